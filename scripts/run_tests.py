@@ -396,6 +396,11 @@ def summary(suites):
     for suite in sorted(suites, key=lambda suite: -suite.seconds):
         if suite.seconds >= 1:
             print(f"{suite.seconds:7.1f}  {len(suite.cases):5}  {suite.group}: {suite.name}")
+    # Once more and last, where it is seen when only the end of the output is.
+    for suite in suites:
+        for case in suite.cases:
+            if case.status == "failed":
+                print(f"failed: {suite.group}: {suite.name}: {case.name}")
     cases = [case for suite in suites for case in suite.cases]
     count = {status: sum(case.status == status for case in cases)
              for status in ("passed", "failed", "skipped")}

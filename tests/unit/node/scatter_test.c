@@ -198,8 +198,9 @@ TEST(a_scan_walks_through_groups_without_keys_in_one_call)
     int seen[10] = {0};
     bench_open(&bench, 3);
     EXPECT(scan_once(&bench, 0, 10, seen) == 0);
-    /* Unless each could have as many as one call may look at. */
-    EXPECT(scan_once(&bench, 0, 10000, seen) != 0);
+    EXPECT(scan_once(&bench, 0, 10000, seen) == 0);
+    /* Unless together they could have more than one call may look at. */
+    EXPECT(scan_once(&bench, 0, 40000, seen) != 0);
     (void)run(&bench, 1, OP_SET, "7 value");
     int64_t cursor = scan_once(&bench, 0, 10, seen);
     EXPECT(seen[7] == 1);
