@@ -9,6 +9,9 @@
 
 #include "base/bytes.h"
 
+/* An integer is copied as it lies in memory: one move, where a loop over its bytes stays a loop. */
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "only little-endian machines so far");
+
 struct reader {
     const uint8_t *at;
     const uint8_t *end;
@@ -56,8 +59,8 @@ static inline uint64_t read_uint(struct reader *r, size_t width)
 {
     const struct bytes in = read_bytes(r, width);
     uint64_t value = 0;
-    for (size_t i = in.size; i > 0; i--) {
-        value = value << 8 | in.data[i - 1];
+    if (in.size == width) {
+        memcpy(&value, in.data, width);
     }
     return value;
 }
@@ -114,11 +117,7 @@ static inline void write_bytes(struct writer *w, struct bytes bytes)
 
 static inline void write_uint(struct writer *w, uint64_t value, size_t width)
 {
-    uint8_t out[8];
-    for (size_t i = 0; i < width; i++) {
-        out[i] = (uint8_t)(value >> (8 * i));
-    }
-    write_bytes(w, bytes_of(out, width));
+    write_bytes(w, bytes_of(&value, width));
 }
 
 static inline void write_u8(struct writer *w, uint8_t value)
@@ -144,11 +143,7 @@ static inline void write_u64(struct writer *w, uint64_t value)
 /* Big endian, for keys whose byte order must be their numeric order. */
 static inline void write_u64_ordered(struct writer *w, uint64_t value)
 {
-    uint8_t out[8];
-    for (size_t i = 0; i < 8; i++) {
-        out[i] = (uint8_t)(value >> (56 - 8 * i));
-    }
-    write_bytes(w, bytes_of(out, 8));
+    write_u64(w, __builtin_bswap64(value));
 }
 
 static inline void write_sized(struct writer *w, struct bytes bytes)

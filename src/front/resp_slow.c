@@ -21,6 +21,13 @@ void slow_command_note(struct slow_command *out, const struct call *call)
     }
 }
 
+/* Not snprintf: under overload every request is slow, and would be a tenth slower still. */
+static void copy_name(char out[SLOW_NAME_SIZE], const char *name)
+{
+    (void)memccpy(out, name, '\0', SLOW_NAME_SIZE - 1);
+    out[SLOW_NAME_SIZE - 1] = '\0';
+}
+
 void slow_command_answered(struct session *session,
                            const struct slow_command *command,
                            uint64_t took_us)
@@ -33,8 +40,8 @@ void slow_command_answered(struct session *session,
     entry->command = *command;
     entry->took_us = took_us;
     entry->wall_ms = front->env->wall_ms(front->env->context);
-    (void)snprintf(entry->peer, sizeof entry->peer, "%s", session->peer);
-    (void)snprintf(entry->client, sizeof entry->client, "%s", session->resp->name);
+    copy_name(entry->peer, session->peer);
+    copy_name(entry->client, session->resp->name);
 }
 
 /* ---- SLOWLOG ---- */

@@ -13,6 +13,8 @@
 #define BLOCK_OVERHEAD sizeof(struct change_block)
 
 /* Records: index u64 | version u64 | op u8 | is gone u8 | key size u16 | key. */
+#define RECORD_HEAD_SIZE 20
+
 struct change_block {
     struct list link;       /* In changes->blocks. */
     struct list age_link;   /* In the node's. */
@@ -105,12 +107,16 @@ static void add(struct replica *replica, raft_index index, const struct change *
     struct change_memory *memory = &replica->node->change_memory;
     struct change_block *block = block_for(memory, &replica->changes, index);
     replica->changes.last = index;
-    buf_append_uint(&block->records, index, 8);
-    buf_append_uint(&block->records, change->version, 8);
-    buf_append_uint(&block->records, (uint64_t)change->op, 1);
-    buf_append_uint(&block->records, change->is_gone, 1);
-    buf_append_uint(&block->records, change->key.size, 2);
-    buf_append(&block->records, change->key);
+    const size_t size = RECORD_HEAD_SIZE + change->key.size;
+    struct writer w = writer_of(buf_reserve(&block->records, size), size);
+    write_u64(&w, index);
+    write_u64(&w, change->version);
+    write_u8(&w, (uint8_t)change->op);
+    write_u8(&w, change->is_gone);
+    write_u16(&w, (uint16_t)change->key.size);
+    write_bytes(&w, change->key);
+    Q_CHECK(!w.failed);
+    buf_added(&block->records, size);
     memory->bytes -= block->counted;
     block->counted = BLOCK_OVERHEAD + block->records.capacity;
     memory->bytes += block->counted;

@@ -251,6 +251,10 @@ size_t route_place(const struct node *node, group_id group)
 
 struct route *node_route(const struct node *node, group_id group)
 {
+    /* A request asks some eight times. Until a group goes, its number is its place. */
+    if (group < node->route_count && node->routes[group]->group == group) {
+        return node->routes[group];
+    }
     const size_t place = route_place(node, group);
     const bool is_there = place < node->route_count && node->routes[place]->group == group;
     return is_there ? node->routes[place] : NULL;

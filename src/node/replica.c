@@ -142,11 +142,32 @@ void replica_set_payload(struct replica *replica, raft_index index, struct paylo
 
 /* ---- messages in ---- */
 
-/* Takes the payloads of the entries that raft really kept; drops the others. */
+/* The frame goes: the entries of an append move to one copy of it, which they share. */
+static struct payload *copy_entries(struct bytes body, struct raft_entry *entries, size_t count)
+{
+    if (count == 0) {
+        return NULL;
+    }
+    const uint8_t *from = body.data + body.size;
+    for (size_t i = count; i > 0; i--) {
+        from = entries[i - 1].payload.size > 0 ? entries[i - 1].payload.data : from;
+    }
+    struct payload *block = payload_new((size_t)(body.data + body.size - from));
+    memcpy(block->data, from, block->size);
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i].payload.size > 0) {
+            entries[i].payload.data = block->data + (entries[i].payload.data - from);
+        }
+    }
+    return block;
+}
+
+/* Each entry that raft really kept holds the block. */
 static void keep_payloads(struct replica *replica,
                           raft_index first,
                           const struct raft_entry *entries,
-                          size_t count)
+                          size_t count,
+                          struct payload *block)
 {
     const struct raft_log *log = &replica->raft.log;
     replica_sync_payloads(replica);
@@ -154,15 +175,12 @@ static void keep_payloads(struct replica *replica,
         if (entries[i].payload.size == 0) {
             continue;
         }
-        struct payload *payload = payload_of(entries[i].payload);
         const raft_index index = first + i;
         const bool kept = index > log->start_index && index <= log->last_index &&
                           raft_log_at(log, index)->payload.data == entries[i].payload.data;
+        Q_MARK_IF(REPLICA_ENTRIES_DROPPED, !kept);
         if (kept) {
-            replica_set_payload(replica, index, payload);
-        } else {
-            Q_MARK(REPLICA_ENTRIES_DROPPED);
-            payload_unref(payload);
+            replica_set_payload(replica, index, payload_ref(block));
         }
     }
 }
@@ -223,13 +241,7 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
         heap_free(entries);
         return;
     }
-    for (size_t i = 0; i < message.entry_count; i++) {
-        if (entries[i].payload.size > 0) {
-            struct payload *payload = payload_new(entries[i].payload.size);
-            memcpy(payload->data, entries[i].payload.data, payload->size);
-            entries[i].payload = payload_bytes(payload);
-        }
-    }
+    struct payload *block = copy_entries(body, entries, message.entry_count);
     if (snapshot_is_deaf(replica) && !Q_PLANT(B27)) {
         message.commit = 0;
     }
@@ -239,7 +251,8 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
         expiring_applied(replica); /* Somebody may wait for acknowledgements. */
     }
-    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count);
+    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, block);
+    payload_unref(block);
     note_freshness(replica, &message);
     heap_free(entries);
 }

@@ -21,8 +21,10 @@ struct log_thread {
     sem_t start; /* Posted once per job, and once to end. */
     int done_fd; /* Owned. Readable when a job is done. */
     uv_poll_t poll;
-    atomic_bool is_done; /* `result` and `took_us` are there: released by the thread, acquired by
-                            the loop. */
+    struct loop *loop;     /* Borrowed. */
+    struct loop_work wake; /* Marked: a job has been started, and the thread not told yet. */
+    atomic_bool is_done;   /* `result` and `took_us` are there: released by the thread, acquired by
+                              the loop. */
     atomic_bool ends;
     int result;
     uint64_t took_us;
@@ -63,10 +65,17 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     thread->owner.done(thread->owner.context, thread->result);
 }
 
+static void wake(struct loop_work *work)
+{
+    Q_CHECK(sem_post(&LIST_ITEM(work, struct log_thread, wake)->start) == 0);
+}
+
 struct log_thread *log_thread_new(struct loop *loop, const struct log_thread_owner *owner)
 {
     struct log_thread *thread = heap_alloc(sizeof *thread);
     thread->owner = *owner;
+    thread->loop = loop;
+    loop_work_init(&thread->wake, wake);
     thread->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     /* All of this is at start: without a descriptor or a thread the machine is not usable. */
     Q_CHECK(thread->done_fd >= 0);
@@ -89,7 +98,9 @@ void log_thread_start(struct log_thread *thread)
 {
     Q_CHECK(!thread->is_busy);
     thread->is_busy = true;
-    Q_CHECK(sem_post(&thread->start) == 0);
+    /* Behind what this turn sends to peers: their way is longer, and the thread may take our core.
+     */
+    loop_mark(thread->loop, LOOP_PEERS, &thread->wake);
 }
 
 uint64_t log_thread_took_us(const struct log_thread *thread)
@@ -112,6 +123,10 @@ static void poll_closed(uv_handle_t *handle)
 
 bool log_thread_close(struct log_thread *thread, int *out_result)
 {
+    if (!list_is_empty(&thread->wake.link)) {
+        loop_unmark(&thread->wake);
+        wake(&thread->wake);
+    }
     /* The job under way is finished first: only then does the thread look at the semaphore. */
     while (thread->is_busy && !atomic_load(&thread->is_done)) {
         (void)usleep(1000);

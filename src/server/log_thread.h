@@ -22,7 +22,7 @@ struct log_thread_owner {
 
 /* The caller owns it: log_thread_close. */
 struct log_thread *log_thread_new(struct loop *loop, const struct log_thread_owner *owner);
-/* Has `work` run once. No other job may be under way. */
+/* Has `work` run once, from the end of this turn of the loop on. No other job may be under way. */
 void log_thread_start(struct log_thread *thread);
 /* How long `work` took the last time, in microseconds. For `done`. */
 uint64_t log_thread_took_us(const struct log_thread *thread);

@@ -20,30 +20,36 @@ void buf_clear(struct buf *buf)
     buf->end = 0;
 }
 
+/* Apart, so that what nearly always happens instead is a few instructions. */
+__attribute__((noinline)) static void make_room(struct buf *buf, size_t size)
+{
+    const size_t used = buf_size(buf);
+    /* Sliding down is cheaper than growing once at least half of the memory was taken. */
+    if (buf->start >= used && buf->capacity - used >= size) {
+        if (used > 0) {
+            memcpy(buf->data, buf->data + buf->start, used);
+        }
+    } else {
+        size_t capacity = buf->capacity > 0 ? buf->capacity * 2 : CAPACITY_FIRST;
+        while (capacity < used + size) {
+            capacity *= 2;
+        }
+        uint8_t *data = heap_alloc_raw(capacity);
+        if (used > 0) {
+            memcpy(data, buf->data + buf->start, used);
+        }
+        heap_free(buf->data);
+        buf->data = data;
+        buf->capacity = capacity;
+    }
+    buf->start = 0;
+    buf->end = used;
+}
+
 uint8_t *buf_reserve(struct buf *buf, size_t size)
 {
     if (buf->capacity - buf->end < size) {
-        const size_t used = buf_size(buf);
-        /* Sliding down is cheaper than growing once at least half of the memory was taken. */
-        if (buf->start >= used && buf->capacity - used >= size) {
-            if (used > 0) {
-                memcpy(buf->data, buf->data + buf->start, used);
-            }
-        } else {
-            size_t capacity = buf->capacity > 0 ? buf->capacity * 2 : CAPACITY_FIRST;
-            while (capacity < used + size) {
-                capacity *= 2;
-            }
-            uint8_t *data = heap_alloc_raw(capacity);
-            if (used > 0) {
-                memcpy(data, buf->data + buf->start, used);
-            }
-            heap_free(buf->data);
-            buf->data = data;
-            buf->capacity = capacity;
-        }
-        buf->start = 0;
-        buf->end = used;
+        make_room(buf, size);
     }
     return buf->data + buf->end;
 }

@@ -17,13 +17,13 @@ int read_round_begin(struct read_round *round,
     if (!holders_suffice(holders, level, holders_live(holders))) {
         return Q_EUNAVAILABLE;
     }
-    *round = (struct read_round){
-        .level = level,
-        .shard = shard,
-        .token = token,
-        .deadline_ms = deadline_ms,
-        .map_version = holders->map_version,
-    };
+    /* Places are ten kilobytes, and most reads need one: add_place clears it. */
+    memset(round, 0, offsetof(struct read_round, places));
+    round->level = level;
+    round->shard = shard;
+    round->token = token;
+    round->deadline_ms = deadline_ms;
+    round->map_version = holders->map_version;
     return Q_OK;
 }
 

@@ -90,7 +90,7 @@ struct read_round {
     struct vector seen; /* V of all answers together. */
     struct vector lack; /* V of the answers that had nothing for the key. */
     size_t place_count;
-    struct read_place places[REPLICAS_MAX];
+    struct read_place places[REPLICAS_MAX]; /* Last: not initialised beyond the count. */
 };
 
 enum read_outcome { READ_WAITS, READ_DONE, READ_NEEDS_MAP, READ_UNAVAILABLE, READ_UNSATISFIED };

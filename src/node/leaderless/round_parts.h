@@ -30,8 +30,8 @@ struct round {
     hlc_time expires;
     struct payload *record; /* Writes: as it was logged last. */
     struct write_round write;
-    struct read_round read;
     struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
+    struct read_round read; /* Last: it is large, and not initialised before a read has begun. */
 };
 
 /* round_write.c, round_read.c: goes as far as it can. True when the round is over, and gone. */

@@ -174,7 +174,8 @@ static struct round *round_new(struct node *node, struct node_request *request)
     struct request decoded;
     const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
     Q_CHECK(err == Q_OK && decoded.arg_count > 0);
-    struct round *round = heap_alloc(sizeof *round);
+    struct round *round = heap_alloc_raw(sizeof *round);
+    memset(round, 0, offsetof(struct round, read));
     round->node = node;
     round->request = request;
     round->number = ++rounds->last_number;

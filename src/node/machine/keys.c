@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "core/cluster/slot.h"
 
-static void add(struct storage_key *out, struct bytes bytes)
+static inline void add(struct storage_key *out, struct bytes bytes)
 {
     Q_CHECK(out->size + bytes.size <= sizeof out->data);
     if (bytes.size > 0) {
@@ -14,12 +14,10 @@ static void add(struct storage_key *out, struct bytes bytes)
 }
 
 /* Big endian, so that byte order is numeric order. */
-static void add_uint(struct storage_key *out, uint64_t value, size_t width)
+static inline void add_uint(struct storage_key *out, uint64_t value, size_t width)
 {
-    Q_CHECK(out->size + width <= sizeof out->data);
-    for (size_t i = 0; i < width; i++) {
-        out->data[out->size++] = (uint8_t)(value >> (8 * (width - 1 - i)));
-    }
+    const uint64_t swapped = __builtin_bswap64(value << (64 - 8 * width));
+    add(out, bytes_of(&swapped, width));
 }
 
 uint64_t key_place(struct bytes key)
