@@ -337,7 +337,7 @@ static bool replace(struct host *host, enum damage_kind kind)
     } else if (kind == DAMAGE_WIPE) {
         disk = disk_new(prng_next(&damage->prng));
         engine = sim_engine_new(prng_next(&damage->prng), world->options.engine_flush_ppm,
-                                world->options.engine_flush_polls);
+                                world->options.engine_flush_polls, world->options.table_memory);
     } else {
         const struct host *other = &world->hosts[damage->other];
         if (other->is_damaged || other->damage.done != DAMAGE_NONE) {

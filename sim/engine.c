@@ -7,9 +7,15 @@
 #include "sim/digest.h"
 #include "sim/draw.h"
 #include "sim/wrapped_engine.h"
+#include "store/table.h"
 
 struct sim_engine {
-    struct wrapped_engine wrapped; /* Owns a memory engine. */
+    struct wrapped_engine wrapped; /* Around `memory`, or a table in front of that, owned. */
+    struct engine *memory;         /* Owned. */
+    uint32_t table_memory;
+    int (*job)(void *argument); /* Of the table's flusher; NULL: it has run. */
+    void *job_argument;
+    int job_result;
     struct prng prng;
     uint32_t flush_ppm;
     uint32_t flush_polls_max;
@@ -23,6 +29,48 @@ struct sim_engine {
 static struct sim_engine *of(struct engine *engine)
 {
     return (struct sim_engine *)(void *)engine;
+}
+
+static void start_job(void *context, int (*job)(void *argument), void *argument)
+{
+    struct sim_engine *sim = context;
+    sim->job = job;
+    sim->job_argument = argument;
+}
+
+/* A job runs some time after its start, and is known to have ended later still. */
+static bool finish_job(void *context, bool wait, int *out_result)
+{
+    struct sim_engine *sim = context;
+    if (sim->job != NULL && (wait || prng_chance(&sim->prng, 1, 8))) {
+        sim->job_result = sim->is_off ? Q_EIO : sim->job(sim->job_argument);
+        sim->job = NULL;
+    }
+    if (sim->job != NULL || (!wait && prng_chance(&sim->prng, 1, 2))) {
+        return false;
+    }
+    *out_result = sim->job_result;
+    return true;
+}
+
+static void open_table(struct sim_engine *sim)
+{
+    const struct table_options options = {.memory_max = sim->table_memory,
+                                          .flusher = {sim, start_job, finish_job}};
+    sim->wrapped.inner = sim->table_memory > 0 ? table_new(sim->memory, &options) : sim->memory;
+}
+
+static void close_table(struct sim_engine *sim)
+{
+    if (sim->wrapped.inner != sim->memory) {
+        sim->wrapped.inner->ops->close(sim->wrapped.inner);
+    }
+}
+
+static const char *sim_error_text(const struct engine *engine)
+{
+    const struct engine *memory = ((const struct sim_engine *)(const void *)engine)->memory;
+    return memory->ops->error_text(memory);
 }
 
 static int sim_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
@@ -54,7 +102,7 @@ static int sim_write(struct engine *engine, const struct engine_operation *opera
     }
     const int err = digest_write(&sim->digest, sim->wrapped.inner, operations, count);
     if (err == Q_OK && draw_ppm(&sim->prng, sim->flush_ppm)) {
-        return sim->wrapped.inner->ops->flush(sim->wrapped.inner, true);
+        return sim->wrapped.inner->ops->flush(sim->wrapped.inner, false);
     }
     return err;
 }
@@ -73,7 +121,7 @@ static int sim_flush(struct engine *engine, bool wait)
         return Q_OK;
     }
     sim->flush_polls = 0;
-    return sim->wrapped.inner->ops->flush(sim->wrapped.inner, wait);
+    return sim->wrapped.inner->ops->flush(sim->wrapped.inner, true);
 }
 
 static void sim_close(struct engine *engine)
@@ -81,11 +129,17 @@ static void sim_close(struct engine *engine)
     sim_engine_free(engine);
 }
 
-struct engine *sim_engine_new(uint64_t seed, uint32_t flush_ppm, uint32_t flush_polls_max)
+struct engine *sim_engine_new(uint64_t seed,
+                              uint32_t flush_ppm,
+                              uint32_t flush_polls_max,
+                              uint32_t table_memory)
 {
     struct sim_engine *sim = heap_alloc(sizeof *sim);
     struct wrapped_engine *wrapped = &sim->wrapped;
-    wrapped_engine_init(wrapped, memory_engine_new());
+    sim->memory = memory_engine_new();
+    sim->table_memory = table_memory;
+    open_table(sim);
+    wrapped_engine_init(wrapped, wrapped->inner);
     sim->flush_ppm = flush_ppm;
     sim->flush_polls_max = flush_polls_max;
     prng_init(&sim->prng, seed);
@@ -93,6 +147,7 @@ struct engine *sim_engine_new(uint64_t seed, uint32_t flush_ppm, uint32_t flush_
     wrapped->ops.get_persisted = sim_get_persisted;
     wrapped->ops.write = sim_write;
     wrapped->ops.flush = sim_flush;
+    wrapped->ops.error_text = sim_error_text;
     wrapped->ops.close = sim_close;
     return &wrapped->base;
 }
@@ -103,7 +158,8 @@ void sim_engine_free(struct engine *engine)
         return;
     }
     struct sim_engine *sim = of(engine);
-    sim->wrapped.inner->ops->close(sim->wrapped.inner);
+    close_table(sim);
+    sim->memory->ops->close(sim->memory);
     heap_free(sim);
 }
 
@@ -111,8 +167,9 @@ struct engine *sim_engine_copy(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
     struct prng prng = sim->prng; /* What the engine draws next does not depend on copies of it. */
-    struct engine *copy = sim_engine_new(prng_next(&prng), sim->flush_ppm, sim->flush_polls_max);
-    struct engine *inner = of(copy)->wrapped.inner;
+    struct engine *copy =
+        sim_engine_new(prng_next(&prng), sim->flush_ppm, sim->flush_polls_max, sim->table_memory);
+    struct engine *inner = of(copy)->memory;
     const struct engine_ops *ops = sim->wrapped.inner->ops;
     struct engine_iterator *iterator =
         ops->iterator_new(sim->wrapped.inner, NULL, (struct bytes){0}, (struct bytes){0});
@@ -152,8 +209,10 @@ void sim_engine_power_off(struct engine *engine)
 void sim_engine_power_on(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
-    const uint64_t unflushed = memory_engine_unflushed(sim->wrapped.inner);
-    memory_engine_crash(sim->wrapped.inner, (size_t)prng_below(&sim->prng, unflushed + 1));
+    close_table(sim);
+    const uint64_t unflushed = memory_engine_unflushed(sim->memory);
+    memory_engine_crash(sim->memory, (size_t)prng_below(&sim->prng, unflushed + 1));
+    open_table(sim);
     sim->is_off = false;
     digest_of(sim->wrapped.inner, &sim->digest);
 }
@@ -161,8 +220,10 @@ void sim_engine_power_on(struct engine *engine)
 void sim_engine_wipe(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
-    sim->wrapped.inner->ops->close(sim->wrapped.inner);
-    sim->wrapped.inner = memory_engine_new();
+    close_table(sim);
+    sim->memory->ops->close(sim->memory);
+    sim->memory = memory_engine_new();
+    open_table(sim);
     sim->rotten_of = 0;
     sim->digest = (struct digest){0};
 }

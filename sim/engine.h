@@ -11,8 +11,12 @@
 
 /* `flush_ppm`: how often a write makes everything persistent, as RocksDB does when a memtable is
  * full. A flush that nobody waits for takes up to `flush_polls_max` looks at what is persistent; 0:
- * it is done at once. The caller owns it: sim_engine_free. */
-struct engine *sim_engine_new(uint64_t seed, uint32_t flush_ppm, uint32_t flush_polls_max);
+ * it is done at once. With `table_memory` the server's table stands in front, and its flusher is
+ * as late as it likes. The caller owns it: sim_engine_free. */
+struct engine *sim_engine_new(uint64_t seed,
+                              uint32_t flush_ppm,
+                              uint32_t flush_polls_max,
+                              uint32_t table_memory);
 void sim_engine_free(struct engine *engine);
 /* What it holds now, all of it persistent; it is off. The caller owns it: sim_engine_free. */
 struct engine *sim_engine_copy(struct engine *engine);

@@ -11,7 +11,7 @@ void host_init(struct host *host, struct world *world, node_id id)
     struct prng *prng = &world->prng;
     host->disk = disk_new(prng_next(prng));
     host->engine = sim_engine_new(prng_next(prng), world->options.engine_flush_ppm,
-                                  world->options.engine_flush_polls);
+                                  world->options.engine_flush_polls, world->options.table_memory);
     const uint32_t drift = world->options.drift_ppm_max;
     host->clock.drift_ppm = (int32_t)prng_below(prng, (uint64_t)drift * 2 + 1) - (int32_t)drift;
     const uint32_t offset = world->options.wall_offset_ms_max;
@@ -50,6 +50,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .heartbeat_ms = options->heartbeat_ms,
                                  .election_min_ms = options->election_min_ms,
                                  .election_max_ms = options->election_max_ms,
+                                 .linger_ms = options->linger_ms,
                                  .quiet_after_ms = options->quiet_after_ms,
                                  .request_timeout_ms = options->request_timeout_ms,
                                  .value_size_max = VALUE_SIZE_DEFAULT,

@@ -305,6 +305,17 @@ static void draw_quiet(struct sim_options *out, uint64_t seed)
     }
 }
 
+/* As the server runs, with a table so small that it flushes and evicts all the time. */
+static void draw_hot_path(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("hot path"), seed));
+    if (prng_chance(&prng, 1, 2)) {
+        out->linger_ms = (uint32_t)prng_between(&prng, 1, 5);
+        out->table_memory = (uint32_t)draw_log_uniform(&prng, 16384, 262144);
+    }
+}
+
 /* Who is where changes, too. */
 static void draw_steward(struct sim_options *out, uint64_t seed)
 {
@@ -422,6 +433,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_shards(out, seed);
     draw_replication(out, seed);
     draw_quiet(out, seed);
+    draw_hot_path(out, seed);
     draw_steward(out, seed);
     draw_copier(out, seed);
     draw_onlooker(out, seed);

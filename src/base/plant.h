@@ -208,6 +208,9 @@
     X(STATEHEAD, sim, "a new segment begins without term and vote")                                \
     X(UNSEALEDFLIP, unit_node_successor, "new shards take over while the old ones take writes")    \
     X(STALE, sim, "an old copy of a data directory is not noticed")                                \
+    X(TABLECACHED, unit_store_table, "a cached row outlives the deletion of its range")            \
+    X(TABLEHELD, sim, "a row is overwritten in place while a snapshot reads it")                   \
+    X(TABLEORDER, sim, "the newest sealed layer of the table is flushed, not the oldest")          \
     X(TAILACK, unit_core_raft_paper_leader,                                                        \
       "after a snapshot the log behind it is acknowledged unseen")                                 \
     X(NONDET, twice, "an election timeout follows an address")                                     \

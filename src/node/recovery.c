@@ -307,6 +307,7 @@ static struct raft_config raft_config_of(struct node *node)
         .heartbeat_ms = node->options.heartbeat_ms,
         .election_min_ms = node->options.election_min_ms,
         .election_max_ms = node->options.election_max_ms,
+        .linger_ms = node->options.linger_ms,
         .append_bytes_max = append_max > 0 ? append_max : APPEND_SIZE_MAX,
         .window = {.messages_max = inflight_max > 0 ? inflight_max : INFLIGHT_MESSAGES_MAX,
                    .bytes_max = INFLIGHT_BYTES_MAX},

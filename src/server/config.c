@@ -68,6 +68,10 @@ static const struct option_spec specs[] = {
      "longest silence, drawn at random between the two", 21, 600000, NULL},
     {"quiet-after-ms", OPTION_NUMBER, false, "500",
      "a shard idle for so long sends no heartbeats; 0: never", 0, 600000, NULL},
+    {"linger-ms", OPTION_NUMBER, false, "3",
+     "how long writes may be gathered for a replica that is busy with earlier ones, or that nobody "
+     "waits for; 0: they are sent at once",
+     0, 20, NULL},
     {"request-timeout-ms", OPTION_NUMBER, false, "5000",
      "how long a request may wait for a leader or a majority", 10, 600000, NULL},
     {"value-size-max", OPTION_SIZE, false, "16M",
@@ -98,6 +102,9 @@ static const struct option_spec specs[] = {
      1, 1 << 20, NULL},
     {"clients-max", OPTION_NUMBER, false, "10000", "connections of Redis clients at a time", 1,
      1 << 20, NULL},
+    {"table-memory", OPTION_SIZE, false, "128M",
+     "memory for the keys that were written or read last; all others are read from the disk",
+     UINT64_C(65536), (uint64_t)1 << 30, NULL},
     {"client-memory-max", OPTION_SIZE, false, "512M",
      "what clients together may keep in memory by replies that they do not read and commands that "
      "they do not finish; past it those are closed that have read nothing for the longest",
@@ -385,6 +392,7 @@ static bool read_profile_ports(const struct options *options,
 
 static void read_numbers(const struct options *options, struct node_options *node)
 {
+    node->linger_ms = (uint32_t)options_number(options, "linger-ms");
     node->heartbeat_ms = (uint32_t)options_number(options, "heartbeat-ms");
     node->election_min_ms = (uint32_t)options_number(options, "election-min-ms");
     node->election_max_ms = (uint32_t)options_number(options, "election-max-ms");
@@ -462,6 +470,7 @@ bool config_from_options(struct options *options,
         return false;
     }
     config.connections_max = options_number(options, "clients-max");
+    config.table_memory = options_number(options, "table-memory");
     config.client_memory_max = options_number(options, "client-memory-max");
     config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
     config.slow_log_us = options_number(options, "slow-log-us");

@@ -44,6 +44,7 @@ struct config {
     uint8_t partition_size;   /* See struct front. */
     bool starts_over;         /* See struct profile. */
     size_t connections_max;
+    size_t table_memory;
     size_t client_memory_max;
     uint32_t idle_timeout_ms;
     uint64_t slow_log_us;

@@ -59,8 +59,25 @@ static void print_closed(struct server *server, struct buf *out)
                       all.refused, all.slow_closed, all.silent_closed);
 }
 
+static void print_table(const struct server *server, struct buf *out)
+{
+    const struct table_stats stats = table_stats(server->table);
+    metrics_number(out, "quorate_table_bytes", "gauge", "Memory of the table.",
+                   (double)stats.memory);
+    metrics_number(out, "quorate_table_hits_total", "counter",
+                   "Rows that were read from the table.", (double)stats.hits);
+    metrics_number(out, "quorate_table_misses_total", "counter", "Rows that RocksDB was asked for.",
+                   (double)stats.misses);
+    metrics_number(out, "quorate_table_flushes_total", "counter",
+                   "Layers of the table that were flushed.", (double)stats.flushes);
+    metrics_number(out, "quorate_table_stalls_total", "counter",
+                   "Times that the node stood still until a flush had made room.",
+                   (double)stats.stalls);
+}
+
 void server_print_process(void *context, struct buf *out)
 {
+    print_table(context, out);
     print_closed(context, out);
     struct rusage used = {0};
     struct rlimit files = {0};

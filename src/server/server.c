@@ -166,11 +166,31 @@ static void compare_list(const struct server *server)
     }
 }
 
-int server_start_node(struct server *server, char *error, size_t error_size)
+static int open_engines(struct server *server, uint64_t hash_seed, char *error, size_t error_size)
 {
     char path[sizeof server->config.data_directory + 8];
     (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
-    int result = rocks_open(path, &server->engine, error, error_size);
+    const int result = rocks_open(path, &server->rocks, error, error_size);
+    if (result == Q_OK) {
+        const struct table_options options = {.memory_max = server->config.table_memory,
+                                              .hash_seed = hash_seed,
+                                              .flusher = flush_thread_init(&server->flush_thread)};
+        server->table = table_new(server->rocks, &options);
+    }
+    return result;
+}
+
+int server_start_node(struct server *server, char *error, size_t error_size)
+{
+    uint64_t seeds[2];
+    if (getrandom(seeds, sizeof seeds, 0) != (ssize_t)sizeof seeds) {
+        /* Identities are drawn from it: two nodes with one seed would take each other's. */
+        (void)snprintf(error, error_size, "the system has no random numbers");
+        return Q_EIO;
+    }
+    struct node_options *options = &server->config.node;
+    options->seed = seeds[0];
+    int result = open_engines(server, seeds[1], error, error_size);
     if (result != Q_OK) {
         return result;
     }
@@ -178,20 +198,14 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     server->env = (struct env){
         .context = server,
         .files = server->files,
-        .engine = server->engine,
+        .engine = server->table,
         .monotonic_ms = monotonic_ms,
         .wall_ms = wall_ms,
         .peer_begin = server_peer_begin,
         .peer_end = server_peer_end,
         .log_start = log_start,
     };
-    struct node_options *options = &server->config.node;
-    if (getrandom(&options->seed, sizeof options->seed, 0) != (ssize_t)sizeof options->seed) {
-        /* Identities are drawn from it: two nodes with one seed would take each other's. */
-        (void)snprintf(error, error_size, "the system has no random numbers");
-        return Q_EIO;
-    }
-    const struct rescue_disk disk = {server->files, server->engine, options->wal_segment_size};
+    const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);
     return result == Q_OK ? node_start(options, &server->env, &server->node, error, error_size)
                           : result;
@@ -201,13 +215,15 @@ void server_stop_node(struct server *server)
 {
     node_free(server->node);
     server->node = NULL;
-    if (server->engine != NULL) {
-        if (server->engine->ops->flush(server->engine, true) != Q_OK) {
+    if (server->table != NULL) {
+        if (server->table->ops->flush(server->table, true) != Q_OK) {
             log_event(LOG_WARN, "flush_failed", "reason=\"%s\"",
                       "the log will be replayed at the next start");
         }
-        server->engine->ops->close(server->engine);
-        server->engine = NULL;
+        server->table->ops->close(server->table);
+        server->rocks->ops->close(server->rocks);
+        server->table = NULL;
+        server->rocks = NULL;
     }
     os_files_free(server->files);
     server->files = NULL;

@@ -9,6 +9,7 @@
 #include "net/peer_input.h"
 #include "net/peer_link.h"
 #include "server/data_directory.h"
+#include "server/flush_thread.h"
 #include "server/log_thread.h"
 #include "server/server.h"
 
@@ -44,7 +45,9 @@ struct server {
     struct loop *loop;
     struct log_thread *log_thread;
     struct files *files;
-    struct engine *engine;
+    struct engine *rocks;
+    struct engine *table; /* In front of `rocks`: what the node sees. */
+    struct flush_thread flush_thread;
     struct node *node;
     struct env env;
     struct front front;

@@ -1,10 +1,11 @@
-/* Ordered key-value storage under the state machines: one interface, two engines.
+/* Ordered key-value storage under the state machines: one interface, three engines.
  *
  * Keys are compared as unsigned bytes. A batch is atomic. Nothing here is durable by itself: an
  * engine keeps a *persisted prefix* of the batches written to it (RocksDB: what was flushed from
  * the memtables, its own WAL being off), and after a crash exactly such a prefix is left. The node
  * replays its own log above the applied index that it stores in each batch.
- * All calls come from the owner's thread. Returns: Q_OK, Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
+ * All calls come from the owner's thread; RocksDB may be written and flushed by one other thread
+ * instead, as store/table.h does. Returns: Q_OK, Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
  */
 #ifndef Q_STORE_ENGINE_H
 #define Q_STORE_ENGINE_H

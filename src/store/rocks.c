@@ -8,6 +8,7 @@
 #include "store/engine.h"
 
 #include <rocksdb/c.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #define BLOCK_CACHE_SIZE   ((size_t)64 * 1024 * 1024)
@@ -34,8 +35,10 @@ struct rocks {
     rocksdb_readoptions_t *read;
     rocksdb_readoptions_t *read_persisted;
     rocksdb_writeoptions_t *write;
-    rocksdb_writebatch_t *batch; /* Kept between writes for its memory. */
-    char error_text[ERROR_TEXT_SIZE];
+    char read_error[ERROR_TEXT_SIZE];
+    /* Writes and flushes may come from another thread: their first failure is written once. */
+    char write_error[ERROR_TEXT_SIZE];
+    atomic_bool has_write_error;
 };
 
 struct engine_snapshot {
@@ -67,13 +70,13 @@ static bool starts_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* Translates RocksDB's error text, keeps it for rocks_error_text, and frees it. */
-static int take_error(struct rocks *rocks, char *text)
+/* Translates RocksDB's error text, keeps a copy, and frees it. */
+static int take_error(char *text, char out_copy[ERROR_TEXT_SIZE])
 {
     if (text == NULL) {
         return Q_OK;
     }
-    (void)snprintf(rocks->error_text, sizeof rocks->error_text, "%s", text);
+    (void)snprintf(out_copy, ERROR_TEXT_SIZE, "%s", text);
     int err = Q_EIO;
     if (strstr(text, "No space left on device") != NULL || strstr(text, "NoSpace") != NULL) {
         err = Q_ENOSPC;
@@ -86,6 +89,17 @@ static int take_error(struct rocks *rocks, char *text)
     return err;
 }
 
+static int take_write_error(struct rocks *rocks, char *text)
+{
+    char copy[ERROR_TEXT_SIZE];
+    const int err = take_error(text, copy);
+    if (err != Q_OK && err != Q_EBUSY && !atomic_load(&rocks->has_write_error)) {
+        memcpy(rocks->write_error, copy, sizeof copy);
+        atomic_store(&rocks->has_write_error, true);
+    }
+    return err;
+}
+
 static int get_with(struct engine *engine,
                     const rocksdb_readoptions_t *read,
                     struct bytes key,
@@ -94,7 +108,7 @@ static int get_with(struct engine *engine,
     char *text = NULL;
     rocksdb_pinnableslice_t *pin =
         rocksdb_get_pinned(rocks_of(engine)->db, read, text_of(key), key.size, &text);
-    const int err = take_error(rocks_of(engine), text);
+    const int err = take_error(text, rocks_of(engine)->read_error);
     if (err != Q_OK) {
         rocksdb_pinnableslice_destroy(pin);
         return err;
@@ -121,7 +135,7 @@ static int rocks_get_persisted(struct engine *engine,
     uint64_t errors = 0;
     if (rocksdb_property_int(rocks_of(engine)->db, "rocksdb.background-errors", &errors) == 0 &&
         errors > 0) {
-        (void)snprintf(rocks_of(engine)->error_text, ERROR_TEXT_SIZE,
+        (void)snprintf(rocks_of(engine)->read_error, ERROR_TEXT_SIZE,
                        "a flush or a compaction failed, see db/LOG");
         return Q_EIO;
     }
@@ -139,27 +153,27 @@ static int rocks_write(struct engine *engine,
                        size_t count)
 {
     struct rocks *rocks = rocks_of(engine);
-    rocksdb_writebatch_clear(rocks->batch);
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     for (size_t i = 0; i < count; i++) {
         const struct engine_operation *o = &operations[i];
         const char *key = text_of(o->key);
         const char *value = text_of(o->value);
         switch (o->kind) {
         case ENGINE_PUT:
-            rocksdb_writebatch_put(rocks->batch, key, o->key.size, value, o->value.size);
+            rocksdb_writebatch_put(batch, key, o->key.size, value, o->value.size);
             break;
-        case ENGINE_DELETE: rocksdb_writebatch_delete(rocks->batch, key, o->key.size); break;
+        case ENGINE_DELETE: rocksdb_writebatch_delete(batch, key, o->key.size); break;
         case ENGINE_DELETE_RANGE:
             if (bytes_compare(o->key, o->value) < 0) {
-                rocksdb_writebatch_delete_range(rocks->batch, key, o->key.size, value,
-                                                o->value.size);
+                rocksdb_writebatch_delete_range(batch, key, o->key.size, value, o->value.size);
             }
             break;
         }
     }
     char *text = NULL;
-    rocksdb_write(rocks->db, rocks->write, rocks->batch, &text);
-    return take_error(rocks, text);
+    rocksdb_write(rocks->db, rocks->write, batch, &text);
+    rocksdb_writebatch_destroy(batch);
+    return take_write_error(rocks, text);
 }
 
 static int rocks_flush(struct engine *engine, bool wait)
@@ -169,7 +183,7 @@ static int rocks_flush(struct engine *engine, bool wait)
     char *text = NULL;
     rocksdb_flush(rocks_of(engine)->db, options, &text);
     rocksdb_flushoptions_destroy(options);
-    return take_error(rocks_of(engine), text);
+    return take_write_error(rocks_of(engine), text);
 }
 
 static struct engine_snapshot *rocks_snapshot_new(struct engine *engine)
@@ -246,7 +260,7 @@ static int rocks_iterator_error(const struct engine_iterator *iterator)
 {
     char *text = NULL;
     rocksdb_iter_get_error(iterator->iterator, &text);
-    return take_error(iterator->rocks, text);
+    return take_error(text, iterator->rocks->read_error);
 }
 
 static void rocks_iterator_free(struct engine_iterator *iterator)
@@ -261,7 +275,8 @@ static void rocks_iterator_free(struct engine_iterator *iterator)
 
 static const char *rocks_error_text(const struct engine *engine)
 {
-    return ((const struct rocks *)(const void *)engine)->error_text;
+    const struct rocks *rocks = (const void *)engine;
+    return atomic_load(&rocks->has_write_error) ? rocks->write_error : rocks->read_error;
 }
 
 static void rocks_close(struct engine *engine)
@@ -274,7 +289,6 @@ static void rocks_close(struct engine *engine)
         rocksdb_cancel_all_background_work(rocks->db, 1);
         rocksdb_close(rocks->db);
     }
-    rocksdb_writebatch_destroy(rocks->batch);
     rocksdb_writeoptions_destroy(rocks->write);
     rocksdb_readoptions_destroy(rocks->read_persisted);
     rocksdb_readoptions_destroy(rocks->read);
@@ -348,13 +362,12 @@ static int open_in(
     rocksdb_readoptions_set_read_tier(rocks->read_persisted, READ_TIER_PERSISTED);
     rocks->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(rocks->write, 1);
-    rocks->batch = rocksdb_writebatch_create();
     char *text = NULL;
     rocks->db = to_read ? rocksdb_open_for_read_only(rocks->options, directory, 0, &text)
                         : rocksdb_open(rocks->options, directory, &text);
     if (text != NULL) {
         (void)snprintf(error, error_size, "%s: cannot open the database: %s", directory, text);
-        const int err = take_error(rocks, text);
+        const int err = take_error(text, rocks->read_error);
         rocks_close(&rocks->engine);
         if (err != Q_ENOSPC) {
             const size_t size = strlen(error);

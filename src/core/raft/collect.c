@@ -141,22 +141,38 @@ static raft_index batch_end(
     return last;
 }
 
+/* Followers apply what they know to be committed: news of it does not wait for the next heartbeat.
+ * What is told beyond what was sent would not be believed. */
+static bool has_news(const struct raft *raft, const struct raft_progress *progress)
+{
+    const raft_index sent = progress->next_index - 1;
+    const raft_index commit = raft->commit_index < sent ? raft->commit_index : sent;
+    return sent < raft->log.last_index || progress->append_wanted || progress->commit_sent < commit;
+}
+
+/* Nagle's rule: only entries that an idle follower is needed for leave at once. One that owes an
+ * acknowledgement is syncing, and could not begin with more; a spare one holds up no commit, and is
+ * needed again as soon as it is faster than another; a commit index alone is likely to find entries
+ * to go with. A leader that is about to leave its group has no later chance. */
+bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress)
+{
+    const bool is_urgent = progress->next_index <= raft->log.last_index &&
+                           progress->inflight_count == 0 && !progress->is_spare;
+    return raft->now_ms < progress->linger_until_ms && progress->state == RAFT_REPLICATE &&
+           !is_urgent && has_news(raft, progress) &&
+           raft_configuration_has_voter(&raft->configuration, raft->config.self);
+}
+
 static bool append_is_due(const struct raft *raft, const struct raft_progress *progress)
 {
     switch (progress->state) {
     case RAFT_PROBE: return !progress->probe_sent;
-    case RAFT_REPLICATE: {
+    case RAFT_REPLICATE:
         if (raft_window_is_full(progress, &raft->config.window)) {
             Q_MARK(RAFT_WINDOW_FULL);
             return false;
         }
-        /* Followers apply what they know to be committed: news of it does not wait for the next
-         * heartbeat. What is told beyond what was sent would not be believed. */
-        const raft_index sent = progress->next_index - 1;
-        const raft_index news = raft->commit_index < sent ? raft->commit_index : sent;
-        return progress->next_index <= raft->log.last_index || progress->append_wanted ||
-               progress->commit_sent < news;
-    }
+        return has_news(raft, progress) && !raft_append_lingers(raft, progress);
     case RAFT_SNAPSHOT: return false;
     }
     return false;
@@ -210,6 +226,9 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
     effect->first = prev_index + 1;
     effect->last = last;
     progress->append_wanted = false;
+    /* The rest of what did not fit has company enough. */
+    progress->linger_until_ms =
+        last < raft->log.last_index ? 0 : raft->now_ms + raft->config.linger_ms;
     progress->commit_sent = raft->commit_index < last ? raft->commit_index : last;
     if (progress->state == RAFT_PROBE) {
         progress->probe_sent = true;

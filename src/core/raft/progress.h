@@ -51,12 +51,14 @@ struct raft_progress {
     raft_index commit_sent;    /* Largest commit index told to it by an append. */
     uint64_t read_acked;       /* Largest ReadIndex context it confirmed in this term. */
     uint64_t heard_at_ms;      /* Last message from it; 0 = never. For status. */
+    uint64_t linger_until_ms;  /* Until then the next append may wait. */
     struct raft_flight flights[RAFT_WINDOW_RECORDS]; /* A ring, oldest first. */
     size_t inflight_bytes;
     uint32_t inflight_count; /* Messages. */
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
+    bool is_spare;        /* What it acknowledged last had been committed without it. */
     bool recently_active; /* Heard since the last CheckQuorum. */
     bool heartbeat_due;   /* Collect sends it a heartbeat. */
     bool append_wanted;   /* Collect sends it an append even when there is nothing new. */

@@ -241,6 +241,12 @@ uint64_t raft_next_deadline(const struct raft *raft)
     if (raft->transfer_target != NODE_NONE && raft->transfer_deadline_ms < next) {
         next = raft->transfer_deadline_ms;
     }
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        if (progress->linger_until_ms < next && raft_append_lingers(raft, progress)) {
+            next = progress->linger_until_ms;
+        }
+    }
     return next;
 }
 

@@ -43,6 +43,11 @@ void raft_own_vote_durable(struct raft *raft);
 /* True when a live leader is known, so that nobody may take its place (section 4.2.3). */
 bool raft_leader_is_alive(const struct raft *raft);
 
+/* ---- collect.c ---- */
+
+/* There is an append for the follower, and it waits until linger_until_ms at most. */
+bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress);
+
 /* ---- replication.c ---- */
 
 void raft_become_probe(struct raft *raft, struct raft_progress *progress);

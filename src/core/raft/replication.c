@@ -215,6 +215,7 @@ static void on_acknowledgement(struct raft *raft,
         return; /* No news. */
     }
     progress->match_index = index;
+    progress->is_spare = index <= raft->commit_index;
     if (progress->next_index <= index) {
         progress->next_index = index + 1;
     }

@@ -479,8 +479,13 @@ static void show_life(struct node *node)
     }
 }
 
+/* Streams that no write waits for leave once in linger_ms, so that the others sync seldom. */
 static void push_news(struct node *node)
 {
+    if (list_is_empty(&node->copies.news) || node->now_ms < node->copies.push_at_ms) {
+        return;
+    }
+    node->copies.push_at_ms = node->now_ms + node->options.linger_ms;
     struct list *link = list_first(&node->copies.news);
     while (link != NULL) {
         list_remove(link);
@@ -545,7 +550,7 @@ uint64_t copies_deadline(const struct node *node)
     if (!copies_may_run(node)) {
         return UINT64_MAX;
     }
-    if (!list_is_empty(&copies->news) || !list_is_empty(&copies->talking)) {
+    if (!list_is_empty(&copies->talking)) {
         return node->now_ms;
     }
     if (copies->count == 0) {
@@ -554,6 +559,9 @@ uint64_t copies_deadline(const struct node *node)
     const uint64_t scrub_ms = scrubs_deadline(node);
     uint64_t at_ms = rounds_deadline(node);
     at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
+    if (!list_is_empty(&copies->news) && copies->push_at_ms < at_ms) {
+        at_ms = copies->push_at_ms > node->now_ms ? copies->push_at_ms : node->now_ms;
+    }
     const uint64_t clean_at_ms = copies->clean_at_ms - (uint64_t)copies->time_ahead_ms;
     if (copies_pace_ms(node) > 0) {
         at_ms = copies->beat_at_ms < at_ms ? copies->beat_at_ms : at_ms;

@@ -154,6 +154,7 @@ struct copies {
     bool is_clock_set;
     uint64_t clock_asked_ms; /* When it was needed first; 0 = never. */
     bool is_wall_off;        /* The wall clock is far from it. */
+    uint64_t push_at_ms;     /* Until then `news` linger. */
     uint64_t beat_at_ms;
     uint64_t fill_at_ms; /* A successor here can go on. */
     size_t own_pages;    /* Read for successors here, in this turn. */

@@ -167,6 +167,7 @@ bool round_go_on_writing(struct round *round)
         if (write_round_has(&round->write, node->self) &&
             write_round_is_due(&round->write, node->now_ms)) {
             ask_to_confirm(round, &holders);
+            node->copies.push_at_ms = 0; /* The stream that has it must not linger. */
         }
         return false;
     case WRITE_NEEDS_MAP: return false;

@@ -120,7 +120,7 @@ TEST(the_engine_of_a_machine_keeps_it_through_power_loss_and_failed_writes)
     const struct engine_operation other = {
         .kind = ENGINE_PUT, .key = GROUP_2, .value = bytes_of_text("2")};
     struct digest walked;
-    struct engine *engine = sim_engine_new(1, 0, 0);
+    struct engine *engine = sim_engine_new(1, 0, 0, 0);
     EXPECT(engine->ops->write(engine, &put, 1) == Q_OK);
     EXPECT(engine->ops->flush(engine, true) == Q_OK);
     const uint64_t persisted = sim_engine_digest(engine, 2);

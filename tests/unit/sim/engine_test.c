@@ -37,7 +37,7 @@ TEST(a_flush_nobody_waits_for_is_done_within_so_many_looks)
 {
     uint32_t most = 0;
     for (uint64_t seed = 1; seed <= 50; seed++) {
-        struct engine *engine = sim_engine_new(seed, 0, POLLS_MAX);
+        struct engine *engine = sim_engine_new(seed, 0, POLLS_MAX, 0);
         put(engine, "a");
         EXPECT(engine->ops->flush(engine, false) == Q_OK);
         const uint32_t polls = polls_until(engine, "a");
@@ -50,13 +50,13 @@ TEST(a_flush_nobody_waits_for_is_done_within_so_many_looks)
 
 TEST(a_flush_that_is_waited_for_or_takes_no_time_is_done_at_once)
 {
-    struct engine *engine = sim_engine_new(1, 0, POLLS_MAX);
+    struct engine *engine = sim_engine_new(1, 0, POLLS_MAX, 0);
     put(engine, "a");
     EXPECT(!is_persisted(engine, "a"));
     EXPECT(engine->ops->flush(engine, true) == Q_OK);
     EXPECT(is_persisted(engine, "a"));
     sim_engine_free(engine);
-    engine = sim_engine_new(1, 0, 0);
+    engine = sim_engine_new(1, 0, 0, 0);
     put(engine, "a");
     EXPECT(engine->ops->flush(engine, false) == Q_OK);
     EXPECT(is_persisted(engine, "a"));
@@ -65,7 +65,7 @@ TEST(a_flush_that_is_waited_for_or_takes_no_time_is_done_at_once)
 
 TEST(power_that_fails_during_a_flush_ends_it)
 {
-    struct engine *engine = sim_engine_new(3, 0, POLLS_MAX);
+    struct engine *engine = sim_engine_new(3, 0, POLLS_MAX, 0);
     put(engine, "a");
     EXPECT(engine->ops->flush(engine, false) == Q_OK);
     sim_engine_power_off(engine);

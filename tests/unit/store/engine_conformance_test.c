@@ -1,25 +1,29 @@
-/* store/engine: one suite over both engines, so that what the simulator sees is what RocksDB does.
+/* store/engine: one suite over all engines, so that what the simulator sees is what RocksDB does.
  */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
+#include "server/flush_thread.h"
 #include "store/engine.h"
 #include "store/file.h"
 
-#define ENGINES 2
+#define ENGINES 3 /* Memory, RocksDB, and the table in front of RocksDB. */
 #define KEYS    48
 
 struct subject {
     struct engine *engine;
     struct temporary_directory directory;
     bool is_rocks;
+    struct engine *below; /* Of a table. */
+    struct flush_thread thread;
 };
 
 static void subject_open(struct subject *subject, size_t which)
 {
-    subject->is_rocks = which == 1;
+    subject->is_rocks = which >= 1;
+    subject->below = NULL;
     if (!subject->is_rocks) {
         subject->engine = memory_engine_new();
         return;
@@ -27,11 +31,20 @@ static void subject_open(struct subject *subject, size_t which)
     temporary_directory_make(&subject->directory);
     char error[256];
     REQUIRE(rocks_open(subject->directory.path, &subject->engine, error, sizeof error) == Q_OK);
+    if (which == 2) {
+        const struct table_options options = {.memory_max = (size_t)1 << 20,
+                                              .flusher = flush_thread_init(&subject->thread)};
+        subject->below = subject->engine;
+        subject->engine = table_new(subject->below, &options);
+    }
 }
 
 static void subject_close(struct subject *subject)
 {
     subject->engine->ops->close(subject->engine);
+    if (subject->below != NULL) {
+        subject->below->ops->close(subject->below);
+    }
     if (subject->is_rocks) {
         temporary_directory_remove(&subject->directory);
     }
@@ -385,7 +398,7 @@ TEST(random_batches_agree_with_a_trivial_model)
     for (size_t which = 0; which < ENGINES; which++) {
         struct subject subject;
         subject_open(&subject, which);
-        EXPECT(subject.is_rocks == (which == 1));
+        EXPECT(subject.is_rocks == (which >= 1));
         compare_with_model(subject.engine, 7, 400);
         subject_close(&subject);
     }

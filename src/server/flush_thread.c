@@ -1,0 +1,42 @@
+#include "server/flush_thread.h"
+
+#include "base/check.h"
+
+static void *run(void *context)
+{
+    struct flush_thread *thread = context;
+    thread->result = thread->job(thread->argument);
+    atomic_store(&thread->is_done, true);
+    return NULL;
+}
+
+static void start(void *context, int (*job)(void *argument), void *argument)
+{
+    struct flush_thread *thread = context;
+    thread->job = job;
+    thread->argument = argument;
+    atomic_store(&thread->is_done, false);
+    thread->has_thread = pthread_create(&thread->thread, NULL, run, thread) == 0;
+    if (!thread->has_thread) {
+        (void)run(thread); /* The system has no thread left: slow is better than never. */
+    }
+}
+
+static bool finish(void *context, bool wait, int *out_result)
+{
+    struct flush_thread *thread = context;
+    if (!wait && !atomic_load(&thread->is_done)) {
+        return false;
+    }
+    if (thread->has_thread) {
+        Q_CHECK(pthread_join(thread->thread, NULL) == 0);
+    }
+    *out_result = thread->result;
+    return true;
+}
+
+struct flusher flush_thread_init(struct flush_thread *thread)
+{
+    *thread = (struct flush_thread){.has_thread = false};
+    return (struct flusher){.context = thread, .start = start, .finish = finish};
+}

@@ -1,0 +1,64 @@
+/* Rows in the order of their keys: a B+-tree of two levels, which only grows.
+ *
+ * Leaves and their directory hold the first 16 bytes of each key beside the pointer. Storage keys
+ * differ within those, so a search touches a few cache lines and no row.
+ */
+#ifndef Q_STORE_ROW_ORDER_H
+#define Q_STORE_ROW_ORDER_H
+
+#include "base/bytes.h"
+
+enum row_kind {
+    ROW_VALUE,
+    ROW_TOMBSTONE,
+    ROW_CACHED /* A copy of what the engine below has: never flushed, never in an order. */
+};
+
+/* One version of a key in a memtable. */
+struct row {
+    const struct row *older; /* The version before, if a reader may want it. */
+    uint64_t epoch;          /* Of its memtable when it was written. */
+    uint32_t key_size;
+    uint32_t value_size;
+    uint32_t value_room; /* Invariant: value_size <= value_room. */
+    enum row_kind kind;
+    uint8_t data[]; /* Key, then value. */
+};
+
+static inline struct bytes row_key(const struct row *row)
+{
+    return bytes_of(row->data, row->key_size);
+}
+
+static inline struct bytes row_value(const struct row *row)
+{
+    return bytes_of(row->data + row->key_size, row->value_size);
+}
+
+/* A zeroed struct is empty. Rows are borrowed. */
+struct row_order {
+    struct order_item *firsts;  /* Owned: the first item of each leaf. */
+    struct order_leaf **leaves; /* Owned, each too; none is empty. */
+    size_t leaf_count;
+    size_t leaf_capacity;
+    size_t count; /* Of keys. Positions are valid as long as it stays the same. */
+};
+
+struct order_position {
+    size_t leaf;
+    size_t item;
+};
+
+void row_order_deinit(struct row_order *order);
+/* Adds the row, or puts it in the place of the one with its key. Cannot fail. */
+void row_order_put(struct row_order *order, const struct row *row);
+/* The position of the first key that is not below `key`. */
+struct order_position row_order_seek(const struct row_order *order, struct bytes key);
+/* NULL at the end. */
+const struct row *row_order_at(const struct row_order *order, struct order_position position);
+/* Not at the end. */
+struct order_position row_order_next(const struct row_order *order, struct order_position position);
+/* Bytes of memory, without the rows. */
+size_t row_order_size(const struct row_order *order);
+
+#endif

@@ -1,0 +1,297 @@
+#include "store/table.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "store/table_view.h"
+
+/* A layer is sealed when it has this part of the memory. */
+#define SHARES 4
+/* With less a layer would be full before its first row. */
+#define SHARE_MIN 4096
+/* Of a layer's share, for each key that its hash is prepared for: the hash takes a third at most.
+ */
+#define KEY_SHARE_SIZE 128
+
+_Static_assert(SHARES <= TABLE_LAYERS_MAX, "unflushed layers cannot be evicted");
+
+struct table {
+    struct engine engine; /* First, so that a struct engine is a struct table. */
+    struct engine *below;
+    struct table_options options;
+    struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
+    size_t layer_count;
+    size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
+    struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
+    bool wants_flush;          /* Of the active one, as soon as the flusher is free. */
+    int failure;
+    struct table_stats stats;
+};
+
+static struct table *table_of(struct engine *engine)
+{
+    return (struct table *)(void *)engine;
+}
+
+/* ---- layers ---- */
+
+static size_t share_of(const struct table *table)
+{
+    const size_t share = table->options.memory_max / SHARES;
+    return share > SHARE_MIN ? share : SHARE_MIN;
+}
+
+static size_t memory_of(const struct table *table)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < table->layer_count; i++) {
+        size += memtable_size(table->layers[i]);
+    }
+    return size;
+}
+
+/* Drops flushed layers until another one has room. */
+static void evict(struct table *table)
+{
+    /* A full layer is a little over its share, which is not worth a whole one. */
+    const size_t kept_max = (SHARES - 1) * share_of(table) + share_of(table) / 8;
+    while (table->layer_count > 1 + table->sealed_count &&
+           (table->layer_count == TABLE_LAYERS_MAX || memory_of(table) > kept_max)) {
+        memtable_release(table->layers[--table->layer_count]);
+    }
+}
+
+static bool may_seal(const struct table *table)
+{
+    return table->sealed_count + 1 < SHARES;
+}
+
+static void seal(struct table *table)
+{
+    Q_CHECK(may_seal(table));
+    evict(table);
+    /* The next stretch of time is likely to be like the last: its hash need not grow in steps. */
+    const size_t last = memtable_key_count(table->layers[0]);
+    const size_t most = share_of(table) / KEY_SHARE_SIZE;
+    memmove(&table->layers[1], &table->layers[0], table->layer_count * sizeof(struct memtable *));
+    table->layers[0] = memtable_new(last < most ? last : most, table->options.hash_seed);
+    table->layer_count++;
+    table->sealed_count++;
+    table->wants_flush = false;
+}
+
+static bool is_full(const struct table *table)
+{
+    return memtable_size(table->layers[0]) >= share_of(table);
+}
+
+/* ---- flushing ---- */
+
+/* The flusher's job. */
+static int flush_layer(void *argument)
+{
+    const struct table *table = argument;
+    if (!memtable_is_dirty(table->flushing)) {
+        return Q_OK;
+    }
+    const int err = memtable_copy_to(table->flushing, table->below);
+    return err == Q_OK ? table->below->ops->flush(table->below, true) : err;
+}
+
+/* Takes note of a job that has ended (`wait` until it has), seals what is due and may be, and
+ * starts the next job. Returns the failure of any flush so far. */
+static int advance(struct table *table, bool wait)
+{
+    const struct flusher *flusher = &table->options.flusher;
+    if (table->flushing != NULL && flusher->finish(flusher->context, wait, &table->failure)) {
+        table->flushing = NULL;
+        table->sealed_count -= table->failure == Q_OK;
+        table->stats.flushes++;
+    }
+    if (table->failure != Q_OK) {
+        return table->failure;
+    }
+    if ((is_full(table) && may_seal(table)) || (table->wants_flush && table->sealed_count == 0)) {
+        seal(table);
+    }
+    if (table->flushing == NULL && table->sealed_count > 0) {
+        table->flushing = table->layers[Q_PLANT(TABLEORDER) ? 1 : table->sealed_count];
+        flusher->start(flusher->context, flush_layer, table);
+    }
+    return Q_OK;
+}
+
+static int table_flush(struct engine *engine, bool wait)
+{
+    struct table *table = table_of(engine);
+    table->wants_flush = memtable_is_dirty(table->layers[0]);
+    int err = advance(table, false);
+    while (wait && err == Q_OK && table->flushing != NULL) {
+        err = advance(table, true);
+    }
+    return err;
+}
+
+static int table_write(struct engine *engine,
+                       const struct engine_operation *operations,
+                       size_t count)
+{
+    struct table *table = table_of(engine);
+    int err = advance(table, false);
+    if (err == Q_OK && is_full(table)) {
+        table->stats.stalls++;
+        err = advance(table, true);
+    }
+    if (err == Q_OK) {
+        memtable_write(table->layers[0], operations, count);
+    }
+    return err;
+}
+
+/* ---- reading ---- */
+
+static struct engine_value pin(struct memtable *layer, const struct row *row)
+{
+    (void)memtable_hold(layer);
+    return (struct engine_value){.bytes = row_value(row), .pin = layer};
+}
+
+/* Turns a value of the engine below into one of ours: cached, or in a layer that goes with it. */
+static void take_over(struct table *table, struct bytes key, struct engine_value *value, bool keep)
+{
+    struct memtable *layer = keep ? table->layers[0] : memtable_new(1, 0);
+    const struct row *row = memtable_cache(layer, key, value->bytes);
+    engine_value_release(table->below, value);
+    *value = pin(layer, row);
+    if (!keep) {
+        memtable_release(layer);
+    }
+}
+
+static int table_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    struct table *table = table_of(engine);
+    for (size_t i = 0; i < table->layer_count; i++) {
+        const struct row *row = NULL;
+        if (!memtable_get(table->layers[i], key, &row)) {
+            continue;
+        }
+        table->stats.hits++;
+        if (row == NULL) {
+            return Q_ENOTFOUND;
+        }
+        *out_value = pin(table->layers[i], row);
+        return Q_OK;
+    }
+    table->stats.misses++;
+    const int err = engine_get(table->below, key, out_value);
+    if (err == Q_OK) {
+        (void)advance(table, false); /* What can be read is right, whatever became of a flush. */
+        take_over(table, key, out_value, !is_full(table));
+    }
+    return err;
+}
+
+static int table_get_persisted(struct engine *engine,
+                               struct bytes key,
+                               struct engine_value *out_value)
+{
+    struct table *table = table_of(engine);
+    int err = advance(table, false);
+    if (err == Q_OK) {
+        err = table->below->ops->get_persisted(table->below, key, out_value);
+    }
+    if (err == Q_OK) {
+        take_over(table, key, out_value, false);
+    }
+    return err;
+}
+
+static void table_value_release(struct engine_value *value)
+{
+    if (value->pin != NULL) {
+        memtable_release(value->pin);
+    }
+    *value = (struct engine_value){.pin = NULL};
+}
+
+static struct engine_snapshot *new_snapshot(struct engine *engine)
+{
+    const struct table *table = table_of(engine);
+    return table_snapshot_new(table->below, table->layers, 1 + table->sealed_count);
+}
+
+static void free_snapshot(struct engine *engine, struct engine_snapshot *snapshot)
+{
+    (void)engine;
+    table_snapshot_free(snapshot);
+}
+
+static struct engine_iterator *new_iterator(struct engine *engine,
+                                            struct engine_snapshot *snapshot,
+                                            struct bytes from,
+                                            struct bytes to)
+{
+    struct engine_snapshot *own = snapshot == NULL ? new_snapshot(engine) : NULL;
+    struct engine_iterator *iterator = table_iterator_new(own != NULL ? own : snapshot, from, to);
+    table_snapshot_free(own);
+    return iterator;
+}
+
+/* ---- life ---- */
+
+static const char *table_error_text(const struct engine *engine)
+{
+    const struct engine *below = ((const struct table *)(const void *)engine)->below;
+    return below->ops->error_text(below);
+}
+
+static void table_close(struct engine *engine)
+{
+    struct table *table = table_of(engine);
+    const struct flusher *flusher = &table->options.flusher;
+    if (table->flushing != NULL) {
+        (void)flusher->finish(flusher->context, true, &table->failure);
+    }
+    for (size_t i = 0; i < table->layer_count; i++) {
+        memtable_release(table->layers[i]);
+    }
+    heap_free(table);
+}
+
+struct engine *table_new(struct engine *below, const struct table_options *options)
+{
+    static const struct engine_ops ops = {
+        .get = table_get,
+        .value_release = table_value_release,
+        .write = table_write,
+        .get_persisted = table_get_persisted,
+        .flush = table_flush,
+        .snapshot_new = new_snapshot,
+        .snapshot_free = free_snapshot,
+        .iterator_new = new_iterator,
+        .iterator_next = table_iterator_next,
+        .iterator_key = table_iterator_key,
+        .iterator_value = table_iterator_value,
+        .iterator_error = table_iterator_error,
+        .iterator_free = table_iterator_free,
+        .error_text = table_error_text,
+        .close = table_close,
+    };
+    struct table *table = heap_alloc(sizeof *table);
+    table->engine.ops = &ops;
+    table->below = below;
+    table->options = *options;
+    table->layers[0] = memtable_new(0, options->hash_seed);
+    table->layer_count = 1;
+    return &table->engine;
+}
+
+struct table_stats table_stats(const struct engine *engine)
+{
+    const struct table *table = (const void *)engine;
+    struct table_stats stats = table->stats;
+    stats.memory = memory_of(table);
+    return stats;
+}

@@ -1,0 +1,51 @@
+/* The in-memory table: an engine in front of a slower one, so that requests do not wait for that.
+ *
+ * DESIGN (docs/decisions/0035-a-table-in-front-of-rocksdb.md)
+ *
+ *     active | sealed, oldest being flushed | flushed, kept for reads | the engine below
+ *     <- newer                  layers (store/memtable.h)
+ *
+ * Writes go to the active layer. When that has a quarter of the memory, or a flush is asked for, it
+ * is sealed between two batches, and the flusher writes it below as one sorted batch: so what is
+ * persistent is still a prefix of the batches, and a key that was written a thousand times is
+ * written below once. A read asks the layers from the newest on; what it finds only below is cached
+ * in the active one. Eviction drops the oldest flushed layer as a whole.
+ *
+ * When all memory is in layers that are not flushed yet, a write waits for the flusher. A flush
+ * that has failed is final: every later write and flush says so.
+ */
+#ifndef Q_STORE_TABLE_H
+#define Q_STORE_TABLE_H
+
+#include "store/engine.h"
+
+/* Runs one job at a time away from the table's owner: a thread, or the simulator when it likes. */
+struct flusher {
+    void *context;
+    void (*start)(void *context, int (*job)(void *argument), void *argument);
+    /* True once, with its result, when the job has ended; `wait` until it has. */
+    bool (*finish)(void *context, bool wait, int *out_result);
+};
+
+struct table_options {
+    /* Bytes of all layers. Each may exceed its quarter by one batch, and an open snapshot or
+     * iterator keeps those alive that were not flushed when it was made. */
+    size_t memory_max;
+    uint64_t hash_seed; /* Secret, so that no client can choose keys that collide. */
+    struct flusher flusher;
+};
+
+struct table_stats {
+    size_t memory;    /* Bytes. */
+    uint64_t hits;    /* Reads that a layer answered, ... */
+    uint64_t misses;  /* ... and those that went below. */
+    uint64_t flushes; /* Of layers. */
+    uint64_t stalls;  /* Writes that waited for the flusher. */
+};
+
+/* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
+ * table waits for the job under way and drops what is not flushed. */
+struct engine *table_new(struct engine *below, const struct table_options *options);
+struct table_stats table_stats(const struct engine *engine);
+
+#endif

@@ -1,0 +1,92 @@
+/* core/raft/collect: which appends wait for company, and that none waits for long. */
+#include "harness/raft_one.h"
+
+#define LINGER_MS 3
+
+/* A leader of three that has just sent one entry to both followers, and synced it. */
+static raft_index start_busy(struct one *one)
+{
+    one_start_empty(one, 3);
+    one_win_and_settle(one);
+    one->raft.config.linger_ms = LINGER_MS;
+    const raft_index index = one_propose(one, 10);
+    one_collect(one);
+    one_persist(one);
+    REQUIRE(one_sent(one, RAFT_MSG_APPEND, 2, 0) != NULL);
+    REQUIRE(one_sent(one, RAFT_MSG_APPEND, 3, 0) != NULL);
+    return index;
+}
+
+/* Of the append to a follower in the last collect; -1 = there was none. */
+static int entries_to(const struct one *one, node_id to)
+{
+    const struct raft_effect *sent = one_sent(one, RAFT_MSG_APPEND, to, 0);
+    return sent != NULL ? (int)sent->message.entry_count : -1;
+}
+
+TEST(entries_gather_until_the_follower_has_answered_or_the_time_is_up)
+{
+    static struct one one;
+    const raft_index index = start_busy(&one);
+    for (int i = 0; i < 5; i++) {
+        (void)one_propose(&one, 10);
+        one_collect(&one);
+        EXPECT(entries_to(&one, 2) == -1 && entries_to(&one, 3) == -1);
+    }
+    one_ack(&one, 2, index);
+    one_collect(&one);
+    EXPECT(entries_to(&one, 2) == 5 && entries_to(&one, 3) == -1);
+    EXPECT(raft_next_deadline(&one.raft) == one.now_ms + LINGER_MS);
+    one_advance(&one, LINGER_MS);
+    one_collect(&one);
+    EXPECT(entries_to(&one, 3) == 5);
+}
+
+TEST(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along)
+{
+    static struct one one;
+    const raft_index index = start_busy(&one);
+    one_ack(&one, 2, index);
+    one_collect(&one);
+    EXPECT(one.raft.commit_index == index && entries_to(&one, 2) == -1);
+    EXPECT(raft_next_deadline(&one.raft) == one.now_ms + LINGER_MS);
+    one_advance(&one, LINGER_MS);
+    one_collect(&one);
+    EXPECT(entries_to(&one, 2) == 0 && entries_to(&one, 3) == 0);
+    EXPECT(raft_next_deadline(&one.raft) > one.now_ms + LINGER_MS);
+}
+
+TEST(a_spare_follower_waits_and_takes_over_when_the_fast_one_falls_silent)
+{
+    static struct one one;
+    const raft_index first = start_busy(&one);
+    one_ack(&one, 2, first);
+    one_ack(&one, 3, first);
+    const raft_index second = one_propose(&one, 10);
+    one_collect(&one);
+    one_persist(&one);
+    EXPECT(entries_to(&one, 2) == 1 && entries_to(&one, 3) == -1);
+    one_advance(&one, LINGER_MS);
+    one_collect(&one);
+    EXPECT(entries_to(&one, 3) == 1);
+    one_ack(&one, 3, second);
+    (void)one_propose(&one, 10);
+    one_collect(&one);
+    EXPECT(one.raft.commit_index == second && entries_to(&one, 3) == 1);
+}
+
+TEST(a_backlog_of_several_messages_leaves_together)
+{
+    static struct one one;
+    one_ack(&one, 2, start_busy(&one));
+    for (int i = 0; i < 3; i++) {
+        (void)one_propose(&one, 900);
+    }
+    one_collect(&one);
+    EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 2) != NULL);
+}
+
+TEST_MAIN(CASE(entries_gather_until_the_follower_has_answered_or_the_time_is_up),
+          CASE(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along),
+          CASE(a_spare_follower_waits_and_takes_over_when_the_fast_one_falls_silent),
+          CASE(a_backlog_of_several_messages_leaves_together))

@@ -1,0 +1,259 @@
+/* store/table, with its layers and views: against a plain engine that gets the same batches. */
+#include "base/err.h"
+#include "base/prng.h"
+#include "harness/plant_env.h"
+#include "harness/temporary_directory.h"
+#include "harness/test.h"
+#include "server/flush_thread.h"
+#include "store/table.h"
+
+#include <stdio.h>
+
+#define MEMORY    ((size_t)128 * 1024)
+#define KEYS      1500
+#define KEY_SIZE  32
+#define BATCH_MAX 20
+
+/* A table over a memory engine whose flusher works only when it is let, or waited for. */
+struct bench {
+    struct engine *below;
+    struct engine *table;
+    int (*job)(void *argument);
+    void *argument;
+    bool may_flush;
+    int disk_error;
+};
+
+static void start(void *context, int (*job)(void *argument), void *argument)
+{
+    struct bench *bench = context;
+    REQUIRE(bench->job == NULL);
+    bench->job = job;
+    bench->argument = argument;
+}
+
+static bool finish(void *context, bool wait, int *out_result)
+{
+    struct bench *bench = context;
+    if (!wait && !bench->may_flush) {
+        return false;
+    }
+    *out_result = bench->disk_error != Q_OK ? bench->disk_error : bench->job(bench->argument);
+    bench->job = NULL;
+    return true;
+}
+
+static void bench_open(struct bench *bench)
+{
+    *bench = (struct bench){.below = memory_engine_new()};
+    const struct table_options options = {.memory_max = MEMORY, .flusher = {bench, start, finish}};
+    bench->table = table_new(bench->below, &options);
+}
+
+static void bench_close(struct bench *bench)
+{
+    bench->table->ops->close(bench->table);
+    bench->below->ops->close(bench->below);
+}
+
+/* In the order of their numbers. The upper half differ only behind what the order keeps at hand. */
+static struct bytes key_of(uint64_t number, char memory[KEY_SIZE])
+{
+    (void)snprintf(memory, KEY_SIZE, "%s%05u", number < KEYS / 2 ? "" : "the same beginning ",
+                   (unsigned)number);
+    return bytes_of_text(memory);
+}
+
+static int put(struct engine *engine, uint64_t number, uint64_t value)
+{
+    char key[KEY_SIZE];
+    const struct engine_operation operation = {ENGINE_PUT, key_of(number, key),
+                                               bytes_of(&value, sizeof value)};
+    return engine->ops->write(engine, &operation, 1);
+}
+
+/* 0 = there is none. */
+static uint64_t get(struct engine *engine, uint64_t number)
+{
+    char key[KEY_SIZE];
+    struct engine_value value;
+    uint64_t found = 0;
+    if (engine_get(engine, key_of(number, key), &value) == Q_OK) {
+        memcpy(&found, value.bytes.data, sizeof found);
+        engine_value_release(engine, &value);
+    }
+    return found;
+}
+
+static void write_random(struct prng *prng, struct engine *const pair[2])
+{
+    struct engine_operation operations[BATCH_MAX];
+    char keys[BATCH_MAX][2][KEY_SIZE];
+    uint64_t values[BATCH_MAX][6] = {{0}};
+    const size_t count = (size_t)prng_between(prng, 1, BATCH_MAX);
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t number = prng_below(prng, prng_chance(prng, 1, 3) ? 40 : KEYS);
+        const uint64_t dice = prng_below(prng, 100);
+        values[i][0] = prng_next(prng);
+        operations[i] = (struct engine_operation){
+            dice < 85 ? ENGINE_PUT : ENGINE_DELETE, key_of(number, keys[i][0]),
+            bytes_of(values[i], (size_t)prng_between(prng, 8, sizeof values[i]))};
+        if (dice >= 97) {
+            operations[i].kind = ENGINE_DELETE_RANGE;
+            operations[i].value = key_of(number + prng_below(prng, 30), keys[i][1]);
+        }
+    }
+    for (size_t i = 0; i < 2; i++) {
+        REQUIRE(pair[i]->ops->write(pair[i], operations, count) == Q_OK);
+    }
+}
+
+/* False at the end of both. */
+static bool step_alike(struct engine *const pair[2], struct engine_iterator *const at[2])
+{
+    const struct engine_ops *a = pair[0]->ops;
+    const struct engine_ops *b = pair[1]->ops;
+    const bool has_more = a->iterator_next(at[0]);
+    REQUIRE(has_more == b->iterator_next(at[1]));
+    REQUIRE(!has_more || bytes_equal(a->iterator_key(at[0]), b->iterator_key(at[1])));
+    REQUIRE(!has_more || bytes_equal(a->iterator_value(at[0]), b->iterator_value(at[1])));
+    return has_more;
+}
+
+/* One scan, of a snapshot or not, with writes and reads between its steps. */
+static void scan_while_writing(struct prng *prng, struct engine *const pair[2])
+{
+    char from[KEY_SIZE];
+    char to[KEY_SIZE];
+    const uint64_t first = prng_chance(prng, 1, 3) ? 0 : prng_below(prng, KEYS);
+    struct engine_snapshot *snapshots[2] = {NULL, NULL};
+    struct engine_iterator *at[2];
+    for (size_t i = prng_chance(prng, 1, 2) ? 0 : 2; i < 2; i++) {
+        snapshots[i] = pair[i]->ops->snapshot_new(pair[i]);
+    }
+    for (size_t i = 0; i < 10; i++) {
+        write_random(prng, pair);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        at[i] = pair[i]->ops->iterator_new(pair[i], snapshots[i], key_of(first, from),
+                                           key_of(first + 200, to));
+    }
+    while (step_alike(pair, at)) {
+        const uint64_t number = prng_below(prng, KEYS);
+        REQUIRE(get(pair[0], number) == get(pair[1], number));
+        if (prng_chance(prng, 1, 5)) {
+            write_random(prng, pair);
+        }
+    }
+    for (size_t i = 0; i < 2; i++) {
+        pair[i]->ops->iterator_free(at[i]);
+        pair[i]->ops->snapshot_free(pair[i], snapshots[i]);
+        REQUIRE(pair[i]->ops->flush(pair[i], false) == Q_OK);
+    }
+}
+
+TEST(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is)
+{
+    struct bench bench;
+    bench_open(&bench);
+    struct engine *const pair[2] = {bench.table, memory_engine_new()};
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (size_t round = 0; round < 200; round++) {
+        bench.may_flush = prng_chance(&prng, 1, 3);
+        scan_while_writing(&prng, pair);
+    }
+    const struct table_stats stats = table_stats(bench.table);
+    EXPECT(stats.stalls > 0 && stats.hits > 0 && stats.misses > 0);
+    pair[1]->ops->close(pair[1]);
+    bench_close(&bench);
+}
+
+TEST(they_are_so_over_rocksdb_with_a_thread_that_flushes)
+{
+    struct temporary_directory directory;
+    temporary_directory_make(&directory);
+    struct engine *rocks = NULL;
+    char error[256];
+    REQUIRE(rocks_open(directory.path, &rocks, error, sizeof error) == Q_OK);
+    struct flush_thread thread;
+    const struct table_options options = {.memory_max = MEMORY,
+                                          .flusher = flush_thread_init(&thread)};
+    struct engine *const pair[2] = {table_new(rocks, &options), memory_engine_new()};
+    struct prng prng;
+    prng_init(&prng, 2);
+    for (size_t round = 0; round < 40; round++) {
+        scan_while_writing(&prng, pair);
+    }
+    EXPECT(table_stats(pair[0]).flushes > 10);
+    pair[0]->ops->close(pair[0]);
+    pair[1]->ops->close(pair[1]);
+    rocks->ops->close(rocks);
+    temporary_directory_remove(&directory);
+}
+
+TEST(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded)
+{
+    struct bench bench;
+    bench_open(&bench);
+    uint64_t below = 0;
+    for (uint64_t i = 0; i < 10000; i++) {
+        REQUIRE(put(bench.table, i, 1) == Q_OK);
+        REQUIRE(table_stats(bench.table).memory < MEMORY + MEMORY / 4);
+    }
+    for (uint64_t i = 0; i < 10000; i++) {
+        REQUIRE(get(bench.below, i) == 0 || below++ == i);
+    }
+    EXPECT(below > 8000 && below < 10000);
+    bench_close(&bench);
+}
+
+TEST(a_key_that_is_written_again_takes_no_more_memory)
+{
+    struct bench bench;
+    bench_open(&bench);
+    EXPECT(put(bench.table, 7, 1) == Q_OK);
+    const size_t memory = table_stats(bench.table).memory;
+    for (uint64_t i = 1; i < 10000; i++) {
+        REQUIRE(put(bench.table, 7, get(bench.table, 7) + 1) == Q_OK);
+    }
+    EXPECT(get(bench.table, 7) == 10000 && table_stats(bench.table).memory == memory);
+    bench_close(&bench);
+}
+
+TEST(what_was_read_from_below_is_cached_until_its_range_is_deleted)
+{
+    struct bench bench;
+    bench_open(&bench);
+    EXPECT(put(bench.below, 7, 1) == Q_OK);
+    EXPECT(get(bench.table, 7) == 1);
+    EXPECT(get(bench.table, 7) == 1 && table_stats(bench.table).misses == 1);
+    const struct engine_operation all = {ENGINE_DELETE_RANGE, bytes_of_text("0"),
+                                         bytes_of_text("1")};
+    EXPECT(bench.table->ops->write(bench.table, &all, 1) == Q_OK);
+    EXPECT(get(bench.table, 7) == 0);
+    bench_close(&bench);
+}
+
+TEST(a_failed_flush_is_final_and_loses_nothing_that_can_be_read)
+{
+    struct bench bench;
+    bench_open(&bench);
+    struct engine *table = bench.table;
+    struct engine_value value;
+    EXPECT(put(table, 7, 1) == Q_OK);
+    bench.disk_error = Q_ENOSPC;
+    EXPECT(table->ops->flush(table, true) == Q_ENOSPC);
+    bench.disk_error = Q_OK;
+    EXPECT(put(table, 8, 1) == Q_ENOSPC && table->ops->flush(table, true) == Q_ENOSPC);
+    EXPECT(table->ops->get_persisted(table, bytes_of_text("k"), &value) == Q_ENOSPC);
+    EXPECT(get(table, 7) == 1 && get(table, 8) == 0 && get(bench.below, 7) == 0);
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
+          CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes),
+          CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
+          CASE(a_key_that_is_written_again_takes_no_more_memory),
+          CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),
+          CASE(a_failed_flush_is_final_and_loses_nothing_that_can_be_read))
