@@ -336,12 +336,12 @@ def random_commands():
 def vanish():
     for connection in servers.values():
         before = connection.ok("DBSIZE")
-        connection.ok("SET", "gone:1", "v", "PX", "150")
+        connection.ok("SET", "gone:1", "v", "PX", "1000")
         connection.ok("RPUSH", "gone:2", "a", "b")
-        connection.ok("PEXPIRE", "gone:2", "150")
+        connection.ok("PEXPIRE", "gone:2", "1000")
         connection.ok("SET", "gone:3", "v", "PX", "100000")
         equal(connection.ok("DBSIZE"), before + 3)
-        expect(0 < connection.ok("PTTL", "gone:1") <= 150)
+        expect(0 < connection.ok("PTTL", "gone:1") <= 1000)
         # No reply shows the key later than its time by more than a turn.
         wait_until(lambda c=connection: c.ok("EXISTS", "gone:1", "gone:2") == 0, IO_LIMIT_S, "gone")
         equal(connection.ok("GET", "gone:1"), None)

@@ -128,7 +128,8 @@ def killed_node():
     victim = leader % 3 + 1
     before = dev.pid_of(victim)
     os.kill(before, signal.SIGKILL)
-    equal(cli(leader, "set", "while-away", "written"), "OK")
+    # The victim leads other shards, maybe that of this key: the first try may end in doubt.
+    equal(settled(dev.resp(leader), "SET", "while-away", "written"), "OK")
 
     def back():
         return dev.pid_of(victim) != before and dev.is_ready(victim)

@@ -138,8 +138,12 @@ def cache():
                 read({key for key, _ in changes})
             stop.set()
             thread.join()
-            read({key for key, _ in follow(connection, position, "c", count=10000)[1]})
-            equal(copy, {key: connection.ok("GET", key) for key in connection.ok("KEYS", "c*")})
+            final = {key: connection.ok("GET", key) for key in connection.ok("KEYS", "c*")}
+
+            def has_caught_up():  # The replica that tells of changes may be a moment behind.
+                read({key for key, _ in follow(connection, position, "c", count=10000)[1]})
+                return copy == final
+            wait_until(has_caught_up, 10, "the copy is what the store has")
     finally:
         stop.set()
 
