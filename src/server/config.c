@@ -70,7 +70,7 @@ static const struct option_spec specs[] = {
      "a shard idle for so long sends no heartbeats; 0: never", 0, 600000, NULL},
     {"linger-ms", OPTION_NUMBER, false, "3",
      "how long writes may be gathered for a replica that is busy with earlier ones, or that nobody "
-     "waits for; 0: they are sent at once",
+     "waits for; 0: they are sent at once, as always in a profile",
      0, 20, NULL},
     {"request-timeout-ms", OPTION_NUMBER, false, "5000",
      "how long a request may wait for a leader or a majority", 10, 600000, NULL},
@@ -383,6 +383,7 @@ static bool read_profile_ports(const struct options *options,
     config->node.own = start->own_keyspace;
     config->partition_size = start->partition_size;
     config->starts_over = profile->starts_over;
+    config->node.linger_ms = 0; /* Its clients were written for replicas that follow at once. */
     if (profile->tune != NULL) {
         profile->tune(&config->node);
     }

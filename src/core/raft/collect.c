@@ -163,6 +163,22 @@ bool raft_append_lingers(const struct raft *raft, const struct raft_progress *pr
            raft_configuration_has_voter(&raft->configuration, raft->config.self);
 }
 
+/* Company is expected when entries come in close succession: a lone write is known everywhere at
+ * once. The rest of what did not fit into one message has company enough. */
+static void plan_lingering(const struct raft *raft,
+                           struct raft_progress *progress,
+                           const struct raft_effect *append)
+{
+    const uint64_t linger_ms = raft->config.linger_ms;
+    const bool has_entries = append->message.entry_count > 0;
+    const bool is_busy = has_entries && raft->now_ms < progress->entries_sent_at_ms + 2 * linger_ms;
+    const bool is_cut = append->last < raft->log.last_index;
+    progress->linger_until_ms = is_busy && !is_cut ? raft->now_ms + linger_ms : 0;
+    if (has_entries) {
+        progress->entries_sent_at_ms = raft->now_ms;
+    }
+}
+
 static bool append_is_due(const struct raft *raft, const struct raft_progress *progress)
 {
     switch (progress->state) {
@@ -226,9 +242,7 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
     effect->first = prev_index + 1;
     effect->last = last;
     progress->append_wanted = false;
-    /* The rest of what did not fit has company enough. */
-    progress->linger_until_ms =
-        last < raft->log.last_index ? 0 : raft->now_ms + raft->config.linger_ms;
+    plan_lingering(raft, progress, effect);
     progress->commit_sent = raft->commit_index < last ? raft->commit_index : last;
     if (progress->state == RAFT_PROBE) {
         progress->probe_sent = true;

@@ -47,11 +47,12 @@ struct raft_progress {
     raft_index session;
     raft_index match_index;
     raft_index next_index;
-    raft_index snapshot_index; /* In RAFT_SNAPSHOT: index of the snapshot being sent. */
-    raft_index commit_sent;    /* Largest commit index told to it by an append. */
-    uint64_t read_acked;       /* Largest ReadIndex context it confirmed in this term. */
-    uint64_t heard_at_ms;      /* Last message from it; 0 = never. For status. */
-    uint64_t linger_until_ms;  /* Until then the next append may wait. */
+    raft_index snapshot_index;   /* In RAFT_SNAPSHOT: index of the snapshot being sent. */
+    raft_index commit_sent;      /* Largest commit index told to it by an append. */
+    uint64_t read_acked;         /* Largest ReadIndex context it confirmed in this term. */
+    uint64_t heard_at_ms;        /* Last message from it; 0 = never. For status. */
+    uint64_t entries_sent_at_ms; /* Last append that had any. */
+    uint64_t linger_until_ms;    /* Until then the next append may wait. */
     struct raft_flight flights[RAFT_WINDOW_RECORDS]; /* A ring, oldest first. */
     size_t inflight_bytes;
     uint32_t inflight_count; /* Messages. */

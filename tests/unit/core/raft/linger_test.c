@@ -86,7 +86,21 @@ TEST(a_backlog_of_several_messages_leaves_together)
     EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 2) != NULL);
 }
 
-TEST_MAIN(CASE(entries_gather_until_the_follower_has_answered_or_the_time_is_up),
+TEST(the_commit_of_a_lone_write_is_told_at_once)
+{
+    static struct one one;
+    one_ack(&one, 2, start_busy(&one));
+    one_advance(&one, (uint64_t)2 * LINGER_MS);
+    const raft_index lone = one_propose(&one, 10);
+    one_collect(&one);
+    one_persist(&one);
+    one_ack(&one, 2, lone);
+    one_collect(&one);
+    EXPECT(entries_to(&one, 2) == 0 && entries_to(&one, 3) == 0);
+}
+
+TEST_MAIN(CASE(the_commit_of_a_lone_write_is_told_at_once),
+          CASE(entries_gather_until_the_follower_has_answered_or_the_time_is_up),
           CASE(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along),
           CASE(a_spare_follower_waits_and_takes_over_when_the_fast_one_falls_silent),
           CASE(a_backlog_of_several_messages_leaves_together))
