@@ -96,10 +96,10 @@ chaos: ## real processes under kill -9, power cuts and disk errors, at full leng
 	@QUORATE_CHAOS=full $(PYTHON) scripts/run_tests.py --suite chaos
 
 .PHONY: bench
-bench: ## throughput and latency beside redis-server and etcd
+bench: ## the report beside etcd, redis-server and the floor, into build/bench (ARGS=--help)
 	@scripts/install_deps.sh bench
-	@scripts/build.sh release quorate tools
-	@$(PYTHON) tests/bench/bench.py
+	@scripts/build.sh release quorate loadgen floor scale
+	@$(PYTHON) tests/bench/bench.py $(ARGS)
 
 .PHONY: bench-idle
 bench-idle: ## what idle shards cost: CPU, messages and memory of three nodes with 1 and 1,000

@@ -22,7 +22,9 @@ test_packages=(
     strace iproute2 e2fsprogs util-linux mount procps
     podman runc netavark aardvark-dns iptables mmdebstrap python3-yaml
 )
-bench_packages=(redis-server redis-tools etcd-server etcd-client python3 procps)
+bench_packages=(
+    redis-server redis-tools etcd-server etcd-client python3 python3-matplotlib procps libcmocka-dev
+)
 cover_packages=(libcmocka-dev gcovr python3)
 
 usage() {

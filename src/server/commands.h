@@ -28,6 +28,13 @@ int shell_main(int argc, char *const *argv, char *const *environment);
 int completion_main(int argc, char *const *argv, char *const *environment);
 int manual_main(int argc, char *const *argv, char *const *environment);
 int bench_main(int argc, char *const *argv, char *const *environment);
+int bench_replicas_main(int argc, char *const *argv, char *const *environment);
+/* `quorate bench` in any protocol. */
+struct load_protocol;
+int bench_load_main(const struct load_protocol *protocol,
+                    int argc,
+                    char *const *argv,
+                    char *const *environment);
 
 /* Their settings; those of serve are in server/config.h. */
 extern const struct option_table dev_options;
@@ -52,6 +59,7 @@ extern const struct option_table completion_options;
 extern const struct option_table manual_options;
 extern const struct option_table shell_options;
 extern const struct option_table bench_options;
+extern const struct subcommands bench_command;
 
 /* Writes docs/reference/configuration.md. */
 void options_write_reference(FILE *out);

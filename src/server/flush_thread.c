@@ -17,7 +17,9 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     thread->argument = argument;
     atomic_store(&thread->is_done, false);
     thread->has_thread = pthread_create(&thread->thread, NULL, run, thread) == 0;
-    if (!thread->has_thread) {
+    if (thread->has_thread) {
+        (void)pthread_setname_np(thread->thread, "flush"); /* For top, perf and `make bench`. */
+    } else {
         (void)run(thread); /* The system has no thread left: slow is better than never. */
     }
 }

@@ -147,6 +147,8 @@ static pid_t add_follower(struct server *server,
     const pid_t pid = fork();
     must(pid >= 0, "fork");
     if (pid == 0) {
+        /* Linux may share processors out by session, and other systems' nodes have one each. */
+        must(setsid() >= 0, "setsid");
         follow(fd, log);
     }
     must(close(fd) == 0 && close(log.fd) == 0, "close");

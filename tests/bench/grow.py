@@ -13,15 +13,14 @@ import argparse
 import json
 import os
 import pathlib
-import re
-import subprocess
 import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-from harness import QUORATE, Serve, http_get, resp, run, wait_until  # noqa: E402
-from bench import LOADGEN, machine  # noqa: E402
+from harness import QUORATE, Serve, expect, http_get, resp, run, wait_until  # noqa: E402
+from generator import LOADGEN, Load  # noqa: E402
+from probes import machine  # noqa: E402
 from restart import fill  # noqa: E402
 
 FOUNDERS = (1, 2, 3)
@@ -30,22 +29,9 @@ LIMIT_S = 600
 KEY_SIZE, VALUE_SIZE = 16, 128
 
 
-def begin_load(cluster, keys, seconds):
-    ports = ",".join(str(cluster.resp(node)) for node in FOUNDERS)
-    command = [LOADGEN, "--protocol", "resp", "--port", ports, "--op", "set", "--clients", 8,
-               "--seconds", seconds, "--keys", keys, "--value-size", VALUE_SIZE]
-    return subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE, text=True)
-
-
-def figures(load):
-    out, _ = load.communicate(timeout=LIMIT_S)
-    return {name: float(value) for name, value in re.findall(r"(\w+)=([\d.]+)", out)}
-
-
 def map_of(cluster):
     status, _, body = http_get(cluster.http(1), "/v1/cluster")
-    if status != 200:
-        raise SystemExit(f"grow: /v1/cluster: {status} {body}")
+    expect(status == 200, f"/v1/cluster: {status} {body}")
     return json.loads(body)
 
 
@@ -92,12 +78,12 @@ def share(pauses, before, limit_ms):
 
 def measure(cluster, keys, seconds, change):
     """How long the change takes, and what eight clients see while it is under way."""
-    load = begin_load(cluster, keys, seconds)
-    time.sleep(seconds * 0.2)  # Not counted by the load.
-    began = time.monotonic()
-    change()
-    took = time.monotonic() - began
-    return took, figures(load)
+    with Load(map(cluster.resp, FOUNDERS), reads=0, clients=8, keys=keys, value_size=VALUE_SIZE,
+              warm_up_ms=seconds * 200, duration_ms=seconds * 800) as load:
+        time.sleep(seconds * 0.2)
+        began = time.monotonic()
+        change()
+        return time.monotonic() - began, load.figures(tolerance=0.01)
 
 
 def row(name, took, seen, rest="| | |"):

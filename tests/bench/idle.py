@@ -22,7 +22,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from harness import Resp, Serve, wait_until  # noqa: E402
-from bench import cpu_seconds, machine  # noqa: E402
+from probes import cpu_seconds, machine  # noqa: E402
 
 NODES = 3
 WRITES_EVERY_S = 0.2  # To each of the shards that are written to.

@@ -1,497 +1,335 @@
-/* Load generator: N connections, P requests in flight on each, one thread, epoll; RESP or etcd.
+/* `quorate bench` with one more protocol: that of etcd, gRPC over cleartext HTTP/2.
  *
- * It measures servers, so it must cost little itself and treat all of them alike: the same keys,
- * values, number of connections and requests in flight, one write and one read per wake-up. etcd is
- * spoken to in its own protocol (gRPC over cleartext HTTP/2, requests as small as the HPACK table
- * allows), not through its slower JSON gateway.
+ * usage: loadgen resp|etcd [flags of quorate bench]
  *
- * usage: loadgen --protocol resp|etcd --port P[,P...] --op fill|set|get [--clients N]
- *                [--pipeline P] [--seconds S] [--keys K] [--value-size B]
- *                [--database N] [--level L]
- *
- * The last two are for RESP: SELECT N on each connection, and LEVEL L behind each command.
- *
- * Connections go to the ports in turn. `fill` writes each key once and stops. The first fifth of
- * the time is not counted. Prints one line: ops_per_s=N p50_us=N p99_us=N p999_us=N max_us=N
- * errors=N
+ * etcd is not measured through its slower JSON gateway. Here is as much of RFC 9113 and 7541 as Put
+ * and Range need. Headers are indexed from the second request on, as a real client's are. Those of
+ * replies are not decoded: gRPC ends a call that failed without a DATA frame.
  */
-#include "base/bytes.h"
 #include "base/check.h"
-#include "base/os/buf.h"
+#include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "base/prng.h"
-#include "http2.h"
+#include "cli/load/protocol.h"
+#include "cli/socket.h"
+#include "server/commands.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
+#include <poll.h>
 #include <unistd.h>
 
-#define CLIENTS_MAX  1024
-#define PORTS_MAX    8
-#define KEY_SIZE     16
-#define VALUE_MAX    65536
-#define READ_SIZE    65536
-#define SILENCE_MS   10000 /* No reply for so long: give up. */
-#define BUCKETS      2048  /* 32 per power of two: 3 % resolution. */
-#define BUCKET_SHIFT 5
+#define HEAD_SIZE           9
+#define FRAME_SIZE_MAX      16384
+#define FIRST_WINDOW        65535
+#define OUR_WINDOW          (1u << 30) /* So that it never holds the server back. */
+#define INITIAL_WINDOW_SIZE 4          /* A setting. */
+#define STATIC_HEADERS      61
+#define GRPC_PREFIX_SIZE    5
 
-enum op { OP_FILL, OP_SET, OP_GET };
+enum frame_type { DATA, HEADERS, RST_STREAM = 3, SETTINGS, PING = 6, GOAWAY, WINDOW_UPDATE };
+enum frame_flag { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
+enum header { PUT_PATH, RANGE_PATH, AUTHORITY, CONTENT_TYPE, TE, HEADER_COUNT };
 
-struct load {
-    bool etcd;
-    enum op op;
-    uint16_t ports[PORTS_MAX];
-    size_t port_count;
-    size_t client_count;
-    size_t pipeline;
-    uint64_t duration_us;
-    uint64_t key_count;
-    size_t value_size;
-    const char *database; /* NULL = none is selected. */
-    const char *level;
+static const char *const HEADER_TEXTS[HEADER_COUNT][2] = {{":path", "/etcdserverpb.KV/Put"},
+                                                          {":path", "/etcdserverpb.KV/Range"},
+                                                          {":authority", "etcd"},
+                                                          {"content-type", "application/grpc"},
+                                                          {"te", "trailers"}};
 
-    struct prng prng;
-    uint8_t value[VALUE_MAX];
-    struct buf template; /* Owned. A RESP request. */
-    size_t template_key_at;
-    uint64_t next_key; /* OP_FILL. */
-    uint64_t counted_from_us;
-    uint64_t end_us;
-    uint64_t counted;
-    uint64_t errors;
-    uint64_t in_flight;
-    uint64_t longest_us;
-    uint64_t histogram[BUCKETS];
-    int poll;
+struct frame {
+    uint8_t type;
+    uint8_t flags;
+    uint32_t stream;
+    struct bytes payload;
 };
 
-/* One connection. RESP answers in order: sent_us is a ring. HTTP/2 answers by stream. */
-struct client {
-    int fd;
-    struct buf in;
-    struct buf out;
-    struct http2 http2;
-    uint64_t sent_us[HTTP2_STREAMS_MAX];
-    size_t first;
-    size_t in_flight;
-    bool wants_write;
+struct stream {
+    uint32_t id; /* 0: free. */
+    bool is_read;
+    enum load_outcome outcome;
+    uint64_t due_us;
+    int64_t credit; /* Its window, less the initial one, which the server may change. */
+    struct buf unsent;
 };
 
-static void die(const char *what)
+struct session {
+    uint32_t next_id;
+    int64_t window;
+    int64_t initial_window;
+    size_t received;               /* Since our window was last widened. */
+    uint8_t entries[HEADER_COUNT]; /* Which entry of the server's table it became, from 1. */
+    uint8_t entry_count;
+    struct buf scratch;
+    size_t stream_count;
+    struct stream streams[];
+};
+
+static void append_big_endian(struct buf *out, uint64_t value, size_t width)
 {
-    (void)fprintf(stderr, "loadgen: %s: %s\n", what, strerror(errno));
-    exit(1);
+    buf_append_uint(out, __builtin_bswap64(value) >> (64 - 8 * width), width);
 }
 
-/* --- Latency ---------------------------------------------------------------------------------- */
-
-static size_t bucket_of(uint64_t us)
+static uint32_t big_endian(const uint8_t *at, size_t width)
 {
-    if (us < (1u << (BUCKET_SHIFT + 1))) {
-        return us;
+    uint32_t value = 0;
+    for (size_t i = 0; i < width; i++) {
+        value = value << 8 | at[i];
     }
-    const unsigned top = 63 - (unsigned)__builtin_clzll(us);
-    const unsigned shift = top - BUCKET_SHIFT;
-    const size_t bucket = ((size_t)shift << BUCKET_SHIFT) + (size_t)(us >> shift);
-    return bucket < BUCKETS ? bucket : BUCKETS - 1;
+    return value;
 }
 
-/* The largest value of a bucket. */
-static uint64_t bucket_value(size_t bucket)
+static void append_head(struct buf *out, size_t size, uint8_t type, uint8_t flags, uint32_t stream)
 {
-    if (bucket < (1u << (BUCKET_SHIFT + 1))) {
-        return bucket;
+    append_big_endian(out, size << 16 | (size_t)type << 8 | flags, 5);
+    append_big_endian(out, stream, 4);
+}
+
+static void widen_our_window(struct buf *out, size_t size)
+{
+    append_head(out, 4, WINDOW_UPDATE, 0, 0);
+    append_big_endian(out, size, 4);
+}
+
+/* A string of protobuf; below 127 bytes, one of HPACK too. */
+static void append_string(struct buf *out, struct bytes bytes)
+{
+    size_t rest = bytes.size;
+    for (; rest >= 0x80; rest >>= 7) {
+        buf_append_uint(out, (rest & 0x7f) | 0x80, 1);
     }
-    const unsigned shift = (unsigned)(bucket >> BUCKET_SHIFT) - 1;
-    const uint64_t mantissa = bucket - ((size_t)shift << BUCKET_SHIFT);
-    return ((mantissa + 1) << shift) - 1;
+    buf_append_uint(out, rest, 1);
+    buf_append(out, bytes);
 }
 
-static uint64_t percentile(const struct load *load, double share)
+static struct stream *find_stream(struct session *session, uint32_t id)
 {
-    const uint64_t wanted = (uint64_t)(share * (double)load->counted);
-    uint64_t seen = 0;
-    for (size_t i = 0; i < BUCKETS; i++) {
-        seen += load->histogram[i];
-        if (seen > wanted) {
-            const uint64_t value = bucket_value(i);
-            return value < load->longest_us ? value : load->longest_us;
+    for (size_t i = 0; i < session->stream_count; i++) {
+        if (session->streams[i].id == id) {
+            return &session->streams[i];
         }
     }
-    return load->longest_us;
-}
-
-static void count(struct load *load, uint64_t sent_us, uint64_t now_us, bool good)
-{
-    load->in_flight--;
-    if (!good) {
-        load->errors++;
-        return;
-    }
-    if (now_us >= load->counted_from_us && now_us < load->end_us) {
-        const uint64_t took = now_us - sent_us;
-        load->counted++;
-        load->histogram[bucket_of(took)]++;
-        load->longest_us = took > load->longest_us ? took : load->longest_us;
-    }
+    return NULL;
 }
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-static void make_key(struct load *load, char key[KEY_SIZE + 1])
+static void append_headers(struct session *session, const struct stream *stream, struct buf *out)
 {
-    const uint64_t number =
-        load->op == OP_FILL ? load->next_key++ : prng_below(&load->prng, load->key_count);
-    memcpy(key, "key:000000000000", KEY_SIZE + 1);
-    uint64_t rest = number;
-    for (size_t i = KEY_SIZE; rest > 0; rest /= 10) {
-        key[--i] = (char)('0' + rest % 10);
+    const enum header headers[] = {stream->is_read ? RANGE_PATH : PUT_PATH, AUTHORITY, CONTENT_TYPE,
+                                   TE};
+    struct buf *block = &session->scratch;
+    buf_clear(block);
+    buf_append_text(block, "\x83\x86"); /* :method POST, :scheme http. */
+    for (size_t i = 0; i < sizeof headers / sizeof headers[0]; i++) {
+        uint8_t *entry = &session->entries[headers[i]];
+        if (*entry > 0) {
+            buf_append_uint(block, 0x80u + STATIC_HEADERS + 1 + session->entry_count - *entry, 1);
+            continue;
+        }
+        *entry = ++session->entry_count;
+        buf_append_uint(block, 0x40, 1); /* A literal, to be indexed. */
+        append_string(block, bytes_of_text(HEADER_TEXTS[headers[i]][0]));
+        append_string(block, bytes_of_text(HEADER_TEXTS[headers[i]][1]));
     }
+    append_head(out, buf_size(block), HEADERS, END_HEADERS, stream->id);
+    buf_append(out, buf_bytes(block));
 }
 
-/* One request with room for the key: printing it each time would cost more than some servers do. */
-static void make_template(struct load *load)
+static int64_t smaller(int64_t a, int64_t b)
 {
-    struct buf *out = &load->template;
-    const int words = (load->op == OP_GET ? 2 : 3) + (load->level != NULL ? 2 : 0);
-    buf_clear(out);
-    buf_append_format(out, "*%d\r\n$3\r\n%s\r\n$%d\r\n", words, load->op == OP_GET ? "GET" : "SET",
-                      KEY_SIZE);
-    load->template_key_at = buf_size(out);
-    buf_append_format(out, "%*s\r\n", KEY_SIZE, "");
-    if (load->op != OP_GET) {
-        buf_append_format(out, "$%zu\r\n", load->value_size);
-        buf_append(out, bytes_of(load->value, load->value_size));
-        buf_append_text(out, "\r\n");
-    }
-    if (load->level != NULL) {
-        buf_append_format(out, "$5\r\nLEVEL\r\n$%zu\r\n%s\r\n", strlen(load->level), load->level);
-    }
+    return a < b ? a : b;
 }
 
-static void append_resp(struct load *load, struct client *client, const char *key)
+/* As much as both windows allow. */
+static void append_data(struct session *session, struct stream *stream, struct buf *out)
 {
-    const struct bytes request = buf_bytes(&load->template);
-    Q_CHECK(request.data != NULL);
-    uint8_t *room = buf_reserve(&client->out, request.size);
-    memcpy(room, request.data, request.size);
-    memcpy(room + load->template_key_at, key, KEY_SIZE);
-    buf_added(&client->out, request.size);
-}
-
-/* False: the server's window is full. */
-static bool append_etcd(struct load *load, struct client *client, const char *key)
-{
-    const struct bytes value =
-        load->op == OP_GET ? bytes_of(NULL, 0) : bytes_of(load->value, load->value_size);
-    return http2_append_request(&client->http2, &client->out, bytes_of(key, KEY_SIZE), value);
-}
-
-static bool may_send(const struct load *load, uint64_t now_us)
-{
-    return load->op == OP_FILL ? load->next_key < load->key_count : now_us < load->end_us;
-}
-
-static void append_requests(struct load *load, struct client *client, uint64_t now_us)
-{
-    while (client->in_flight < load->pipeline && may_send(load, now_us)) {
-        char key[KEY_SIZE + 1];
-        if (load->etcd && !http2_has_room(&client->http2, KEY_SIZE + load->value_size)) {
+    for (;;) {
+        const struct bytes unsent = buf_bytes(&stream->unsent);
+        const int64_t window = smaller(session->window, session->initial_window + stream->credit);
+        const int64_t size = smaller(smaller(window, FRAME_SIZE_MAX), (int64_t)unsent.size);
+        if (size <= 0) {
             return;
         }
-        make_key(load, key);
-        if (load->etcd) {
-            const size_t slot = http2_next_slot(&client->http2);
-            client->sent_us[slot] = now_us;
-            if (!append_etcd(load, client, key)) {
-                die("no room for a request");
-            }
-        } else {
-            client->sent_us[(client->first + client->in_flight) % HTTP2_STREAMS_MAX] = now_us;
-            append_resp(load, client, key);
-        }
-        client->in_flight++;
-        load->in_flight++;
+        append_head(out, (size_t)size, DATA, (size_t)size == unsent.size ? END_STREAM : 0,
+                    stream->id);
+        buf_append(out, bytes_of(unsent.data, (size_t)size));
+        buf_trim(&stream->unsent, (size_t)size);
+        session->window -= size;
+        stream->credit -= size;
     }
+}
+
+static void append(struct load_link *link, const struct load_request *request)
+{
+    struct session *session = link->state;
+    struct stream *stream = find_stream(session, 0);
+    Q_CHECK(stream != NULL);
+    *stream = (struct stream){.id = session->next_id,
+                              .is_read = request->is_read,
+                              .outcome = LOAD_ERROR,
+                              .due_us = request->due_us,
+                              .unsent = stream->unsent};
+    session->next_id += 2;
+    append_headers(session, stream, &link->out);
+
+    struct buf *message = &session->scratch;
+    buf_clear(message);
+    buf_append_text(message, "\x0a"); /* Field 1. */
+    append_string(message, bytes_of(request->key, LOAD_KEY_SIZE));
+    if (!request->is_read) {
+        buf_append_text(message, "\x12"); /* Field 2. */
+        append_string(message, request->value);
+    }
+    append_big_endian(&stream->unsent, buf_size(message), GRPC_PREFIX_SIZE);
+    buf_append(&stream->unsent, buf_bytes(message));
+    append_data(session, stream, &link->out);
 }
 
 /* --- Replies ---------------------------------------------------------------------------------- */
 
-/* Size of the RESP reply at the start, 0 = not whole yet. */
-static size_t resp_size(struct bytes in)
+static bool take_frame(struct buf *in, struct frame *out_frame)
 {
-    const uint8_t *end = in.size == 0 ? NULL : memchr(in.data, '\n', in.size);
-    if (end == NULL) {
-        return 0;
+    const struct bytes all = buf_bytes(in);
+    if (all.size < HEAD_SIZE || all.size < HEAD_SIZE + big_endian(all.data, 3)) {
+        return false;
     }
-    const size_t line = (size_t)(end - in.data) + 1;
-    int64_t length = 0;
-    if (in.data[0] != '$' || !bytes_to_int64(bytes_of(in.data + 1, line - 3), &length) ||
-        length < 0) {
-        return line;
-    }
-    const size_t whole = line + (size_t)length + 2;
-    return whole <= in.size ? whole : 0;
+    *out_frame = (struct frame){.type = all.data[3],
+                                .flags = all.data[4],
+                                .stream = big_endian(all.data + 5, 4),
+                                .payload = bytes_of(all.data + HEAD_SIZE, big_endian(all.data, 3))};
+    buf_trim(in, HEAD_SIZE + out_frame->payload.size);
+    return true;
 }
 
-static void take_resp(struct load *load, struct client *client, uint64_t now_us)
+static void on_connection_frame(struct session *session, const struct frame *frame, struct buf *out)
 {
-    for (;;) {
-        const struct bytes in = buf_bytes(&client->in);
-        const size_t size = resp_size(in);
-        if (size == 0) {
-            return;
+    const struct bytes payload = frame->payload;
+    if (frame->type == SETTINGS && (frame->flags & ACK) == 0) {
+        for (size_t at = 0; at + 6 <= payload.size; at += 6) {
+            if (big_endian(payload.data + at, 2) == INITIAL_WINDOW_SIZE) {
+                session->initial_window = big_endian(payload.data + at + 2, 4);
+            }
         }
-        if (client->in_flight == 0) {
-            die("a reply without a request");
-        }
-        /* A nil is a key that `fill` should have written. */
-        const bool good = in.data[0] == '+' || (in.data[0] == '$' && in.data[1] != '-');
-        if (!good && load->errors == 0) {
-            (void)fprintf(stderr, "loadgen: first error: %.*s", (int)size, (const char *)in.data);
-        }
-        count(load, client->sent_us[client->first], now_us, good);
-        client->first = (client->first + 1) % HTTP2_STREAMS_MAX;
-        client->in_flight--;
-        buf_trim(&client->in, size);
+        append_head(out, 0, SETTINGS, ACK, 0);
+    } else if (frame->type == PING && (frame->flags & ACK) == 0) {
+        append_head(out, payload.size, PING, ACK, 0);
+        buf_append(out, payload);
+    } else if (frame->type == WINDOW_UPDATE && payload.size == 4) {
+        session->window += big_endian(payload.data, 4);
+    }
+    for (size_t i = 0; i < session->stream_count; i++) {
+        append_data(session, &session->streams[i], out);
     }
 }
 
-static void take_etcd(struct load *load, struct client *client, uint64_t now_us)
+/* A RangeResponse without a key is its first field alone: a tag, a size, and the header. */
+static bool is_miss(struct bytes data)
 {
-    struct http2_done done;
-    for (;;) {
-        switch (http2_take(&client->http2, &client->in, &client->out, &done)) {
-        case HTTP2_MORE: return;
-        case HTTP2_GOING_ON: break;
-        case HTTP2_BROKEN: die("the server ended the HTTP/2 connection"); break;
-        case HTTP2_DONE:
-            count(load, client->sent_us[done.slot], now_us, done.good);
-            client->in_flight--;
-            break;
+    return data.size >= GRPC_PREFIX_SIZE + 2 &&
+           big_endian(data.data + 1, 4) == 2u + data.data[GRPC_PREFIX_SIZE + 1];
+}
+
+/* True: the stream has ended. */
+static bool on_stream_frame(struct session *session,
+                            struct stream *stream,
+                            const struct frame *frame,
+                            struct buf *out)
+{
+    if (frame->type == WINDOW_UPDATE && frame->payload.size == 4) {
+        stream->credit += big_endian(frame->payload.data, 4);
+        append_data(session, stream, out);
+    } else if (frame->type == DATA) {
+        session->received += frame->payload.size;
+        if (stream->outcome == LOAD_ERROR) {
+            stream->outcome = stream->is_read && is_miss(frame->payload) ? LOAD_MISS : LOAD_DONE;
+        }
+    } else if (frame->type == RST_STREAM) {
+        stream->outcome = LOAD_ERROR;
+        return true;
+    }
+    return frame->type == HEADERS && (frame->flags & END_STREAM) != 0;
+}
+
+static int take(struct load_link *link, struct load_reply *out_reply)
+{
+    struct session *session = link->state;
+    struct frame frame;
+    while (take_frame(&link->in, &frame)) {
+        if (frame.type == GOAWAY) {
+            return Q_EPROTO;
+        }
+        if (frame.stream == 0) {
+            on_connection_frame(session, &frame, &link->out);
+            continue;
+        }
+        struct stream *stream = find_stream(session, frame.stream);
+        if (stream != NULL && on_stream_frame(session, stream, &frame, &link->out)) {
+            *out_reply = (struct load_reply){.outcome = stream->outcome,
+                                             .error = bytes_of_text("a gRPC error"),
+                                             .due_us = stream->due_us};
+            stream->id = 0;
+            buf_clear(&stream->unsent);
+            return Q_OK;
         }
     }
+    if (session->received >= OUR_WINDOW / 2) {
+        widen_our_window(&link->out, session->received);
+        session->received = 0;
+    }
+    return Q_EAGAIN;
 }
 
 /* --- Connections ------------------------------------------------------------------------------ */
 
-static void watch(const struct load *load, struct client *client, bool wants_write, int change)
+static bool open_link(struct load_link *link,
+                      const struct load_plan *plan,
+                      char error[LOAD_ERROR_SIZE])
 {
-    struct epoll_event event = {.events = EPOLLIN | (wants_write ? (uint32_t)EPOLLOUT : 0),
-                                .data.ptr = client};
-    if (epoll_ctl(load->poll, change, client->fd, &event) != 0) {
-        die("epoll_ctl");
-    }
-    client->wants_write = wants_write;
-}
-
-static void client_flush(const struct load *load, struct client *client)
-{
-    while (buf_size(&client->out) > 0) {
-        const struct bytes out = buf_bytes(&client->out);
-        const ssize_t sent = send(client->fd, out.data, out.size, MSG_NOSIGNAL | MSG_DONTWAIT);
-        if (sent < 0 && errno == EAGAIN) {
-            break;
-        }
-        if (sent < 0) {
-            die("send");
-        }
-        buf_trim(&client->out, (size_t)sent);
-    }
-    const bool wants_write = buf_size(&client->out) > 0;
-    if (wants_write != client->wants_write) {
-        watch(load, client, wants_write, EPOLL_CTL_MOD);
-    }
-}
-
-static void select_database(const struct load *load, const struct client *client)
-{
-    char text[64];
-    const int size = snprintf(text, sizeof text, "SELECT %s\r\n", load->database);
-    if (send(client->fd, text, (size_t)size, MSG_NOSIGNAL) != size ||
-        recv(client->fd, text, 5, MSG_WAITALL) != 5 || text[0] != '+') {
-        die("the database cannot be selected");
-    }
-}
-
-static void client_open(const struct load *load, struct client *client, uint16_t port)
-{
-    const int yes = 1;
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    client->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (client->fd < 0 ||
-        connect(client->fd, (const struct sockaddr *)&address, sizeof address) != 0 ||
-        setsockopt(client->fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes) != 0) {
-        die("connect");
-    }
-    if (load->database != NULL) {
-        select_database(load, client);
-    }
-    if (load->etcd) {
-        http2_init(&client->http2, load->op == OP_GET, port, &client->out);
-    }
-    watch(load, client, false, EPOLL_CTL_ADD);
-}
-
-static void client_read(struct load *load, struct client *client)
-{
-    uint8_t *room = buf_reserve(&client->in, READ_SIZE);
-    const ssize_t got = recv(client->fd, room, READ_SIZE, MSG_DONTWAIT);
-    if (got < 0 && errno == EAGAIN) {
-        return;
-    }
-    if (got <= 0) {
-        die("the server closed a connection");
-    }
-    buf_added(&client->in, (size_t)got);
-    const uint64_t now_us = clock_monotonic_us();
-    if (load->etcd) {
-        take_etcd(load, client, now_us);
-    } else {
-        take_resp(load, client, now_us);
-    }
-    append_requests(load, client, now_us);
-}
-
-/* --- Running ---------------------------------------------------------------------------------- */
-
-static void run(struct load *load, struct client *clients)
-{
-    struct epoll_event events[256];
-    const uint64_t began = clock_monotonic_us();
-    load->counted_from_us = load->op == OP_FILL ? began : began + load->duration_us / 5;
-    load->end_us = load->op == OP_FILL ? UINT64_MAX : began + load->duration_us;
-    for (size_t i = 0; i < load->client_count; i++) {
-        append_requests(load, &clients[i], began);
-        client_flush(load, &clients[i]);
-    }
-    while (load->in_flight > 0) {
-        const int ready = epoll_wait(load->poll, events, 256, SILENCE_MS);
-        if (ready == 0) {
-            (void)fprintf(stderr, "loadgen: no reply for %d ms\n", SILENCE_MS);
-            exit(1);
-        }
-        if (ready < 0 && errno != EINTR) {
-            die("epoll_wait");
-        }
-        for (int i = 0; i < ready; i++) {
-            struct client *client = events[i].data.ptr;
-            if ((events[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0) {
-                client_read(load, client);
-            }
-            client_flush(load, client);
-        }
-    }
-    const uint64_t end = load->op == OP_FILL ? clock_monotonic_us() : load->end_us;
-    const double seconds = (double)(end - load->counted_from_us) / 1e6;
-    (void)printf("ops_per_s=%.0f p50_us=%llu p99_us=%llu p999_us=%llu max_us=%llu errors=%llu\n",
-                 (double)load->counted / seconds, (unsigned long long)percentile(load, 0.5),
-                 (unsigned long long)percentile(load, 0.99),
-                 (unsigned long long)percentile(load, 0.999), (unsigned long long)load->longest_us,
-                 (unsigned long long)load->errors);
-}
-
-static uint64_t number_of(const char *flag, const char *text, uint64_t low, uint64_t high)
-{
-    int64_t value = 0;
-    if (!bytes_to_int64(bytes_of_text(text), &value) || value < 0 || (uint64_t)value < low ||
-        (uint64_t)value > high) {
-        (void)fprintf(stderr, "loadgen: %s: '%s' is not within %llu..%llu\n", flag, text,
-                      (unsigned long long)low, (unsigned long long)high);
-        exit(2);
-    }
-    return (uint64_t)value;
-}
-
-static void read_ports(struct load *load, const char *text)
-{
-    char one[8];
-    while (load->port_count < PORTS_MAX) {
-        const size_t size = strcspn(text, ",");
-        (void)snprintf(one, sizeof one, "%.*s", (int)(size < 7 ? size : 7), text);
-        load->ports[load->port_count++] = (uint16_t)number_of("--port", one, 1, 65535);
-        if (text[size] == '\0') {
-            return;
-        }
-        text += size + 1;
-    }
-}
-
-static bool read_flag(struct load *load, const char *flag, const char *text)
-{
-    if (strcmp(flag, "--protocol") == 0) {
-        load->etcd = strcmp(text, "etcd") == 0;
-        return load->etcd || strcmp(text, "resp") == 0;
-    }
-    if (strcmp(flag, "--op") == 0) {
-        load->op = strcmp(text, "fill") == 0 ? OP_FILL : strcmp(text, "get") == 0 ? OP_GET : OP_SET;
-        return load->op != OP_SET || strcmp(text, "set") == 0;
-    }
-    if (strcmp(flag, "--port") == 0) {
-        read_ports(load, text);
-    } else if (strcmp(flag, "--clients") == 0) {
-        load->client_count = number_of(flag, text, 1, CLIENTS_MAX);
-    } else if (strcmp(flag, "--pipeline") == 0) {
-        load->pipeline = number_of(flag, text, 1, HTTP2_STREAMS_MAX);
-    } else if (strcmp(flag, "--seconds") == 0) {
-        load->duration_us = number_of(flag, text, 1, 3600) * 1000000;
-    } else if (strcmp(flag, "--keys") == 0) {
-        load->key_count = number_of(flag, text, 1, 1000000000);
-    } else if (strcmp(flag, "--database") == 0) {
-        load->database = text;
-    } else if (strcmp(flag, "--level") == 0) {
-        load->level = text;
-    } else if (strcmp(flag, "--value-size") == 0) {
-        load->value_size = number_of(flag, text, 1, VALUE_MAX);
-    } else {
+    if (plan->keyspace != 0 || plan->level[0] != '\0') {
+        (void)snprintf(error, LOAD_ERROR_SIZE, "etcd takes neither --keyspace nor --level");
         return false;
     }
+    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)plan->timeout_ms;
+    if (socket_dial(link->address, until_ms, &link->fd, error, LOAD_ERROR_SIZE) != Q_OK) {
+        return false;
+    }
+    struct session *session = heap_alloc(sizeof *session + plan->pipeline * sizeof(struct stream));
+    session->next_id = 1;
+    session->window = FIRST_WINDOW;
+    session->initial_window = FIRST_WINDOW;
+    session->stream_count = plan->pipeline;
+    link->state = session;
+    buf_append_text(&link->out, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    append_head(&link->out, 6, SETTINGS, 0, 0);
+    append_big_endian(&link->out, INITIAL_WINDOW_SIZE, 2);
+    append_big_endian(&link->out, OUR_WINDOW, 4);
+    widen_our_window(&link->out, OUR_WINDOW);
+    /* A new connection is costly to etcd, and that must not fall into the run. What fails here
+     * fails again there, and is told then. */
+    if (socket_send(link->fd, buf_bytes(&link->out), until_ms) == Q_OK) {
+        (void)socket_wait(link->fd, POLLIN, until_ms);
+    }
+    buf_clear(&link->out);
     return true;
+}
+
+static void free_state(void *state)
+{
+    struct session *session = state;
+    for (size_t i = 0; i < session->stream_count; i++) {
+        buf_deinit(&session->streams[i].unsent);
+    }
+    buf_deinit(&session->scratch);
+    heap_free(session);
 }
 
 int main(int argc, char **argv)
 {
-    static struct load load = {.op = OP_SET,
-                               .client_count = 1,
-                               .pipeline = 1,
-                               .duration_us = 2000000,
-                               .key_count = 10000,
-                               .value_size = 128};
-    for (int i = 1; i < argc; i += 2) {
-        if (i + 1 == argc || !read_flag(&load, argv[i], argv[i + 1])) {
-            (void)fprintf(stderr, "loadgen: cannot use '%s'; the file's head says how\n", argv[i]);
-            return 2;
-        }
+    static const struct load_protocol etcd = {
+        .open = open_link, .free_state = free_state, .append = append, .take = take};
+    const bool is_etcd = argc > 1 && strcmp(argv[1], "etcd") == 0;
+    if (!is_etcd && (argc < 2 || strcmp(argv[1], "resp") != 0)) {
+        (void)fputs("usage: loadgen resp|etcd [flags of quorate bench]\n", stderr);
+        return CLI_USAGE;
     }
-    if (load.port_count == 0) {
-        (void)fprintf(stderr, "loadgen: --port is missing\n");
-        return 2;
-    }
-    prng_init(&load.prng, clock_monotonic_us());
-    memset(load.value, 'v', load.value_size);
-    make_template(&load);
-    load.poll = epoll_create1(EPOLL_CLOEXEC);
-    struct client *clients = heap_alloc(load.client_count * sizeof *clients);
-    for (size_t i = 0; i < load.client_count; i++) {
-        Q_CHECK(load.port_count > 0);
-        client_open(&load, &clients[i], load.ports[i % load.port_count]);
-    }
-    run(&load, clients);
-    for (size_t i = 0; i < load.client_count; i++) {
-        buf_deinit(&clients[i].in);
-        buf_deinit(&clients[i].out);
-        (void)close(clients[i].fd); /* The process ends anyway. */
-    }
-    heap_free(clients);
-    buf_deinit(&load.template);
-    return load.errors > 0 ? 1 : 0;
+    return bench_load_main(is_etcd ? &etcd : &load_resp, argc - 2, argv + 2, environ);
 }

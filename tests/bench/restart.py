@@ -15,28 +15,21 @@ import os
 import pathlib
 import signal
 import statistics
-import subprocess
 import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from harness import Serve, resp, wait_until  # noqa: E402
-from bench import LOADGEN, machine  # noqa: E402
+from generator import LOADGEN, run_load  # noqa: E402
+from probes import machine  # noqa: E402
 
 NODES = 3
-FILL_LIMIT_S = 900
 QUIET_S = 6  # No snapshot for so long: there will be none.
 
 
 def fill(cluster, nodes, keys):
-    ports = ",".join(str(cluster.resp(node)) for node in nodes)
-    command = [LOADGEN, "--protocol", "resp", "--port", ports, "--op", "fill", "--clients", 16,
-               "--pipeline", 64, "--seconds", FILL_LIMIT_S, "--keys", keys, "--value-size", 128]
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True,
-                          timeout=FILL_LIMIT_S + 60, check=False)
-    if done.returncode != 0:
-        raise SystemExit(f"restart: filling failed: {done.stdout}{done.stderr}")
+    run_load(map(cluster.resp, nodes), fill=True, clients=16, pipeline=64, keys=keys)
 
 
 def size_mib(directory):

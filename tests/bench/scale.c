@@ -37,23 +37,29 @@ static void measure(struct crowd *crowd, const struct row *row, uint64_t seconds
 {
     static const enum peer_message_type RAFT[] = {PEER_RAFT, PEER_RAFT_BATCH};
     static const enum peer_message_type MAP[] = {PEER_MAP_ASK, PEER_MAP};
+    uint64_t writes = 0;
     crowd_clear(crowd);
     for (uint64_t ms = 0; ms < seconds * 1000; ms += WRITES_EVERY_MS / 10) {
         /* Spread over the time: a tenth of them each time. */
         const size_t tenth = ms / (WRITES_EVERY_MS / 10) % 10;
         for (size_t i = tenth * 10; row->writes && i < crowd->map->shard_count; i += 100) {
             crowd_write(crowd, i);
+            writes++;
         }
         crowd_run(crowd, WRITES_EVERY_MS / 10);
     }
     const double per = (double)(crowd->count * seconds);
     const uint64_t *messages = crowd->traffic.messages;
-    printf("| %zu | %zu | %s%s | %.0f | %.0f | %.0f | %.1f | %.1f | %.0f |\n", crowd->count,
+    printf("| %zu | %zu | %s%s | %.0f | %.0f | %.0f | %.1f | %.1f | %.0f |", crowd->count,
            crowd->map->shard_count, row->writes ? "one in ten written to" : "idle",
            row->quiet_after_ms > 0 ? "" : ", never quiet", (double)crowd_messages(crowd) / per,
            (double)sum_of(messages, RAFT, 2) / per, (double)messages[PEER_ALIVE] / per,
            (double)sum_of(messages, MAP, 2) / per, (double)crowd_bytes(crowd) / per / 1000,
            (double)crowd->turns / per);
+    if (writes > 0) {
+        printf(" %.1f", (double)sum_of(messages, RAFT, 2) / (double)writes);
+    }
+    printf(" |\n");
     (void)fflush(stdout);
     Q_CHECK(crowd->writes_failed == 0);
 }
@@ -84,8 +90,9 @@ int main(int argc, char **argv)
     }
     Q_CHECK(shards <= CLUSTER_SHARDS_MAX);
     static const size_t NODES[] = {10, 30, 100};
-    printf("| nodes | shards | | messages/s | of Raft | ALIVE | of the map | KB/s | turns/s |\n"
-           "|---|---|---|---|---|---|---|---|---|\n");
+    printf("| nodes | shards | | messages/s | of Raft | ALIVE | of the map | KB/s | turns/s |"
+           " of Raft per write, all nodes |\n"
+           "|---|---|---|---|---|---|---|---|---|---|\n");
     for (size_t i = 0; i < sizeof NODES / sizeof NODES[0]; i++) {
         const struct row same = {NODES[i], (uint16_t)shards, QUIET_AFTER_MS, false};
         run(&same, (uint64_t)seconds);

@@ -16,8 +16,9 @@ import time
 from chaos import ROOT, TOOLS, Process, Resp, Serve, case, expect, main, note, resp, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
-from bench import LOADGEN, cpu_seconds  # noqa: E402
-from harness import http_get, run  # noqa: E402
+from generator import run_load  # noqa: E402
+from harness import http_get  # noqa: E402
+from probes import cpu_seconds  # noqa: E402
 
 CLIENTS = int(os.environ.get("SLOW_READERS", "600"))
 IS_FULL = CLIENTS >= 10000
@@ -47,7 +48,7 @@ def fill(port):
             client.ok("RPUSH", "list", *[b"e" * 1000] * 100)
         for first in range(0, 10000, 1000):
             client.ok("MSET", *[word for key in range(first, first + 1000)
-                                for word in (f"key:{key:012d}", "v" * 128)])
+                                for word in (f"bench:{key:010d}", "v" * 128)])
 
 
 def start(name):
@@ -72,11 +73,9 @@ def is_at_rest(pid):
 
 def load(server):
     """(requests a second, p99 in us) of a normal load; new connections each time."""
-    code, out, err = run([LOADGEN, "--protocol", "resp", "--port", server.resp(1), "--op", "get",
-                          "--clients", 20, "--seconds", 1, "--keys", 1000, "--value-size", 128])
-    expect(code == 0, out + err)
-    found = dict(re.findall(r"(\w+)=([\d.]+)", out))
-    return float(found["ops_per_s"]), float(found["p99_us"])
+    found = run_load([server.resp(1)], reads=100, clients=20, keys=1000, warm_up_ms=200,
+                     duration_ms=800)
+    return found["ops_per_s"], found["p99_us"]
 
 
 @case("a crowd that asks for much and reads little gets no more memory than it may have")

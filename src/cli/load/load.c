@@ -1,0 +1,365 @@
+#include "cli/load/load.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/load/mix.h"
+#include "cli/load/print.h"
+#include "cli/load/schedule.h"
+#include "cli/load/targets.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <signal.h>
+#include <sys/epoll.h>
+#include <sys/signalfd.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#define EVENTS_MAX 256
+#define READ_SIZE  ((size_t)128 * 1024)
+#define TICK_US    100000 /* How often silence is looked for, unless the plan has intervals. */
+#define NEVER      (UINT64_MAX / 2)
+
+struct connection {
+    struct load_link link;
+    size_t client;
+    bool awaits_room; /* In its socket. */
+    bool is_dirty;
+    struct connection *next_dirty;
+};
+
+struct run {
+    const struct load_plan *plan;
+    struct load_result *result;
+    bool has_failed;
+    struct mix mix;
+    struct schedule schedule;
+    struct targets targets;
+
+    struct connection *connections; /* Owned. Those of a client lie together. */
+    size_t connection_count;        /* That are open. */
+    size_t connections_per_client;
+    struct connection *dirty; /* A list of those that may have something to send. */
+    struct buf places;        /* A queue of the free ones: the size_t of their client. */
+    uint64_t place_since_us;  /* Since when there has been a free one. */
+    size_t in_flight;
+
+    int poll;
+    int timer;
+    int signals;
+    uint64_t timer_us; /* What it is set to. */
+    uint64_t from_us;  /* The end of the warm-up. */
+    uint64_t end_us;
+    uint64_t silent_since_us;
+    uint64_t ticked_us;
+    struct latencies interval; /* Since then. */
+};
+
+static uint64_t earlier(uint64_t a_us, uint64_t b_us)
+{
+    return a_us < b_us ? a_us : b_us;
+}
+
+static void fail(struct run *run, const char *what, const char *why)
+{
+    if (!run->has_failed) {
+        (void)snprintf(run->result->error, LOAD_ERROR_SIZE, "%.280s: %.100s", what, why);
+    }
+    run->has_failed = true;
+}
+
+static void watch(struct run *run, int change, int fd, uint32_t events, void *owner)
+{
+    struct epoll_event event = {.events = events, .data.ptr = owner};
+    if (fd < 0 || epoll_ctl(run->poll, change, fd, &event) != 0) {
+        fail(run, "cannot wait for events", strerror(errno));
+    }
+}
+
+/* --- Requests --------------------------------------------------------------------------------- */
+
+static void mark_dirty(struct run *run, struct connection *connection)
+{
+    if (!connection->is_dirty) {
+        connection->is_dirty = true;
+        connection->next_dirty = run->dirty;
+        run->dirty = connection;
+    }
+}
+
+static void flush(struct run *run, struct connection *connection)
+{
+    struct load_link *link = &connection->link;
+    const struct bytes out = buf_bytes(&link->out);
+    const ssize_t sent = out.size > 0 ? send(link->fd, out.data, out.size, MSG_NOSIGNAL) : 0;
+    if (sent < 0 && errno != EAGAIN) {
+        fail(run, link->address, strerror(errno));
+    }
+    buf_trim(&link->out, sent > 0 ? (size_t)sent : 0);
+    const bool awaits_room = buf_size(&link->out) > 0;
+    if (awaits_room != connection->awaits_room) {
+        connection->awaits_room = awaits_room;
+        watch(run, EPOLL_CTL_MOD, link->fd, awaits_room ? EPOLLIN | EPOLLOUT : EPOLLIN, connection);
+    }
+}
+
+/* NEVER when no more is to be sent. An open loop that is behind may catch up for one timeout. */
+static uint64_t next_due_us(const struct run *run, uint64_t now_us)
+{
+    const uint64_t due_us = run->plan->rate > 0 ? schedule_due_us(&run->schedule) : now_us;
+    const bool is_over = due_us >= run->end_us || mix_is_done(&run->mix) ||
+                         now_us >= run->end_us + (uint64_t)run->plan->timeout_ms * 1000;
+    return is_over ? NEVER : due_us;
+}
+
+static void append_request(struct run *run, uint64_t due_us, uint64_t now_us)
+{
+    const struct load_plan *plan = run->plan;
+    const struct load_request request = mix_next(&run->mix, due_us);
+    size_t client = 0;
+    memcpy(&client, buf_bytes(&run->places).data, sizeof client);
+    buf_trim(&run->places, sizeof client);
+    struct connection *connection = &run->connections[client * run->connections_per_client];
+    if (plan->slot_of != NULL) {
+        connection += run->targets.of_slot[plan->slot_of(bytes_of(request.key, LOAD_KEY_SIZE))];
+    }
+    plan->protocol->append(&connection->link, &request);
+    mark_dirty(run, connection);
+    run->schedule.next++;
+    if (run->in_flight++ == 0) {
+        run->silent_since_us = now_us;
+    }
+    if (plan->rate > 0 && now_us >= run->from_us) {
+        const uint64_t could_us = due_us > run->place_since_us ? due_us : run->place_since_us;
+        latencies_add(&run->result->lag, now_us - could_us, 1);
+    }
+}
+
+static void send_due(struct run *run, uint64_t now_us)
+{
+    while (buf_size(&run->places) > 0) {
+        const uint64_t due_us = next_due_us(run, now_us);
+        if (due_us > now_us) {
+            break;
+        }
+        append_request(run, due_us, now_us);
+    }
+    for (; run->dirty != NULL; run->dirty = run->dirty->next_dirty) {
+        run->dirty->is_dirty = false;
+        flush(run, run->dirty);
+    }
+}
+
+/* --- Replies ---------------------------------------------------------------------------------- */
+
+static void free_place(struct run *run, size_t client, uint64_t now_us)
+{
+    if (buf_size(&run->places) == 0) {
+        run->place_since_us = now_us;
+    }
+    buf_append(&run->places, bytes_of(&client, sizeof client));
+}
+
+static void count_reply(struct run *run, const struct load_reply *reply, uint64_t now_us)
+{
+    struct load_result *result = run->result;
+    run->in_flight--;
+    run->silent_since_us = now_us;
+    if (reply->outcome == LOAD_ERROR) {
+        if (result->errors++ == 0) {
+            (void)snprintf(result->error, LOAD_ERROR_SIZE, "%.*s", (int)reply->error.size,
+                           (const char *)reply->error.data);
+        }
+        return;
+    }
+    result->all_operations++;
+    result->misses += reply->outcome == LOAD_MISS;
+    if (run->plan->interval_us > 0) {
+        latencies_add(&run->interval, now_us - reply->due_us, 1);
+    }
+    /* Also after the end: or a stall that reaches past it would be omitted. */
+    if (now_us >= run->from_us) {
+        latencies_add(&result->latencies, now_us - reply->due_us, 1);
+        result->operations += now_us < run->end_us;
+    }
+}
+
+static void serve(struct run *run, struct connection *connection)
+{
+    struct load_link *link = &connection->link;
+    const ssize_t size = recv(link->fd, buf_reserve(&link->in, READ_SIZE), READ_SIZE, 0);
+    if (size == 0 || (size < 0 && errno != EAGAIN)) {
+        fail(run, link->address, size == 0 ? "the node closed the connection" : strerror(errno));
+        return;
+    }
+    buf_added(&link->in, size > 0 ? (size_t)size : 0);
+    const uint64_t now_us = clock_monotonic_us();
+    struct load_reply reply;
+    int err = run->plan->protocol->take(link, &reply);
+    for (; err == Q_OK; err = run->plan->protocol->take(link, &reply)) {
+        count_reply(run, &reply, now_us);
+        free_place(run, connection->client, now_us);
+    }
+    if (err != Q_EAGAIN) {
+        fail(run, link->address,
+             "its answer is no reply to a request; is this the port for clients?");
+    }
+    mark_dirty(run, connection);
+    send_due(run, now_us);
+}
+
+/* --- The loop --------------------------------------------------------------------------------- */
+
+static uint64_t next_tick_us(const struct run *run)
+{
+    return run->ticked_us + (run->plan->interval_us > 0 ? run->plan->interval_us : TICK_US);
+}
+
+static void tick(struct run *run, uint64_t now_us)
+{
+    if (run->plan->interval_us > 0) {
+        load_print_interval(run->plan, &run->interval, run->ticked_us, now_us);
+        memset(&run->interval, 0, sizeof run->interval);
+    }
+    run->ticked_us = now_us;
+    if (run->in_flight > 0 &&
+        now_us - run->silent_since_us > (uint64_t)run->plan->timeout_ms * 1000) {
+        fail(run, run->plan->nodes, "no reply within --timeout-ms");
+    }
+}
+
+static void set_timer(struct run *run, uint64_t at_us)
+{
+    const struct itimerspec when = {.it_value = {.tv_sec = (time_t)(at_us / 1000000),
+                                                 .tv_nsec = (long)(at_us % 1000000 * 1000)}};
+    if (at_us != run->timer_us &&
+        timerfd_settime(run->timer, TFD_TIMER_ABSTIME, &when, NULL) != 0) {
+        fail(run, "cannot set a timer", strerror(errno));
+    }
+    run->timer_us = at_us;
+}
+
+/* The first SIGINT moves the end here; one after the end does not wait for what is left. */
+static void interrupt(struct run *run)
+{
+    struct signalfd_siginfo taken;
+    const uint64_t now_us = clock_monotonic_us();
+    if (read(run->signals, &taken, sizeof taken) < 0 || now_us >= run->end_us) {
+        fail(run, "interrupted", "requests were still in flight");
+    }
+    run->end_us = earlier(run->end_us, now_us);
+}
+
+static void wait_and_serve(struct run *run, uint64_t until_us)
+{
+    struct epoll_event events[EVENTS_MAX];
+    set_timer(run, until_us);
+    const int count = run->has_failed ? 0 : epoll_wait(run->poll, events, EVENTS_MAX, -1);
+    for (int i = 0; i < count && !run->has_failed; i++) {
+        if (events[i].data.ptr == &run->signals) {
+            interrupt(run);
+        } else if (events[i].data.ptr != &run->timer) {
+            serve(run, events[i].data.ptr);
+        }
+    }
+}
+
+static void drive(struct run *run)
+{
+    const struct load_plan *plan = run->plan;
+    uint64_t now_us = clock_monotonic_us();
+    run->schedule = (struct schedule){.start_us = now_us, .rate = plan->rate};
+    run->ticked_us = now_us;
+    run->from_us = plan->fills ? now_us : now_us + plan->warm_up_us;
+    run->end_us = plan->fills ? NEVER : run->from_us + plan->duration_us;
+    while (!run->has_failed) {
+        send_due(run, now_us);
+        const uint64_t due_us = buf_size(&run->places) > 0 ? next_due_us(run, now_us) : NEVER;
+        if (due_us == NEVER && run->in_flight == 0) {
+            break;
+        }
+        wait_and_serve(run, earlier(due_us, next_tick_us(run)));
+        now_us = clock_monotonic_us();
+        if (now_us >= next_tick_us(run)) {
+            tick(run, now_us);
+        }
+    }
+    const uint64_t end_us = run->end_us == NEVER ? now_us : run->end_us;
+    run->result->measured_us = end_us - earlier(run->from_us, end_us);
+    if (plan->rate > 0 && !plan->fills && now_us >= end_us) {
+        run->result->unsent =
+            schedule_give_up(&run->schedule, end_us, now_us, &run->result->latencies);
+    }
+}
+
+/* Plain clients go to the nodes in turn; a cluster-aware one has a connection to each. */
+static bool connect_clients(struct run *run)
+{
+    const struct load_plan *plan = run->plan;
+    const int yes = 1;
+    run->connections_per_client = plan->slot_of != NULL ? run->targets.count : 1;
+    const size_t count = plan->client_count * run->connections_per_client;
+    run->connections = heap_alloc(count * sizeof *run->connections);
+    for (size_t i = 0; i < count; i++) {
+        struct connection *connection = &run->connections[i];
+        connection->client = i / run->connections_per_client;
+        connection->link.address = run->targets.addresses[i % run->targets.count];
+        if (!plan->protocol->open(&connection->link, plan, run->result->error)) {
+            return false;
+        }
+        run->connection_count++;
+        /* Cannot fail on a TCP socket. */
+        (void)setsockopt(connection->link.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+        watch(run, EPOLL_CTL_ADD, connection->link.fd, EPOLLIN, connection);
+    }
+    for (size_t i = 0; i < plan->client_count * plan->pipeline; i++) {
+        free_place(run, i % plan->client_count, 0);
+    }
+    return true;
+}
+
+static void free_run(struct run *run)
+{
+    for (size_t i = 0; i < run->connection_count; i++) {
+        struct load_link *link = &run->connections[i].link;
+        run->plan->protocol->free_state(link->state);
+        buf_deinit(&link->in);
+        buf_deinit(&link->out);
+        (void)close(link->fd);
+    }
+    (void)close(run->signals);
+    (void)close(run->timer);
+    (void)close(run->poll);
+    heap_free(run->connections);
+    buf_deinit(&run->places);
+    mix_deinit(&run->mix);
+    heap_free(run);
+}
+
+bool load_run(const struct load_plan *plan, struct load_result *result)
+{
+    sigset_t interrupts;
+    (void)sigemptyset(&interrupts);
+    (void)sigaddset(&interrupts, SIGINT);
+    struct run *run = heap_alloc(sizeof *run);
+    run->plan = plan;
+    run->result = result;
+    mix_init(&run->mix, plan, clock_monotonic_us());
+    run->poll = epoll_create1(EPOLL_CLOEXEC);
+    run->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+    run->signals = signalfd(-1, &interrupts, SFD_CLOEXEC | SFD_NONBLOCK);
+    watch(run, EPOLL_CTL_ADD, run->timer, EPOLLIN, &run->timer); /* Setting it anew clears it. */
+    watch(run, EPOLL_CTL_ADD, run->signals, EPOLLIN, &run->signals);
+    bool is_good = targets_find(&run->targets, plan, result->error) && connect_clients(run);
+    if (is_good) {
+        sigset_t before;
+        (void)sigprocmask(SIG_BLOCK, &interrupts, &before);
+        drive(run);
+        (void)sigprocmask(SIG_SETMASK, &before, NULL);
+        is_good = !run->has_failed;
+    }
+    free_run(run);
+    return is_good;
+}

@@ -1,0 +1,101 @@
+/* GET and SET for the load generator. All of a request but key and value is printed only once. */
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "cli/load/protocol.h"
+#include "cli/resp_connection.h"
+#include "wire/resp_reply.h"
+
+struct state {
+    struct buf before_get_key;
+    struct buf before_set_key;
+    struct buf before_value;
+    struct buf end;
+    struct buf due; /* A queue of times: replies come in the order of requests. */
+};
+
+static struct state *new_state(const struct load_plan *plan)
+{
+    struct state *state = heap_alloc(sizeof *state);
+    const int more = plan->level[0] != '\0' ? 2 : 0;
+    buf_append_format(&state->before_get_key, "*%d\r\n$3\r\nGET\r\n$%d\r\n", 2 + more,
+                      LOAD_KEY_SIZE);
+    buf_append_format(&state->before_set_key, "*%d\r\n$3\r\nSET\r\n$%d\r\n", 3 + more,
+                      LOAD_KEY_SIZE);
+    buf_append_format(&state->before_value, "\r\n$%zu\r\n", plan->value_size);
+    buf_append_text(&state->end, "\r\n");
+    if (more > 0) {
+        buf_append_format(&state->end, "$5\r\nLEVEL\r\n$%zu\r\n%s\r\n", strlen(plan->level),
+                          plan->level);
+    }
+    return state;
+}
+
+static void free_state(void *memory)
+{
+    struct state *state = memory;
+    buf_deinit(&state->before_get_key);
+    buf_deinit(&state->before_set_key);
+    buf_deinit(&state->before_value);
+    buf_deinit(&state->end);
+    buf_deinit(&state->due);
+    heap_free(state);
+}
+
+static bool open_link(struct load_link *link,
+                      const struct load_plan *plan,
+                      char error[LOAD_ERROR_SIZE])
+{
+    struct resp_connection *connection = NULL;
+    const int err = plan->keyspace == 0
+                        ? resp_connection_dial(link->address, plan->timeout_ms, &connection, error,
+                                               LOAD_ERROR_SIZE)
+                        : resp_connection_open(link->address, plan->keyspace, plan->timeout_ms,
+                                               &connection, error, LOAD_ERROR_SIZE);
+    if (err != Q_OK) {
+        return false;
+    }
+    link->fd = connection->fd;
+    link->state = new_state(plan);
+    connection->fd = -1;
+    resp_connection_free(connection);
+    return true;
+}
+
+static void append(struct load_link *link, const struct load_request *request)
+{
+    struct state *state = link->state;
+    buf_append(&link->out,
+               buf_bytes(request->is_read ? &state->before_get_key : &state->before_set_key));
+    buf_append(&link->out, bytes_of(request->key, LOAD_KEY_SIZE));
+    if (!request->is_read) {
+        buf_append(&link->out, buf_bytes(&state->before_value));
+        buf_append(&link->out, request->value);
+    }
+    buf_append(&link->out, buf_bytes(&state->end));
+    buf_append(&state->due, bytes_of(&request->due_us, sizeof request->due_us));
+}
+
+static int take(struct load_link *link, struct load_reply *out_reply)
+{
+    struct state *state = link->state;
+    struct resp_reply_item item;
+    size_t size = 0;
+    const int err = resp_reply_item(buf_bytes(&link->in), &size, &item);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (buf_size(&state->due) == 0 || item.type == RESP_TYPE_ARRAY) {
+        return Q_EPROTO;
+    }
+    out_reply->outcome = item.type == RESP_TYPE_ERROR ? LOAD_ERROR
+                         : item.type == RESP_TYPE_NIL ? LOAD_MISS
+                                                      : LOAD_DONE;
+    out_reply->error = item.bytes;
+    memcpy(&out_reply->due_us, buf_bytes(&state->due).data, sizeof out_reply->due_us);
+    buf_trim(&state->due, sizeof out_reply->due_us);
+    buf_trim(&link->in, size);
+    return Q_OK;
+}
+
+const struct load_protocol load_resp = {
+    .open = open_link, .free_state = free_state, .append = append, .take = take};

@@ -1,0 +1,68 @@
+"""Runs the load generator (loadgen.c), and reads its figures. Needs tests/e2e on the path."""
+import collections
+import json
+import os
+import pathlib
+import shutil
+import signal
+import tempfile
+
+from harness import ROOT, Process, expect
+
+TOOLS = ROOT / "build/release/tools"
+LOADGEN = TOOLS / "loadgen"
+
+
+class Load:
+    """A load under way, as a context; `flags` are those of `quorate bench`."""
+
+    def __init__(self, ports, protocol="resp", **flags):
+        words = [f"--{name.replace('_', '-')}={str(value).lower()}"
+                 for name, value in flags.items()]
+        nodes = ",".join(f"127.0.0.1:{port}" for port in ports)
+        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-load-"))
+        self.process = Process([LOADGEN, protocol, "--nodes", nodes, "-o", "json", *words],
+                               self.directory)
+        self.intervals = []
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *ignored):
+        if self.process.is_running():
+            self.process.kill()
+        shutil.rmtree(self.directory)
+
+    def figures(self, tolerance=0):
+        """Waits for the end, which the generator's own timeout bounds. Fails when more than the
+        share `tolerance` of the requests were refused, found no key or were never sent."""
+        _, status, usage = os.wait4(self.process.pid, 0)
+        self.process.child.returncode = os.waitstatus_to_exitcode(status)
+        *self.intervals, figures = map(json.loads, self.process.stdout().splitlines() or ["{}"])
+        said = self.process.stderr().strip()
+        expect(figures.get("operations"), said or "no request was answered in time")
+        bad = figures["errors"] + figures["misses"] + figures["unsent"]
+        expect(bad <= tolerance * figures["all_operations"], said or f"{bad} reads found no key")
+        del figures["histogram"]
+        return {**figures, "client_cpu_s": usage.ru_utime + usage.ru_stime}
+
+    def interrupt(self):
+        os.kill(self.process.pid, signal.SIGINT)
+
+
+def run_load(ports, protocol="resp", tolerance=0, **flags):
+    with Load(ports, protocol, **flags) as load:
+        return load.figures(tolerance)
+
+
+def quantile_us(intervals, share):
+    """Of all requests of these intervals together."""
+    counts = collections.Counter()
+    for interval in intervals:
+        counts.update(dict(interval["histogram"]))
+    left = share * counts.total()
+    for took_us in sorted(counts):
+        left -= counts[took_us]
+        if left <= 0:
+            return took_us
+    return None

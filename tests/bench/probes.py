@@ -1,0 +1,110 @@
+"""What Linux tells of processes, of the disk and of the machine."""
+import contextlib
+import os
+import pathlib
+import platform
+import re
+import statistics
+import subprocess
+import tempfile
+import time
+
+TICKS = os.sysconf("SC_CLK_TCK")
+
+
+def _proc(path):
+    return pathlib.Path("/proc", path).read_text()
+
+
+def _field(path, name):
+    return int(re.search(rf"^{name}:\s+(\d+)", _proc(path), re.M).group(1))
+
+
+def now():
+    """Seconds by the clock of the generator's intervals."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def cpu_seconds(pid):
+    """Of all threads, and of the children that have ended."""
+    fields = _proc(f"{pid}/stat").rpartition(")")[2].split()
+    clock = ~pid << 3 | 2  # As clock_getcpuclockid(3): nanoseconds, where /proc has ticks.
+    return time.clock_gettime(clock) + (int(fields[13]) + int(fields[14])) / TICKS
+
+
+def _threads(pid):
+    """Name, state and CPU seconds of each."""
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # It has just ended.
+            name, state = re.search(r"\((.*)\) (\w)", _proc(f"{pid}/task/{thread}/stat")).groups()
+            yield name, state, int(_proc(f"{pid}/task/{thread}/schedstat").split()[0]) / 1e9
+
+
+def thread_seconds(pid, prefix):
+    """CPU time of the threads whose names begin so."""
+    return sum(seconds for name, _, seconds in _threads(pid) if name.startswith(prefix))
+
+
+def waits_for_disk(pid):
+    return any(state == "D" for _, state, _ in _threads(pid))
+
+
+def machine_cpu_seconds():
+    """Of all processes together."""
+    return sum(map(int, _proc("stat").split()[1:4])) / TICKS
+
+
+def resident_bytes(pid):
+    return _field(f"{pid}/status", "VmRSS") * 1024
+
+
+def available_bytes():
+    return _field("meminfo", "MemAvailable") * 1024
+
+
+def write_calls(pid):
+    """Of the main thread: not of children, such as the one that rewrites a log."""
+    return _field(f"{pid}/task/{pid}/io", "syscw")
+
+
+def device_written_bytes(directory):
+    """By anybody, journal included; 0 when the file system has no block device of its own."""
+    device = os.stat(directory).st_dev
+    path = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(path.read_text().split()[6]) * 512 if path.exists() else 0
+
+
+def disk_bytes(directory):
+    return sum(path.stat().st_blocks * 512 for path in directory.rglob("*"))
+
+
+def fdatasync_us(directory, count=200):
+    """The median time to write 4 KiB into a file of zeros and sync it."""
+    times = []
+    with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
+        for _ in range(count):
+            file.write(bytes(4096))
+        os.fsync(file)
+        for page in range(count):
+            began = now()
+            os.pwrite(file.fileno(), b"x" * 4096, page * 4096)
+            os.fdatasync(file)
+            times.append((now() - began) * 1e6)
+    return statistics.median(times)
+
+
+def file_system(directory):
+    return subprocess.check_output(["df", "--output=fstype", directory], text=True).split()[-1]
+
+
+def hardware():
+    cpu = re.search(r"model name\s*: (.*)", _proc("cpuinfo"))
+    virtual = "virtual " if " hypervisor" in _proc("cpuinfo") else ""
+    return (f"{len(os.sched_getaffinity(0))} {virtual}CPUs "
+            f"({cpu.group(1) if cpu else platform.machine()}), "
+            f"{_field('meminfo', 'MemTotal') / 2**20:.0f} GiB, "
+            f"Linux {platform.release().partition('-')[0]}")
+
+
+def machine():
+    return f"{hardware()}, load before the run {os.getloadavg()[0]:.2f}"

@@ -1,0 +1,64 @@
+"""The gap in a client's writes when the leader is killed under load, with default timers.
+
+It lasts from the last write acknowledged before kill -9 to the first one after it. The client tries
+the survivors in turn and gives each try little time: etcd holds a request that it sent to the dead
+leader for 7 s, and waiting for that would measure a timeout instead of a failover.
+"""
+import contextlib
+import http.client
+import itertools
+import random
+import signal
+import time
+
+import probes
+from generator import Load
+from harness import expect, wait_until
+
+from .results import problem, values
+from .rows import etcd, quorate
+from .turns import TRIES, Pool, alternate
+
+ROWS = ["failover"]
+RATE = 2000
+TRY_S = 0.05
+GAP_LIMIT_S = 30
+
+
+def next_write(system, nodes):
+    """When one was acknowledged."""
+    end = probes.now() + GAP_LIMIT_S
+    for node in itertools.cycle(nodes):
+        with contextlib.suppress(OSError, EOFError, http.client.HTTPException):
+            if system.writes(node, TRY_S):
+                return probes.now()
+        expect(probes.now() < end, f"no write within {GAP_LIMIT_S} s")
+        time.sleep(0.002)
+
+
+def kill_leader(system, _entry):
+    for _ in range(TRIES):
+        leader = system.leader()
+        survivors = [node for node in system.all_nodes() if node != leader]
+        with Load(map(system.resp, survivors), **system.flags(), reads=0, rate=RATE,
+                  duration_ms=2000 * GAP_LIMIT_S) as load:
+            time.sleep(random.uniform(0.2, 0.3))  # Out of step with the heartbeats.
+            expect(load.process.is_running(), load.process.stderr)
+            if system.leaders() != [leader]:
+                continue
+            last = next_write(system, survivors)
+            system.processes[leader].stop(signal.SIGKILL)
+            gap = next_write(system, survivors) - last
+        system.restart(leader)
+        wait_until(lambda: system.is_ready(leader), GAP_LIMIT_S, "the node is ready again")
+        system.settle()
+        return {"gap_s": round(gap, 3)}
+    raise AssertionError(f"the leader moved by itself in each of {TRIES} tries")
+
+
+def measure(names, options):
+    for name in names:
+        with Pool(keys=1000) as pool:
+            cells = alternate(pool, [quorate, etcd], options.kills, kill_leader)
+        yield name, {label: cell if problem(cell) else {"gaps_s": values(cell, "gap_s")}
+                     for label, cell in cells.items()}

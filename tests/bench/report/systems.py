@@ -1,0 +1,241 @@
+"""The servers that are measured, behind one interface. Nodes are numbered from 1."""
+import base64
+import json
+import re
+import shutil
+import time
+
+import probes
+from generator import TOOLS, run_load
+from harness import (QUORATE, Process, Resp, Serve, Skip, expect, http_get, need, resp, run,
+                     wait_until)
+
+START_LIMIT_S = 300
+IDLE_SHARE = 0.15  # Of one processor, for all nodes.
+PROBE_KEY = "bench:0000000000"
+
+
+def metric(port, name):
+    return float(re.search(rf"^{name} (\S+)$", http_get(port, "/metrics")[2].decode(), re.M)[1])
+
+
+class System(Serve):
+    """Has the ports, the directory and the processes of the harness; a subclass has `command`."""
+    protocol = "resp"
+    keyspace = 0
+
+    def __init__(self, nodes, keys, value_size=128):
+        super().__init__(nodes)
+        self.keys, self.value_size = keys, value_size
+
+    def __enter__(self):
+        try:
+            self.start_all()
+        except Exception:
+            self.close()
+            raise
+        return self
+
+    def __exit__(self, *ignored):
+        self.close()
+
+    def close(self):
+        for process in self.processes.values():
+            if process.is_running():
+                process.kill()
+        shutil.rmtree(self.directory, ignore_errors=True)
+
+    def pids(self):
+        return {node: process.pid for node, process in self.processes.items()}
+
+    def leaders(self):
+        """The node that leads each shard; nothing while one has none."""
+        return [1]
+
+    def leader(self):
+        return wait_until(self.leaders, 60, "every shard has a leader")[0]
+
+    def ports(self, at):
+        leader = self.leader()
+        followers = [node for node in self.processes if node != leader]
+        nodes = {"leader": [leader], "follower": followers[:1], "all": list(self.processes)}[at]
+        return [self.resp(node) for node in nodes]
+
+    def flags(self):
+        """What the generator must know of it."""
+        return {"protocol": self.protocol, "keyspace": self.keyspace, "keys": self.keys,
+                "value_size": self.value_size}
+
+    def fill(self):
+        figures = run_load(self.ports("leader"), **self.flags(), fill=True, clients=16,
+                           pipeline=max(1, min(64, 32768 // self.value_size)), timeout_ms=60000)
+        self.settle(window_s=0.2)
+        return figures
+
+    def has_hidden_work(self):
+        """Work that the CPU time of its processes does not show."""
+        return False
+
+    def settle(self, window_s=0.03):
+        """Waits for the work that a load left behind, so that it falls into nobody else's turn."""
+        def spent():
+            return sum(map(probes.cpu_seconds, self.pids().values()))
+
+        def is_idle():
+            expect(all(each.is_running() for each in self.processes.values()), "a node has ended")
+            before = spent()
+            time.sleep(window_s)
+            return (spent() - before < IDLE_SHARE * window_s and not self.has_hidden_work()
+                    and not any(map(probes.waits_for_disk, self.pids().values())))
+        wait_until(is_idle, 120, "background work ends")
+
+    def writes(self, node, limit_s):
+        """Whether one write on a new connection is acknowledged; may raise as sockets do."""
+        with Resp(self.resp(node), limit_s) as connection:
+            return connection.command("SET", "probe", "x") == "OK"
+
+    def has_keys(self, node):
+        return isinstance(resp(self.resp(node), "GET", PROBE_KEY), bytes)
+
+    def restart(self, node):
+        """Of a node that was killed: seconds until it serves a key."""
+        began = probes.now()
+        process = self.start(node)
+
+        def serves():
+            expect(process.is_running(), lambda: f"node {node} ended: {process.stderr()[-150:]}")
+            return self.has_keys(node)
+        wait_until(serves, START_LIMIT_S, f"node {node} serves again")
+        return probes.now() - began
+
+
+class Quorate(System):
+    def __init__(self, nodes, *data, shards=1, options=(), leaderless=False):
+        super().__init__(nodes + 1, *data)  # Ports for one that joins.
+        self.nodes, self.shards, self.keyspace = nodes, shards, int(leaderless)
+        self.options = ["--shards", shards, *options]
+        # Leaders of many shards are spread out before the first turn, instead of 5 s into them.
+        self.spreads = shards > 1 and "--prefer-leader-ms" not in options
+        self.options += ["--prefer-leader-ms", 100] * self.spreads
+
+    def start_all(self):
+        if "--lease-reads" in self.options:
+            if "--lease-reads" not in run([QUORATE, "serve", "--help"])[1]:
+                raise Skip("this build has no `--lease-reads`")
+        super().start_all()
+        if self.spreads:
+            wait_until(self.has_preferred_leaders, 120, "leaders are where the map wants them")
+        if self.keyspace:
+            code, _, err = run([QUORATE, "keyspace", "create", "loose", "--engine", "leaderless",
+                                "--rf", 3, "--shards", self.shards, "--number", self.keyspace,
+                                "--http", f"127.0.0.1:{self.http(1)}"])
+            expect(code == 0, err)
+            wait_until(self.has_all_copies, 30, "the leaderless keyspace is on every node")
+
+    def has_preferred_leaders(self):
+        shards = json.loads(http_get(self.http(1), "/v1/cluster")[2])["shards"]
+        return self.leaders() == [shard["replicas"][0] for shard in shards]
+
+    def has_all_copies(self):
+        with Resp(self.resp(1)) as connection:
+            return (connection.command("SELECT", self.keyspace) == "OK" and
+                    connection.command("SET", "probe", "x", "LEVEL", "all") == "OK")
+
+    def leaders(self):
+        led = sorted((shard["id"], node) for node in self.processes
+                     for status in [self.status(node)] for shard in status["shards"]
+                     if shard["keyspace"] == "default" and shard["leader"] == status["self"])
+        return [node for _, node in led] if len(led) == len(dict(led)) == self.shards else None
+
+    def total(self, name):
+        return sum(metric(self.http(node), name) for node in self.processes)
+
+    def syncs(self):
+        return self.total("quorate_log_syncs_total")
+
+
+class Etcd(System):
+    protocol = "etcd"
+
+    def command(self, node):
+        client, peer = (f"http://127.0.0.1:{port}" for port in (self.resp(node), self.peer(node)))
+        cluster = ",".join(f"n{n}=http://127.0.0.1:{self.peer(n)}" for n in self.all_nodes())
+        return [need("etcd"), "--name", f"n{node}", "--data-dir", self.data_directory(node),
+                "--listen-client-urls", client, "--advertise-client-urls", client,
+                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                "--initial-cluster", cluster, "--logger", "zap", "--log-level", "error",
+                "--quota-backend-bytes", 16 << 30]
+
+    def call(self, node, path, limit_s=1, **fields):
+        body = {name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}
+        status, _, answer = http_get(self.resp(node), f"/v3/{path}", "POST",
+                                     body=json.dumps(body), limit_s=limit_s)
+        return json.loads(answer) if status == 200 else {}
+
+    def is_ready(self, node):
+        return bool(self.call(node, "kv/range", key=PROBE_KEY))
+
+    def has_keys(self, node):
+        return "kvs" in self.call(node, "kv/range", key=PROBE_KEY)
+
+    def writes(self, node, limit_s):
+        return bool(self.call(node, "kv/put", limit_s, key="probe", value="x"))
+
+    def leaders(self):
+        return [node for node in self.processes
+                for status in [self.call(node, "maintenance/status", 10)]
+                if status and status.get("leader") == status["header"]["member_id"]]
+
+    def syncs(self):
+        return sum(metric(self.resp(node), "etcd_disk_wal_fsync_duration_seconds_count")
+                   for node in self.processes)
+
+
+class Redis(System):
+    def command(self, node):
+        self.data_directory(node).mkdir(exist_ok=True)
+        return [need("redis-server"), "--port", self.resp(node), "--bind", "127.0.0.1",
+                "--dir", self.data_directory(node), "--appendonly", "yes",
+                "--appendfsync", "always", "--save", ""]
+
+    def is_ready(self, node):
+        return resp(self.resp(node), "PING") == "PONG"
+
+    def info(self, name):
+        return int(re.search(rf"^{name}:(\d+)", resp(self.resp(1), "INFO").decode(), re.M)[1])
+
+    def has_hidden_work(self):
+        return self.info("aof_rewrite_in_progress") > 0
+
+    def syncs(self):
+        """It does not count them, but syncs after each write that is not to a client."""
+        pid = self.processes[1].pid
+        return probes.write_calls(pid) - self.info("total_writes_processed")
+
+
+class Floor(System):
+    """floor.c with a log; its first process starts the others."""
+
+    def arguments(self):
+        return ["log", self.resp(1), self.nodes, self.directory]
+
+    def start_all(self):
+        self.processes[1] = Process([TOOLS / "floor", *self.arguments()], self.directory)
+        self.wait_ready([1])
+
+    def is_ready(self, node):
+        return bool(self.pids())
+
+    def pids(self):
+        return dict(enumerate(map(int, self.processes[1].stdout().split()[1:]), 1))
+
+    def fill(self):
+        """It keeps nothing."""
+
+    def syncs(self):
+        return sum(map(probes.write_calls, self.pids().values()))
+
+
+class Echo(Floor):
+    def arguments(self):
+        return ["echo", self.resp(1), self.value_size]
