@@ -39,9 +39,10 @@ static void start_job(void *context, int (*job)(void *argument), void *argument)
 }
 
 /* A job runs some time after its start, and is known to have ended later still. */
-static bool finish_job(void *context, bool wait, int *out_result)
+static bool finish_job(void *context, enum flusher_need need, int *out_result)
 {
     struct sim_engine *sim = context;
+    const bool wait = need == FLUSHER_NOW;
     if (sim->job != NULL && (wait || prng_chance(&sim->prng, 1, 8))) {
         sim->job_result = sim->is_off ? Q_EIO : sim->job(sim->job_argument);
         sim->job = NULL;

@@ -51,6 +51,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .election_min_ms = options->election_min_ms,
                                  .election_max_ms = options->election_max_ms,
                                  .linger_ms = options->linger_ms,
+                                 .background_rate = options->background_rate,
                                  .quiet_after_ms = options->quiet_after_ms,
                                  .request_timeout_ms = options->request_timeout_ms,
                                  .value_size_max = VALUE_SIZE_DEFAULT,

@@ -313,6 +313,7 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
     if (prng_chance(&prng, 1, 2)) {
         out->linger_ms = (uint32_t)prng_between(&prng, 1, 5);
         out->table_memory = (uint32_t)draw_log_uniform(&prng, 16384, 262144);
+        out->background_rate = (uint32_t)draw_log_uniform(&prng, 16 << 20, 128 << 20);
     }
 }
 

@@ -208,12 +208,13 @@ static void hash_slice(struct node *node)
 {
     const struct engine_ops *ops = node->engine->ops;
     struct checksumming *step = LIST_ITEM(node->checksums.next, struct checksumming, link);
+    const uint64_t rate = node->options.background_rate;
     size_t bytes = 0;
     if (Q_PLANT(CHECKSUMLATE)) {
         ops->iterator_free(step->iterator);
         step->iterator = iterator_from(step->replica, buf_bytes(&step->last));
     }
-    for (size_t i = 0; i < SLICE_ROWS && bytes < SLICE_BYTES; i++) {
+    for (size_t i = 0; i < SLICE_ROWS && bytes < throttle_slice(rate, SLICE_BYTES); i++) {
         if (!ops->iterator_next(step->iterator)) {
             const int err = ops->iterator_error(step->iterator);
             if (err != Q_OK) {
@@ -227,6 +228,7 @@ static void hash_slice(struct node *node)
         const struct bytes key = ops->iterator_key(step->iterator);
         const struct bytes value = ops->iterator_value(step->iterator);
         bytes += key.size + value.size;
+        throttle_spend(&node->hashing, rate, node->now_ms, key.size + value.size);
         hash_row(step, key, value);
         if (step->bytes_left <= 0) {
             finish(node, step, false);
@@ -409,7 +411,8 @@ static uint64_t next_proposal(const struct node *node)
 
 void checksum_turn(struct node *node)
 {
-    if (!list_is_empty(&node->checksums)) {
+    if (!list_is_empty(&node->checksums) &&
+        throttle_due_ms(&node->hashing, node->now_ms) == node->now_ms) {
         hash_slice(node);
     }
     checksum_reports_turn(node);
@@ -424,7 +427,7 @@ void checksum_turn(struct node *node)
 uint64_t checksum_deadline(const struct node *node)
 {
     if (!list_is_empty(&node->checksums)) {
-        return node->now_ms;
+        return throttle_due_ms(&node->hashing, node->now_ms);
     }
     const uint64_t reports = checksum_reports_deadline(node);
     const uint64_t proposal = next_proposal(node);

@@ -50,6 +50,7 @@ struct node_options {
     uint32_t quiet_after_ms;
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
     uint32_t linger_ms;          /* Longest wait of what is replicated for company; 0 = none. */
+    uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
     uint64_t log_keep_bytes;
     uint64_t wal_segment_size;

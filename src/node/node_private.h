@@ -81,6 +81,7 @@
 #include "node/resharding.h"
 #include "node/seating.h"
 #include "node/strangers.h"
+#include "node/throttle.h"
 #include "node/view.h"
 
 enum request_state {
@@ -187,8 +188,9 @@ struct node {
     uint64_t watch_at_ms; /* The next look at who is silent (node/sight). */
 
     struct list checks_due; /* Replicas that have something to check, in order of time. */
-    uint64_t checks_at_ms;  /* No checksum entry is proposed before. */
-    struct list checksums;  /* Being hashed, one after the other. */
+    struct throttle hashing;
+    uint64_t checks_at_ms; /* No checksum entry is proposed before. */
+    struct list checksums; /* Being hashed, one after the other. */
     size_t checksum_count;
     struct list reports; /* Replicas whose result has no answer yet, in order of time. */
 

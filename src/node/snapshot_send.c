@@ -51,6 +51,7 @@ struct snapshot_sender {
     uint64_t checksum;
     bool complete;   /* The last chunk was made. */
     bool is_rebuild; /* Raft did not ask for it. */
+    struct throttle throttle;
     uint64_t resend_at_ms;
     uint64_t heard_at_ms;
 };
@@ -187,6 +188,11 @@ static bool make_chunk(struct snapshot_sender *sender)
     chunk->checksum = sender->checksum;
     sender->complete = chunk->last;
     sender->made++;
+    /* A stream that the log runs away from would have to be sent again and again: it hurries. */
+    if (sender->replica->raft.log.bytes <= node->options.log_keep_bytes) {
+        throttle_spend(&sender->throttle, node->options.background_rate, node->now_ms,
+                       buf_size(&chunk->data));
+    }
     return true;
 }
 
@@ -217,9 +223,19 @@ static void send_chunk(const struct snapshot_sender *sender, uint32_t sequence)
     node_send_end(node, sender->to);
 }
 
+/* When another chunk is to be made; UINT64_MAX: none before an acknowledgement. */
+static uint64_t chunk_due_ms(const struct snapshot_sender *sender)
+{
+    const struct node *node = sender->replica->node;
+    if (sender->complete || sender->made - sender->acked == CHUNKS_IN_FLIGHT) {
+        return UINT64_MAX;
+    }
+    return throttle_due_ms(&sender->throttle, node->now_ms);
+}
+
 static void fill_window(struct snapshot_sender *sender)
 {
-    while (!sender->complete && sender->made - sender->acked < CHUNKS_IN_FLIGHT) {
+    while (chunk_due_ms(sender) == sender->replica->node->now_ms) {
         if (!make_chunk(sender)) {
             finish(sender, false);
             return;
@@ -391,7 +407,11 @@ void snapshot_send_tick(struct node *node)
     struct list *next = NULL;
     for (struct list *at = node->streams.next; at != &node->streams; at = next) {
         next = at->next;
-        tick(sender_at(at));
+        if (chunk_due_ms(sender_at(at)) == node->now_ms) {
+            fill_window(sender_at(at));
+        } else {
+            tick(sender_at(at));
+        }
     }
 }
 
@@ -400,6 +420,8 @@ uint64_t snapshot_send_deadline(const struct node *node)
     uint64_t earliest = UINT64_MAX;
     for (struct list *at = node->streams.next; at != &node->streams; at = at->next) {
         const uint64_t resend_at_ms = sender_at(at)->resend_at_ms;
+        const uint64_t chunk_at_ms = chunk_due_ms(sender_at(at));
+        earliest = chunk_at_ms < earliest ? chunk_at_ms : earliest;
         earliest = resend_at_ms < earliest ? resend_at_ms : earliest;
     }
     return earliest;

@@ -102,6 +102,10 @@ static const struct option_spec specs[] = {
      1, 1 << 20, NULL},
     {"clients-max", OPTION_NUMBER, false, "10000", "connections of Redis clients at a time", 1,
      1 << 20, NULL},
+    {"background-rate", OPTION_SIZE, false, "32M",
+     "bytes a second at which each snapshot is sent, and checksums are made: more heals sooner, "
+     "less disturbs clients less",
+     (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
     {"table-memory", OPTION_SIZE, false, "128M",
      "memory for the keys that were written or read last; all others are read from the disk",
      UINT64_C(65536), (uint64_t)1 << 30, NULL},
@@ -394,6 +398,7 @@ static bool read_profile_ports(const struct options *options,
 static void read_numbers(const struct options *options, struct node_options *node)
 {
     node->linger_ms = (uint32_t)options_number(options, "linger-ms");
+    node->background_rate = options_number(options, "background-rate");
     node->heartbeat_ms = (uint32_t)options_number(options, "heartbeat-ms");
     node->election_min_ms = (uint32_t)options_number(options, "election-min-ms");
     node->election_max_ms = (uint32_t)options_number(options, "election-max-ms");

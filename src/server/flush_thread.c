@@ -16,6 +16,7 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     thread->job = job;
     thread->argument = argument;
     atomic_store(&thread->is_done, false);
+    atomic_store(&thread->is_urgent, false);
     thread->has_thread = pthread_create(&thread->thread, NULL, run, thread) == 0;
     if (thread->has_thread) {
         (void)pthread_setname_np(thread->thread, "flush"); /* For top, perf and `make bench`. */
@@ -24,10 +25,13 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     }
 }
 
-static bool finish(void *context, bool wait, int *out_result)
+static bool finish(void *context, enum flusher_need need, int *out_result)
 {
     struct flush_thread *thread = context;
-    if (!wait && !atomic_load(&thread->is_done)) {
+    if (need != FLUSHER_ANY_TIME) {
+        atomic_store(&thread->is_urgent, true);
+    }
+    if (need != FLUSHER_NOW && !atomic_load(&thread->is_done)) {
         return false;
     }
     if (thread->has_thread) {

@@ -14,6 +14,7 @@ struct flush_thread {
     void *argument;
     int result;
     atomic_bool is_done;
+    atomic_bool is_urgent; /* For the job to look at: it is not to take its time. */
 };
 
 /* `thread` is the caller's memory, and outlives the table. */

@@ -170,7 +170,8 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
 {
     char path[sizeof server->config.data_directory + 8];
     (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
-    const int result = rocks_open(path, &server->rocks, error, error_size);
+    const int result = rocks_open_below_table(path, &server->flush_thread.is_urgent, &server->rocks,
+                                              error, error_size);
     if (result == Q_OK) {
         const struct table_options options = {.memory_max = server->config.table_memory,
                                               .hash_seed = hash_seed,

@@ -12,6 +12,8 @@
 
 #include "base/bytes.h"
 
+#include <stdatomic.h>
+
 struct engine;
 struct engine_iterator;
 struct engine_snapshot;
@@ -78,6 +80,14 @@ int rocks_open_to_read(const char *directory,
                        struct engine **out_engine,
                        char *error,
                        size_t error_size);
+/* As rocks_open, for few and large batches: disjoint range deletions first, then each key once,
+ * both ascending; not empty. A batch is persistent when its write returns, and that takes its time
+ * unless `*is_urgent` (borrowed). */
+int rocks_open_below_table(const char *directory,
+                           const atomic_bool *is_urgent,
+                           struct engine **out_engine,
+                           char *error,
+                           size_t error_size);
 
 /* In memory, for the simulator and tests. Keeps an undo journal since the last flush. */
 struct engine *memory_engine_new(void);

@@ -52,7 +52,7 @@ static uint8_t *add_block(struct memtable *memtable, size_t size)
 
 static void *allocate(struct memtable *memtable, size_t size)
 {
-    if (size > memtable->room_size) {
+    if (memtable->room == NULL || size > memtable->room_size) {
         size_t block_size = BLOCK_SIZE_MIN;
         while (block_size < BLOCK_SIZE_MAX && block_size < memtable->blocks_size / 8) {
             block_size *= 2;
@@ -158,8 +158,9 @@ static const struct row *put(struct memtable *memtable,
     if (old != NULL && value.size <= old->value_room && !may_be_read(memtable, old)) {
         set_value(old, kind, value, memtable->epoch);
     } else {
-        *slot = (struct slot){.hash = hash, .row = new_row(memtable, kind, key, value)};
-        slot->row->older = was_written ? old : NULL;
+        struct row *row = new_row(memtable, kind, key, value);
+        row->older = was_written ? old : NULL;
+        *slot = (struct slot){.hash = hash, .row = row};
         memtable->key_count += old == NULL;
     }
     if (kind != ROW_CACHED && (slot->row != old || !was_written)) {

@@ -1,4 +1,4 @@
-/* The RocksDB engine. Nothing of RocksDB's C API (error texts least of all) leaves this file.
+/* The RocksDB engine. Nothing of RocksDB's C API (error texts least of all) leaves rocks*.c.
  *
  * One column family: with the WAL off, flushing one family of several would leave the applied
  * index without its data after a crash, or the other way round.
@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "store/engine.h"
+#include "store/rocks_load.h"
 
 #include <rocksdb/c.h>
 #include <stdatomic.h>
@@ -15,7 +16,8 @@
 #define WRITE_BUFFER_SIZE  ((size_t)64 * 1024 * 1024)
 #define WRITE_BUFFER_COUNT 3
 #define OPEN_FILES_MAX     512
-#define BACKGROUND_JOBS    2
+#define BACKGROUND_JOBS    2 /* One flush and one compaction; rocks_load.c counts on that. */
+#define SYNC_EVERY_SIZE    ((uint64_t)256 * 1024)
 #define BLOOM_BITS         10
 #define INFO_LOG_SIZE      ((size_t)4 * 1024 * 1024)
 #define INFO_LOG_COUNT     2
@@ -35,6 +37,7 @@ struct rocks {
     rocksdb_readoptions_t *read;
     rocksdb_readoptions_t *read_persisted;
     rocksdb_writeoptions_t *write;
+    struct rocks_loader *loader; /* Below the table, or NULL. */
     char read_error[ERROR_TEXT_SIZE];
     /* Writes and flushes may come from another thread: their first failure is written once. */
     char write_error[ERROR_TEXT_SIZE];
@@ -153,6 +156,9 @@ static int rocks_write(struct engine *engine,
                        size_t count)
 {
     struct rocks *rocks = rocks_of(engine);
+    if (rocks->loader != NULL) {
+        return take_write_error(rocks, rocks_load(rocks->loader, rocks->db, operations, count));
+    }
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     for (size_t i = 0; i < count; i++) {
         const struct engine_operation *o = &operations[i];
@@ -289,6 +295,7 @@ static void rocks_close(struct engine *engine)
         rocksdb_cancel_all_background_work(rocks->db, 1);
         rocksdb_close(rocks->db);
     }
+    rocks_loader_free(rocks->loader);
     rocksdb_writeoptions_destroy(rocks->write);
     rocksdb_readoptions_destroy(rocks->read_persisted);
     rocksdb_readoptions_destroy(rocks->read);
@@ -304,6 +311,8 @@ static rocksdb_options_t *make_options(void)
     rocksdb_options_set_paranoid_checks(options, 1);
     rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS);
+    /* Files reach the disk in small steps: a sync of the log must not queue behind a whole one. */
+    rocksdb_options_set_bytes_per_sync(options, SYNC_EVERY_SIZE);
     rocksdb_options_set_write_buffer_size(options, WRITE_BUFFER_SIZE);
     rocksdb_options_set_max_write_buffer_number(options, WRITE_BUFFER_COUNT);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
@@ -332,8 +341,12 @@ static rocksdb_options_t *make_options(void)
     return options;
 }
 
-static int open_in(
-    const char *directory, bool to_read, struct engine **out_engine, char *error, size_t error_size)
+static int open_in(const char *directory,
+                   bool to_read,
+                   const atomic_bool *is_urgent,
+                   struct engine **out_engine,
+                   char *error,
+                   size_t error_size)
 {
     static const struct engine_ops ops = {
         .get = rocks_get,
@@ -355,6 +368,9 @@ static int open_in(
     struct rocks *rocks = heap_alloc(sizeof *rocks);
     rocks->engine.ops = &ops;
     rocks->options = make_options();
+    if (is_urgent != NULL) {
+        rocks->loader = rocks_loader_new(directory, rocks->options, is_urgent);
+    }
     rocks->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(rocks->read, 1); /* As above. */
     rocks->read_persisted = rocksdb_readoptions_create();
@@ -381,7 +397,7 @@ static int open_in(
 
 int rocks_open(const char *directory, struct engine **out_engine, char *error, size_t error_size)
 {
-    return open_in(directory, false, out_engine, error, error_size);
+    return open_in(directory, false, NULL, out_engine, error, error_size);
 }
 
 int rocks_open_to_read(const char *directory,
@@ -389,5 +405,14 @@ int rocks_open_to_read(const char *directory,
                        char *error,
                        size_t error_size)
 {
-    return open_in(directory, true, out_engine, error, error_size);
+    return open_in(directory, true, NULL, out_engine, error, error_size);
+}
+
+int rocks_open_below_table(const char *directory,
+                           const atomic_bool *is_urgent,
+                           struct engine **out_engine,
+                           char *error,
+                           size_t error_size)
+{
+    return open_in(directory, false, is_urgent, out_engine, error, error_size);
 }

@@ -5,7 +5,8 @@
 
 #include <endian.h>
 
-#define LEAF_ITEMS 63 /* With the count 1.5 KiB, a size that allocators have. */
+#define CACHE_LINE_SIZE 64
+#define LEAF_ITEMS      63 /* With the count 1.5 KiB, a size that allocators have. */
 
 struct order_item {
     uint64_t prefix[2]; /* Compares as the first bytes of the key do; zeros behind a short one. */
@@ -71,6 +72,10 @@ static struct order_position locate(const struct row_order *order,
         return (struct order_position){.leaf = below};
     }
     const struct order_leaf *leaf = order->leaves[below - 1];
+    /* The leaf is seldom in a cache: all of it at once costs less than six lines one by one. */
+    for (size_t at = 0; at < sizeof *leaf; at += CACHE_LINE_SIZE) {
+        __builtin_prefetch((const char *)leaf + at);
+    }
     return (struct order_position){below - 1, count_below(leaf->items, leaf->count, wanted, key)};
 }
 

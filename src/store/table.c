@@ -104,7 +104,9 @@ static int flush_layer(void *argument)
 static int advance(struct table *table, bool wait)
 {
     const struct flusher *flusher = &table->options.flusher;
-    if (table->flushing != NULL && flusher->finish(flusher->context, wait, &table->failure)) {
+    const enum flusher_need need = table->sealed_count > 1 ? FLUSHER_SOON : FLUSHER_ANY_TIME;
+    if (table->flushing != NULL &&
+        flusher->finish(flusher->context, wait ? FLUSHER_NOW : need, &table->failure)) {
         table->flushing = NULL;
         table->sealed_count -= table->failure == Q_OK;
         table->stats.flushes++;
@@ -252,7 +254,7 @@ static void table_close(struct engine *engine)
     struct table *table = table_of(engine);
     const struct flusher *flusher = &table->options.flusher;
     if (table->flushing != NULL) {
-        (void)flusher->finish(flusher->context, true, &table->failure);
+        (void)flusher->finish(flusher->context, FLUSHER_NOW, &table->failure);
     }
     for (size_t i = 0; i < table->layer_count; i++) {
         memtable_release(table->layers[i]);

@@ -19,12 +19,18 @@
 
 #include "store/engine.h"
 
+enum flusher_need {
+    FLUSHER_ANY_TIME,
+    FLUSHER_SOON, /* More jobs wait behind this one. */
+    FLUSHER_NOW   /* The caller waits. */
+};
+
 /* Runs one job at a time away from the table's owner: a thread, or the simulator when it likes. */
 struct flusher {
     void *context;
     void (*start)(void *context, int (*job)(void *argument), void *argument);
-    /* True once, with its result, when the job has ended; `wait` until it has. */
-    bool (*finish)(void *context, bool wait, int *out_result);
+    /* True once, with its result, when the job has ended. */
+    bool (*finish)(void *context, enum flusher_need need, int *out_result);
 };
 
 struct table_options {

@@ -30,13 +30,15 @@ static void subject_open(struct subject *subject, size_t which)
     }
     temporary_directory_make(&subject->directory);
     char error[256];
-    REQUIRE(rocks_open(subject->directory.path, &subject->engine, error, sizeof error) == Q_OK);
-    if (which == 2) {
-        const struct table_options options = {.memory_max = (size_t)1 << 20,
-                                              .flusher = flush_thread_init(&subject->thread)};
-        subject->below = subject->engine;
-        subject->engine = table_new(subject->below, &options);
+    if (which == 1) {
+        REQUIRE(rocks_open(subject->directory.path, &subject->engine, error, sizeof error) == Q_OK);
+        return;
     }
+    const struct table_options options = {.memory_max = (size_t)1 << 20,
+                                          .flusher = flush_thread_init(&subject->thread)};
+    REQUIRE(rocks_open_below_table(subject->directory.path, &subject->thread.is_urgent,
+                                   &subject->below, error, sizeof error) == Q_OK);
+    subject->engine = table_new(subject->below, &options);
 }
 
 static void subject_close(struct subject *subject)

@@ -7,7 +7,9 @@
 #include "server/flush_thread.h"
 #include "store/table.h"
 
+#include <glob.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define MEMORY    ((size_t)128 * 1024)
 #define KEYS      1500
@@ -32,10 +34,10 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     bench->argument = argument;
 }
 
-static bool finish(void *context, bool wait, int *out_result)
+static bool finish(void *context, enum flusher_need need, int *out_result)
 {
     struct bench *bench = context;
-    if (!wait && !bench->may_flush) {
+    if (need != FLUSHER_NOW && !bench->may_flush) {
         return false;
     }
     *out_result = bench->disk_error != Q_OK ? bench->disk_error : bench->job(bench->argument);
@@ -169,27 +171,71 @@ TEST(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is)
     bench_close(&bench);
 }
 
-TEST(they_are_so_over_rocksdb_with_a_thread_that_flushes)
-{
+/* As the server has it. */
+struct real {
     struct temporary_directory directory;
-    temporary_directory_make(&directory);
-    struct engine *rocks = NULL;
-    char error[256];
-    REQUIRE(rocks_open(directory.path, &rocks, error, sizeof error) == Q_OK);
     struct flush_thread thread;
+    struct engine *rocks;
+    struct engine *table;
+};
+
+static void real_open(struct real *real)
+{
+    char error[256];
     const struct table_options options = {.memory_max = MEMORY,
-                                          .flusher = flush_thread_init(&thread)};
-    struct engine *const pair[2] = {table_new(rocks, &options), memory_engine_new()};
+                                          .flusher = flush_thread_init(&real->thread)};
+    REQUIRE(rocks_open_below_table(real->directory.path, &real->thread.is_urgent, &real->rocks,
+                                   error, sizeof error) == Q_OK);
+    real->table = table_new(real->rocks, &options);
+}
+
+static void real_close(const struct real *real)
+{
+    REQUIRE(real->table->ops->flush(real->table, true) == Q_OK);
+    real->table->ops->close(real->table);
+    real->rocks->ops->close(real->rocks);
+}
+
+TEST(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts)
+{
+    struct real real;
+    temporary_directory_make(&real.directory);
+    struct engine *plain = memory_engine_new();
     struct prng prng;
     prng_init(&prng, 2);
-    for (size_t round = 0; round < 40; round++) {
-        scan_while_writing(&prng, pair);
+    for (size_t life = 0; life < 3; life++) {
+        real_open(&real);
+        for (size_t round = 0; round < 20; round++) {
+            scan_while_writing(&prng, (struct engine *[]){real.table, plain});
+        }
+        EXPECT(table_stats(real.table).flushes > 4); /* Enough for a compaction. */
+        real_close(&real);
     }
-    EXPECT(table_stats(pair[0]).flushes > 10);
-    pair[0]->ops->close(pair[0]);
-    pair[1]->ops->close(pair[1]);
-    rocks->ops->close(rocks);
-    temporary_directory_remove(&directory);
+    plain->ops->close(plain);
+    temporary_directory_remove(&real.directory);
+}
+
+TEST(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names)
+{
+    struct real real;
+    temporary_directory_make(&real.directory);
+    real_open(&real);
+    EXPECT(put(real.table, 1, 11) == Q_OK);
+    real_close(&real);
+    char path[sizeof real.directory.path + 16];
+    glob_t files;
+    (void)snprintf(path, sizeof path, "%s/*.sst", real.directory.path);
+    REQUIRE(glob(path, 0, NULL, &files) == 0);
+    (void)snprintf(path, sizeof path, "%s/incoming", real.directory.path);
+    EXPECT(link(files.gl_pathv[0], path) == 0);
+    globfree(&files);
+    real_open(&real);
+    EXPECT(put(real.table, 2, 22) == Q_OK);
+    real_close(&real);
+    real_open(&real);
+    EXPECT(get(real.table, 1) == 11 && get(real.table, 2) == 22);
+    real_close(&real);
+    temporary_directory_remove(&real.directory);
 }
 
 TEST(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded)
@@ -252,7 +298,8 @@ TEST(a_failed_flush_is_final_and_loses_nothing_that_can_be_read)
 }
 
 TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
-          CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes),
+          CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
+          CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
           CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
           CASE(a_key_that_is_written_again_takes_no_more_memory),
           CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),

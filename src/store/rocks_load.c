@@ -1,0 +1,199 @@
+#include "store/rocks_load.h"
+
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define FILE_NAME "/incoming"
+
+/* Paced work has a sixth of a core, in slices that are about as long as a sync of the log. */
+#define SLICE_US 300
+#define PAUSE_US 1500
+/* The clock is read once for so many bytes. */
+#define LOOK_SIZE 4096
+
+/* Compactions are behind when so many files wait in level 0 (they begin at 4), or so many bytes. */
+#define BEHIND_FILES 7
+#define BEHIND_SIZE  ((uint64_t)1 << 30)
+/* Then reads get slow, and a batch waits for them; RocksDB would hold up only ordinary writes. */
+#define FULL_FILES   24
+#define FULL_WAIT_MS 1000
+
+/* Of one thread. */
+struct pacer {
+    const atomic_bool *is_urgent;
+    size_t size; /* Since the clock was read. */
+    uint64_t slice_ends_at_us;
+};
+
+struct rocks_loader {
+    const rocksdb_options_t *options;
+    rocksdb_compactionfilter_t *filter; /* Owned. */
+    struct pacer loading;
+    struct pacer compacting; /* One compaction runs at a time. */
+    atomic_bool is_behind;
+    char path[];
+};
+
+static void pace(struct pacer *pacer, size_t size)
+{
+    pacer->size += size;
+    if (pacer->size < LOOK_SIZE) {
+        return;
+    }
+    pacer->size = 0;
+    if (!atomic_load(pacer->is_urgent) && clock_monotonic_us() >= pacer->slice_ends_at_us) {
+        (void)usleep(PAUSE_US);
+        pacer->slice_ends_at_us = clock_monotonic_us() + SLICE_US;
+    }
+}
+
+/* ---- compactions ---- */
+
+/* A filter that keeps everything: the rate limiter of the C API has one rate for ever. */
+/* NOLINTBEGIN(readability-function-size,readability-non-const-parameter): RocksDB's signature. */
+static unsigned char pace_compaction(void *pacer,
+                                     int level,
+                                     const char *key,
+                                     size_t key_size,
+                                     const char *value,
+                                     size_t value_size,
+                                     char **out_value,
+                                     size_t *out_value_size,
+                                     unsigned char *out_is_changed)
+{
+    (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
+    pace(pacer, key_size + value_size);
+    *out_is_changed = 0;
+    return 0;
+}
+/* NOLINTEND(readability-function-size,readability-non-const-parameter) */
+
+static const char *filter_name(void *pacer)
+{
+    (void)pacer;
+    return "pacer";
+}
+
+static void filter_gone(void *pacer)
+{
+    (void)pacer;
+}
+
+static uint64_t number_of(rocksdb_t *db, const char *property)
+{
+    char *text = rocksdb_property_value(db, property);
+    int64_t number = 0;
+    const bool is_known = text != NULL && bytes_to_int64(bytes_of_text(text), &number);
+    rocksdb_free(text);
+    return is_known ? (uint64_t)number : 0;
+}
+
+static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
+{
+    static const char FILES[] = "rocksdb.num-files-at-level0";
+    const bool is_behind =
+        number_of(db, FILES) >= BEHIND_FILES ||
+        number_of(db, "rocksdb.estimate-pending-compaction-bytes") >= BEHIND_SIZE;
+    atomic_store(&loader->is_behind, is_behind);
+    const uint64_t until_ms = clock_monotonic_ms() + FULL_WAIT_MS;
+    while (number_of(db, FILES) >= FULL_FILES && clock_monotonic_ms() < until_ms) {
+        (void)usleep(PAUSE_US);
+    }
+}
+
+/* ---- batches ---- */
+
+/* Within one file a range deletion leaves the keys alone, as if it came first. */
+static char *write_file(struct rocks_loader *loader,
+                        const struct engine_operation *operations,
+                        size_t count)
+{
+    rocksdb_envoptions_t *env = rocksdb_envoptions_create();
+    rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(env, loader->options);
+    char *error = NULL;
+    rocksdb_sstfilewriter_open(file, loader->path, &error);
+    for (size_t i = 0; i < count && error == NULL; i++) {
+        const struct engine_operation *o = &operations[i];
+        const char *key = (const char *)o->key.data;
+        const char *value = (const char *)o->value.data;
+        switch (o->kind) {
+        case ENGINE_PUT:
+            rocksdb_sstfilewriter_put(file, key, o->key.size, value, o->value.size, &error);
+            break;
+        case ENGINE_DELETE: rocksdb_sstfilewriter_delete(file, key, o->key.size, &error); break;
+        case ENGINE_DELETE_RANGE:
+            rocksdb_sstfilewriter_delete_range(file, key, o->key.size, value, o->value.size,
+                                               &error);
+            break;
+        }
+        pace(&loader->loading, o->key.size + o->value.size);
+    }
+    if (error == NULL) {
+        rocksdb_sstfilewriter_finish(file, &error);
+    }
+    rocksdb_sstfilewriter_destroy(file);
+    rocksdb_envoptions_destroy(env);
+    return error;
+}
+
+static char *ingest_file(const char *path, rocksdb_t *db)
+{
+    rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
+    rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
+    /* While there is a snapshot each file gets a sequence number of its own, never 0: level 0 is
+     * ordered by them. */
+    const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(db);
+    char *error = NULL;
+    rocksdb_ingest_external_file(db, &path, 1, options, &error);
+    rocksdb_release_snapshot(db, snapshot);
+    rocksdb_ingestexternalfileoptions_destroy(options);
+    return error;
+}
+
+struct rocks_loader *rocks_loader_new(const char *directory,
+                                      rocksdb_options_t *options,
+                                      const atomic_bool *is_urgent)
+{
+    const size_t path_size = strlen(directory) + sizeof FILE_NAME;
+    struct rocks_loader *loader = heap_alloc(sizeof *loader + path_size);
+    (void)snprintf(loader->path, path_size, "%s" FILE_NAME, directory);
+    loader->options = options;
+    loader->loading.is_urgent = is_urgent;
+    loader->compacting.is_urgent = &loader->is_behind;
+    loader->filter = rocksdb_compactionfilter_create(&loader->compacting, filter_gone,
+                                                     pace_compaction, filter_name);
+    rocksdb_options_set_compaction_filter(options, loader->filter);
+    return loader;
+}
+
+void rocks_loader_free(struct rocks_loader *loader)
+{
+    if (loader != NULL) {
+        rocksdb_compactionfilter_destroy(loader->filter);
+        heap_free(loader);
+    }
+}
+
+char *rocks_load(struct rocks_loader *loader,
+                 rocksdb_t *db,
+                 const struct engine_operation *operations,
+                 size_t count)
+{
+    /* RocksDB moves by link and unlink. After a crash between the two the name is still one of a
+     * file of the database, which must not be written over. */
+    if (unlink(loader->path) != 0 && errno != ENOENT) {
+        static const char TEXT[] = "IO error: cannot remove db" FILE_NAME;
+        return memcpy(heap_alloc_raw(sizeof TEXT), TEXT, sizeof TEXT);
+    }
+    mind_compactions(loader, db);
+    char *error = write_file(loader, operations, count);
+    error = error != NULL ? error : ingest_file(loader->path, db);
+    if (error != NULL) {
+        (void)unlink(loader->path); /* The disk may be full. */
+    }
+    return error;
+}

@@ -1,0 +1,30 @@
+/* RocksDB below the table: sorted batches become files, and background work is paced.
+ *
+ * Internal to store/rocks*. Through RocksDB's memtable a flush is copied twice more, in one
+ * burst, as compactions come; and all replicas have theirs at the same moment, since they apply the
+ * same entries. So both work in short slices, unless they fall behind.
+ */
+#ifndef Q_STORE_ROCKS_LOAD_H
+#define Q_STORE_ROCKS_LOAD_H
+
+#include "store/engine.h"
+
+#include <rocksdb/c.h>
+
+struct rocks_loader;
+
+/* Before the database is opened with `options`, which are borrowed, as `is_urgent` is. The caller
+ * owns it, and frees it after the database is closed. */
+struct rocks_loader *rocks_loader_new(const char *directory,
+                                      rocksdb_options_t *options,
+                                      const atomic_bool *is_urgent);
+void rocks_loader_free(struct rocks_loader *loader);
+
+/* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
+ * text of the error, which the caller frees. */
+char *rocks_load(struct rocks_loader *loader,
+                 rocksdb_t *db,
+                 const struct engine_operation *operations,
+                 size_t count);
+
+#endif
