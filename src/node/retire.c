@@ -314,16 +314,35 @@ static bool is_deletion_persistent(struct node *node, const struct retired *reti
                             : retired->is_gone || is_persistent(node, retired->group);
 }
 
+/* is_persistent waits for the persistent applied index to go. One that has yet to become persistent
+ * would seem gone at once, and come with the next flush: so the deletion waits for it. */
+static bool may_delete(struct node *node, const struct retired *retired)
+{
+    if (retired->is_copy || retired->is_gone || !is_persistent(node, retired->group)) {
+        return true;
+    }
+    struct storage_key key;
+    storage_key_meta(&key, retired->group);
+    struct engine_value value;
+    const int err = engine_get(node->engine, storage_key_bytes(&key), &value);
+    if (err == Q_OK) {
+        engine_value_release(node->engine, &value);
+    }
+    node_judge_read(node, err);
+    return err == Q_ENOTFOUND;
+}
+
 /* True when the rows are gone for good; else it is looked at again soon. */
 static bool delete (struct node *node, struct retired *retired)
 {
     int err = Q_OK;
-    if (!retired->is_deleted) {
+    if (!retired->is_deleted && may_delete(node, retired)) {
+        retired->flush_at_ms = 0;
         err = retire_delete_rows(node, retired->group);
         err = err == Q_OK && retired->is_copy ? mark_deleted(node, retired) : err;
         retired->is_deleted = err == Q_OK;
     }
-    if (err == Q_OK && is_deletion_persistent(node, retired)) {
+    if (retired->is_deleted && is_deletion_persistent(node, retired)) {
         return true;
     }
     if (err == Q_OK && node->failure == Q_OK && node->now_ms >= retired->flush_at_ms) {

@@ -49,10 +49,10 @@ static size_t rows_at(node_id id)
 }
 
 /* Opens three nodes; the group begins on two of them, the first one leads. */
-static void open_world(void)
+static void open_world(uint32_t group_count)
 {
     world_prepare(&world, NODES);
-    world.options.shard_count = GROUPS;
+    world.options.shard_count = group_count;
     world.options.replication = 2;
     root_open(&world);
     world_run_for(&world, 2000);
@@ -137,7 +137,7 @@ static void expect_equal_states(node_id a, node_id b)
 
 TEST(a_group_moves_to_a_node_that_had_no_replica_of_it_and_back)
 {
-    open_world();
+    open_world(GROUPS);
     write_keys(0, 20);
     move_to(third);
     wait_until_retired(second);
@@ -154,7 +154,7 @@ TEST(a_group_moves_to_a_node_that_had_no_replica_of_it_and_back)
 
 TEST(checksums_of_replicas_that_came_later_agree)
 {
-    open_world();
+    open_world(GROUPS);
     for (node_id id = 1; id <= NODES; id++) {
         node_at(id)->options.checksum_every_ms = 100;
     }
@@ -174,7 +174,7 @@ TEST(checksums_of_replicas_that_came_later_agree)
 
 TEST(a_replica_that_is_started_again_is_bound_by_what_it_promised)
 {
-    open_world();
+    open_world(GROUPS);
     write_keys(0, 20);
     const struct raft_hard_state hard = raft_at(second)->hard;
     const raft_index last = raft_at(second)->log.last_index;
@@ -200,7 +200,7 @@ TEST(a_replica_that_is_started_again_is_bound_by_what_it_promised)
 
 TEST(a_replica_that_a_leader_speaks_to_is_not_retired)
 {
-    open_world();
+    open_world(GROUPS);
     groups_retire(node_at(second), replica_at(second));
     world_run_for(&world, 5000);
     EXPECT(replica_at(second) != NULL);
@@ -216,7 +216,7 @@ TEST(a_replica_that_a_leader_speaks_to_is_not_retired)
 TEST(whatever_a_crash_leaves_of_a_retirement_a_start_finishes_it)
 {
     for (int when = 0; when < 3; when++) {
-        open_world();
+        open_world(GROUPS);
         write_keys(0, 20);
         move_to(third);
         const raft_index last = raft_at(third)->log.last_index;
@@ -253,9 +253,26 @@ TEST(whatever_a_crash_leaves_of_a_retirement_a_start_finishes_it)
     }
 }
 
+/* No row of the replica was persistent, which was taken for their deletion being so. An engine that
+ * flushed the older batches then brought them back under the next replica. */
+TEST(rows_that_were_never_flushed_do_not_come_back_after_a_retirement)
+{
+    open_world(1); /* Another group would move here, and its snapshot be flushed. */
+    write_keys(0, 20);
+    struct engine *engine = world.places[second].engine;
+    const size_t with_rows = memory_engine_unflushed(engine);
+    move_to(third);
+    wait_until_retired(second);
+    world_run_for(&world, 100);
+    EXPECT(node_at(second)->unclean_count == 0);
+    world_crash(&world, second, with_rows);
+    EXPECT(rows_at(second) == 0);
+    world_close(&world);
+}
+
 TEST(a_replica_that_comes_back_goes_on_after_a_restart)
 {
-    open_world();
+    open_world(GROUPS);
     write_keys(0, 20);
     move_to(third);
     wait_until_retired(second);
@@ -274,7 +291,7 @@ TEST(a_replica_that_comes_back_goes_on_after_a_restart)
 
 TEST(of_a_group_that_is_gone_nothing_is_left)
 {
-    open_world();
+    open_world(GROUPS);
     write_keys(0, 20);
     REQUIRE(rows_at(second) > 0);
     groups_forget(node_at(second), group);
@@ -330,6 +347,7 @@ TEST_MAIN(CASE(a_group_moves_to_a_node_that_had_no_replica_of_it_and_back),
           CASE(a_replica_that_is_started_again_is_bound_by_what_it_promised),
           CASE(a_replica_that_a_leader_speaks_to_is_not_retired),
           CASE(whatever_a_crash_leaves_of_a_retirement_a_start_finishes_it),
+          CASE(rows_that_were_never_flushed_do_not_come_back_after_a_retirement),
           CASE(a_replica_that_comes_back_goes_on_after_a_restart),
           CASE(of_a_group_that_is_gone_nothing_is_left),
           CASE(who_comes_back_asks_those_who_have_the_group_now))
