@@ -14,6 +14,8 @@
 #define COLLECT_MS_MAX     20                  /* Of one turn; far below an election timeout. */
 #define GROUP_STATE_FORMAT 5 /* 1 had no members, 2 no fence, 3 no promise, 4 no commit index. */
 #define NOTE_COMMIT_MS     1000
+/* The last entry of an idle group keeps so much alive, and no limit counts it. */
+#define SHARED_BLOCK_MAX ((size_t)16 * 1024 - sizeof(struct payload))
 
 /* ---- the group's STATE record ---- */
 
@@ -142,32 +144,35 @@ void replica_set_payload(struct replica *replica, raft_index index, struct paylo
 
 /* ---- messages in ---- */
 
-/* The frame goes: the entries of an append move to one copy of it, which they share. */
-static struct payload *copy_entries(struct bytes body, struct raft_entry *entries, size_t count)
+/* The frame goes: the entries of an append move to blocks, which neighbours share. Each that has a
+ * payload holds its block, in `out_blocks`. */
+static void copy_entries(struct raft_entry *entries, size_t count, struct payload **out_blocks)
 {
-    if (count == 0) {
-        return NULL;
-    }
-    const uint8_t *from = body.data + body.size;
-    for (size_t i = count; i > 0; i--) {
-        from = entries[i - 1].payload.size > 0 ? entries[i - 1].payload.data : from;
-    }
-    struct payload *block = payload_new((size_t)(body.data + body.size - from));
-    memcpy(block->data, from, block->size);
-    for (size_t i = 0; i < count; i++) {
-        if (entries[i].payload.size > 0) {
-            entries[i].payload.data = block->data + (entries[i].payload.data - from);
+    for (size_t i = 0; i < count;) {
+        size_t size = entries[i].payload.size;
+        size_t end = i + 1;
+        while (end < count && size + entries[end].payload.size <= SHARED_BLOCK_MAX) {
+            size += entries[end++].payload.size;
         }
+        struct payload *block = payload_new(size);
+        for (uint8_t *at = block->data; i < end; i++) {
+            struct bytes *payload = &entries[i].payload;
+            out_blocks[i] = payload->size > 0 ? payload_ref(block) : NULL;
+            if (payload->size > 0) {
+                payload->data = memcpy(at, payload->data, payload->size);
+                at += payload->size;
+            }
+        }
+        payload_unref(block);
     }
-    return block;
 }
 
-/* Each entry that raft really kept holds the block. */
+/* Takes the blocks of the entries that raft really kept; drops the others. */
 static void keep_payloads(struct replica *replica,
                           raft_index first,
                           const struct raft_entry *entries,
                           size_t count,
-                          struct payload *block)
+                          struct payload *const *blocks)
 {
     const struct raft_log *log = &replica->raft.log;
     replica_sync_payloads(replica);
@@ -178,9 +183,11 @@ static void keep_payloads(struct replica *replica,
         const raft_index index = first + i;
         const bool kept = index > log->start_index && index <= log->last_index &&
                           raft_log_at(log, index)->payload.data == entries[i].payload.data;
-        Q_MARK_IF(REPLICA_ENTRIES_DROPPED, !kept);
         if (kept) {
-            replica_set_payload(replica, index, payload_ref(block));
+            replica_set_payload(replica, index, blocks[i]);
+        } else {
+            Q_MARK(REPLICA_ENTRIES_DROPPED);
+            payload_unref(blocks[i]);
         }
     }
 }
@@ -241,7 +248,8 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
         heap_free(entries);
         return;
     }
-    struct payload *block = copy_entries(body, entries, message.entry_count);
+    struct payload **blocks = heap_alloc_raw((count + 1) * sizeof(struct payload *));
+    copy_entries(entries, message.entry_count, blocks);
     if (snapshot_is_deaf(replica) && !Q_PLANT(B27)) {
         message.commit = 0;
     }
@@ -251,8 +259,8 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
         expiring_applied(replica); /* Somebody may wait for acknowledgements. */
     }
-    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, block);
-    payload_unref(block);
+    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, blocks);
+    heap_free(blocks);
     note_freshness(replica, &message);
     heap_free(entries);
 }

@@ -184,6 +184,10 @@ static int rocks_write(struct engine *engine,
 
 static int rocks_flush(struct engine *engine, bool wait)
 {
+    if (rocks_of(engine)->loader != NULL) {
+        return Q_OK; /* Nothing is in memory, and RocksDB would wait for compactions all the same.
+                      */
+    }
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, wait);
     char *text = NULL;
@@ -381,6 +385,9 @@ static int open_in(const char *directory,
     char *text = NULL;
     rocks->db = to_read ? rocksdb_open_for_read_only(rocks->options, directory, 0, &text)
                         : rocksdb_open(rocks->options, directory, &text);
+    if (text != NULL && !to_read) {
+        rocks->db = rocks_open_after_failed_load(directory, rocks->options, &text);
+    }
     if (text != NULL) {
         (void)snprintf(error, error_size, "%s: cannot open the database: %s", directory, text);
         const int err = take_error(text, rocks->read_error);

@@ -3,7 +3,10 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 
+#include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -140,6 +143,31 @@ static char *write_file(struct rocks_loader *loader,
     return error;
 }
 
+/* RocksDB drops the file from the page cache, and scans in the loop's thread would wait for it. */
+static void read_into_cache(struct rocks_loader *loader)
+{
+    const int fd = open(loader->path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return; /* It was only a favour. */
+    }
+    uint8_t piece[16 * LOOK_SIZE];
+    while (read(fd, piece, sizeof piece) > 0) {
+        pace(&loader->loading, sizeof piece);
+    }
+    (void)close(fd);
+}
+
+static bool sync_directory(const char *directory)
+{
+    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    const bool is_synced = fsync(fd) == 0;
+    (void)close(fd);
+    return is_synced;
+}
+
 static char *ingest_file(const char *path, rocksdb_t *db)
 {
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
@@ -191,9 +219,43 @@ char *rocks_load(struct rocks_loader *loader,
     }
     mind_compactions(loader, db);
     char *error = write_file(loader, operations, count);
-    error = error != NULL ? error : ingest_file(loader->path, db);
     if (error != NULL) {
         (void)unlink(loader->path); /* The disk may be full. */
+        return error;
     }
-    return error;
+    read_into_cache(loader);
+    return ingest_file(loader->path, db); /* A failure leaves the file, for the next open. */
+}
+
+rocksdb_t *rocks_open_after_failed_load(const char *directory,
+                                        const rocksdb_options_t *options,
+                                        char **error)
+{
+    /* It says the name that it has tried last, which is LevelDB's. */
+    const char *end = strstr(*error, ".ldb: No such file");
+    if (end == NULL) {
+        return NULL;
+    }
+    const char *number = end;
+    while (number > *error && isdigit((unsigned char)number[-1])) {
+        number--;
+    }
+    char kept[PATH_MAX];
+    char missing[PATH_MAX];
+    (void)snprintf(kept, sizeof kept, "%s" FILE_NAME, directory);
+    (void)snprintf(missing, sizeof missing, "%s/%.*s.sst", directory, (int)(end - number), number);
+    if (link(kept, missing) != 0) {
+        return NULL;
+    }
+    /* The manifest has the file's size and unique id: another one is refused. */
+    char *again = NULL;
+    rocksdb_t *db = sync_directory(directory) ? rocksdb_open(options, directory, &again) : NULL;
+    rocksdb_free(again);
+    if (db == NULL) {
+        (void)unlink(missing);
+        return NULL;
+    }
+    rocksdb_free(*error);
+    *error = NULL;
+    return db;
 }

@@ -27,4 +27,11 @@ char *rocks_load(struct rocks_loader *loader,
                  const struct engine_operation *operations,
                  size_t count);
 
+/* When the sync of its manifest fails, RocksDB deletes the file that it was ingesting, though the
+ * manifest may name it. If the `*error` of an open is that: puts the file back, opens, and frees
+ * and clears the error. Else NULL, and all is as it was. */
+rocksdb_t *rocks_open_after_failed_load(const char *directory,
+                                        const rocksdb_options_t *options,
+                                        char **error);
+
 #endif

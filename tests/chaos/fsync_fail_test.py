@@ -12,11 +12,13 @@ STOP_LIMIT_S = 15
 CATCH_UP_LIMIT_S = 30
 
 
-def break_fdatasync(cluster, node):
-    """From now on every fdatasync of the node fails with EIO."""
+def break_fdatasync(cluster, node, only=(), first=1):
+    """Each thread's fdatasyncs, or `only` those of some files, fail from its `first` on."""
     return Process([need("strace"), "-f", "-qq", "-p", cluster.processes[node].pid, "-o",
                     cluster.directory / f"inject{node}.trace", "-e", "trace=fdatasync", "-e",
-                    "inject=fdatasync:error=EIO"], cluster.directory, f"inject{node}")
+                    f"inject=fdatasync:error=EIO:when={first}+",
+                    *(f"--trace-path={path}" for path in only)],
+                   cluster.directory, f"inject{node}")
 
 
 def wait_caught_up(cluster, node):
@@ -63,6 +65,23 @@ def fail_at_follower():
 @case("EIO from fdatasync stops the leader; another one takes over and nothing is lost")
 def fail_at_leader():
     fail_sync("leader")
+
+
+@case("a lone node whose flush fails at RocksDB's manifest stops, and starts again with everything")
+def fail_at_manifest():
+    # RocksDB deleted the new file, which the manifest named all the same: db/ never opened again.
+    with Cluster(1, options=["--table-memory", "64K"]) as cluster:
+        cluster.start_all()
+        load = Load(cluster.resp_ports(), name="manifest")
+        process = cluster.processes[1]
+        manifests = cluster.data_directory(1).glob("db/MANIFEST-*")
+        injector = break_fdatasync(cluster, 1, manifests, first=2)  # The first reserves a number.
+        expect(process.wait(STOP_LIMIT_S) != 0)
+        contains(process.stderr(), "MANIFEST", "the log must name what failed")
+        injector.wait()
+        cluster.start_all()
+        wait_for_write(cluster.resp(1), "probe", 1, STOP_LIMIT_S)
+        load.stop()
 
 
 class SmallDisks:
