@@ -30,6 +30,7 @@ pkg_check_modules(JEMALLOC REQUIRED jemalloc)
 set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-state)
 pkg_check_modules(INIH REQUIRED inih)
 pkg_check_modules(EDIT REQUIRED libedit)
+pkg_check_modules(CRYPTO REQUIRED libcrypto)
 
 # Every target of ours gets these; code from elsewhere (llhttp) does not.
 add_library(q_flags INTERFACE)
@@ -127,7 +128,8 @@ list(FILTER server_sources EXCLUDE REGEX "/src/server/main\\.c$")
 if(server_sources)
   set_target_properties(q_server PROPERTIES SOURCES "${server_sources}")
 endif()
-target_link_libraries(q_server PUBLIC q_net q_front q_cli q_store ${INIH_LIBRARIES})
+target_link_libraries(q_server PUBLIC q_net q_front q_cli q_store ${INIH_LIBRARIES}
+  ${CRYPTO_LIBRARIES})
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/server/main.c)
   add_executable(quorate src/server/main.c)
   target_link_libraries(quorate PRIVATE q_server)

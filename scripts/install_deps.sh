@@ -10,10 +10,10 @@ set -euo pipefail
 run_packages=(
     gcc libc6-dev make cmake ninja-build pkg-config ccache
     librocksdb-dev libuv1-dev node-llhttp libjansson-dev libxxhash-dev libjemalloc-dev libinih-dev
-    libedit-dev
+    libedit-dev libssl-dev
 )
 # What the built program needs, and no more: the image of containers has these.
-runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2)
+runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3)
 test_packages=(
     libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils
     python3 python3-redis python3-thrift thrift-compiler

@@ -51,6 +51,7 @@ LIBRARIES = {
     r"jansson\.h": r"(src/(front|cli|server)|tests)/",
     r"ini\.h": r"src/(server|cli)/",
     r"editline/.*": r"src/cli/shell_line\.c$",
+    r"openssl/.*": r"src/server/password_worker\.c$",
     r"xxhash\.h": r"src/base/hash\.c$",
     r"cmocka\.h": r"tests/harness/test\.h$",
     r"hiredis/.*": r"tests/",

@@ -330,6 +330,7 @@ static void draw_steward(struct sim_options *out, uint64_t seed)
     if (prng_chance(&prng, 1, 2)) {
         out->joiner_count = (uint32_t)prng_between(&prng, 1, 2);
     }
+    out->user_percent = prng_chance(&prng, 1, 5) ? 30 : 0;
 }
 
 /* Backups are taken, too. */

@@ -35,6 +35,7 @@
     X(uint32_t, joiner_count, "joiners", 0, 2, 0, "nodes that may join, if there is a steward")    \
     X(uint64_t, steward_every_us, "steward_every_us", 0, 3600000000, 0,                            \
       "between changes of the cluster that an operator asks for; 0 = none")                        \
+    X(uint32_t, user_percent, "user_percent", 0, 100, 0, "of those changes are about users")       \
     X(uint64_t, copier_every_us, "copier_every_us", 0, 3600000000, 0,                              \
       "between cuts that somebody takes to copy a shard; 0 = none")                                \
     X(uint64_t, onlooker_every_us, "onlooker_every_us", 0, 3600000000, 0,                          \

@@ -135,10 +135,30 @@ static bool draw_reshard(struct world *world,
     return map->next_group + (size_t)out->keyspace.shard_count <= SIM_GROUPS_MAX;
 }
 
+/* One of three users is set or deleted. No client logs in: this is about all nodes coming to the
+ * same users, which the checker `map` sees to. */
+static bool draw_user(struct world *world,
+                      const struct cluster_map *map,
+                      struct cluster_command *out)
+{
+    const bool deletes = prng_chance(&world->prng, 1, 3);
+    *out = (struct cluster_command){
+        .kind = deletes ? CLUSTER_COMMAND_DELETE_USER : CLUSTER_COMMAND_SET_USER,
+        .made_for = map->users_changed,
+        .user = {.is_enabled = true, .salt.iterations = 1, .password_count = 1, .keys = "~*"}};
+    out->user.name[0] = (char)('a' + prng_below(&world->prng, 3));
+    out->user.passwords[0].bytes[0] = (uint8_t)prng_below(&world->prng, 4);
+    return true;
+}
+
 static bool draw_command(struct world *world,
                          const struct cluster_map *map,
                          struct cluster_command *out)
 {
+    const uint32_t user_percent = world->options.user_percent;
+    if (user_percent > 0 && prng_chance(&world->prng, user_percent, 100)) {
+        return draw_user(world, map, out);
+    }
     switch (prng_below(&world->prng, 14)) {
     case 0:
     case 1: return draw_state(world, map, out);
@@ -176,6 +196,8 @@ static const char *name_of(enum cluster_command_kind kind)
                                         [CLUSTER_COMMAND_ALTER] = "another number of replicas",
                                         [CLUSTER_COMMAND_DROP] = "a keyspace less",
                                         [CLUSTER_COMMAND_TARGET] = "a shard elsewhere",
+                                        [CLUSTER_COMMAND_SET_USER] = "a user",
+                                        [CLUSTER_COMMAND_DELETE_USER] = "a user less",
                                         [CLUSTER_COMMAND_RESHARD] = "another number of shards"};
     return NAMES[kind];
 }

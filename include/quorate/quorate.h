@@ -151,6 +151,9 @@ QUORATE_API const char *quorate_error(const struct quorate *db);
 
 /* Which keyspace, by its name or its number; "0" to begin with. Before the first request only. */
 QUORATE_API int quorate_set_keyspace(struct quorate *db, const char *name_or_number);
+/* Who the handle is to the cluster; `user` NULL = default. Both are copied. Before the first
+ * request only. While the cluster does not accept them, requests end with QUORATE_REFUSED. */
+QUORATE_API int quorate_set_credentials(struct quorate *db, const char *user, const char *password);
 /* enum quorate_level; max_stale_ms is for QUORATE_LOCAL. Writes to raft keyspaces are linearizable
  * whatever the handle says. */
 QUORATE_API int quorate_set_level(struct quorate *db, int level, uint32_t max_stale_ms);

@@ -164,6 +164,7 @@
     X(MAPABANDON, unit_core_cluster_change,                                                        \
       "nodes of a target that was given up may leave before the next placement")                   \
     X(MAPBACK, sim, "a node goes back to an older cluster map that its replica of group 0 has")    \
+    X(MAPUSERS, unit_core_cluster_change_user, "a delta of the map does not tell of users")        \
     X(MAPGONE, unit_core_cluster_random_life, "a delta of the map does not tell what went")        \
     X(MAPLATE, unit_core_cluster_change, "a placement counts whatever epoch it was made for")      \
     X(MAPLOST, sim, "a newer cluster map is lived by before it is stored")                         \

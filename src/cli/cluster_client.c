@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/credentials.h"
 #include "cli/http_client.h"
 
 #include <poll.h>
@@ -101,8 +102,8 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
         return;
     }
     const bool has_detail = detail != NULL && detail[0] != '\0';
-    cluster_complain(client, "%s%s%s%s", message, has_detail ? " (" : "", has_detail ? detail : "",
-                     has_detail ? ")" : "");
+    cluster_complain(client, "%s%s%s%s%s", message, has_detail ? " (" : "",
+                     has_detail ? detail : "", has_detail ? ")" : "", credentials_hint(status));
 }
 
 /* `errors` NULL: silent. */

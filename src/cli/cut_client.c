@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/credentials.h"
 #include "cli/http_client.h"
 
 #include <inttypes.h>
@@ -170,6 +171,8 @@ static int try_open(const struct cut_client *cuts,
     if (status == 200 && cluster_number(json, "cut") > 0) {
         take_cut(out_cut, address, shard, json);
         result = Q_OK;
+    } else if (status == 401 || status == 403) {
+        result = Q_EINVAL;
     } else if (status == 404) {
         result = Q_EGONE;
     } else if (error != NULL && strcmp(error, "not_leader") == 0) {
@@ -204,6 +207,8 @@ int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
                          "shard %" PRId64 " is not there any more: the keyspace was dropped or its "
                          "shards have changed; begin again",
                          shard);
+    } else if (result == Q_EINVAL) {
+        cluster_complain(&cuts->client, "this needs a user with @admin" CREDENTIALS_HINT);
     } else if (result != Q_OK) {
         cluster_complain(&cuts->client,
                          "no node that leads shard %" PRId64 " has answered within %d s: "

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/credentials.h"
 #include "cli/http_client.h"
 
 #include <math.h>
@@ -102,8 +103,8 @@ static bool fetch(const struct doctor *doctor, const char *address, struct page 
         return false;
     }
     if (answer.status != 200) {
-        (void)snprintf(error, FINDING_SIZE, "%s has no metrics: it answered %d", address,
-                       answer.status);
+        (void)snprintf(error, FINDING_SIZE, "%s has no metrics: it answered %d%s", address,
+                       answer.status, credentials_hint(answer.status));
         buf_deinit(&answer.body);
         return false;
     }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/credentials.h"
 #include "cli/socket.h"
 
 #include <errno.h>
@@ -84,7 +85,9 @@ static void print_request(struct buf *out, const struct http_call *call)
                           call->body.size);
     }
     if (call->headers != NULL) {
-        buf_append_text(out, call->headers);
+        buf_append_text(out, call->headers); /* Of a dialect, which has its own login. */
+    } else {
+        credentials_append_header(out);
     }
     buf_append_text(out, "\r\n");
     buf_append(out, call->body);

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/credentials.h"
 #include "cli/socket.h"
 
 #include <errno.h>
@@ -147,12 +148,44 @@ static bool read_line(struct resp_target *target, uint64_t until_ms, char out[RE
     }
 }
 
+/* Hangs up after the error `reply` to what a connection says first. As connect_again. */
+static int give_up(struct resp_target *target, const char *reply, char error[REPLY_SIZE])
+{
+    const bool is_about_user = strncmp(reply, "-WRONGPASS ", 11) == 0 ||
+                               strncmp(reply, "-NOAUTH ", 8) == 0 ||
+                               strncmp(reply, "-NOPERM ", 8) == 0;
+    (void)snprintf(error, REPLY_SIZE, "%.*s%s", (int)(REPLY_SIZE - sizeof CREDENTIALS_HINT), reply,
+                   is_about_user ? CREDENTIALS_HINT : "");
+    disconnect(target);
+    return is_about_user ? Q_EINVAL : Q_EUNAVAILABLE;
+}
+
+/* As connect_again. */
+static int log_in(struct resp_target *target, uint64_t until_ms, char error[REPLY_SIZE])
+{
+    struct bytes words[3];
+    if (!credentials_command(words)) {
+        return Q_OK;
+    }
+    struct buf command = {0};
+    char reply[REPLY_SIZE] = "AUTH was not answered";
+    resp_command(&command, words, 3);
+    const bool is_in = socket_send(target->fd, buf_bytes(&command), until_ms) == Q_OK &&
+                       read_line(target, until_ms, reply) && reply[0] == '+';
+    buf_deinit(&command);
+    return is_in ? Q_OK : give_up(target, reply, error);
+}
+
 /* Q_OK, Q_EUNAVAILABLE, or Q_EINVAL when that node will never do. */
 static int connect_again(struct resp_target *target, uint64_t until_ms, char error[REPLY_SIZE])
 {
-    const int result = socket_dial(target->address, until_ms, &target->fd, error, REPLY_SIZE);
+    int result = socket_dial(target->address, until_ms, &target->fd, error, REPLY_SIZE);
     if (result != Q_OK) {
         target->fd = -1;
+        return result;
+    }
+    result = log_in(target, until_ms, error);
+    if (result != Q_OK) {
         return result;
     }
     char text[80];
@@ -169,10 +202,8 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
         return Q_EUNAVAILABLE;
     }
     if (reply[0] != '+' || level[0] != '+') {
-        /* The keyspace was just made: the node has yet to hear of it. */
-        (void)snprintf(error, REPLY_SIZE, "%s", reply[0] != '+' ? reply : level);
-        disconnect(target);
-        return Q_EUNAVAILABLE;
+        /* The keyspace may just have been made: the node has yet to hear of it. */
+        return give_up(target, reply[0] != '+' ? reply : level, error);
     }
     return Q_OK;
 }

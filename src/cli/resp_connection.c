@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/credentials.h"
 #include "cli/resp_batch.h"
 #include "cli/socket.h"
 
@@ -173,7 +174,19 @@ bool resp_connection_failed(const struct resp_connection *connection, const char
            memcmp(first->bytes.data, wanted.data, wanted.size) == 0;
 }
 
-/* Into the keyspace of that number. */
+/* A command that is to be answered with a status. Q_OK; Q_EINVAL: it was not; Q_EUNKNOWN. */
+static int expect_status(struct resp_connection *connection,
+                         const struct bytes *words,
+                         size_t count,
+                         int timeout_ms)
+{
+    if (resp_connection_ask(connection, words, count, timeout_ms) != Q_OK) {
+        return Q_EUNKNOWN;
+    }
+    return connection->items[0].kind == RESP_STATUS ? Q_OK : Q_EINVAL;
+}
+
+/* Logs in, and goes into the keyspace of that number. */
 static int enter(struct resp_connection *connection,
                  const char *address,
                  uint16_t keyspace,
@@ -184,16 +197,26 @@ static int enter(struct resp_connection *connection,
     char number[8];
     (void)snprintf(number, sizeof number, "%u", (unsigned)keyspace);
     const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(number)};
-    if (resp_connection_ask(connection, words, 2, timeout_ms) != Q_OK) {
+    struct bytes login[3];
+    int result =
+        credentials_command(login) ? expect_status(connection, login, 3, timeout_ms) : Q_OK;
+    if (result == Q_OK) {
+        result = expect_status(connection, words, 2, timeout_ms);
+    }
+    if (result == Q_EUNKNOWN) {
         (void)snprintf(error, error_size, "%s does not answer as a Redis server would", address);
         return Q_EUNAVAILABLE;
     }
-    const struct bytes answer = connection->items[0].bytes;
-    if (connection->items[0].kind != RESP_STATUS) {
-        (void)snprintf(error, error_size, "%.*s", (int)answer.size, (const char *)answer.data);
-        return Q_EINVAL;
+    const bool may_not_select = resp_connection_failed(connection, "NOAUTH") ||
+                                resp_connection_failed(connection, "NOPERM");
+    if (result == Q_OK || (may_not_select && keyspace == 0)) { /* That is where it begins. */
+        return Q_OK;
     }
-    return Q_OK;
+    const struct bytes answer = connection->items[0].bytes;
+    const bool is_about_user = may_not_select || resp_connection_failed(connection, "WRONGPASS");
+    (void)snprintf(error, error_size, "%.*s%s", (int)answer.size, (const char *)answer.data,
+                   is_about_user ? CREDENTIALS_HINT : "");
+    return Q_EINVAL;
 }
 
 int resp_connection_dial(const char *address,

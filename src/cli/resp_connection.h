@@ -38,16 +38,17 @@ struct resp_connection {
     size_t item_room;
 };
 
-/* Connects to `address` (host:port) and chooses the keyspace of that number. Q_OK: the caller owns
- * *out_connection: resp_connection_free. Else it is NULL, and `error` says why: Q_EUNAVAILABLE,
- * nobody answers there; Q_EINVAL, there is no such address, or no such keyspace yet. */
+/* Connects to `address` (host:port), logs in (cli/credentials) and chooses the keyspace of that
+ * number. Q_OK: the caller owns *out_connection: resp_connection_free. Else it is NULL, and `error`
+ * says why: Q_EUNAVAILABLE, nobody answers there; Q_EINVAL, there is no such address, or no such
+ * keyspace yet. */
 int resp_connection_open(const char *address,
                          uint16_t keyspace,
                          int timeout_ms,
                          struct resp_connection **out_connection,
                          char *error,
                          size_t error_size);
-/* The same without choosing a keyspace. */
+/* The same without logging in and choosing a keyspace. */
 int resp_connection_dial(const char *address,
                          int timeout_ms,
                          struct resp_connection **out_connection,

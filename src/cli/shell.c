@@ -1,8 +1,10 @@
 #include "cli/shell.h"
 
 #include "base/err.h"
+#include "base/glob.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/credentials.h"
 #include "cli/resp_connection.h"
 
 #include <string.h>
@@ -85,6 +87,11 @@ static void note_choice(struct talk *talk)
         talk->is_in_multi = false;
         talk->keyspace = 0;
         talk->level[0] = '\0';
+        credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
+    }
+    if (is_word(words->words[0], "AUTH")) {
+        credentials_replace(words->count == 3 ? words->words[1] : bytes_of(NULL, 0),
+                            words->words[words->count - 1]);
     }
     if (words->count == 2 && is_word(words->words[0], "SELECT") &&
         bytes_to_int64(words->words[1], &number)) {
@@ -212,6 +219,20 @@ static bool read_line(const struct talk *talk, const char *prompt, struct buf *o
     return true;
 }
 
+/* By the text and not by its words: a command that is malformed has its password all the same. */
+static bool may_have_password(struct bytes text)
+{
+    static const char *const patterns[] = {"auth*", "hello*auth*", "acl*[<>]*", "acl*setuser*"};
+    while (text.size > 0 && strchr(" \t\"'", text.data[0]) != NULL) {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    bool has_any = false;
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
+        has_any |= glob_matches(bytes_of_text(patterns[i]), text, GLOB_IGNORE_CASE);
+    }
+    return has_any;
+}
+
 /* A whole command into talk->words, maybe none. False at the end of the input. */
 static bool read_command(struct talk *talk)
 {
@@ -226,6 +247,9 @@ static bool read_command(struct talk *talk)
         }
         is_there = read_line(talk, "... ", &text);
         cut = shell_cut(buf_bytes(&text), &talk->words);
+    }
+    if (talk->shell->is_terminal && !may_have_password(buf_bytes(&text))) {
+        shell_line_remember(buf_bytes(&text));
     }
     buf_deinit(&text);
     if (cut != SHELL_WHOLE) {

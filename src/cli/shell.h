@@ -50,6 +50,8 @@ enum shell_cut shell_cut(struct bytes line, struct shell_words *out);
 /* At the terminal, with editing, history and completion. NULL at the end. The caller owns the
  * result. */
 char *shell_line_read(const char *prompt);
+/* Puts what was typed into the history. */
+void shell_line_remember(struct bytes lines);
 void shell_line_begin(const char *const *names);
 void shell_line_end(void);
 

@@ -48,11 +48,22 @@ void shell_line_begin(const char *const *names)
 
 char *shell_line_read(const char *prompt)
 {
-    char *line = readline(prompt);
-    if (line != NULL && line[0] != '\0') {
-        (void)add_history(line);
+    return readline(prompt);
+}
+
+void shell_line_remember(struct bytes lines)
+{
+    struct buf text = {0};
+    buf_append(&text, lines);
+    buf_append(&text, bytes_of("", 1));
+    char *rest = (char *)text.data;
+    while (rest != NULL) {
+        const char *line = strsep(&rest, "\n");
+        if (line[0] != '\0') {
+            (void)add_history(line);
+        }
     }
-    return line;
+    buf_deinit(&text);
 }
 
 void shell_line_end(void)

@@ -1,6 +1,7 @@
 #include "cli/status.h"
 
 #include "base/err.h"
+#include "cli/credentials.h"
 #include "cli/http_client.h"
 
 #include <jansson.h>
@@ -224,7 +225,8 @@ int status_run(const struct status_request *request, FILE *out, FILE *errors)
     buf_deinit(&answer.body);
     if (answer.status != 200 || !json_is_object(status)) {
         (void)fprintf(errors, "quorate status: %s answered %d%s\n", request->http, answer.status,
-                      answer.status == 200 ? ", but not with a status" : "");
+                      answer.status == 200 ? ", but not with a status"
+                                           : credentials_hint(answer.status));
         json_decref(status);
         return 1;
     }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/credentials.h"
 
 #include <stdio.h>
 #include <sys/eventfd.h>
@@ -20,8 +21,8 @@ static void *ask(void *context)
         buf_append(&page->body, bytes_of("", 1));
     }
     if (result == Q_OK && answer.status != 200) {
-        (void)snprintf(page->error, sizeof page->error, "%s answered %d", page->address,
-                       answer.status);
+        (void)snprintf(page->error, sizeof page->error, "%s answered %d%s", page->address,
+                       answer.status, credentials_hint(answer.status));
     }
     (void)eventfd_write(page->fetch->done_fd, 1);
     return NULL;

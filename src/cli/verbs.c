@@ -5,6 +5,7 @@
 #include "base/glob.h"
 #include "base/os/clock.h"
 #include "cli/cluster_client.h"
+#include "cli/credentials.h"
 #include "cli/resp_connection.h"
 
 #include <stdarg.h>
@@ -69,7 +70,8 @@ static enum cli_exit judge(const struct request *request)
     if (answer->kind != RESP_ERROR) {
         return CLI_OK;
     }
-    complain(request->verb, "%.*s", (int)answer->bytes.size, (const char *)answer->bytes.data);
+    complain(request->verb, "%.*s%s", (int)answer->bytes.size, (const char *)answer->bytes.data,
+             resp_connection_failed(request->connection, "NOAUTH") ? CREDENTIALS_HINT : "");
     return CLI_ERROR;
 }
 

@@ -111,6 +111,27 @@ static void note_trouble(struct quorate *db,
                    (const char *)quorate_reply_bytes(reply).data);
 }
 
+/* True when the node will not have a new connection, which is noted. */
+static bool is_turned_away(struct quorate *db,
+                           const struct connection *connection,
+                           enum ticket_kind kind,
+                           const struct quorate_reply *reply)
+{
+    const bool is_needed = kind != TICKET_NOTE && kind != TICKET_TIME;
+    const bool is_denied =
+        is_needed && (reply_has_prefix(reply, "WRONGPASS") || reply_has_prefix(reply, "NOAUTH") ||
+                      reply_has_prefix(reply, "NOPERM"));
+    /* That one is said unasked, before it hangs up. */
+    if (!is_denied && !reply_has_prefix(reply, "ERR max number of clients")) {
+        return false;
+    }
+    note_trouble(db, connection, reply);
+    if (is_denied) { /* All nodes have the same users. */
+        requests_refuse_waiting(db, db->trouble);
+    }
+    return true;
+}
+
 /* False: the connection is of no more use, and *out_why says why. */
 static bool take(struct quorate *db,
                  struct connection *connection,
@@ -119,8 +140,7 @@ static bool take(struct quorate *db,
                  const char **out_why)
 {
     bool is_fine = true;
-    if (!connection->is_ready && reply_has_prefix(reply, "ERR max number of clients")) {
-        note_trouble(db, connection, reply); /* Said unasked, before it hangs up. */
+    if (!connection->is_ready && is_turned_away(db, connection, ticket->kind, reply)) {
         quorate_reply_free(reply);
         *out_why = db->trouble;
         return false;
@@ -141,6 +161,7 @@ static bool take(struct quorate *db,
         }
         break;
     case TICKET_NOTE: break;
+    case TICKET_LOGIN:
     case TICKET_SETUP:
         if (quorate_reply_type(reply) == QUORATE_ERROR) {
             note_trouble(db, connection, reply);

@@ -22,6 +22,7 @@ enum ticket_kind {
     TICKET_REQUEST,
     TICKET_NOTE,      /* Whatever the answer is. */
     TICKET_SETUP,     /* Must succeed before anything else is sent. */
+    TICKET_LOGIN,     /* Likewise, and may take long: the node hashes the password. */
     TICKET_QUEUED,    /* Part of a transaction, whose end has the next ticket of a request. */
     TICKET_CHECK,     /* INFO keyspace: the one that was selected must be the one that is meant. */
     TICKET_KEYSPACES, /* INFO keyspace, TIME and CLUSTER SLOTS, of a scout (learn.h). */

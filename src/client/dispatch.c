@@ -42,6 +42,19 @@ static void introduce(const struct quorate *db, struct connection *connection)
     connection_expect(connection, TICKET_CHECK, NULL);
 }
 
+/* Any answer to PING shows that the node lives: only then is the login waited for at length. */
+static void log_in(const struct quorate *db, struct connection *connection)
+{
+    stream_command(&connection->out, 1);
+    stream_word_text(&connection->out, "PING");
+    connection_expect(connection, TICKET_NOTE, NULL);
+    stream_command(&connection->out, 3);
+    stream_word_text(&connection->out, "AUTH");
+    stream_word_text(&connection->out, db->user);
+    stream_word_text(&connection->out, db->password);
+    connection_expect(connection, TICKET_LOGIN, NULL);
+}
+
 struct connection *dispatch_connect(struct quorate *db, struct place *place, enum route route)
 {
     struct connection *connection = connection_new(place, route, db->trouble, sizeof db->trouble);
@@ -53,6 +66,9 @@ struct connection *dispatch_connect(struct quorate *db, struct place *place, enu
     connection->number = ++db->connection_count;
     connection->quiet_since_ms = clock_monotonic_ms();
     list_append(&db->connections, &connection->link);
+    if (db->user[0] != '\0') {
+        log_in(db, connection);
+    }
     watch_soon(db);
     return connection;
 }

@@ -97,6 +97,7 @@ void quorate_close(struct quorate *db)
     (void)requests_call_back(db);
     tokens_deinit(&db->tokens);
     poll_deinit(db);
+    explicit_bzero(db->password, sizeof db->password);
     heap_try_free(db);
 }
 
@@ -110,6 +111,21 @@ int quorate_set_keyspace(struct quorate *db, const char *name_or_number)
                            "open another one");
     }
     memcpy(db->keyspace.name, name_or_number, size + 1);
+    return QUORATE_OK;
+}
+
+int quorate_set_credentials(struct quorate *db, const char *user, const char *password)
+{
+    const char *name = user != NULL ? user : "default";
+    if (name[0] == '\0' || strlen(name) >= sizeof db->user || password == NULL ||
+        strlen(password) >= sizeof db->password || db->connection_count > 0 ||
+        db->request_count > 0) {
+        return handle_fail(db, QUORATE_MISUSE,
+                           "a user has 1 to 63 bytes, a password at most 512, and they are named "
+                           "before the first request");
+    }
+    memcpy(db->user, name, strlen(name) + 1);
+    memcpy(db->password, password, strlen(password) + 1);
     return QUORATE_OK;
 }
 

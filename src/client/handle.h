@@ -92,6 +92,8 @@ struct keyspace {
 struct quorate {
     struct routes routes;
     struct keyspace keyspace;
+    char user[64]; /* Empty: it does not log in. */
+    char password[513];
     int level;
     uint32_t max_stale_ms;
     uint32_t timeout_ms;
@@ -179,6 +181,8 @@ void request_explain(struct request *request, const char *why);
 void request_again(struct quorate *db, struct request *request, uint64_t pause_ms);
 /* Acts on what the verdict on a failed try says. */
 void request_judge(struct quorate *db, struct request *request, enum verdict verdict);
+/* Ends all that wait to be sent: they would wait in vain. */
+void requests_refuse_waiting(struct quorate *db, const char *why);
 /* Calls back whoever is done. How many that were. */
 size_t requests_call_back(struct quorate *db);
 

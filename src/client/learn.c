@@ -104,14 +104,7 @@ static void refuse_all(struct quorate *db)
                    "there is no keyspace '%s' that can be selected; `quorate keyspace list` shows "
                    "those there are, with their numbers",
                    db->keyspace.name);
-    struct list *link = list_first(&db->waiting);
-    while (link != NULL) {
-        struct request *request = LIST_ITEM(link, struct request, link);
-        request_explain(request, why);
-        request_finish(db, request, request->tries.is_in_doubt ? QUORATE_UNKNOWN : QUORATE_REFUSED,
-                       NULL);
-        link = list_first(&db->waiting);
-    }
+    requests_refuse_waiting(db, why);
 }
 
 static void ask_for_slots(const struct quorate *db, struct connection *scout)

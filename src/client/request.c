@@ -277,6 +277,18 @@ static void tell(struct quorate *db, struct request *request)
     }
 }
 
+void requests_refuse_waiting(struct quorate *db, const char *why)
+{
+    struct list *link = list_first(&db->waiting);
+    while (link != NULL) {
+        struct request *request = LIST_ITEM(link, struct request, link);
+        request_explain(request, why);
+        request_finish(db, request, request->tries.is_in_doubt ? QUORATE_UNKNOWN : QUORATE_REFUSED,
+                       NULL);
+        link = list_first(&db->waiting);
+    }
+}
+
 size_t requests_call_back(struct quorate *db)
 {
     size_t count = 0;

@@ -11,6 +11,8 @@
 
 /* To be connected and introduced; also for each answer to a scout. */
 #define CONNECT_MS 1000
+/* For AUTH, which may wait for the hashes of others. */
+#define LOGIN_MS 5000
 /* While anything is awaited. */
 #define LOOK_EVERY_MS 100
 /* Before a node is visited. */
@@ -95,7 +97,10 @@ static void watch_connection(struct quorate *db, struct connection *connection, 
 {
     const uint64_t quiet_ms = now_ms - connection->quiet_since_ms;
     if (connection->is_scout || !connection->is_ready) {
-        if (quiet_ms >= CONNECT_MS && !try_next_address(db, connection, now_ms)) {
+        const bool logs_in =
+            connection_ticket(connection, connection->first_ticket)->kind == TICKET_LOGIN;
+        if (quiet_ms >= (logs_in ? LOGIN_MS : CONNECT_MS) &&
+            !try_next_address(db, connection, now_ms)) {
             answer_connection_failed(db, connection, "it does not answer");
             leave_place(db, connection->place, now_ms);
         }

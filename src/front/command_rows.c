@@ -19,6 +19,7 @@
 #define LATE       COMMAND_LATE
 #define MANY       COMMAND_MANY
 #define SUBSCRIBED COMMAND_SUBSCRIBED
+#define NO_AUTH    COMMAND_NO_AUTH
 
 static const struct command client_commands[] = {
     {"getname", 2, 0, NO_KEYS, "connection", "Returns the name of the connection.", "",
@@ -118,8 +119,18 @@ static const struct command latency_commands[] = {
 };
 
 static const struct command acl_commands[] = {
+    {"cat", -2, 0, NO_KEYS, "server", "Returns the categories of commands, or the commands of one.",
+     "[category]", ANSWER(answer_acl_cat)},
+    {"deluser", -3, ADMIN | LATE, NO_KEYS, "server",
+     "Deletes users in the whole cluster, one after the other. Returns how many there were.",
+     "username [username ...]", START(start_acl_deluser)},
+    {"getuser", 3, ADMIN, NO_KEYS, "server", "Returns the rules of a user, nil if there is none.",
+     "username", ANSWER(answer_acl_getuser)},
     {"list", 2, ADMIN, NO_KEYS, "server", "Returns the rules of all users.", "",
      ANSWER(answer_acl_list)},
+    {"setuser", -3, ADMIN | LATE, NO_KEYS, "server",
+     "Makes or changes a user in the whole cluster, by all of the rules or none.",
+     "username [rule ...]", START(start_acl_setuser)},
     {"users", 2, ADMIN, NO_KEYS, "server", "Returns the names of all users.", "",
      ANSWER(answer_acl_users)},
     {"whoami", 2, 0, NO_KEYS, "server", "Returns the name of this connection's user.", "",
@@ -144,14 +155,13 @@ static const struct command object_commands[] = {
 
 /* Sorted by name: commands_find halves its way through. */
 const struct command command_rows[] = {
-    {"acl", -2, ADMIN, NO_KEYS, "server",
-     "Commands about users; there is one, who may do everything.", "", SUB(acl_commands)},
+    {"acl", -2, ADMIN, NO_KEYS, "server", "Commands about users.", "", SUB(acl_commands)},
     {"append", 3, WRITE | FAST, ONE_KEY, OP_APPEND, "string",
      "Appends to the string at a key, making it if there is none. Returns the new length.",
      "key value", PREPARE(prepare_plain)},
     {"asking", 1, FAST, NO_KEYS, "cluster", "Accepted; slots never move half.", "",
      ANSWER(answer_asking)},
-    {"auth", -2, FAST, NO_KEYS, "connection", "Always refused: there are no users yet.",
+    {"auth", -2, FAST | NO_AUTH, NO_KEYS, "connection", "Logs in; without a name as `default`.",
      "[username] password", ANSWER(answer_auth)},
     {"client", -2, 0, NO_KEYS, "connection", "Commands about connections.", "",
      SUB(client_commands)},
@@ -218,7 +228,7 @@ const struct command command_rows[] = {
     {"hdel", -3, WRITE | FAST | MANY, ONE_KEY, OP_HDEL, "hash",
      "Removes fields of a hash. Returns how many there were.", "key field [field ...]",
      PREPARE(prepare_plain)},
-    {"hello", -1, FAST, NO_KEYS, "connection",
+    {"hello", -1, FAST | NO_AUTH, NO_KEYS, "connection",
      "Chooses the protocol version and describes the server.",
      "[2|3 [AUTH username password] [SETNAME name]]", ANSWER(answer_hello)},
     {"hexists", 3, READ | FAST, ONE_KEY, OP_HEXISTS, "hash",
@@ -369,7 +379,7 @@ const struct command command_rows[] = {
      "and 1 if changes before these are forgotten, else 0. A change is the key, what was done, and "
      "the key's version. Without FROM the position is now; WAIT: until something changes.",
      "prefix [FROM position] [COUNT count] [WAIT ms]", START(start_q_watch)},
-    {"quit", -1, FAST | NOW | SUBSCRIBED, NO_KEYS, "connection",
+    {"quit", -1, FAST | NO_AUTH | NOW | SUBSCRIBED, NO_KEYS, "connection",
      "Answers OK and closes the connection.", "", ANSWER(answer_quit)},
     {"randomkey", 1, READ, NO_KEYS, "generic", "Returns some key, nil if there is none.", "",
      START(start_randomkey)},
@@ -384,8 +394,9 @@ const struct command command_rows[] = {
     {"renamenx", 3, WRITE, 1, 2, 1, OP_RENAME, "generic",
      "Same as RENAME, if there is no key of the new name. Returns 1, or 0 when there is.",
      "key new-name", PREPARE(prepare_renamenx)},
-    {"reset", 1, FAST | NOW | SUBSCRIBED, NO_KEYS, "connection",
-     "Makes the connection as new: RESP2, no name, keyspace 0.", "", ANSWER(answer_reset)},
+    {"reset", 1, FAST | NO_AUTH | NOW | SUBSCRIBED, NO_KEYS, "connection",
+     "Makes the connection as new: RESP2, no name, keyspace 0, not logged in.", "",
+     ANSWER(answer_reset)},
     {"role", 1, FAST, NO_KEYS, "server",
      "Returns `master`, 0 and no replicas: every node takes every command.", "",
      ANSWER(answer_role)},

@@ -25,7 +25,8 @@ enum command_flag {
     COMMAND_LATE = 1 << 5,       /* Answered when everything before it is. */
     /* Takes any number of keys, elements or pairs, which may look like options: resp_options.c. */
     COMMAND_MANY = 1 << 6,
-    COMMAND_SUBSCRIBED = 1 << 7 /* Possible in RESP2 while messages are subscribed to. */
+    COMMAND_SUBSCRIBED = 1 << 7, /* Possible in RESP2 while messages are subscribed to. */
+    COMMAND_NO_AUTH = 1 << 8     /* For anybody, also before a login. */
 };
 
 struct call;

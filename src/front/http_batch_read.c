@@ -2,6 +2,7 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "front/acl/http_access.h"
 #include "front/http_answer.h"
 #include "front/http_batch.h"
 #include "front/http_fields.h"
@@ -202,7 +203,8 @@ static bool read_operation(struct http_session *http,
     if (operation->op == OP_INCRBY && !reading.has_number) {
         operation->number = 1;
     }
-    if (!http_options_value_fits(http, keyspace, operation->value.size)) {
+    if (!http_access_has_key(http, operation->op, operation->key) ||
+        !http_options_value_fits(http, keyspace, operation->value.size)) {
         return false;
     }
     if (keyspace->engine == CLUSTER_ENGINE_RAFT) {

@@ -1,6 +1,7 @@
 #include "front/http_changes.h"
 
 #include "base/os/heap.h"
+#include "front/acl/http_access.h"
 #include "front/feed.h"
 #include "front/http_answer.h"
 #include "front/http_options.h"
@@ -153,7 +154,7 @@ static bool begin(struct changes *changes, const struct cluster_keyspace *keyspa
 void http_changes_read(struct http_session *http, const struct http_words *words)
 {
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
-    if (keyspace == NULL) {
+    if (keyspace == NULL || !http_access_has_prefix(http, "q.watch")) {
         return;
     }
     struct changes *changes = heap_alloc(sizeof *changes);

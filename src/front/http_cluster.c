@@ -8,8 +8,7 @@
 
 /* --- What all changes have in common ---------------------------------------------------------- */
 
-/* False: answered. */
-static bool may_change(struct http_session *http)
+bool http_cluster_may_change(struct http_session *http)
 {
     const struct http_request *request = &http->request;
     if (request->method != HTTP_METHOD_DELETE &&
@@ -97,7 +96,7 @@ static void invite_node(struct http_session *http, node_id replaced)
 void http_cluster_invite(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    if (may_change(http)) {
+    if (http_cluster_may_change(http)) {
         invite_node(http, NODE_NONE);
     }
 }
@@ -105,7 +104,7 @@ void http_cluster_invite(struct http_session *http, const struct http_words *wor
 void http_cluster_replace(struct http_session *http, const struct http_words *words)
 {
     node_id replaced = NODE_NONE;
-    if (!may_change(http) || !read_node(http, words->at[0], &replaced)) {
+    if (!http_cluster_may_change(http) || !read_node(http, words->at[0], &replaced)) {
         return;
     }
     if (cluster_map_node(node_map(http->session->front->node), replaced) == NULL) {
@@ -121,7 +120,8 @@ static void change_state(struct http_session *http,
                          enum cluster_node_state state)
 {
     node_id node = NODE_NONE;
-    if (may_change(http) && takes_no_fields(http) && read_node(http, words->at[0], &node)) {
+    if (http_cluster_may_change(http) && takes_no_fields(http) &&
+        read_node(http, words->at[0], &node)) {
         struct http_change *change = http_change_new(http, HTTP_CHANGE_STATE);
         change->node = node;
         change->state = state;
@@ -161,7 +161,7 @@ static bool read_name(struct http_session *http, struct bytes word, struct clust
 void http_cluster_create_keyspace(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    if (!may_change(http)) {
+    if (!http_cluster_may_change(http)) {
         return;
     }
     struct http_fields_error error;
@@ -177,7 +177,7 @@ void http_cluster_create_keyspace(struct http_session *http, const struct http_w
 void http_cluster_alter_keyspace(struct http_session *http, const struct http_words *words)
 {
     struct cluster_name name;
-    if (!may_change(http) || !read_name(http, words->at[0], &name)) {
+    if (!http_cluster_may_change(http) || !read_name(http, words->at[0], &name)) {
         return;
     }
     struct http_fields_error error;
@@ -194,7 +194,7 @@ void http_cluster_alter_keyspace(struct http_session *http, const struct http_wo
 void http_cluster_drop_keyspace(struct http_session *http, const struct http_words *words)
 {
     struct cluster_name name;
-    if (!may_change(http) || !read_name(http, words->at[0], &name)) {
+    if (!http_cluster_may_change(http) || !read_name(http, words->at[0], &name)) {
         return;
     }
     struct bytes force = bytes_of_text("false");
@@ -218,7 +218,7 @@ void http_cluster_drop_keyspace(struct http_session *http, const struct http_wor
 
 void http_cluster_cut(struct http_session *http, const struct http_words *words)
 {
-    if (may_change(http) && takes_no_fields(http)) {
+    if (http_cluster_may_change(http) && takes_no_fields(http)) {
         http_cut_open(http, words->at[0]);
     }
 }

@@ -49,6 +49,8 @@ json_t *http_keyspace_json(const struct node *node,
                            const struct cluster_keyspace *keyspace);
 /* How long something has taken, and, when some of it is done, how long it will at that rate. */
 void http_json_set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t left);
+/* Whether type and size of the body are those of a change, and there is a map. False: answered. */
+bool http_cluster_may_change(struct http_session *http);
 /* GET /v1/cluster/events */
 void http_events_print(struct buf *out, const struct front *front);
 /* GET /v1/cluster/conflicts (http_conflicts.c) */

@@ -1,5 +1,6 @@
 #include "front/http_keys.h"
 
+#include "front/acl/http_access.h"
 #include "front/http_answer.h"
 #include "front/http_causal.h"
 #include "front/http_condition.h"
@@ -108,7 +109,8 @@ static void ask(struct http_session *http,
 {
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
     struct node_request whole = {.request = request};
-    if (keyspace == NULL || !http_options_take(http, keyspace, &whole) ||
+    if (keyspace == NULL || !http_access_has_key(http, request.op, words->at[1]) ||
+        !http_options_take(http, keyspace, &whole) ||
         !http_condition_take(http, keyspace, &whole.request) ||
         (value != NULL && !http_options_value_fits(http, keyspace, value->size))) {
         return;

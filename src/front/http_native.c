@@ -4,6 +4,8 @@
  * level can be served here and now), /status (the cluster as this node sees it), /metrics and
  * /version.
  */
+#include "front/acl/http_access.h"
+#include "front/acl/http_users.h"
 #include "front/http_answer.h"
 #include "front/http_batch.h"
 #include "front/http_changes.h"
@@ -110,35 +112,40 @@ static void serve_openapi(struct http_session *http, const struct http_words *wo
 
 /* The first one that fits counts: what has words of its own stands above what takes any. */
 static const struct http_route routes[] = {
-    {HTTP_METHOD_GET, "/livez", serve_livez},
-    {HTTP_METHOD_GET, "/metrics", serve_metrics},
-    {HTTP_METHOD_GET, "/openapi.json", serve_openapi},
-    {HTTP_METHOD_GET, "/readyz", serve_readyz},
-    {HTTP_METHOD_GET, "/status", serve_status},
-    {HTTP_METHOD_GET, "/version", serve_version},
-    {HTTP_METHOD_GET, "/v1/cluster", http_cluster_map},
-    {HTTP_METHOD_GET, "/v1/cluster/conflicts", http_cluster_conflicts},
-    {HTTP_METHOD_GET, "/v1/cluster/cuts/{cut}", http_cluster_cut_show},
-    {HTTP_METHOD_DELETE, "/v1/cluster/cuts/{cut}", http_cluster_cut_close},
-    {HTTP_METHOD_GET, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records},
-    {HTTP_METHOD_GET, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots},
-    {HTTP_METHOD_GET, "/v1/cluster/events", http_cluster_events},
-    {HTTP_METHOD_POST, "/v1/cluster/keyspaces", http_cluster_create_keyspace},
-    {HTTP_METHOD_GET, "/v1/cluster/keyspaces/{name}/changes", http_changes_read},
-    {HTTP_METHOD_PATCH, "/v1/cluster/keyspaces/{name}", http_cluster_alter_keyspace},
-    {HTTP_METHOD_DELETE, "/v1/cluster/keyspaces/{name}", http_cluster_drop_keyspace},
-    {HTTP_METHOD_POST, "/v1/cluster/nodes", http_cluster_invite},
-    {HTTP_METHOD_POST, "/v1/cluster/nodes/{node}/drain", http_cluster_drain},
-    {HTTP_METHOD_POST, "/v1/cluster/nodes/{node}/remove", http_cluster_remove},
-    {HTTP_METHOD_POST, "/v1/cluster/nodes/{node}/replace", http_cluster_replace},
-    {HTTP_METHOD_POST, "/v1/cluster/nodes/{node}/resume", http_cluster_resume},
-    {HTTP_METHOD_POST, "/v1/cluster/shards/{shard}/cut", http_cluster_cut},
-    {HTTP_METHOD_GET, "/v1/{keyspace}", http_scan_read},
-    {HTTP_METHOD_POST, "/v1/{keyspace}", http_batch_post},
-    {HTTP_METHOD_GET, "/v1/{keyspace}/{key}", http_key_read},
-    {HTTP_METHOD_PUT, "/v1/{keyspace}/{key}", http_key_put},
-    {HTTP_METHOD_POST, "/v1/{keyspace}/{key}", http_key_post},
-    {HTTP_METHOD_DELETE, "/v1/{keyspace}/{key}", http_key_delete},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/livez", serve_livez},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/metrics", serve_metrics},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/openapi.json", serve_openapi},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz", serve_readyz},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/status", serve_status},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_show},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_close},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces", http_cluster_create_keyspace},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/changes", http_changes_read},
+    {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
+     http_cluster_alter_keyspace},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
+     http_cluster_drop_keyspace},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes", http_cluster_invite},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/drain", http_cluster_drain},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/remove", http_cluster_remove},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/replace", http_cluster_replace},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/cut", http_cluster_cut},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/users", http_users_list},
+    {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_set},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_delete},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}", http_scan_read},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}", http_batch_post},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_read},
+    {HTTP_METHOD_PUT, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_put},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_post},
+    {HTTP_METHOD_DELETE, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_delete},
 };
 
 #define ROUTE_COUNT (sizeof routes / sizeof routes[0])
@@ -230,7 +237,8 @@ static void serve(struct http_session *http)
     for (size_t i = first; i < ROUTE_COUNT && strcmp(routes[i].path, routes[first].path) == 0;
          i++) {
         if (routes[i].method == method) {
-            if (method == HTTP_METHOD_GET || http_origin_may_change(http)) {
+            if (http_access_admits(http, routes[i].need) &&
+                (method == HTTP_METHOD_GET || http_origin_may_change(http))) {
                 routes[i].serve(http, &words);
             }
             return;

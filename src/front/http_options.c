@@ -1,5 +1,6 @@
 #include "front/http_options.h"
 
+#include "front/acl/directory.h"
 #include "front/http_answer.h"
 #include "front/http_causal.h"
 #include "front/request_id.h"
@@ -50,6 +51,10 @@ static bool take_level(struct http_session *http,
     enum cluster_level level = keyspace->level;
     struct bytes text = {0};
     if (!http_query_find(http->request.query, "level", &text)) {
+        const enum cluster_level own = session_user_level(http->session);
+        if (own != 0 && cluster_engine_serves(keyspace->engine, own)) {
+            level = cluster_level_is_below(own, keyspace->floor) ? keyspace->floor : own;
+        }
         if (request_level_is_possible(keyspace, writes, level) &&
             level != CLUSTER_LEVEL_LINEARIZABLE) {
             request->level = request_level_of(level);

@@ -16,8 +16,17 @@ struct http_words {
     size_t count;
 };
 
+/* Who may ask, once there are users. */
+enum http_need {
+    HTTP_NEED_ADMIN, /* A user with all commands of @admin. */
+    HTTP_NEED_INFO,  /* One with INFO. */
+    HTTP_NEED_KEYS,  /* Any user: `serve` asks for its command and keys (acl/http_access.h). */
+    HTTP_NEED_NOTHING
+};
+
 struct http_route {
     enum http_method method; /* GET serves HEAD, too. */
+    enum http_need need;
     /* {word} is what lies between two slashes; {key} is all that follows, and may be empty. */
     const char *path;
     void (*serve)(struct http_session *http, const struct http_words *words);

@@ -2,6 +2,7 @@
 
 #include "base/glob.h"
 #include "base/os/heap.h"
+#include "front/acl/http_access.h"
 #include "front/http_answer.h"
 #include "front/http_causal.h"
 #include "front/http_options.h"
@@ -339,7 +340,7 @@ static bool take_query(struct scan *scan, const struct cluster_keyspace *keyspac
 void http_scan_read(struct http_session *http, const struct http_words *words)
 {
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
-    if (keyspace == NULL) {
+    if (keyspace == NULL || !http_access_has_prefix(http, "scan")) {
         return;
     }
     struct scan *scan = heap_alloc(sizeof *scan);
@@ -363,7 +364,8 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
         scan_free(scan);
         return;
     }
-    if (!http_options_take(http, keyspace, &scan->ask)) {
+    if ((scan->has_values && !http_access_has_prefix(http, "get")) ||
+        !http_options_take(http, keyspace, &scan->ask)) {
         scan_free(scan);
         return;
     }

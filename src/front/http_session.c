@@ -39,6 +39,7 @@ void http_session_free(struct http_session *http)
         node_cancel(http->session->front->node, &http->node_request);
     }
     buf_deinit(&http->headers);
+    buf_deinit(&http->held);
     buf_deinit(&http->kept);
     heap_free(http->token);
     heap_free(http);
@@ -113,8 +114,27 @@ static void refuse_input(struct http_session *http)
 
 static bool has_room(const struct http_session *http)
 {
-    return !http->is_closing && !http->is_waiting &&
+    return !http->is_closing && !http->is_waiting && http->held.data == NULL &&
            buf_size(&http->session->output) < session_output_limit(http->session);
+}
+
+/* The request's slices point into the input, which moves when more arrives: that memory is set
+ * aside, and what follows the request becomes the input. */
+static void hold_request(struct http_session *http, size_t size)
+{
+    struct buf *input = &http->session->input;
+    const struct bytes all = buf_bytes(input);
+    http->held = *input;
+    *input = (struct buf){0};
+    buf_append(input, bytes_of(all.data + size, all.size - size));
+}
+
+static void serve_held(struct http_session *http)
+{
+    http->dialect->serve(http);
+    if (!http->session->login.is_waiting) {
+        buf_deinit(&http->held);
+    }
 }
 
 void http_session_process(struct http_session *http)
@@ -122,6 +142,9 @@ void http_session_process(struct http_session *http)
     struct buf *input = &http->session->input;
     if (http->errand != NULL && http->errand->go_on != NULL) {
         http->errand->go_on(http->errand);
+    }
+    if (http->held.data != NULL && !http->session->login.is_waiting) {
+        serve_held(http);
     }
     while (has_room(http) && buf_size(input) > 0) {
         size_t consumed = 0;
@@ -141,7 +164,11 @@ void http_session_process(struct http_session *http)
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
         http->close_after = !http->request.keep_alive;
         http->dialect->serve(http);
-        buf_trim(input, consumed);
+        if (http->session->login.is_waiting) {
+            hold_request(http, consumed);
+        } else {
+            buf_trim(input, consumed);
+        }
     }
     if (http->is_closing) {
         buf_clear(input);
@@ -159,7 +186,8 @@ void http_session_probe(struct http_session *http)
 
 size_t http_session_memory(const struct http_session *http)
 {
-    return http->kept.capacity + (http->errand != NULL ? http->errand->memory : 0);
+    return http->kept.capacity + http->held.capacity +
+           (http->errand != NULL ? http->errand->memory : 0);
 }
 
 bool http_session_is_full(const struct http_session *http)

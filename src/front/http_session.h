@@ -38,6 +38,7 @@ struct http_session {
     bool tells_token;           /* This one has. */
     struct buf headers;         /* Of the next answer, beside the usual ones. */
     struct buf kept;            /* Of the request, by its dialect, until it is answered. */
+    struct buf held;            /* The bytes of `request` while it waits for its login. */
     bool is_waiting;            /* For the node, or the errand. */
     enum http_framing stream;   /* Of the answer that http_stream_begin began. */
     bool is_head;               /* Of the request being answered: no body. */

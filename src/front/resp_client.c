@@ -1,6 +1,7 @@
 /* CLIENT and its subcommands. */
 #include "front/resp_client.h"
 
+#include "front/acl/user.h"
 #include "front/resp_handlers.h"
 
 static void print_ok(struct call *call)
@@ -123,6 +124,8 @@ static void print_line(struct buf *out, const struct session *session, uint64_t 
     buf_append_format(out, "db=%u qbuf=%zu obl=%zu in-flight=%zu resp=%d ",
                       (unsigned)resp->keyspace_number, buf_size(&session->input),
                       buf_size(&session->output), resp->in_flight, resp->protocol);
+    const struct user *user = session->login.user;
+    buf_append_format(out, "user=%s ", user != NULL ? user->record.name : USER_DEFAULT);
     buf_append_format(out, "cmd=%s lib-name=%s lib-ver=%s\n", last == NULL ? "NULL" : last->name,
                       resp->library_name, resp->library_version);
 }

@@ -1,4 +1,5 @@
 /* Commands about the connection itself. */
+#include "front/acl/resp_access.h"
 #include "front/resp_client.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
@@ -64,16 +65,13 @@ void answer_select(struct call *call)
     print_ok(call);
 }
 
-static void print_no_users(struct call *call)
-{
-    resp_print_error_format(call->out, "ERR",
-                            "AUTH called, but this server has no users: connect without a "
-                            "password");
-}
-
 void answer_auth(struct call *call)
 {
-    print_no_users(call);
+    if (call->arg_count > 3) {
+        (void)call_syntax_error(call);
+    } else if (resp_access_log_in(call)) {
+        print_ok(call);
+    }
 }
 
 static void print_greeting(struct call *call)
@@ -102,8 +100,8 @@ static bool take_hello_options(struct call *call, struct bytes *out_name, bool *
 {
     for (size_t i = 2; i < call->arg_count;) {
         if (bytes_equal_word(call->args[i], "AUTH") && i + 2 < call->arg_count) {
-            print_no_users(call);
-            return false;
+            i += 3;
+            continue;
         }
         if (!bytes_equal_word(call->args[i], "SETNAME") || i + 1 >= call->arg_count) {
             const struct bytes option = call->args[i];
@@ -135,7 +133,7 @@ void answer_hello(struct call *call)
     }
     struct bytes name = {0};
     bool has_name = false;
-    if (!take_hello_options(call, &name, &has_name)) {
+    if (!take_hello_options(call, &name, &has_name) || !resp_access_log_in(call)) {
         return;
     }
     if (has_name && !client_name_set(call->resp->name, name)) {
@@ -147,25 +145,4 @@ void answer_hello(struct call *call)
     call->resp->protocol = (int)version;
     call->protocol = (int)version;
     print_greeting(call);
-}
-
-/* ---- users ---- */
-
-static const char USER[] = "default";
-
-void answer_acl_whoami(struct call *call)
-{
-    resp_print_text(call->out, USER);
-}
-
-void answer_acl_users(struct call *call)
-{
-    resp_print_array(call->out, 1);
-    resp_print_text(call->out, USER);
-}
-
-void answer_acl_list(struct call *call)
-{
-    resp_print_array(call->out, 1);
-    resp_print_text(call->out, "user default on nopass ~* &* +@all");
 }

@@ -13,6 +13,7 @@ struct resp_errand {
     /* The client is gone: cancels what is under way, and frees the errand. */
     void (*abandon)(struct resp_errand *errand);
     struct slot *slot; /* The session's. */
+    bool watches_keys; /* It tells of what is yet to happen: it ends when rights are taken away. */
 };
 
 /* The reply is there. The caller frees the errand. */

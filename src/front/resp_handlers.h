@@ -8,10 +8,16 @@
 
 #include "front/commands.h"
 
-/* resp_connection.c */
+/* acl/resp_acl.c */
+void answer_acl_cat(struct call *call);
+void answer_acl_getuser(struct call *call);
 void answer_acl_list(struct call *call);
 void answer_acl_users(struct call *call);
 void answer_acl_whoami(struct call *call);
+struct resp_errand *start_acl_deluser(struct call *call);
+struct resp_errand *start_acl_setuser(struct call *call);
+
+/* resp_connection.c */
 void answer_auth(struct call *call);
 void answer_echo(struct call *call);
 void answer_hello(struct call *call);

@@ -1,6 +1,7 @@
 /* Options behind a command: which level, how old, what it follows. */
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "front/acl/directory.h"
 #include "front/request_id.h"
 #include "front/request_level.h"
 #include "front/resp_causal.h"
@@ -37,13 +38,16 @@ static bool take_level(struct call *call, struct bytes value)
     return false;
 }
 
-/* Of a request that names none: the connection's, where the keyspace has it, or the keyspace's.
- * What is queued for EXEC, and what WATCH reads, is as strict as a write, and those are
- * linearizable wherever they are. */
+/* Of a request that names none: the connection's or else its user's, where the keyspace has it, or
+ * the keyspace's. What is queued for EXEC, and what WATCH reads, is as strict as a write, and those
+ * are linearizable wherever they are. */
 static void take_default_level(struct call *call)
 {
     const enum op op = call->command->op;
-    const enum cluster_level own = resp_session_level(call->resp);
+    enum cluster_level own = resp_session_level(call->resp);
+    if (own == 0 && call->resp->session->front->checks_access) {
+        own = session_user_level(call->resp->session);
+    }
     enum cluster_level level = call->keyspace->level;
     if (own != 0 && cluster_engine_serves(call->keyspace->engine, own)) {
         level = cluster_level_is_below(own, call->keyspace->floor) ? call->keyspace->floor : own;

@@ -6,6 +6,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "front/acl/resp_access.h"
 #include "front/metrics.h"
 #include "front/request_level.h"
 #include "front/resp_causal.h"
@@ -53,6 +54,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->keyspace_number = 0;
     resp->name[0] = '\0';
     resp->level = 0;
+    resp->session->login.user = NULL;
     if (resp->token != NULL) {
         *resp->token = (struct token){0};
     }
@@ -472,6 +474,7 @@ bool resp_session_prepare(struct call *call)
                           call->command->name);
         fit = false;
     }
+    fit = fit && (!call->resp->session->front->checks_access || resp_access_has_keys(call));
     if (!fit || !sizes_fit(call) || call_redirects(call)) {
         transaction_refuse_arguments(call);
         return false;
@@ -572,7 +575,8 @@ static void serve_by_errand(struct call *call)
     call->out = &resp->scratch;
     struct resp_errand *errand = NULL;
     if (!command_arity_fits(call->command, call->arg_count)) {
-        print_wrong_arity(call->out, "", call->command->name);
+        print_wrong_arity(call->out, call->parent != NULL ? call->parent->name : "",
+                          call->command->name);
     } else if (find_keyspace(call)) {
         errand = call->command->start(call);
     }
@@ -597,7 +601,7 @@ static void look_for_sub(struct call *call)
         return;
     }
     const struct command *sub = commands_find_sub(command, call->args[1]);
-    if (sub != NULL && sub->prepare != NULL) {
+    if (sub != NULL && sub->answer == NULL) {
         call->parent = command;
         call->command = sub;
     }
@@ -626,10 +630,16 @@ static bool serve(struct resp_session *resp)
         Q_MARK(FRONT_HELD);
         return false;
     }
+    const enum access_verdict access =
+        resp->session->front->checks_access ? resp_access_judge(&call) : ACCESS_GRANTED;
+    if (access == ACCESS_HELD) {
+        return false;
+    }
     resp->place.is_reader |=
         resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
-    if (by_node && !fair_share_admits(&resp->session->front->share, &resp->place,
-                                      &resp->replies[run_of(call.command)])) {
+    if (by_node && access == ACCESS_GRANTED &&
+        !fair_share_admits(&resp->session->front->share, &resp->place,
+                           &resp->replies[run_of(call.command)])) {
         return false;
     }
     resp->skip_this = resp->skip_next;
@@ -639,7 +649,9 @@ static bool serve(struct resp_session *resp)
     if (call.command != NULL) {
         resp->last_command = call.command;
     }
-    if (is_queued) {
+    if (access == ACCESS_REFUSED) {
+        answer_now(resp, buf_bytes(&resp->scratch));
+    } else if (is_queued) {
         serve_queued(&call);
     } else if (by_errand) {
         serve_by_errand(&call);
@@ -647,6 +659,9 @@ static bool serve(struct resp_session *resp)
         serve_by_node(&call);
     } else {
         serve_here(&call);
+    }
+    if (resp->session->login.attempt != NULL) {
+        login_cancel(resp->session); /* Its command was refused for another reason. */
     }
     return true;
 }

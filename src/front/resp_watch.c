@@ -92,7 +92,7 @@ static bool take_options(struct call *call, struct feed *feed, struct bytes *out
 struct resp_errand *start_q_watch(struct call *call)
 {
     struct feed_errand *errand = heap_alloc(sizeof *errand);
-    errand->base = (struct resp_errand){.run = run, .abandon = abandon};
+    errand->base = (struct resp_errand){.run = run, .abandon = abandon, .watches_keys = true};
     errand->feed = (struct feed){.front = call->resp->session->front,
                                  .keyspace = call->keyspace->id,
                                  .count_max = FEED_COUNT_DEFAULT,

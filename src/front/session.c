@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "front/acl/resp_access.h"
 #include "front/dialects/ring_session.h"
 #include "front/http_session.h"
 #include "front/resp_session.h"
@@ -83,6 +84,7 @@ void session_free(struct session *session)
     if (session == NULL) {
         return;
     }
+    login_cancel(session);
     resp_session_free(session->resp);
     http_session_free(session->http);
     ring_session_free(session->ring);
@@ -148,6 +150,9 @@ static void process(struct session *session)
     case SESSION_RESP: resp_session_process(session->resp); break;
     case SESSION_HTTP: http_session_process(session->http); break;
     case SESSION_RING: ring_session_process(session->ring); break;
+    }
+    if (session->front->checks_access && session->kind == SESSION_RESP) {
+        resp_access_limit_input(session->resp);
     }
     give_input_back(session);
 }
@@ -229,6 +234,9 @@ bool session_wants_close(const struct session *session)
 
 bool session_is_busy(const struct session *session)
 {
+    if (session->login.is_waiting) {
+        return true;
+    }
     switch (session->kind) {
     case SESSION_RESP:
         return session->resp->slot_count > 0 || subscriptions_are_there(session->resp);

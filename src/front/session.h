@@ -57,6 +57,7 @@ struct front {
     char run_id[41];        /* 40 hex digits, for INFO and HELLO. */
     uint64_t started_at_ms; /* Monotonic. */
     int process_id;         /* For INFO. */
+    bool checks_access;     /* There are users, or may be: `directory` sets it. */
     uint64_t value_size_max;
     /* For CONFIG GET. */
     size_t clients_max;
@@ -83,9 +84,10 @@ struct front {
     struct view_change *view_change;
     /* Borrowed; NULL = no dialect wants it. */
     struct going_alone *going_alone;
-    struct list sessions;     /* The front's own: all zero before the first session. */
-    struct slow_log slow_log; /* Its least_us is a setting. */
-    struct list feed_hubs;    /* Likewise (front/feed_hub.c). */
+    struct list sessions;        /* The front's own: all zero before the first session. */
+    struct slow_log slow_log;    /* Its least_us is a setting. */
+    struct list feed_hubs;       /* Likewise (front/feed_hub.c). */
+    struct directory *directory; /* Of users. Borrowed; NULL = there are none, ever. */
 };
 
 /* `wake` is called when output appeared outside session_input_added (a reply came later); it must

@@ -2,6 +2,7 @@
 #ifndef Q_FRONT_SESSION_PRIVATE_H
 #define Q_FRONT_SESSION_PRIVATE_H
 
+#include "front/acl/login.h"
 #include "front/session.h"
 
 #define SESSION_PEER_SIZE 64
@@ -24,6 +25,7 @@ struct session {
     bool is_reading; /* Inside session_input_added: the owner looks at the output by itself. */
     bool is_killed;  /* Close at once, whatever is in flight. */
     /* Owned. */
+    struct login login;
     struct buf input;
     struct buf output;
     struct resp_session *resp; /* The one of `kind`. */

@@ -32,6 +32,7 @@ static const struct program_command commands[] = {
      &inspect_command},
     {"member", "add, drain, replace, remove and list nodes", member_main, NULL, &member_command},
     {"keyspace", "create, alter, drop and list keyspaces", keyspace_main, NULL, &keyspace_command},
+    {"user", "set, delete and list users", user_main, NULL, &user_command},
     {"reshard", "change the number of shards of a keyspace", reshard_main, &reshard_options, NULL},
     {"backup", "copy keyspaces while the cluster serves", backup_main, &backup_options, NULL},
     {"restore", "fill a new cluster from a backup", restore_main, &restore_options, NULL},

@@ -59,7 +59,9 @@ static const struct option_spec specs[] = {
     {"advertise", OPTION_TEXT, false, "",
      "own peer address as it stands in --cluster; default --peer", 0, 0, NULL},
     {"insecure", OPTION_SWITCH, false, "false",
-     "allow addresses that others can reach, without TLS and passwords", 0, 0, NULL},
+     "allow addresses that others can reach, without TLS", 0, 0, NULL},
+    {"skip-auth", OPTION_SWITCH, false, "false",
+     "whoever does not log in may do everything here: to replace a lost password", 0, 0, NULL},
     {"heartbeat-ms", OPTION_NUMBER, false, "50", "pause between a leader's heartbeats", 5, 60000,
      NULL},
     {"election-min-ms", OPTION_NUMBER, false, "350",
@@ -281,7 +283,7 @@ static bool can_listen(const char *name, const struct address *address, char *er
     return true;
 }
 
-/* Without passwords and TLS, whoever can reach a port owns the data. */
+/* Without TLS, whoever can listen or reach the peer port owns the data, users or not. */
 static bool check_address(const struct options *options,
                           const char *name,
                           const struct address *address,
@@ -480,6 +482,7 @@ bool config_from_options(struct options *options,
     config.client_memory_max = options_number(options, "client-memory-max");
     config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
     config.slow_log_us = options_number(options, "slow-log-us");
+    config.skips_auth = options_switch(options, "skip-auth");
     config.drain_ms = (uint32_t)options_number(options, "drain-ms");
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;

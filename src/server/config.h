@@ -48,6 +48,7 @@ struct config {
     size_t client_memory_max;
     uint32_t idle_timeout_ms;
     uint64_t slow_log_us;
+    bool skips_auth;
     uint32_t drain_ms;
     int log_level; /* enum log_level. */
     bool log_json;

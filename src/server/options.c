@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "cli/credentials.h"
 #include "net/address.h"
 #include "server/config.h"
 #include "server/options_private.h"
@@ -357,6 +358,9 @@ static bool load_environment(struct options *options,
         name_of_variable(entry, (size_t)(equals - entry), name);
         char origin[NAME_SIZE_MAX];
         (void)snprintf(origin, sizeof origin, "%.*s", (int)(equals - entry), entry);
+        if (strcmp(origin, CREDENTIALS_USER) == 0 || strcmp(origin, CREDENTIALS_PASSWORD) == 0) {
+            continue;
+        }
         const struct option_spec *spec = options_find(options->table, name);
         if (spec == NULL) {
             /* Not an error: Kubernetes puts QUORATE_SERVICE_HOST and its like into the environment

@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "cli/credentials.h"
 #include "front/http_session.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
@@ -227,6 +228,8 @@ static void serve(struct replicas_server *server, const struct replicas_config *
 
 int replicas_serve(const struct replicas_config *config, char *error, size_t error_size)
 {
+    /* Its nodes are its own, and have no users. */
+    credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
     struct replicas_server *server = heap_alloc(sizeof *server);
     struct replicas *replicas = &server->replicas;
     int result = data_directory_open(config->directory, &server->directory, error, error_size);

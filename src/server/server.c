@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "front/acl/directory.h"
 #include "node/rescue_alone.h"
 #include "server/notify.h"
 #include "server/server_private.h"
@@ -56,6 +57,7 @@ static void turn(void *context)
     }
     const uint64_t began_us = clock_monotonic_us();
     node_turn(server->node);
+    directory_turn(server->front.directory);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
     const char *reason = NULL;
@@ -139,6 +141,17 @@ static void fill_front(struct server *server)
         if (strcmp(options->addresses[i], options->self) == 0) {
             front->place = (unsigned)i;
         }
+    }
+}
+
+static void open_users(struct server *server)
+{
+    const struct password_hasher hasher =
+        password_worker_init(&server->password_worker, server->loop);
+    (void)directory_new(&server->front, &hasher, server->config.skips_auth); /* The front has it. */
+    if (server->config.skips_auth) {
+        log_event(LOG_WARN, "auth_skipped", "reason=\"%s\"",
+                  "--skip-auth: whoever reaches this node may do everything");
     }
 }
 
@@ -248,6 +261,7 @@ static int open_everything(struct server *server, char *error, size_t error_size
     }
     compare_list(server);
     fill_front(server);
+    open_users(server);
     result = server_open_peers(server, error, error_size);
     if (result == Q_OK) {
         result = server_open_doors(server, error, error_size);
@@ -312,7 +326,9 @@ void server_free(struct server *server)
         node_log_done(server->node, result);
     }
     server_stop_node(server);
+    password_worker_stop(&server->password_worker);
     loop_free(server->loop);
+    directory_free(server->front.directory);
     peer_input_free(server->peer_input);
     if (server->has_directory) {
         data_directory_close(&server->directory);

@@ -11,6 +11,7 @@
 #include "server/data_directory.h"
 #include "server/flush_thread.h"
 #include "server/log_thread.h"
+#include "server/password_worker.h"
 #include "server/server.h"
 
 /* Connections of the native HTTP interface at a time: probes, scrapers and people, not the load. */
@@ -51,6 +52,7 @@ struct server {
     struct node *node;
     struct env env;
     struct front front;
+    struct password_worker password_worker;
     struct budget client_memory; /* Shared by all doors. */
     struct metrics metrics;
     struct door resp[RESP_LISTENERS_MAX]; /* By place in config.listeners. */

@@ -110,7 +110,7 @@ def commands():
         cell = re.sub(r"\([^)]*\)", "", line.split("|")[2])
         named |= {words.split()[0] for words in cell.split(",")}
     there = {text.split()[0] for text in rows("reference/commands.md") if text[0].isupper()}
-    same(there - {"AUTH"}, named, "commands")
+    same(there, named, "commands")
 
 
 def shape(value):

@@ -6,6 +6,7 @@ That the file has neither more nor fewer operations than the server is for
 tests/unit/front/http_routes_test.c.
 """
 # time limit: 300 s
+import base64
 import json
 import re
 import time
@@ -209,6 +210,38 @@ def foreign_pages():
         for method in set(item) - {"get", "parameters"}:
             answer = ask(403, method.upper(), path, JSON | {"Origin": "http://evil.example:7481"})
             equal(answer["error"], "foreign_origin")
+
+
+@case("users: all but four pages need a login, and a permission")
+def users():
+    def basic(name):
+        return JSON | {"Authorization": b"Basic " + base64.b64encode(name + b":")}
+
+    def set_user(wanted, name, rules, headers=JSON):
+        ask(wanted, "PATCH", f"{path}/{name}", headers, json.dumps({"rules": rules.split()}))
+
+    path = "/v1/cluster/users"
+    ask(400, "PATCH", f"{path}/a", JSON, json.dumps({"rules": [1]}))
+    ask(413, "PATCH", f"{path}/a", JSON, TOO_MUCH)
+    ask(415, "PATCH", f"{path}/a", BYTES, b"{}")
+    set_user(409, "default", "off")
+    set_user(200, "root", "on nopass +@admin")
+    set_user(200, "guest", "on nopass ~*")
+    set_user(200, "default", "off")
+    for template, item in API.document["paths"].items():
+        here = re.sub(r"{\w+}", "1", re.sub(r"{(keyspace|name)}", "default", template))
+        if template in ("/livez", "/readyz", "/version", "/openapi.json"):
+            ask(200, "GET", here)
+            continue
+        headers = basic(b"guest") | (BYTES if "{key}" in template else {})
+        for method in set(item) - {"parameters"}:
+            ask(401, method.upper(), here)
+            ask(403, method.upper(), here, headers, b'[{"op": "get", "key": "k"}]')
+    set_user(200, "default", "on", basic(b"root"))
+    ask(200, "DELETE", f"{path}/guest")
+    ask(404, "DELETE", f"{path}/guest")
+    ask(409, "DELETE", f"{path}/default")
+    equal([user["name"] for user in ask(200, "GET", path)["users"]], ["default", "root"])
 
 
 @case("what the file does not have is refused, and all that it has was seen")

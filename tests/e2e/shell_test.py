@@ -65,6 +65,18 @@ def pipe():
     equal(len(piped(3 * many + "LRANGE many 0 -1\n").split()), 3003)
 
 
+@case("passwords stay out of the history")
+def passwords():
+    home = new_directory()
+    shell = Terminal(home)
+    for line in ("auth default secret", ' "AUTH" "secret"x', "hello 2 auth default secret",
+                 "acl setuser u nope >secret", "get author"):
+        shell.type(line + "\n")
+    shell.close()
+    history = (home / ".quorate_history").read_text()
+    expect("author" in history and "secret" not in history, history)
+
+
 @case("at a terminal there are a prompt, completion, history and words of its own")
 def terminal():
     home = new_directory()

@@ -82,6 +82,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         map.keyspace_count = 0;
         map.shard_count = 0;
         map.gone_count = 0;
+        map.user_count = 0;
+        map.users_changed = 0;
         merge(input);
         return 0;
     }

@@ -1,6 +1,7 @@
 /* GET and SET for the load generator. All of a request but key and value is printed only once. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/credentials.h"
 #include "cli/load/protocol.h"
 #include "cli/resp_connection.h"
 #include "wire/resp_reply.h"
@@ -46,7 +47,8 @@ static bool open_link(struct load_link *link,
                       char error[LOAD_ERROR_SIZE])
 {
     struct resp_connection *connection = NULL;
-    const int err = plan->keyspace == 0
+    struct bytes login[3];
+    const int err = plan->keyspace == 0 && !credentials_command(login)
                         ? resp_connection_dial(link->address, plan->timeout_ms, &connection, error,
                                                LOAD_ERROR_SIZE)
                         : resp_connection_open(link->address, plan->keyspace, plan->timeout_ms,

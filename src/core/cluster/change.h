@@ -49,7 +49,10 @@ enum cluster_command_kind {
      * When all have the first the keyspace is sealed; when all have the second, handed over. */
     CLUSTER_COMMAND_FILLED,
     /* That takes too long: the keyspace takes writes again, and its successor goes on following. */
-    CLUSTER_COMMAND_UNSEAL
+    CLUSTER_COMMAND_UNSEAL,
+    /* A user is to be so, whether there is one of that name or not; or is to be no more. */
+    CLUSTER_COMMAND_SET_USER,
+    CLUSTER_COMMAND_DELETE_USER
 };
 
 /* Only the fields of its kind count; the rest is zero. */
@@ -79,7 +82,8 @@ struct cluster_command {
     node_id dead[CLUSTER_NODES_MAX];
     uint16_t passed; /* Passed: the hash slots below it. */
     uint8_t dead_count;
-    bool is_forced; /* Drop: whatever there is in it. */
+    bool is_forced;           /* Drop: whatever there is in it. */
+    struct cluster_user user; /* Set user; delete user: its name. */
 };
 
 #define CLUSTER_COMMAND_SPLIT_MAX  (1 + (size_t)CLUSTER_SPLIT_SIZE_MAX)

@@ -8,6 +8,7 @@ void cluster_map_copy(struct cluster_map *to, const struct cluster_map *from)
 {
     Q_CHECK(from->node_count <= CLUSTER_NODES_MAX && from->shard_count <= CLUSTER_SHARDS_MAX);
     Q_CHECK(from->keyspace_count <= CLUSTER_KEYSPACES_MAX && from->gone_count <= CLUSTER_GONE_MAX);
+    Q_CHECK(from->user_count <= CLUSTER_USERS_MAX);
     if (to == from) {
         return;
     }
@@ -16,6 +17,7 @@ void cluster_map_copy(struct cluster_map *to, const struct cluster_map *from)
     memcpy(to->gone, from->gone, from->gone_count * sizeof from->gone[0]);
     memcpy(to->nodes, from->nodes, from->node_count * sizeof from->nodes[0]);
     memcpy(to->shards, from->shards, from->shard_count * sizeof from->shards[0]);
+    memcpy(to->users, from->users, from->user_count * sizeof from->users[0]);
 }
 
 /* --- Lookups ---------------------------------------------------------------------------------- */

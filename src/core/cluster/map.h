@@ -27,6 +27,7 @@
 
 #include "core/cluster/choices.h"
 #include "core/cluster/genesis.h"
+#include "core/cluster/user.h"
 
 /* Limits, with their reasons; docs/reference/limits.md. A node is about 1.5 KiB, a shard 230. */
 #define CLUSTER_KEYSPACES_MAX 64
@@ -167,7 +168,7 @@ struct cluster_gone {
     uint64_t nonce;   /* Of a node: its directory may not join again. 0 otherwise. */
 };
 
-/* Invariants: cluster_map_is_valid. Arrays ascend by id, `gone` by version. */
+/* Invariants: cluster_map_is_valid. Arrays ascend by id, `gone` by version, `users` by name. */
 struct cluster_map {
     uint64_t cluster_id;
     uint64_t version;
@@ -180,14 +181,17 @@ struct cluster_map {
     size_t keyspace_count;
     size_t shard_count;
     size_t gone_count;
+    size_t user_count;
+    uint64_t users_changed; /* The version in which any did last; 0 = never. */
     struct cluster_keyspace keyspaces[CLUSTER_KEYSPACES_MAX];
     struct cluster_gone gone[CLUSTER_GONE_MAX];
     struct cluster_node nodes[CLUSTER_NODES_MAX];
     struct cluster_shard shards[CLUSTER_SHARDS_MAX];
+    struct cluster_user users[CLUSTER_USERS_MAX];
 };
 
 /* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)1152 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)1232 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on

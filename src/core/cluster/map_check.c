@@ -262,6 +262,20 @@ static bool gone_is_valid(const struct cluster_map *map)
     return true;
 }
 
+static bool users_are_valid(const struct cluster_map *map)
+{
+    if (map->user_count > CLUSTER_USERS_MAX || map->users_changed > map->version) {
+        return false;
+    }
+    for (size_t i = 1; i < map->user_count; i++) {
+        const struct bytes before = bytes_of_text(map->users[i - 1].name);
+        if (bytes_compare(before, bytes_of_text(map->users[i].name)) >= 0) {
+            return false;
+        }
+    }
+    return map->user_count == 0 || map->users_changed > 0;
+}
+
 static bool root_is_valid(const struct cluster_map *map)
 {
     return map->root.group == CLUSTER_GROUP_ROOT && map->root.keyspace == KEYSPACE_NONE &&
@@ -288,5 +302,5 @@ bool cluster_map_is_valid(const struct cluster_map *map)
         }
     }
     return root_is_valid(map) && shards_are_valid(map) && gone_is_valid(map) &&
-           cluster_map_keyspace_by_number(map, 0) != NULL;
+           users_are_valid(map) && cluster_map_keyspace_by_number(map, 0) != NULL;
 }

@@ -8,6 +8,8 @@
 #include "core/cluster/map_edit.h"
 
 #define DELTA_FORMAT 3
+/* The same with all users at its end: written only when one of them has changed. */
+#define DELTA_FORMAT_USERS 4
 
 /* What stands before the items. */
 struct head {
@@ -18,6 +20,7 @@ struct head {
     node_id next_node;
     keyspace_id next_keyspace;
     group_id next_group;
+    bool has_users;
 };
 
 /* --- Writing ---------------------------------------------------------------------------------- */
@@ -117,9 +120,23 @@ static void write_gone(struct writer *w, const struct cluster_gone *gone)
     write_u64(w, gone->nonce);
 }
 
+static bool tells_users(const struct cluster_map *map, uint64_t since)
+{
+    return map->users_changed > since && !(Q_PLANT(MAPUSERS) && since > 0);
+}
+
+static void write_users(struct writer *w, const struct cluster_map *map)
+{
+    write_u64(w, map->users_changed);
+    write_u16(w, (uint16_t)map->user_count);
+    for (size_t i = 0; i < map->user_count; i++) {
+        cluster_user_write(w, &map->users[i]);
+    }
+}
+
 static void write_head(struct writer *w, const struct cluster_map *map, uint64_t since)
 {
-    write_u16(w, DELTA_FORMAT);
+    write_u16(w, tells_users(map, since) ? DELTA_FORMAT_USERS : DELTA_FORMAT);
     write_u64(w, map->cluster_id);
     write_u64(w, since);
     write_u64(w, map->version);
@@ -186,6 +203,9 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
         }
     }
     end_list(w, begin, count);
+    if (tells_users(map, from)) {
+        write_users(w, map);
+    }
 }
 
 /* --- Reading ---------------------------------------------------------------------------------- */
@@ -323,7 +343,9 @@ static void read_gone(struct reader *r, struct cluster_gone *out_gone)
 
 static void read_head(struct reader *r, struct head *out_head)
 {
-    if (read_u16(r) != DELTA_FORMAT) {
+    const uint16_t format = read_u16(r);
+    out_head->has_users = format == DELTA_FORMAT_USERS;
+    if (format != DELTA_FORMAT && !out_head->has_users) {
         r->failed = true;
     }
     out_head->cluster_id = read_u64(r);
@@ -414,6 +436,20 @@ static bool merge_shards(struct cluster_map *map, struct reader *r)
     return !r->failed;
 }
 
+static bool replace_users(struct cluster_map *map, struct reader *r)
+{
+    map->users_changed = read_u64(r);
+    const size_t count = read_u16(r);
+    if (count > CLUSTER_USERS_MAX || map->users_changed == 0) {
+        return false;
+    }
+    map->user_count = count;
+    for (size_t i = 0; i < count; i++) {
+        cluster_user_read(r, &map->users[i]);
+    }
+    return !r->failed;
+}
+
 static bool merge_items(struct cluster_map *map, const struct head *head, struct reader *r)
 {
     const uint64_t known = head->since == 0 ? 0 : map->version;
@@ -422,6 +458,8 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
         map->keyspace_count = 0;
         map->shard_count = 0;
         map->gone_count = 0;
+        map->user_count = 0;
+        map->users_changed = 0;
     }
     map->cluster_id = head->cluster_id;
     map->version = head->version;
@@ -433,7 +471,7 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
     /* Before the new ones come in, so that there is room for them. */
     map_edit_forget(map, head->forgotten);
     return merge_gone(map, known, r) && merge_nodes(map, r) && merge_keyspaces(map, r) &&
-           merge_shards(map, r) && reader_is_done(r);
+           merge_shards(map, r) && (!head->has_users || replace_users(map, r)) && reader_is_done(r);
 }
 
 int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluster_map *scratch)

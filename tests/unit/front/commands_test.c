@@ -54,7 +54,8 @@ TEST(every_row_is_served_in_one_way_and_says_so_in_its_flags)
         }
         for (size_t j = 0; c->subcommands != NULL && j < c->subcommand_count; j++) {
             const struct command *sub = &c->subcommands[j];
-            EXPECT((sub->answer != NULL) != (sub->prepare != NULL) && strlen(sub->summary) > 0);
+            EXPECT((sub->answer != NULL) + (sub->prepare != NULL) + (sub->start != NULL) == 1 &&
+                   strlen(sub->summary) > 0);
             EXPECT(sub->first_key == 0 || sub->first_key == 2);
             EXPECT(strlen(sub->name) < COMMAND_NAME_MAX);
         }

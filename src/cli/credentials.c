@@ -1,0 +1,64 @@
+#include "cli/credentials.h"
+
+#include "base/base64.h"
+
+#include <stdlib.h>
+
+static struct bytes get_variable(const char *name)
+{
+    const char *value = getenv(name);
+    return bytes_of_text(value != NULL ? value : "");
+}
+
+static void set_variable(const char *name, struct bytes value)
+{
+    struct buf text = {0};
+    buf_append(&text, value);
+    buf_append(&text, bytes_of("", 1));
+    if (value.size == 0 || setenv(name, (const char *)buf_bytes(&text).data, 1) != 0) {
+        (void)unsetenv(name); /* Fails only for a name that is none. */
+    }
+    buf_deinit(&text);
+}
+
+bool credentials_command(struct bytes out_words[3])
+{
+    const struct bytes user = get_variable(CREDENTIALS_USER);
+    const struct bytes password = get_variable(CREDENTIALS_PASSWORD);
+    if (user.size == 0 && password.size == 0) {
+        return false;
+    }
+    out_words[0] = bytes_of_text("AUTH");
+    out_words[1] = user.size > 0 ? user : bytes_of_text("default");
+    out_words[2] = password;
+    return true;
+}
+
+void credentials_append_header(struct buf *out)
+{
+    struct bytes words[3];
+    if (!credentials_command(words)) {
+        return;
+    }
+    struct buf pair = {0};
+    buf_append(&pair, words[1]);
+    buf_append_text(&pair, ":");
+    buf_append(&pair, words[2]);
+    const size_t size = base64_size(buf_size(&pair));
+    buf_append_text(out, "Authorization: Basic ");
+    base64_encode(buf_bytes(&pair), buf_reserve(out, size));
+    buf_added(out, size);
+    buf_append_text(out, "\r\n");
+    buf_deinit(&pair);
+}
+
+const char *credentials_hint(int status)
+{
+    return status == 401 || status == 403 ? CREDENTIALS_HINT : "";
+}
+
+void credentials_replace(struct bytes user, struct bytes password)
+{
+    set_variable(CREDENTIALS_USER, user);
+    set_variable(CREDENTIALS_PASSWORD, password);
+}

@@ -1,0 +1,24 @@
+/* Who this process is to nodes: QUORATE_USER (else `default`) and QUORATE_PASSWORD.
+ *
+ * There are no flags for them: everybody on a machine can read command lines.
+ */
+#ifndef Q_CLI_CREDENTIALS_H
+#define Q_CLI_CREDENTIALS_H
+
+#include "base/os/buf.h"
+
+#define CREDENTIALS_USER     "QUORATE_USER"
+#define CREDENTIALS_PASSWORD "QUORATE_PASSWORD"
+/* Ends a sentence about a login that is missing or was refused. */
+#define CREDENTIALS_HINT " (" CREDENTIALS_USER " and " CREDENTIALS_PASSWORD " say who you are)"
+
+/* The words of AUTH, borrowed until the credentials change. False: there are none. */
+bool credentials_command(struct bytes out_words[3]);
+/* Appends the line of an HTTP head, if there are any. */
+void credentials_append_header(struct buf *out);
+/* CREDENTIALS_HINT for 401 and 403, else "". */
+const char *credentials_hint(int status);
+/* For connections that are made from now on; both empty = none. Not while other threads run. */
+void credentials_replace(struct bytes user, struct bytes password);
+
+#endif

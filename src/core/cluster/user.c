@@ -1,0 +1,102 @@
+#include "core/cluster/user.h"
+
+#include "base/err.h"
+#include "core/cluster/map.h"
+
+enum { FLAG_ENABLED = 1, FLAG_ANY_PASSWORD = 2 };
+
+_Static_assert(USER_NAME_SIZE == CLUSTER_NAME_SIZE_MAX, "a valid name fits");
+
+bool cluster_user_name_is_valid(struct bytes name)
+{
+    struct cluster_name unused;
+    return name.size > 0 && cluster_name_set(&unused, name) == Q_OK;
+}
+
+static bool texts_equal(const char *a, const char *b)
+{
+    return bytes_equal(bytes_of_text(a), bytes_of_text(b));
+}
+
+bool cluster_user_equal(const struct cluster_user *a, const struct cluster_user *b)
+{
+    return texts_equal(a->name, b->name) && a->is_enabled == b->is_enabled &&
+           a->takes_any_password == b->takes_any_password && a->level == b->level &&
+           memcmp(&a->salt, &b->salt, sizeof a->salt) == 0 &&
+           a->password_count == b->password_count &&
+           memcmp(a->passwords, b->passwords, a->password_count * sizeof a->passwords[0]) == 0 &&
+           texts_equal(a->keys, b->keys) && texts_equal(a->commands, b->commands);
+}
+
+static void write_text(struct writer *w, const char *text)
+{
+    const struct bytes bytes = bytes_of_text(text);
+    write_u16(w, (uint16_t)bytes.size);
+    write_bytes(w, bytes);
+}
+
+static void read_into(struct reader *r, void *out, size_t size)
+{
+    const struct bytes bytes = read_bytes(r, size);
+    if (!r->failed && size > 0) {
+        memcpy(out, bytes.data, size);
+    }
+}
+
+/* `out` is zeroed. */
+static void read_text(struct reader *r, char *out, size_t room)
+{
+    const size_t size = read_u16(r);
+    r->failed = r->failed || size >= room;
+    read_into(r, out, size);
+    r->failed = r->failed || bytes_of_text(out).size != size;
+}
+
+void cluster_user_write(struct writer *w, const struct cluster_user *user)
+{
+    cluster_user_write_name(w, user);
+    write_u8(w, (uint8_t)((user->is_enabled ? FLAG_ENABLED : 0) |
+                          (user->takes_any_password ? FLAG_ANY_PASSWORD : 0)));
+    write_u8(w, (uint8_t)user->level);
+    write_u32(w, user->salt.iterations);
+    write_bytes(w, bytes_of(user->salt.bytes, sizeof user->salt.bytes));
+    write_u8(w, user->password_count);
+    write_bytes(w, bytes_of(user->passwords, user->password_count * sizeof user->passwords[0]));
+    write_text(w, user->keys);
+    write_text(w, user->commands);
+}
+
+void cluster_user_read(struct reader *r, struct cluster_user *out_user)
+{
+    cluster_user_read_name(r, out_user);
+    const uint8_t flags = read_u8(r);
+    const uint8_t level = read_u8(r);
+    const uint32_t iterations = read_u32(r);
+    read_into(r, out_user->salt.bytes, sizeof out_user->salt.bytes);
+    const uint8_t count = read_u8(r);
+    if (flags > (FLAG_ENABLED | FLAG_ANY_PASSWORD) || level > CLUSTER_LEVEL_ALL ||
+        iterations == 0 || iterations > INT32_MAX || count > USER_PASSWORDS_MAX) {
+        r->failed = true;
+        return;
+    }
+    out_user->is_enabled = (flags & FLAG_ENABLED) != 0;
+    out_user->takes_any_password = (flags & FLAG_ANY_PASSWORD) != 0;
+    out_user->level = (enum cluster_level)level;
+    out_user->salt.iterations = iterations;
+    out_user->password_count = count;
+    read_into(r, out_user->passwords, count * sizeof out_user->passwords[0]);
+    read_text(r, out_user->keys, sizeof out_user->keys);
+    read_text(r, out_user->commands, sizeof out_user->commands);
+}
+
+void cluster_user_write_name(struct writer *w, const struct cluster_user *user)
+{
+    write_text(w, user->name);
+}
+
+void cluster_user_read_name(struct reader *r, struct cluster_user *out_user)
+{
+    memset(out_user, 0, sizeof *out_user);
+    read_text(r, out_user->name, sizeof out_user->name);
+    r->failed = r->failed || !cluster_user_name_is_valid(bytes_of_text(out_user->name));
+}

@@ -1,0 +1,139 @@
+#include "front/acl/category.h"
+
+#include "base/check.h"
+#include "base/glob.h"
+
+/* Those of Redis 7, also where no command of ours is in one: `-@scripting` is a fine rule. */
+static const char *const categories[] = {
+    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
+    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
+    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
+
+static bool is(const char *a, const char *b)
+{
+    return strcmp(a, b) == 0;
+}
+
+/* What a command is about: its group, but where Redis says otherwise. */
+static const char *subject_of(const struct command *row, const struct command *command)
+{
+    static const char *const of_connection[] = {"asking",   "command",   "q.after", "q.token",
+                                                "readonly", "readwrite", "wait",    "waitaof"};
+    for (size_t i = 0; i < sizeof of_connection / sizeof of_connection[0]; i++) {
+        if (is(row->name, of_connection[i])) {
+            return "connection";
+        }
+    }
+    if (is(command->group, "generic") || is(row->name, "dbsize")) {
+        return "keyspace";
+    }
+    return is(command->group, "transactions") ? "transaction" : command->group;
+}
+
+static bool is_in(const char *category, const struct command *row, const struct command *command)
+{
+    const char *subject = subject_of(row, command);
+    const bool is_admin = (command->flags & COMMAND_ADMIN) != 0;
+    if (is(category, "read") || is(category, "write")) {
+        const unsigned flag = is(category, "read") ? COMMAND_READONLY : COMMAND_WRITE;
+        return (command->flags & flag) != 0 && !is(subject, "connection") &&
+               !is(subject, "transaction") && !is(subject, "cluster");
+    }
+    if (is(category, "fast") || is(category, "slow")) {
+        return ((command->flags & COMMAND_FAST) != 0) == is(category, "fast");
+    }
+    if (is(category, "dangerous")) {
+        return is_admin || is(row->name, "info") || is(row->name, "keys");
+    }
+    return is(category, "admin") ? is_admin : is(category, subject) || is(category, "all");
+}
+
+static uint32_t bit_of(const struct command *parent, const struct command *command)
+{
+    return parent == NULL ? 1 : UINT32_C(2) << (command - parent->subcommands);
+}
+
+/* `category` is one of ours, or "all". */
+static uint32_t members_of(const char *category, const struct command *row)
+{
+    Q_CHECK(row->subcommand_count < 32 && command_row_count <= COMMAND_SET_ROWS);
+    uint32_t bits = is_in(category, row, row) ? 1 : 0;
+    for (size_t i = 0; i < row->subcommand_count; i++) {
+        const struct command *sub = &row->subcommands[i];
+        bits |= is_in(category, row, sub) ? bit_of(row, sub) : 0;
+    }
+    return bits;
+}
+
+bool command_set_has(const struct command_set *set,
+                     const struct command *parent,
+                     const struct command *command)
+{
+    const struct command *row = parent != NULL ? parent : command;
+    return (set->rows[row - command_rows] & bit_of(parent, command)) != 0;
+}
+
+bool command_set_includes(const struct command_set *set, const struct command_set *part)
+{
+    uint32_t missing = 0;
+    for (size_t i = 0; i < COMMAND_SET_ROWS; i++) {
+        missing |= part->rows[i] & ~set->rows[i];
+    }
+    return missing == 0;
+}
+
+bool command_set_named(struct bytes name, struct command_set *out_set)
+{
+    if (name.size == 0) {
+        return false;
+    }
+    if (name.data[0] == '@') {
+        return command_set_of_category(bytes_of(name.data + 1, name.size - 1), out_set);
+    }
+    const uint8_t *bar = memchr(name.data, '|', name.size);
+    const size_t size = bar != NULL ? (size_t)(bar - name.data) : name.size;
+    const struct command *row = commands_find(bytes_of(name.data, size));
+    if (row == NULL) {
+        return false;
+    }
+    uint32_t bits = members_of("all", row);
+    if (bar != NULL) {
+        const struct command *sub = commands_find_sub(row, bytes_of(bar + 1, name.size - size - 1));
+        if (sub == NULL) {
+            return false;
+        }
+        bits = bit_of(row, sub);
+    }
+    *out_set = (struct command_set){0};
+    out_set->rows[row - command_rows] = bits;
+    return true;
+}
+
+bool command_set_of_category(struct bytes name, struct command_set *out_set)
+{
+    const char *category = bytes_equal_word(name, "ALL") ? "all" : NULL;
+    for (size_t i = 0; i < category_count(); i++) {
+        if (glob_matches(bytes_of_text(categories[i]), name, GLOB_IGNORE_CASE)) {
+            category = categories[i];
+        }
+    }
+    if (category == NULL) {
+        return false;
+    }
+    *out_set = (struct command_set){0};
+    for (size_t i = 0; i < command_row_count; i++) {
+        out_set->rows[i] = members_of(category, &command_rows[i]);
+    }
+    return true;
+}
+
+size_t category_count(void)
+{
+    return sizeof categories / sizeof categories[0];
+}
+
+const char *category_name(size_t index)
+{
+    Q_CHECK(index < category_count());
+    return categories[index];
+}

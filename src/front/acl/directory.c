@@ -1,0 +1,180 @@
+#include "front/acl/directory.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "front/acl/http_access.h"
+#include "front/acl/resp_access.h"
+#include "front/acl/user_change.h"
+
+static const struct cluster_user open_default = {.name = USER_DEFAULT,
+                                                 .is_enabled = true,
+                                                 .takes_any_password = true,
+                                                 .keys = "~*",
+                                                 .commands = "+@all"};
+
+static uint64_t now_of(const struct front *front)
+{
+    return front->env->monotonic_ms(front->env->context);
+}
+
+/* The one behind `session`, or the first when that is NULL; NULL at the end. */
+static struct session *next_session(struct front *front, struct session *session)
+{
+    struct list *link = session != NULL ? session->link.next : front->sessions.next;
+    return link != NULL && link != &front->sessions ? LIST_ITEM(link, struct session, link) : NULL;
+}
+
+/* ---- following the map ---- */
+
+static void compile(struct directory *directory, const struct cluster_map *map)
+{
+    struct user *users = heap_alloc((map->user_count + 1) * sizeof *users);
+    size_t count = 0;
+    while (count < map->user_count && strcmp(map->users[count].name, USER_DEFAULT) < 0) {
+        user_init(&users[count], &map->users[count]);
+        count++;
+    }
+    const size_t place = count;
+    if (place == map->user_count || strcmp(map->users[place].name, USER_DEFAULT) != 0) {
+        users[count++] = directory->unrestricted;
+    }
+    for (size_t i = place; i < map->user_count; i++) {
+        user_init(&users[count++], &map->users[i]);
+    }
+    const bool is_open = users[place].record.is_enabled && users[place].record.takes_any_password;
+    directory->anonymous = is_open ? &users[place] : NULL;
+    if (directory->is_open_to_all) {
+        directory->anonymous = &directory->unrestricted;
+    }
+    directory->users = users;
+    directory->user_count = count;
+    directory->version = map->users_changed;
+    directory->has_map = true;
+}
+
+/* The session still points to its user of before. */
+static void review(struct session *session, const struct user *was_anonymous)
+{
+    struct login *login = &session->login;
+    const struct user *before = login->user != NULL ? login->user : was_anonymous;
+    bool is_logged_out = false;
+    if (login->user != NULL) {
+        const struct user *user =
+            directory_find(session->front->directory, bytes_of_text(before->record.name));
+        is_logged_out = user == NULL || !user_accepts(user, &login->proof);
+        login->user = is_logged_out ? NULL : user;
+    }
+    const struct user *now = is_logged_out ? NULL : session_user(session);
+    if (before == NULL || (now != NULL && user_includes(now, before))) {
+        return;
+    }
+    if (session->kind == SESSION_RESP) {
+        resp_access_revoke(session->resp, is_logged_out);
+    } else if (session->kind == SESSION_HTTP) {
+        http_access_revoke(session->http);
+    }
+}
+
+static void follow(struct directory *directory, const struct cluster_map *map)
+{
+    struct front *front = directory->front;
+    struct user *before = directory->users;
+    const struct user *was_anonymous = directory->anonymous;
+    compile(directory, map);
+    for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
+        review(s, was_anonymous);
+    }
+    heap_free(before);
+}
+
+/* Those that wait for a first map, when it is there or their time is up. */
+static void wake_waiting(struct directory *directory)
+{
+    struct front *front = directory->front;
+    const uint64_t now_ms = now_of(front);
+    for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
+        if (s->login.is_waiting && (directory->has_map || now_ms >= s->login.map_until_ms)) {
+            s->login.is_waiting = false;
+            session_wake(s);
+        }
+    }
+}
+
+struct directory *directory_new(struct front *front,
+                                const struct password_hasher *hasher,
+                                bool is_open_to_all)
+{
+    struct directory *directory = heap_alloc(sizeof *directory);
+    directory->front = front;
+    directory->hasher = *hasher;
+    directory->is_open_to_all = is_open_to_all;
+    user_init(&directory->unrestricted, &open_default);
+    list_init(&directory->attempts_hashing);
+    list_init(&directory->attempts_waiting);
+    list_init(&directory->changes);
+    front->directory = directory;
+    directory_turn(directory);
+    return directory;
+}
+
+void directory_free(struct directory *directory)
+{
+    if (directory == NULL) {
+        return;
+    }
+    Q_CHECK(list_is_empty(&directory->attempts_hashing) && list_is_empty(&directory->changes));
+    heap_free(directory->users);
+    heap_free(directory);
+}
+
+void directory_turn(struct directory *directory)
+{
+    const struct cluster_map *map = node_map(directory->front->node);
+    const bool had_map = directory->has_map;
+    if (map != NULL && (!had_map || map->users_changed != directory->version)) {
+        follow(directory, map);
+    }
+    if (!had_map) {
+        wake_waiting(directory);
+    }
+    user_changes_turn(directory);
+    directory->front->checks_access =
+        map == NULL || map->user_count > 0 || !list_is_empty(&directory->changes);
+}
+
+const struct user *directory_find(const struct directory *directory, struct bytes name)
+{
+    for (size_t i = 0; i < directory->user_count; i++) {
+        if (bytes_equal(bytes_of_text(directory->users[i].record.name), name)) {
+            return &directory->users[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- sessions ---- */
+
+const struct user *session_user(const struct session *session)
+{
+    const struct user *user = session->login.user;
+    return user != NULL ? user : session->front->directory->anonymous;
+}
+
+enum cluster_level session_user_level(const struct session *session)
+{
+    const struct user *user = session->front->checks_access ? session_user(session) : NULL;
+    return user != NULL ? user->record.level : 0;
+}
+
+bool session_awaits_map(struct session *session)
+{
+    const struct node *node = session->front->node;
+    struct login *login = &session->login;
+    const uint64_t now_ms = now_of(session->front);
+    if (login->map_until_ms == 0) {
+        login->map_until_ms = now_ms + node_request_timeout_ms(node);
+    }
+    /* A node that knows no keyspace is not forming a cluster: it may wait for days. */
+    login->is_waiting = now_ms < login->map_until_ms && node_keyspace_count(node) > 0;
+    return login->is_waiting;
+}

@@ -1,0 +1,65 @@
+/* The users of the cluster as this front knows them, and which of them a session acts as.
+ *
+ * DESIGN
+ *
+ * Users are in the cluster map. The directory is a compiled copy, which follows the map once in a
+ * turn of the loop and then looks at every session: so a change holds for open connections, and a
+ * request only follows a pointer. While the map has no users, front->checks_access is false and
+ * nobody asks anything. Before there is a map nobody knows whether there are any: requests for keys
+ * wait here, because the node would carry them out as soon as it has found its cluster.
+ *
+ * Rights are checked where a request comes in, never where it is applied: replicas whose maps are
+ * of different age must not come to different states (decision 0030).
+ */
+#ifndef Q_FRONT_ACL_DIRECTORY_H
+#define Q_FRONT_ACL_DIRECTORY_H
+
+#include "front/acl/user.h"
+#include "front/session_private.h"
+
+#define KNOWN_PASSWORDS_MAX ((size_t)CLUSTER_USERS_MAX * USER_PASSWORDS_MAX)
+
+struct known_password {
+    struct password_hash fingerprint;
+    struct password_hash hash;
+};
+
+struct directory {
+    struct front *front;
+    struct password_hasher hasher;
+    bool has_map;
+    uint64_t version;   /* The map's users_changed. */
+    struct user *users; /* Owned; by name, `default` among them. */
+    size_t user_count;
+    struct user unrestricted;     /* `default` while the map says nothing of it. */
+    const struct user *anonymous; /* Of sessions that have not logged in; NULL = they must. */
+    bool is_open_to_all;          /* These are unrestricted whatever the map says. */
+
+    /* login.c */
+    struct list attempts_hashing; /* At most one for each user. */
+    struct list attempts_waiting;
+    struct known_password known[KNOWN_PASSWORDS_MAX]; /* A ring. */
+    size_t known_count;                               /* Ever. */
+
+    struct list changes; /* user_change.c: all that are under way. */
+};
+
+/* Becomes front->directory. The caller owns the result. */
+struct directory *directory_new(struct front *front,
+                                const struct password_hasher *hasher,
+                                bool is_open_to_all);
+/* When no session and no job of the hasher is left. NULL is fine. */
+void directory_free(struct directory *directory);
+/* After each turn of the node. */
+void directory_turn(struct directory *directory);
+/* NULL when there is none. Borrowed until the next turn, as the next one. */
+const struct user *directory_find(const struct directory *directory, struct bytes name);
+
+/* Whose rights it has; NULL = nobody's. Its front has a directory. */
+const struct user *session_user(const struct session *session);
+/* Its user's; 0 = none. */
+enum cluster_level session_user_level(const struct session *session);
+/* There is no map. True: hold the command, the session will be woken. False: refuse it. */
+bool session_awaits_map(struct session *session);
+
+#endif

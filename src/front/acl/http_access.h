@@ -1,0 +1,20 @@
+/* Who asks the native HTTP interface (Basic authentication, RFC 7617), and whether it may.
+ *
+ * A request for keys needs what the Redis command of the same effect needs. Each function that
+ * returns false has answered; all return true while there are no users.
+ */
+#ifndef Q_FRONT_ACL_HTTP_ACCESS_H
+#define Q_FRONT_ACL_HTTP_ACCESS_H
+
+#include "front/http_routes.h"
+
+/* First, for every request. False also when it has to wait (login.is_waiting): then the session
+ * holds the request and serves it again. */
+bool http_access_admits(struct http_session *http, enum http_need need);
+bool http_access_has_key(struct http_session *http, enum op op, struct bytes key);
+/* The command, on all keys that begin with ?prefix=. */
+bool http_access_has_prefix(struct http_session *http, const char *command);
+/* Its user has lost rights: ends a list or a wait for changes that is under way. */
+void http_access_revoke(struct http_session *http);
+
+#endif

@@ -1,0 +1,127 @@
+#include "front/acl/http_users.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "front/acl/user_change.h"
+#include "front/http_answer.h"
+#include "front/http_cluster.h"
+#include "front/json_text.h"
+
+struct change_errand {
+    struct http_errand base;
+    struct http_session *http;
+    struct user_change *change;
+};
+
+/* False: answered. */
+static bool has_directory(struct http_session *http)
+{
+    if (http->session->front->directory == NULL) {
+        http_answer_error(http, 404, "not_found", "this server has no users", bytes_of(NULL, 0));
+        return false;
+    }
+    return true;
+}
+
+static json_t *make_user(const struct cluster_user *user)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "name", json_string(user->name));
+    (void)json_object_set_new(json, "enabled", json_boolean(user->is_enabled));
+    (void)json_object_set_new(json, "nopass", json_boolean(user->takes_any_password));
+    (void)json_object_set_new(json, "passwords", json_integer(user->password_count));
+    (void)json_object_set_new(
+        json, "level", json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
+    (void)json_object_set_new(json, "keys", http_json_of_bytes(bytes_of_text(user->keys)));
+    (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
+    return json;
+}
+
+static void answer(struct http_session *http, const struct user_change_outcome *outcome)
+{
+    const struct bytes none = {0};
+    if (outcome->result == Q_EINVAL) {
+        http_answer_error(http, 409, "refused", "nothing was done", bytes_of_text(outcome->text));
+    } else if (outcome->result == Q_EUNKNOWN) {
+        http_answer_error(http, 504, "outcome_unknown", outcome->text, none);
+    } else if (outcome->result != Q_OK) {
+        http_answer_error(http, 503, "no_quorum", outcome->text, none);
+    } else if (http->request.method == HTTP_METHOD_DELETE && outcome->deleted_count == 0) {
+        http_answer_error(http, 404, "not_found", "there is no such user: see quorate user list",
+                          none);
+    } else {
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "version", http_json_of_count(outcome->version));
+        http_answer_json(http, 200, json);
+    }
+}
+
+static void on_done(void *owner, const struct user_change_outcome *outcome)
+{
+    struct change_errand *errand = owner;
+    http_errand_ended(errand->http);
+    answer(errand->http, outcome);
+    session_wake(errand->http->session);
+    heap_free(errand);
+}
+
+static void abandon(struct http_errand *base)
+{
+    struct change_errand *errand = LIST_ITEM(base, struct change_errand, base);
+    user_change_cancel(errand->change);
+    heap_free(errand);
+}
+
+static void start(struct http_session *http, struct user_change *change)
+{
+    struct change_errand *errand = heap_alloc(sizeof *errand);
+    *errand = (struct change_errand){.base.abandon = abandon, .http = http, .change = change};
+    http_await(http, &errand->base);
+    user_change_start(change, on_done, errand);
+}
+
+void http_users_list(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (!has_directory(http)) {
+        return;
+    }
+    const struct directory *directory = http->session->front->directory;
+    json_t *users = json_array();
+    for (size_t i = 0; i < directory->user_count; i++) {
+        (void)json_array_append_new(users, make_user(&directory->users[i].record));
+    }
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "users", users);
+    http_answer_json(http, 200, json);
+}
+
+void http_users_set(struct http_session *http, const struct http_words *words)
+{
+    if (!has_directory(http) || !http_cluster_may_change(http)) {
+        return;
+    }
+    json_t *json = json_text_load(http->request.body, JSON_REJECT_DUPLICATES);
+    const json_t *list = json_object_get(json, "rules");
+    struct bytes rules[USER_CHANGE_WORDS_MAX] = {{0}};
+    size_t count = 0;
+    while (count < USER_CHANGE_WORDS_MAX && json_is_string(json_array_get(list, count))) {
+        rules[count] = bytes_of_text(json_string_value(json_array_get(list, count)));
+        count++;
+    }
+    if (json_object_size(json) == 1 && json_is_array(list) && json_array_size(list) == count) {
+        start(http, user_change_new_set(http->session, words->at[0], rules, count));
+    } else {
+        http_answer_error(http, 400, "bad_field",
+                          "the body must be {\"rules\": [...]}: at most 256 rules of ACL SETUSER",
+                          bytes_of_text("rules"));
+    }
+    json_decref(json);
+}
+
+void http_users_delete(struct http_session *http, const struct http_words *words)
+{
+    if (has_directory(http)) {
+        start(http, user_change_new_delete(http->session, words->at, 1));
+    }
+}

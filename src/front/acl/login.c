@@ -1,0 +1,204 @@
+#include "front/acl/login.h"
+
+#include "base/os/heap.h"
+#include "front/acl/directory.h"
+
+enum attempt_state { ATTEMPT_WAITING, ATTEMPT_HASHING, ATTEMPT_DONE };
+
+struct login_attempt {
+    struct list link; /* In the directory's list of its state. */
+    enum attempt_state state;
+    struct directory *directory;
+    struct session *session;      /* NULL: gone, while it is hashing. */
+    char host[SESSION_PEER_SIZE]; /* Of the client. */
+    char name[USER_NAME_SIZE]; /* Empty for all that nobody can log in with: they share a turn. */
+    struct password_hash fingerprint;
+    struct password_job job;
+    uint8_t password[PASSWORD_SIZE_MAX];
+};
+
+static struct login_attempt *attempt_at(struct list *link)
+{
+    return LIST_ITEM(link, struct login_attempt, link);
+}
+
+static const struct user *user_of(const struct login_attempt *attempt)
+{
+    return directory_find(attempt->directory, bytes_of_text(attempt->name));
+}
+
+/* ---- passwords that were right ---- */
+
+static bool recognise(struct login_attempt *attempt)
+{
+    const struct directory *directory = attempt->directory;
+    for (size_t i = 0; i < directory->known_count && i < KNOWN_PASSWORDS_MAX; i++) {
+        if (password_hash_equal(&directory->known[i].fingerprint, &attempt->fingerprint)) {
+            attempt->job.hash = directory->known[i].hash;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void remember(const struct login_attempt *attempt)
+{
+    struct directory *directory = attempt->directory;
+    directory->known[directory->known_count++ % KNOWN_PASSWORDS_MAX] =
+        (struct known_password){.fingerprint = attempt->fingerprint, .hash = attempt->job.hash};
+}
+
+/* ---- taking turns ---- */
+
+static bool is_turn_taken(const struct login_attempt *attempt)
+{
+    struct list *hashing = &attempt->directory->attempts_hashing;
+    for (struct list *link = hashing->next; link != hashing; link = link->next) {
+        if (strcmp(attempt_at(link)->name, attempt->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void finish(struct login_attempt *attempt)
+{
+    struct session *session = attempt->session;
+    attempt->state = ATTEMPT_DONE;
+    if (session->login.is_waiting) {
+        session->login.is_waiting = false;
+        session_wake(session);
+    }
+}
+
+static void take_turn(struct login_attempt *attempt)
+{
+    struct directory *directory = attempt->directory;
+    list_remove(&attempt->link);
+    if (recognise(attempt)) {
+        finish(attempt);
+        return;
+    }
+    attempt->state = ATTEMPT_HASHING;
+    list_append(&directory->attempts_hashing, &attempt->link);
+    directory->hasher.start(directory->hasher.context, &attempt->job);
+}
+
+/* To those that wait behind `last` and are of its host, or of any other. */
+static void pass_turn(const struct login_attempt *last, bool to_same_host)
+{
+    struct list *waiting = &last->directory->attempts_waiting;
+    struct list *link = waiting->next;
+    while (link != waiting && !is_turn_taken(last)) {
+        struct login_attempt *next = attempt_at(link);
+        link = link->next;
+        if (strcmp(next->name, last->name) == 0 &&
+            (strcmp(next->host, last->host) == 0) == to_same_host) {
+            take_turn(next);
+        }
+    }
+}
+
+static void on_hashed(struct password_job *job)
+{
+    struct login_attempt *attempt = LIST_ITEM(job, struct login_attempt, job);
+    const struct user *user = user_of(attempt);
+    list_remove(&attempt->link);
+    if (user != NULL && user_accepts(user, &job->hash)) {
+        remember(attempt);
+    }
+    /* Other hosts first: one that guesses on a thousand connections delays them by one hash. */
+    pass_turn(attempt, false);
+    pass_turn(attempt, true);
+    if (attempt->session != NULL) {
+        finish(attempt);
+    } else {
+        heap_free(attempt);
+    }
+}
+
+/* `user` is NULL where no password will do: that takes as long as a wrong one. */
+static struct login_attempt *attempt_new(struct session *session,
+                                         const struct user *user,
+                                         struct bytes password)
+{
+    struct directory *directory = session->front->directory;
+    const struct password_hasher *hasher = &directory->hasher;
+    struct login_attempt *attempt = heap_alloc(sizeof *attempt);
+    const char *colon = strrchr(session->peer, ':');
+    list_init(&attempt->link);
+    attempt->directory = directory;
+    attempt->session = session;
+    memcpy(attempt->host, session->peer, colon != NULL ? (size_t)(colon - session->peer) : 0);
+    if (user != NULL) {
+        memcpy(attempt->name, user->record.name, sizeof attempt->name);
+    }
+    memcpy(attempt->password, password.data, password.size);
+    attempt->job = (struct password_job){.salt = user != NULL ? user->record.salt
+                                                              : hasher->new_salt(hasher->context),
+                                         .password = bytes_of(attempt->password, password.size),
+                                         .done = on_hashed};
+    attempt->fingerprint = hasher->fingerprint(hasher->context, &attempt->job.salt, password);
+    return attempt;
+}
+
+bool login_prepare(struct session *session, struct bytes name, struct bytes password)
+{
+    struct login *login = &session->login;
+    if (login->attempt != NULL) {
+        return login->attempt->state == ATTEMPT_DONE;
+    }
+    const struct user *user = directory_find(session->front->directory, name);
+    user = user != NULL && user->record.is_enabled ? user : NULL;
+    if ((user != NULL && user->record.takes_any_password) || password.size == 0 ||
+        password.size > PASSWORD_SIZE_MAX) {
+        return true; /* No hash would change the answer. */
+    }
+    struct login_attempt *attempt = attempt_new(session, user, password);
+    login->attempt = attempt;
+    if (password_hash_equal(&attempt->fingerprint, &login->fingerprint)) {
+        attempt->job.hash = login->proof; /* No guess: this session has shown that it knows it. */
+        finish(attempt);
+    } else if (is_turn_taken(attempt)) {
+        list_append(&attempt->directory->attempts_waiting, &attempt->link);
+    } else {
+        take_turn(attempt);
+    }
+    login->is_waiting = attempt->state != ATTEMPT_DONE;
+    return !login->is_waiting;
+}
+
+bool login_finish(struct session *session, struct bytes name)
+{
+    static const struct password_hash none = {{0}};
+    struct login *login = &session->login;
+    const struct login_attempt *attempt = login->attempt;
+    const bool has_proof = attempt != NULL && attempt->state == ATTEMPT_DONE;
+    const struct password_hash *proof = has_proof ? &attempt->job.hash : &none;
+    const struct user *user = directory_find(session->front->directory, name);
+    const bool is_accepted =
+        user != NULL && (has_proof || user->record.takes_any_password) && user_accepts(user, proof);
+    if (is_accepted) {
+        login->user = user;
+        login->proof = *proof;
+        login->fingerprint = has_proof ? attempt->fingerprint : none;
+    }
+    login_cancel(session);
+    return is_accepted;
+}
+
+void login_cancel(struct session *session)
+{
+    struct login_attempt *attempt = session->login.attempt;
+    if (attempt == NULL) {
+        return;
+    }
+    session->login.attempt = NULL;
+    session->login.is_waiting = false;
+    if (attempt->state == ATTEMPT_HASHING) {
+        attempt->session = NULL;
+        return;
+    }
+    list_remove(&attempt->link);
+    heap_free(attempt);
+}

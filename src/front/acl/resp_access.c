@@ -1,0 +1,315 @@
+#include "front/acl/resp_access.h"
+
+#include "front/acl/directory.h"
+#include "front/resp_handlers.h"
+
+/* ---- logging in ---- */
+
+struct credentials {
+    struct bytes name;
+    struct bytes password;
+};
+
+/* False: the command has none. */
+static bool find_credentials(const struct call *call, struct credentials *out)
+{
+    const struct bytes *args = call->args;
+    const size_t count = call->arg_count;
+    if (call->command->answer == answer_auth && (count == 2 || count == 3)) {
+        *out = (struct credentials){count == 3 ? args[1] : bytes_of_text(USER_DEFAULT),
+                                    args[count - 1]};
+        return true;
+    }
+    for (size_t i = 2; call->command->answer == answer_hello && i + 2 < count; i += 2) {
+        if (bytes_equal_word(args[i], "AUTH")) {
+            *out = (struct credentials){args[i + 1], args[i + 2]};
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool must_log_in(const struct session *session)
+{
+    return session->front->checks_access && session->front->directory->has_map &&
+           session_user(session) == NULL;
+}
+
+static bool log_in(struct call *call, struct bytes name)
+{
+    struct session *session = call->resp->session;
+    const struct directory *directory = session->front->directory;
+    if (directory == NULL) {
+        resp_print_error_format(call->out, "ERR",
+                                "AUTH called, but this server has no users: connect without a "
+                                "password");
+        return false;
+    }
+    const struct user *user = directory_find(directory, name);
+    if (call->arg_count == 2 && user != NULL && user->record.takes_any_password) {
+        resp_print_error_format(call->out, "ERR",
+                                "AUTH <password> called without any password configured for the "
+                                "default user. Are you sure your configuration is correct?");
+        return false;
+    }
+    if (subscriptions_are_there(call->resp) && user != session_user(session)) {
+        resp_print_error_format(call->out, "ERR", "unsubscribe before you log in as another user");
+        return false;
+    }
+    if (!login_finish(session, name)) {
+        resp_print_error_format(call->out, "WRONGPASS",
+                                "invalid username-password pair or user is disabled.");
+        return false;
+    }
+    return true;
+}
+
+/* ---- commands ---- */
+
+static bool may_run(const struct call *call, const struct user *user)
+{
+    const struct command *parent = call->parent;
+    const struct command *command = call->command;
+    const struct command *sub =
+        call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;
+    if (sub != NULL) {
+        parent = command;
+        command = sub;
+    }
+    /* Tokens are a part of the reads and writes that they are about. */
+    if (command_set_has(&user->commands, parent, command) || command->answer == answer_q_token ||
+        command->answer == answer_q_after) {
+        return true;
+    }
+    resp_print_error_format(
+        call->out, "NOPERM", "this user has no permissions to run the '%s%s%s' command",
+        parent != NULL ? parent->name : "", parent != NULL ? "|" : "", command->name);
+    return false;
+}
+
+/* ---- commands that tell of keys which they do not name ---- */
+
+static bool refuse_listing(const struct call *call)
+{
+    resp_print_error_format(call->out, "NOPERM",
+                            "this user has no permissions to access all keys that '%s' could tell "
+                            "of: ask for a prefix that it has",
+                            call->command->name);
+    return false;
+}
+
+/* Of "__keyspace@<number>__:<key>". Any other channel may tell of every key. */
+static bool has_channel(const struct user *user, struct bytes channel, bool is_pattern)
+{
+    static const char head[] = "__keyspace@";
+    size_t at = sizeof head - 1;
+    if (channel.size < at || memcmp(channel.data, head, at) != 0) {
+        return false;
+    }
+    while (at < channel.size && channel.data[at] >= '0' && channel.data[at] <= '9') {
+        at++;
+    }
+    if (channel.size - at < 3 || memcmp(channel.data + at, "__:", 3) != 0) {
+        return false;
+    }
+    const struct bytes key = bytes_of(channel.data + at + 3, channel.size - at - 3);
+    return is_pattern ? user_has_matches(user, key) : user_has_key(user, key);
+}
+
+static bool has_channels(const struct call *call, const struct user *user)
+{
+    for (size_t i = 1; i < call->arg_count; i++) {
+        if (!has_channel(user, call->args[i], call->command->answer == answer_psubscribe)) {
+            resp_print_error_format(call->out, "NOPERM",
+                                    "this user has no permissions to access one of the channels "
+                                    "used as arguments");
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The last MATCH counts. */
+static struct bytes pattern_of_scan(const struct call *call)
+{
+    struct bytes pattern = bytes_of_text("*");
+    for (size_t i = 2; i + 1 < call->arg_count; i += 2) {
+        pattern = bytes_equal_word(call->args[i], "MATCH") ? call->args[i + 1] : pattern;
+    }
+    return pattern;
+}
+
+/* A command on data without key positions needs all keys, unless it is known here. */
+static bool has_unnamed_keys(const struct call *call, const struct user *user)
+{
+    const struct command *command = call->command;
+    const bool has_argument = call->arg_count > 1; /* Else its arity is refused next. */
+    if (command->answer == answer_subscribe || command->answer == answer_psubscribe) {
+        return has_channels(call, user);
+    }
+    if (command->start == start_keys) {
+        return !has_argument || user_has_matches(user, call->args[1]) || refuse_listing(call);
+    }
+    if (command->start == start_q_watch) {
+        return !has_argument || user_has_prefix(user, call->args[1]) || refuse_listing(call);
+    }
+    if (command->op == OP_SCAN) {
+        return user_has_matches(user, pattern_of_scan(call)) || refuse_listing(call);
+    }
+    return (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) == 0 || command->op == OP_EXEC ||
+           command->op == OP_DBSIZE || command->op == OP_SLOT_COUNT ||
+           command->start == start_wait || command->start == start_waitaof || refuse_listing(call);
+}
+
+/* ---- verdicts ---- */
+
+static enum access_verdict refuse(struct call *call)
+{
+    call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
+    transaction_refuse_arguments(call);
+    return ACCESS_REFUSED;
+}
+
+/* A node without a map has no keys and no users; of itself it tells anybody. */
+static enum access_verdict judge_without_map(struct call *call, bool logs_in)
+{
+    const struct command *command = call->command;
+    const bool needs_map = logs_in || command->prepare != NULL || command->start != NULL ||
+                           command->answer == answer_q_explain ||
+                           strcmp(command->group, "pubsub") == 0 ||
+                           strcmp(command->name, "acl") == 0;
+    if (!needs_map) {
+        return ACCESS_GRANTED;
+    }
+    if (session_awaits_map(call->resp->session)) {
+        return ACCESS_HELD;
+    }
+    resp_print_error_format(call->out, "CLUSTERDOWN", "%s yet; see /status",
+                            node_keyspace_count(call->resp->session->front->node) > 0
+                                ? "the cluster has not formed"
+                                : "this node is not a member of a cluster");
+    return refuse(call);
+}
+
+static enum access_verdict judge(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    struct session *session = resp->session;
+    if (session->login.change != NULL) {
+        return ACCESS_HELD;
+    }
+    if (call->command == NULL) {
+        return ACCESS_GRANTED; /* It is told that there is no such command. */
+    }
+    struct credentials credentials = {0};
+    const bool logs_in = find_credentials(call, &credentials);
+    if (!session->front->directory->has_map) {
+        return judge_without_map(call, logs_in);
+    }
+    if ((call->command->flags & COMMAND_NO_AUTH) != 0) {
+        /* What is in flight stays with the user that has begun it. */
+        const bool is_held =
+            resp->in_flight > 0 ||
+            (logs_in && !login_prepare(session, credentials.name, credentials.password));
+        return is_held ? ACCESS_HELD : ACCESS_GRANTED;
+    }
+    const struct user *user = session_user(session);
+    if (user == NULL) {
+        resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
+        return refuse(call);
+    }
+    const bool is_granted =
+        may_run(call, user) &&
+        (user->has_all_keys || call->command->prepare != NULL || has_unnamed_keys(call, user));
+    return is_granted ? ACCESS_GRANTED : refuse(call);
+}
+
+enum access_verdict resp_access_judge(const struct call *call)
+{
+    struct call judged = *call;
+    judged.out = &call->resp->scratch;
+    buf_clear(judged.out);
+    return judge(&judged);
+}
+
+struct key_check {
+    const struct call *call;
+    const struct user *user;
+    bool has_all;
+};
+
+static void check_key(void *context, size_t position)
+{
+    struct key_check *check = context;
+    check->has_all = check->has_all && user_has_key(check->user, check->call->args[position]);
+}
+
+bool resp_access_has_keys(struct call *call)
+{
+    const struct user *user = session_user(call->resp->session);
+    if (!may_run(call, user)) { /* It may be the command inside Q.EXPLAIN. */
+        return false;
+    }
+    if (user->has_all_keys) {
+        return true;
+    }
+    if (call->command->first_key == 0) {
+        return has_unnamed_keys(call, user);
+    }
+    struct key_check check = {.call = call, .user = user, .has_all = true};
+    command_each_key(call->command, call->arg_count, check_key, &check);
+    if (!check.has_all) {
+        resp_print_error_format(call->out, "NOPERM",
+                                "this user has no permissions to access one of the keys used as "
+                                "arguments");
+    }
+    return check.has_all;
+}
+
+void resp_access_limit_input(struct resp_session *resp)
+{
+    struct session *session = resp->session;
+    if (buf_size(&session->input) > ANONYMOUS_INPUT_MAX && resp->slot_count == 0 &&
+        must_log_in(session) && session_is_mid_command(session)) {
+        resp_print_error_format(&session->output, "NOAUTH", "Authentication required.");
+        resp->is_closing = true;
+        buf_clear(&session->input);
+    }
+}
+
+void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
+{
+    const bool was_subscribed = subscriptions_are_there(resp);
+    subscriptions_free(resp->subscriptions);
+    resp->subscriptions = NULL;
+    resp->transaction.is_aborted |= resp->transaction.queued_count > 0;
+    for (size_t i = 0; i < resp->slot_capacity; i++) {
+        struct resp_errand *errand = resp->slots[i] != NULL ? resp->slots[i]->errand : NULL;
+        if (errand != NULL && errand->watches_keys) {
+            resp_errand_ended(errand, bytes_of_text("-NOPERM this user has lost permissions while "
+                                                    "the command was waiting\r\n"));
+            errand->abandon(errand);
+        }
+    }
+    if (was_subscribed || is_logged_out) {
+        resp->is_closing = true;
+        session_wake(resp->session);
+    }
+}
+
+bool resp_access_log_in(struct call *call)
+{
+    struct credentials credentials;
+    if (find_credentials(call, &credentials)) {
+        return log_in(call, credentials.name);
+    }
+    if (must_log_in(call->resp->session)) {
+        resp_print_error_format(call->out, "NOAUTH",
+                                "HELLO must be called with the client already authenticated, "
+                                "otherwise the HELLO AUTH <user> <pass> option can be used to "
+                                "authenticate the client and select the RESP protocol version at "
+                                "the same time");
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,33 @@
+/* Whether the user of a RESP session may do what it asks for. Only while front->checks_access.
+ *
+ * Every command passes resp_access_judge. Which arguments are keys is known when the options are
+ * taken off: so whatever becomes a request, is queued or explained passes resp_access_has_keys,
+ * too.
+ */
+#ifndef Q_FRONT_ACL_RESP_ACCESS_H
+#define Q_FRONT_ACL_RESP_ACCESS_H
+
+#include "front/resp_session.h"
+
+/* Of an unfinished command, before a login that is needed. */
+#define ANONYMOUS_INPUT_MAX ((size_t)16 * 1024)
+
+enum access_verdict {
+    ACCESS_GRANTED,
+    ACCESS_HELD,   /* Ask again when the session is woken. */
+    ACCESS_REFUSED /* The error is in resp->scratch. */
+};
+
+enum access_verdict resp_access_judge(const struct call *call);
+/* False after printing an error to call->out. */
+bool resp_access_has_keys(struct call *call);
+/* Closes a connection that sends much before it has logged in. */
+void resp_access_limit_input(struct resp_session *resp);
+/* Its user has lost rights, or the login is void: ends what was begun with them. */
+void resp_access_revoke(struct resp_session *resp, bool is_logged_out);
+
+/* Serves the credentials of AUTH or HELLO, which may have none. False after printing an error.
+ * This one whether access is checked or not. */
+bool resp_access_log_in(struct call *call);
+
+#endif

@@ -1,0 +1,239 @@
+/* ACL and its subcommands. */
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "front/acl/user_change.h"
+#include "front/resp_handlers.h"
+#include "front/resp_session.h"
+
+/* NULL after printing an error. */
+static const struct directory *directory_of(const struct call *call)
+{
+    const struct directory *directory = call->resp->session->front->directory;
+    if (directory == NULL) {
+        resp_print_error_format(call->out, "ERR", "this server has no users");
+    }
+    return directory;
+}
+
+/* Takes over `text`. */
+static void print_buf(struct buf *out, struct buf *text)
+{
+    resp_print_bulk(out, buf_bytes(text));
+    buf_deinit(text);
+}
+
+/* ---- showing ---- */
+
+/* It tells passwords apart; without the salt, which is shown nowhere, it tells nothing of them. */
+static void append_hash(struct buf *out, const struct password_hash *hash)
+{
+    for (size_t i = 0; i < sizeof hash->bytes; i++) {
+        buf_append_format(out, "%02x", hash->bytes[i]);
+    }
+}
+
+static void print_rules(struct buf *out, const struct cluster_user *user)
+{
+    struct buf text = {0};
+    buf_append_format(&text, "user %s %s%s", user->name, user->is_enabled ? "on" : "off",
+                      user->takes_any_password ? " nopass" : "");
+    for (size_t i = 0; i < user->password_count; i++) {
+        buf_append_text(&text, " #");
+        append_hash(&text, &user->passwords[i]);
+    }
+    buf_append_text(&text, user->keys[0] != '\0' ? " " : "");
+    buf_append_text(&text, user->keys);
+    buf_append_text(&text, " &* ");
+    buf_append_text(&text, user->commands);
+    if (user->level != 0) {
+        buf_append_format(&text, " level=%s", cluster_level_text(user->level));
+    }
+    print_buf(out, &text);
+}
+
+static void print_name(struct buf *out, const struct cluster_user *user)
+{
+    resp_print_text(out, user->name);
+}
+
+static void print_each(struct call *call,
+                       void (*print)(struct buf *out, const struct cluster_user *user))
+{
+    const struct directory *directory = directory_of(call);
+    if (directory == NULL) {
+        return;
+    }
+    resp_print_array(call->out, directory->user_count);
+    for (size_t i = 0; i < directory->user_count; i++) {
+        print(call->out, &directory->users[i].record);
+    }
+}
+
+void answer_acl_list(struct call *call)
+{
+    print_each(call, print_rules);
+}
+
+void answer_acl_users(struct call *call)
+{
+    print_each(call, print_name);
+}
+
+void answer_acl_whoami(struct call *call)
+{
+    const struct user *user = call->resp->session->login.user;
+    resp_print_text(call->out, user != NULL ? user->record.name : USER_DEFAULT);
+}
+
+static void print_fields(struct buf *out, int protocol, const struct cluster_user *user)
+{
+    resp_print_map(out, protocol, user->level != 0 ? 7 : 6);
+    resp_print_text(out, "flags");
+    resp_print_set(out, protocol, user->takes_any_password ? 2 : 1);
+    resp_print_text(out, user->is_enabled ? "on" : "off");
+    if (user->takes_any_password) {
+        resp_print_text(out, "nopass");
+    }
+    resp_print_text(out, "passwords");
+    resp_print_array(out, user->password_count);
+    for (size_t i = 0; i < user->password_count; i++) {
+        struct buf text = {0};
+        append_hash(&text, &user->passwords[i]);
+        print_buf(out, &text);
+    }
+    resp_print_text(out, "commands");
+    resp_print_text(out, user->commands);
+    resp_print_text(out, "keys");
+    resp_print_text(out, user->keys);
+    resp_print_text(out, "channels");
+    resp_print_text(out, "&*");
+    resp_print_text(out, "selectors");
+    resp_print_array(out, 0);
+    if (user->level != 0) {
+        resp_print_text(out, "level");
+        resp_print_text(out, cluster_level_text(user->level));
+    }
+}
+
+void answer_acl_getuser(struct call *call)
+{
+    const struct directory *directory = directory_of(call);
+    if (directory == NULL) {
+        return;
+    }
+    const struct user *user = directory_find(directory, call->args[2]);
+    if (user != NULL) {
+        print_fields(call->out, call->protocol, &user->record);
+    } else {
+        resp_print_nil(call->out, call->protocol);
+    }
+}
+
+static void print_commands(struct buf *out, const struct command_set *set)
+{
+    struct buf names = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < command_row_count; i++) {
+        const struct command *row = &command_rows[i];
+        if ((row->subcommands == NULL || row->answer != NULL) && command_set_has(set, NULL, row)) {
+            resp_print_text(&names, row->name);
+            count++;
+        }
+        for (size_t j = 0; row->subcommands != NULL && j < row->subcommand_count; j++) {
+            if (command_set_has(set, row, &row->subcommands[j])) {
+                struct buf name = {0};
+                buf_append_format(&name, "%s|%s", row->name, row->subcommands[j].name);
+                print_buf(&names, &name);
+                count++;
+            }
+        }
+    }
+    resp_print_array(out, count);
+    buf_append(out, buf_bytes(&names));
+    buf_deinit(&names);
+}
+
+void answer_acl_cat(struct call *call)
+{
+    struct command_set set;
+    if (call->arg_count == 2) {
+        resp_print_array(call->out, category_count());
+        for (size_t i = 0; i < category_count(); i++) {
+            resp_print_text(call->out, category_name(i));
+        }
+    } else if (call->arg_count > 3) {
+        (void)call_syntax_error(call);
+    } else if (command_set_of_category(call->args[2], &set)) {
+        print_commands(call->out, &set);
+    } else {
+        const struct bytes name = call->args[2];
+        resp_print_error_format(call->out, "ERR", "Unknown category '%.*s'",
+                                (int)(name.size < 128 ? name.size : 128), (const char *)name.data);
+    }
+}
+
+/* ---- changing ---- */
+
+struct change_errand {
+    struct resp_errand base;
+    struct user_change *change;
+    bool deletes;
+};
+
+static void on_done(void *owner, const struct user_change_outcome *outcome)
+{
+    struct change_errand *errand = owner;
+    struct buf out = {0};
+    if (outcome->result == Q_EINVAL) {
+        resp_print_error_format(&out, "ERR", "%s", outcome->text);
+    } else if (outcome->result == Q_EUNKNOWN) {
+        resp_print_error_format(&out, "OUTCOMEUNKNOWN", "%s", outcome->text);
+    } else if (outcome->result != Q_OK) {
+        resp_print_error_format(&out, "CLUSTERDOWN", "%s", outcome->text);
+    } else if (errand->deletes) {
+        resp_print_integer(&out, (int64_t)outcome->deleted_count);
+    } else {
+        resp_print_status(&out, bytes_of_text("OK"));
+    }
+    resp_errand_ended(&errand->base, buf_bytes(&out));
+    buf_deinit(&out);
+    heap_free(errand);
+}
+
+static void run(struct resp_errand *base)
+{
+    struct change_errand *errand = LIST_ITEM(base, struct change_errand, base);
+    user_change_start(errand->change, on_done, errand);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct change_errand *errand = LIST_ITEM(base, struct change_errand, base);
+    user_change_cancel(errand->change);
+    heap_free(errand);
+}
+
+static struct resp_errand *start(struct call *call, bool deletes)
+{
+    if (directory_of(call) == NULL) {
+        return NULL;
+    }
+    struct session *session = call->resp->session;
+    struct change_errand *errand = heap_alloc(sizeof *errand);
+    errand->base = (struct resp_errand){.run = run, .abandon = abandon};
+    errand->deletes = deletes;
+    errand->change =
+        deletes ? user_change_new_delete(session, call->args + 2, call->arg_count - 2)
+                : user_change_new_set(session, call->args[2], call->args + 3, call->arg_count - 3);
+    return &errand->base;
+}
+
+struct resp_errand *start_acl_setuser(struct call *call)
+{
+    return start(call, false);
+}
+
+struct resp_errand *start_acl_deluser(struct call *call)
+{
+    return start(call, true);
+}

@@ -1,0 +1,19 @@
+/* The rules of ACL SETUSER: each changes the record of a user (docs/guide/users.md). */
+#ifndef Q_FRONT_ACL_RULES_H
+#define Q_FRONT_ACL_RULES_H
+
+#include "front/acl/password.h"
+
+/* A user that is off and may do nothing. The name is valid. */
+struct cluster_user rules_new_user(struct bytes name);
+/* ">password" or "<password". */
+bool rule_has_password(struct bytes rule);
+/* `hash` is that of the rule's password, if it has one. NULL, or why the rule is refused: a static
+ * text; the record is of no use then. */
+const char *rule_apply(struct cluster_user *user,
+                       struct bytes rule,
+                       const struct password_hash *hash);
+/* Takes the next rule off a text of them. False at its end. */
+bool rules_take(const char **text, struct bytes *out_rule);
+
+#endif

@@ -1,0 +1,111 @@
+#include "front/acl/user.h"
+
+#include "base/glob.h"
+#include "front/acl/rules.h"
+
+static bool take_pattern(const char **keys, struct bytes *out_pattern)
+{
+    struct bytes rule;
+    if (!rules_take(keys, &rule)) {
+        return false;
+    }
+    *out_pattern = bytes_of(rule.data + 1, rule.size - 1);
+    return true;
+}
+
+/* What stands before its first special character. */
+static struct bytes literal_of(struct bytes pattern)
+{
+    size_t size = 0;
+    while (size < pattern.size && memchr("*?[\\", pattern.data[size], 4) == NULL) {
+        size++;
+    }
+    return bytes_of(pattern.data, size);
+}
+
+void user_init(struct user *user, const struct cluster_user *record)
+{
+    *user = (struct user){.record = *record, .has_all_keys = strcmp(record->keys, "~*") == 0};
+    const char *rest = record->commands;
+    struct bytes rule;
+    while (rules_take(&rest, &rule)) {
+        struct command_set named;
+        if (!command_set_named(bytes_of(rule.data + 1, rule.size - 1), &named)) {
+            continue; /* A command of a newer version. */
+        }
+        for (size_t i = 0; i < COMMAND_SET_ROWS; i++) {
+            uint32_t *row = &user->commands.rows[i];
+            *row = rule.data[0] == '+' ? *row | named.rows[i] : *row & ~named.rows[i];
+        }
+    }
+    user->is_admin = user_may_run(user, "@admin");
+}
+
+bool user_accepts(const struct user *user, const struct password_hash *hash)
+{
+    bool is_known = user->record.takes_any_password;
+    for (size_t i = 0; i < user->record.password_count; i++) {
+        is_known |= password_hash_equal(&user->record.passwords[i], hash);
+    }
+    return is_known && user->record.is_enabled;
+}
+
+bool user_may_run(const struct user *user, const char *name)
+{
+    struct command_set named;
+    return command_set_named(bytes_of_text(name), &named) &&
+           command_set_includes(&user->commands, &named);
+}
+
+bool user_has_key(const struct user *user, struct bytes key)
+{
+    const char *rest = user->record.keys;
+    struct bytes pattern;
+    /* A key that is too long is nobody's: matching takes the product of both sizes. */
+    while (!user->has_all_keys && key.size <= KEY_SIZE_MAX && take_pattern(&rest, &pattern)) {
+        if (glob_matches(pattern, key, GLOB_EXACT)) {
+            return true;
+        }
+    }
+    return user->has_all_keys;
+}
+
+bool user_has_prefix(const struct user *user, struct bytes prefix)
+{
+    const char *rest = user->record.keys;
+    struct bytes pattern;
+    while (take_pattern(&rest, &pattern)) {
+        const struct bytes literal = literal_of(pattern);
+        if (pattern.size == literal.size + 1 && pattern.data[literal.size] == '*' &&
+            prefix.size >= literal.size &&
+            bytes_equal(bytes_of(prefix.data, literal.size), literal)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool user_has_matches(const struct user *user, struct bytes pattern)
+{
+    const char *rest = user->record.keys;
+    struct bytes own;
+    /* The empty pattern may be taken for none at all. */
+    while (pattern.size > 0 && take_pattern(&rest, &own)) {
+        if (bytes_equal(own, pattern)) {
+            return true;
+        }
+    }
+    return user_has_prefix(user, literal_of(pattern));
+}
+
+bool user_includes(const struct user *user, const struct user *other)
+{
+    const char *rest = other->record.keys;
+    struct bytes pattern;
+    while (take_pattern(&rest, &pattern)) {
+        if (!user_has_matches(user, pattern)) {
+            return false;
+        }
+    }
+    return command_set_includes(&user->commands, &other->commands);
+}

@@ -1,0 +1,31 @@
+/* What a user may do: its record of the cluster map, compiled for being asked. */
+#ifndef Q_FRONT_ACL_USER_H
+#define Q_FRONT_ACL_USER_H
+
+#include "front/acl/category.h"
+#include "front/acl/password.h"
+
+#define USER_DEFAULT "default"
+
+struct user {
+    struct cluster_user record;
+    struct command_set commands;
+    bool has_all_keys;
+    bool is_admin; /* Has all commands of @admin. */
+};
+
+void user_init(struct user *user, const struct cluster_user *record);
+
+/* It is on, and that is the hash of one of its passwords, or it takes any. */
+bool user_accepts(const struct user *user, const struct password_hash *hash);
+/* A command of the table by its name: "get", "acl|setuser". */
+bool user_may_run(const struct user *user, const char *name);
+bool user_has_key(const struct user *user, struct bytes key);
+/* Has every key that begins so. Only patterns like `~text*` count for that. */
+bool user_has_prefix(const struct user *user, struct bytes prefix);
+/* Has every key that a glob pattern can match: it is one of its own, or begins with its prefix. */
+bool user_has_matches(const struct user *user, struct bytes pattern);
+/* May surely do all that `other` may. */
+bool user_includes(const struct user *user, const struct user *other);
+
+#endif

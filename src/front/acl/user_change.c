@@ -1,0 +1,355 @@
+#include "front/acl/user_change.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "front/acl/rules.h"
+#include "node/map_change.h"
+#include "node/sight.h"
+
+#include <stdio.h>
+
+/* Enough to replace all passwords one by one; logins wait while they are hashed. */
+#define HASHES_MAX ((size_t)2 * USER_PASSWORDS_MAX)
+/* Each time somebody else has come through. */
+#define TRIES_MAX 64
+
+enum stage {
+    STAGE_DECIDING,
+    STAGE_HASHING,
+    STAGE_PROPOSED,
+    STAGE_STALE,    /* Waits for the users that it should have known. */
+    STAGE_COMMITTED /* Waits for the map that has it. */
+};
+
+struct user_change {
+    struct list link; /* In directory->changes. */
+    struct directory *directory;
+    struct session *session; /* NULL: gone, while it is hashing. */
+    user_change_done_fn done;
+    void *owner;
+    enum stage stage;
+    const char *refusal; /* Known before it starts; NULL = none. */
+
+    bool deletes;
+    struct cluster_name name;                  /* Of the user to be set. */
+    struct buf memory;                         /* Of the words. */
+    struct bytes words[USER_CHANGE_WORDS_MAX]; /* Rules, or the names to be deleted. */
+    size_t word_count;
+    size_t next_name;
+    bool was_there; /* The user whose deletion is proposed. */
+    size_t deleted_count;
+
+    struct password_job job;
+    struct password_hash hashes[HASHES_MAX]; /* With job.salt, in the order of the rules. */
+    size_t hash_count;
+
+    struct map_change proposal;
+    uint64_t made_for;
+    unsigned stale_count;
+    uint64_t until_ms; /* Of waiting for a map. */
+};
+
+static void decide(struct user_change *change);
+
+static uint64_t now_of(const struct directory *directory)
+{
+    return directory->front->env->monotonic_ms(directory->front->env->context);
+}
+
+static void release(struct user_change *change)
+{
+    list_remove(&change->link);
+    buf_deinit(&change->memory);
+    heap_free(change);
+}
+
+static void end(struct user_change *change, int result, const char *text)
+{
+    char whole[CLUSTER_ANSWER_TEXT_MAX + 64];
+    (void)snprintf(whole, sizeof whole, "%s%s",
+                   change->deleted_count > 0 ? "the first users are deleted; of the next: " : "",
+                   text);
+    const struct user_change_outcome outcome = {.result = result,
+                                                .text = whole,
+                                                .deleted_count = change->deleted_count,
+                                                .version = change->proposal.version};
+    change->session->login.change = NULL;
+    change->done(change->owner, &outcome);
+    release(change);
+}
+
+/* ---- proposing ---- */
+
+static void on_proposed(struct map_change *proposal)
+{
+    struct user_change *change = proposal->owner;
+    if (proposal->result != Q_OK && proposal->result != Q_ESTALE) {
+        end(change, proposal->result, proposal->text);
+        return;
+    }
+    change->stage = proposal->result == Q_OK ? STAGE_COMMITTED : STAGE_STALE;
+    change->until_ms = now_of(change->directory) + MAP_CHANGE_MS_MAX;
+}
+
+static bool can_change_users(const struct user *user)
+{
+    return user->record.is_enabled && user_may_run(user, "acl|setuser") &&
+           (user->record.takes_any_password || user->record.password_count > 0);
+}
+
+/* Users outlive every restart: without one who can change them they would stay so. */
+static bool locks_out(const struct directory *directory, const struct cluster_user *record)
+{
+    struct user changed;
+    user_init(&changed, record);
+    bool is_any_left = can_change_users(&changed);
+    for (size_t i = 0; i < directory->user_count; i++) {
+        const struct user *other = &directory->users[i];
+        is_any_left |= strcmp(other->record.name, record->name) != 0 && can_change_users(other);
+    }
+    return !is_any_left;
+}
+
+static void propose(struct user_change *change, const struct cluster_user *record)
+{
+    struct node *node = change->directory->front->node;
+    if (locks_out(change->directory, record)) {
+        end(change, Q_EINVAL,
+            "nobody would be left who can log in and run ACL SETUSER: make such a user first");
+        return;
+    }
+    if (!node_sees_majority(node)) {
+        node_ask_silent(node);
+        end(change, Q_EUNAVAILABLE,
+            "a majority of the voters of the cluster map is not heard of; nothing was done");
+        return;
+    }
+    const struct cluster_command command = {.kind = change->deletes ? CLUSTER_COMMAND_DELETE_USER
+                                                                    : CLUSTER_COMMAND_SET_USER,
+                                            .made_for = change->directory->version,
+                                            .user = *record};
+    change->made_for = command.made_for;
+    change->stage = STAGE_PROPOSED;
+    change->proposal.done = on_proposed;
+    change->proposal.owner = change;
+    node_change_map(node, &change->proposal, &command, 0);
+}
+
+/* ---- deciding ---- */
+
+static void on_hashed(struct password_job *job)
+{
+    struct user_change *change = LIST_ITEM(job, struct user_change, job);
+    if (change->session == NULL) {
+        release(change);
+        return;
+    }
+    change->hashes[change->hash_count++] = job->hash;
+    decide(change);
+}
+
+static void refuse_rule(struct user_change *change, struct bytes rule, const char *why)
+{
+    char text[CLUSTER_ANSWER_TEXT_MAX];
+    const bool is_secret = rule_has_password(rule);
+    const size_t shown = is_secret ? 1 : rule.size;
+    (void)snprintf(text, sizeof text, "Error in ACL SETUSER modifier '%.*s%s': %s",
+                   (int)(shown < 128 ? shown : 128), (const char *)rule.data,
+                   is_secret ? "..." : "", why);
+    end(change, Q_EINVAL, text);
+}
+
+static void hash_password(struct user_change *change, struct bytes rule)
+{
+    const struct password_hasher *hasher = &change->directory->hasher;
+    if (rule.size == 1 || rule.size - 1 > PASSWORD_SIZE_MAX) {
+        refuse_rule(change, rule, "A password has 1 to 512 bytes");
+    } else if (change->hash_count == HASHES_MAX) {
+        refuse_rule(change, rule, "At most 8 passwords can be added and removed at once");
+    } else {
+        change->stage = STAGE_HASHING;
+        change->job.password = bytes_of(rule.data + 1, rule.size - 1);
+        change->job.done = on_hashed;
+        hasher->start(hasher->context, &change->job);
+    }
+}
+
+/* From the first rule each time: the user may have changed while a password was hashed. */
+static void decide_set(struct user_change *change)
+{
+    const struct bytes name = cluster_name_bytes(&change->name);
+    const struct user *user = directory_find(change->directory, name);
+    struct cluster_user record = user != NULL ? user->record : rules_new_user(name);
+    if (record.salt.iterations == 0) { /* It is not in the map yet. */
+        record.salt = change->job.salt;
+    } else if (memcmp(&record.salt, &change->job.salt, sizeof record.salt) != 0) {
+        change->job.salt = record.salt;
+        change->hash_count = 0;
+    }
+    size_t used = 0;
+    for (size_t i = 0; i < change->word_count; i++) {
+        const struct bytes rule = change->words[i];
+        const bool has_password = rule_has_password(rule);
+        if (has_password && used == change->hash_count) {
+            hash_password(change, rule);
+            return;
+        }
+        const char *why = rule_apply(&record, rule, has_password ? &change->hashes[used++] : NULL);
+        if (why != NULL) {
+            refuse_rule(change, rule, why);
+            return;
+        }
+    }
+    propose(change, &record);
+}
+
+/* Also of a user that is not known here: the map of this node may be late. */
+static void decide_delete(struct user_change *change)
+{
+    const struct bytes name = change->words[change->next_name];
+    const struct cluster_user record = rules_new_user(name);
+    change->was_there = directory_find(change->directory, name) != NULL;
+    propose(change, &record);
+}
+
+static void decide(struct user_change *change)
+{
+    /* Asked anew, because the newer map may be the one that takes this right away. */
+    const struct user *asking = session_user(change->session);
+    change->stage = STAGE_DECIDING;
+    if (asking == NULL || !user_may_run(asking, change->deletes ? "acl|deluser" : "acl|setuser")) {
+        end(change, Q_EINVAL, "this user may not change users any more; nothing was done");
+    } else if (change->deletes) {
+        decide_delete(change);
+    } else {
+        decide_set(change);
+    }
+}
+
+/* ---- waiting for the map ---- */
+
+static void go_on_committed(struct user_change *change)
+{
+    change->deleted_count += change->was_there ? 1 : 0;
+    if (change->deletes && ++change->next_name < change->word_count) {
+        decide(change);
+    } else {
+        end(change, Q_OK, "");
+    }
+}
+
+static void go_on(struct user_change *change)
+{
+    const struct directory *directory = change->directory;
+    const struct cluster_map *map = node_map(directory->front->node);
+    const bool is_late = now_of(directory) >= change->until_ms;
+    if (change->stage == STAGE_COMMITTED) {
+        if (is_late || (map != NULL && map->version >= change->proposal.version)) {
+            go_on_committed(change);
+        }
+    } else if (is_late || change->stale_count == TRIES_MAX) {
+        end(change, Q_EUNAVAILABLE, change->proposal.text);
+    } else if (directory->version != change->made_for) {
+        change->stale_count++;
+        decide(change);
+    }
+}
+
+/* ---- life ---- */
+
+static struct user_change *change_new(struct session *session,
+                                      const struct bytes *words,
+                                      size_t count)
+{
+    struct user_change *change = heap_alloc(sizeof *change);
+    list_init(&change->link);
+    change->session = session;
+    change->directory = session->front->directory;
+    if (count > USER_CHANGE_WORDS_MAX) {
+        change->refusal = "at most 256 rules or users can be named at once";
+        return change;
+    }
+    for (size_t i = 0; i < count; i++) {
+        buf_append(&change->memory, words[i]);
+    }
+    const uint8_t *at = buf_bytes(&change->memory).data;
+    for (size_t i = 0; i < count; i++) {
+        change->words[i] = bytes_of(at, words[i].size);
+        at += words[i].size;
+    }
+    change->word_count = count;
+    return change;
+}
+
+static void check_name(struct user_change *change, struct bytes name)
+{
+    if (!cluster_user_name_is_valid(name)) {
+        change->refusal = "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - and begins with "
+                          "neither . nor -";
+    }
+}
+
+struct user_change *user_change_new_set(struct session *session,
+                                        struct bytes name,
+                                        const struct bytes *rules,
+                                        size_t count)
+{
+    struct user_change *change = change_new(session, rules, count);
+    const struct password_hasher *hasher = &change->directory->hasher;
+    check_name(change, name);
+    (void)cluster_name_set(&change->name, name); /* Else it is refused. */
+    change->job.salt = hasher->new_salt(hasher->context);
+    return change;
+}
+
+struct user_change *user_change_new_delete(struct session *session,
+                                           const struct bytes *names,
+                                           size_t count)
+{
+    struct user_change *change = change_new(session, names, count);
+    change->deletes = true;
+    for (size_t i = 0; i < change->word_count; i++) {
+        check_name(change, names[i]);
+        if (bytes_equal(names[i], bytes_of_text(USER_DEFAULT))) {
+            change->refusal = "The 'default' user cannot be removed";
+        }
+    }
+    return change;
+}
+
+void user_change_start(struct user_change *change, user_change_done_fn done, void *owner)
+{
+    change->done = done;
+    change->owner = owner;
+    if (change->refusal != NULL) {
+        end(change, Q_EINVAL, change->refusal);
+        return;
+    }
+    list_append(&change->directory->changes, &change->link);
+    /* What its session has sent behind it waits, even if this is the first user. */
+    change->session->login.change = change;
+    change->session->front->checks_access = true;
+    decide(change);
+}
+
+void user_change_cancel(struct user_change *change)
+{
+    change->session->login.change = NULL;
+    change->session = NULL;
+    if (change->stage != STAGE_HASHING) {
+        node_change_map_cancel(change->directory->front->node, &change->proposal);
+        release(change);
+    }
+}
+
+void user_changes_turn(struct directory *directory)
+{
+    struct list *link = directory->changes.next;
+    while (link != &directory->changes) {
+        struct user_change *change = LIST_ITEM(link, struct user_change, link);
+        link = link->next;
+        if (change->stage == STAGE_STALE || change->stage == STAGE_COMMITTED) {
+            go_on(change);
+        }
+    }
+}
