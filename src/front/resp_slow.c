@@ -24,8 +24,10 @@ void slow_command_note(struct slow_command *out, const struct call *call)
 /* Not snprintf: under overload every request is slow, and would be a tenth slower still. */
 static void copy_name(char out[SLOW_NAME_SIZE], const char *name)
 {
-    (void)memccpy(out, name, '\0', SLOW_NAME_SIZE - 1);
-    out[SLOW_NAME_SIZE - 1] = '\0';
+    const size_t whole = strlen(name);
+    const size_t size = whole < SLOW_NAME_SIZE ? whole : SLOW_NAME_SIZE - 1;
+    memcpy(out, name, size);
+    out[size] = '\0';
 }
 
 void slow_command_answered(struct session *session,

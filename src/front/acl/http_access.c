@@ -1,6 +1,7 @@
 #include "front/acl/http_access.h"
 
 #include "base/base64.h"
+#include "base/err.h"
 #include "front/acl/directory.h"
 #include "front/http_answer.h"
 #include "front/http_options.h"
@@ -38,8 +39,12 @@ static bool log_in(struct http_session *http, struct bytes header)
     if (!login_prepare(http->session, name, bytes_of(colon + 1, size - name_size - 1))) {
         return false;
     }
-    return login_finish(http->session, name) ||
-           refuse_login(http, "invalid username-password pair or user is disabled");
+    const int err = login_finish(http->session, name);
+    if (err == Q_EBUSY) {
+        http_answer_error(http, 503, "busy", LOGIN_BUSY_TEXT, bytes_of(NULL, 0));
+        return false;
+    }
+    return err == Q_OK || refuse_login(http, "invalid username-password pair or user is disabled");
 }
 
 /* A node without a map has no keys and no users; what it waits for it tells anybody. */

@@ -1,5 +1,6 @@
 #include "front/acl/login.h"
 
+#include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
 
@@ -8,6 +9,7 @@ enum attempt_state { ATTEMPT_WAITING, ATTEMPT_HASHING, ATTEMPT_DONE };
 struct login_attempt {
     struct list link; /* In the directory's list of its state. */
     enum attempt_state state;
+    bool is_put_off; /* Done without a look at its password. */
     struct directory *directory;
     struct session *session;      /* NULL: gone, while it is hashing. */
     char host[SESSION_PEER_SIZE]; /* Of the client. */
@@ -84,16 +86,31 @@ static void take_turn(struct login_attempt *attempt)
     directory->hasher.start(directory->hasher.context, &attempt->job);
 }
 
-/* To those that wait behind `last` and are of its host, or of any other. */
-static void pass_turn(const struct login_attempt *last, bool to_same_host)
+/* Who has guessed wrong gets no further with those that it has waiting: else a thousand
+ * connections, opened and closed in a moment, would keep everybody else out for minutes. */
+static void put_off_host(const struct login_attempt *wrong)
+{
+    struct list *waiting = &wrong->directory->attempts_waiting;
+    for (struct list *link = waiting->next; link != waiting;) {
+        struct login_attempt *next = attempt_at(link);
+        link = link->next;
+        if (strcmp(next->name, wrong->name) == 0 && strcmp(next->host, wrong->host) == 0) {
+            list_remove(&next->link);
+            next->is_put_off = true;
+            finish(next);
+        }
+    }
+}
+
+/* To those that wait behind `last`. */
+static void pass_turn(const struct login_attempt *last)
 {
     struct list *waiting = &last->directory->attempts_waiting;
     struct list *link = waiting->next;
     while (link != waiting && !is_turn_taken(last)) {
         struct login_attempt *next = attempt_at(link);
         link = link->next;
-        if (strcmp(next->name, last->name) == 0 &&
-            (strcmp(next->host, last->host) == 0) == to_same_host) {
+        if (strcmp(next->name, last->name) == 0) {
             take_turn(next);
         }
     }
@@ -106,10 +123,10 @@ static void on_hashed(struct password_job *job)
     list_remove(&attempt->link);
     if (user != NULL && user_accepts(user, &job->hash)) {
         remember(attempt);
+    } else {
+        put_off_host(attempt);
     }
-    /* Other hosts first: one that guesses on a thousand connections delays them by one hash. */
-    pass_turn(attempt, false);
-    pass_turn(attempt, true);
+    pass_turn(attempt);
     if (attempt->session != NULL) {
         finish(attempt);
     } else {
@@ -168,11 +185,15 @@ bool login_prepare(struct session *session, struct bytes name, struct bytes pass
     return !login->is_waiting;
 }
 
-bool login_finish(struct session *session, struct bytes name)
+int login_finish(struct session *session, struct bytes name)
 {
     static const struct password_hash none = {{0}};
     struct login *login = &session->login;
     const struct login_attempt *attempt = login->attempt;
+    if (attempt != NULL && attempt->is_put_off) {
+        login_cancel(session);
+        return Q_EBUSY;
+    }
     const bool has_proof = attempt != NULL && attempt->state == ATTEMPT_DONE;
     const struct password_hash *proof = has_proof ? &attempt->job.hash : &none;
     const struct user *user = directory_find(session->front->directory, name);
@@ -184,7 +205,7 @@ bool login_finish(struct session *session, struct bytes name)
         login->fingerprint = has_proof ? attempt->fingerprint : none;
     }
     login_cancel(session);
-    return is_accepted;
+    return is_accepted ? Q_OK : Q_ENOTFOUND;
 }
 
 void login_cancel(struct session *session)

@@ -32,9 +32,11 @@ struct login {
 /* False: hold the command, and call again with the same when the session is woken. True:
  * login_finish or login_cancel is next. */
 bool login_prepare(struct session *session, struct bytes name, struct bytes password);
-/* True: the session is that user's now. Else it stays whose it was. Without login_prepare only a
- * user that takes any password gets in. */
-bool login_finish(struct session *session, struct bytes name);
+/* Q_OK: the session is that user's now. Else it stays whose it was: Q_ENOTFOUND, no such user with
+ * that password; Q_EBUSY, not looked at. Without login_prepare only a user that takes any password
+ * gets in. */
+int login_finish(struct session *session, struct bytes name);
+#define LOGIN_BUSY_TEXT "a login from this address has just failed; this one was not looked at"
 /* Forgets the attempt, if there is one. */
 void login_cancel(struct session *session);
 

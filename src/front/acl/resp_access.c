@@ -1,5 +1,6 @@
 #include "front/acl/resp_access.h"
 
+#include "base/err.h"
 #include "front/acl/directory.h"
 #include "front/resp_handlers.h"
 
@@ -56,7 +57,12 @@ static bool log_in(struct call *call, struct bytes name)
         resp_print_error_format(call->out, "ERR", "unsubscribe before you log in as another user");
         return false;
     }
-    if (!login_finish(session, name)) {
+    const int err = login_finish(session, name);
+    if (err == Q_EBUSY) {
+        resp_print_error_format(call->out, "TRYAGAIN", LOGIN_BUSY_TEXT);
+        return false;
+    }
+    if (err != Q_OK) {
         resp_print_error_format(call->out, "WRONGPASS",
                                 "invalid username-password pair or user is disabled.");
         return false;
@@ -174,8 +180,12 @@ static enum access_verdict refuse(struct call *call)
 static enum access_verdict judge_without_map(struct call *call, bool logs_in)
 {
     const struct command *command = call->command;
-    const bool needs_map = logs_in || command->prepare != NULL || command->start != NULL ||
-                           command->answer == answer_q_explain ||
+    const struct command *sub =
+        call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;
+    const bool changes_node =
+        sub != NULL && (sub->answer == answer_config_set || sub->answer == answer_client_kill);
+    const bool needs_map = logs_in || changes_node || command->prepare != NULL ||
+                           command->start != NULL || command->answer == answer_q_explain ||
                            strcmp(command->group, "pubsub") == 0 ||
                            strcmp(command->name, "acl") == 0;
     if (!needs_map) {

@@ -220,9 +220,9 @@ TEST(a_wrong_guess_costs_a_hash_though_its_client_hangs_up)
     EXPECT(bench_says(bench, "AUTH app pw\r\n", ""));
     hash_one();
     session_resume(bench->session);
-    EXPECT(bench_got(bench, "+OK\r\n") && !list_is_empty(&jobs)); /* Before the second guess. */
+    EXPECT(bench_got(bench, "+OK\r\n") && list_is_empty(&jobs)); /* Guesses do not pile up. */
     return_to(evil);
-    EXPECT(says("PING", "disabled.\r\n-NOAUTH"));
+    EXPECT(says("PING", "not looked at\r\n-NOAUTH"));
     EXPECT(bench_says(bench, "AUTH nobody pw\r\n", "") && !list_is_empty(&jobs));
     end();
 }
