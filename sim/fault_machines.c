@@ -54,8 +54,49 @@ void fault_pause(struct world *world)
     }
 }
 
+static bool holds_lease(const struct host *host)
+{
+    const uint64_t now_ms = sim_clock_monotonic_ms(&host->clock, host->world->now_us);
+    for (size_t i = 0; i < host_group_count(host); i++) {
+        raft_index index = 0;
+        if (raft_lease_read(node_raft(host->node, node_group_at(host->node, i)), now_ms, &index)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Leases assume that no clock stops. This is the worst that they allow: a holder stands still until
+ * it may be replaced, with the slowest clock there may be, and all others have the fastest. */
+static void suspend_lease_holder(struct world *world)
+{
+    struct host *holder = fault_pick_host(world);
+    if (holder == NULL || !holds_lease(holder)) {
+        fault_found_nothing(world);
+        return;
+    }
+    const int32_t drift_ppm = RAFT_LEASE_DRIFT_PERCENT * 10000;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        struct host *host = &world->hosts[id];
+        if (host->node != NULL && !host_is_paused(host)) {
+            sim_clock_set_drift(&host->clock, world->now_us,
+                                host == holder ? -drift_ppm : drift_ppm);
+            host_touch(host);
+        }
+    }
+    const uint64_t takes_ms = world->options.election_max_ms +
+                              prng_below(&world->prng, (uint64_t)2 * world->options.lease_ms);
+    world_trace(world, "node %u stands still for %llu ms with a lease and the slowest clock",
+                holder->id, (unsigned long long)takes_ms);
+    host_pause(holder, takes_ms * MILLISECOND);
+}
+
 void fault_suspend(struct world *world)
 {
+    if (world->options.lease_ms > 0) {
+        suspend_lease_holder(world);
+        return;
+    }
     struct host *host = fault_pick_host(world);
     if (host == NULL) {
         return;

@@ -181,6 +181,19 @@ static bool decides_alone(const struct raft *raft)
            now->voters[0] == raft->config.self;
 }
 
+/* Of all nodes, also of those that stand still: a client might ask any of them now. */
+static void check_leases(struct world *world, group_id group)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        const struct raft *raft = host_raft(host, group);
+        if (raft != NULL && !damage_is_judged_here(host, group)) {
+            check_lease(&world->oracles[group], raft,
+                        sim_clock_monotonic_ms(&host->clock, world->now_us));
+        }
+    }
+}
+
 static void check_group(struct host *host, group_id group, const struct raft *raft, bool is_healthy)
 {
     struct world *world = host->world;
@@ -198,6 +211,9 @@ static void check_group(struct host *host, group_id group, const struct raft *ra
     if (mirror->commit_index != mirror->commit_before) {
         check_committed_is_durable(oracle, mirror);
         check_committed(oracle, mirror);
+    }
+    if (world->options.lease_ms > 0) {
+        check_leases(world, group);
     }
     check_configuration(oracle, mirror, raft);
     if (group == CLUSTER_GROUP_ROOT) {

@@ -32,6 +32,14 @@ static uint32_t keep_shift(const struct host *host)
     return host->world->options.log_keep_differs ? host->id % 3 * 2 : 0;
 }
 
+/* Settings differ from node to node, and change with a restart. */
+static uint32_t lease_ms_of(const struct host *host)
+{
+    const struct sim_options *options = &host->world->options;
+    const uint64_t halves = options->lease_differs ? (host->id + host->incarnation) % 3 : 2;
+    return (uint32_t)(options->lease_ms * halves / 2);
+}
+
 /* An operator names members of the moment: founders may have left (seed 4221315). */
 static void set_contacts(const struct host *host, struct node_options *out)
 {
@@ -53,6 +61,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .linger_ms = options->linger_ms,
                                  .background_rate = options->background_rate,
                                  .quiet_after_ms = options->quiet_after_ms,
+                                 .lease_ms = lease_ms_of(host),
                                  .request_timeout_ms = options->request_timeout_ms,
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .log_keep_bytes = options->log_keep_bytes << keep_shift(host),

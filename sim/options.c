@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "core/raft/configuration.h"
 #include "node/machine/machine.h"
 #include "sim/draw.h"
 #include "sim/partitions.h"
@@ -393,6 +394,19 @@ static void draw_expiring(struct sim_options *out, uint64_t seed, bool may_fade)
     }
 }
 
+/* Leases, mostly longer than an election takes: only then a new leader has to wait. */
+static void draw_leases(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("leases"), seed));
+    if (!prng_chance(&prng, 1, 8)) {
+        return;
+    }
+    out->lease_ms = (uint32_t)prng_between(&prng, out->election_min_ms, RAFT_LEASE_MS_MAX);
+    out->lease_differs = prng_chance(&prng, 1, 2);
+    out->fault_interval_us[FAULT_SUSPEND] = draw_log_uniform(&prng, SECOND / 2, 4 * SECOND);
+}
+
 void sim_options_draw(struct sim_options *out, uint64_t seed)
 {
     static const uint32_t NODE_COUNTS[] = {1, 2, 3, 3, 3, 3, 3, 4, 5, 5};
@@ -441,6 +455,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_onlooker(out, seed);
     out->odd_more = true;
     draw_rovers(out, seed);
+    draw_leases(out, seed);
     /* Of hundreds of appends that overtake each other nearly all are refused, and each refusal
      * brings as many again (seed 6300676). Connections keep the order; who has none, has few under
      * way. */

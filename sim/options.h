@@ -54,6 +54,7 @@
     X(uint32_t, election_min_ms, "election_min_ms", 2, 5000, 300, "")                              \
     X(uint32_t, election_max_ms, "election_max_ms", 2, 5000, 600, "")                              \
     X(uint32_t, quiet_after_ms, "quiet_after_ms", 0, 5000, 0, "0: groups are never quiet")         \
+    X(uint32_t, lease_ms, "lease_ms", 0, 2000, 0, "0: no reads by lease")                          \
     X(uint32_t, request_timeout_ms, "request_timeout_ms", 1, 60000, 1000, "")                      \
     X(uint64_t, wal_segment_size, "wal_segment_size", 4096, 1073741824, 65536, "")                 \
     X(uint64_t, log_keep_bytes, "log_keep_bytes", 1024, 1073741824, 65536, "")                     \
@@ -94,6 +95,7 @@
     X(uint32_t, purge_max, "purge_max", 0, 1000, 0, "keys removed at their time by one entry")     \
     X(bool, fading, "fading", 0, 1, 0, "mostly reads, of keys that expire")                        \
     X(bool, log_keep_differs, "log_keep_differs", 0, 1, 0, "some nodes keep more")                 \
+    X(bool, lease_differs, "lease_differs", 0, 1, 0, "some starts have half of it, or none")       \
     X(bool, odd_more, "odd_more", 0, 1, 0, "... and those that came later")                        \
     X(bool, ids_lag, "ids_lag", 0, 1, 0, "some request ids are of clocks that are wrong")          \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \

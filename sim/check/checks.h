@@ -95,6 +95,8 @@ void check_reads(struct oracle *oracle,
                  uint64_t round,
                  size_t waiting_before,
                  size_t waiting_now);
+/* Whoever holds a lease, by its own clock, would read all that anybody has committed. */
+void check_lease(struct oracle *oracle, const struct raft *raft, uint64_t now_ms);
 /* After a node has taken in a heartbeat of its own or a later term it follows the sender. */
 void check_follows(struct oracle *oracle,
                    node_id node,

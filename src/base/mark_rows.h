@@ -91,6 +91,10 @@
     X(RAFT_READ_WAITS_FOR_TERM, "a read waits for the first commit of the leader's term")          \
     X(RAFT_READ_VOIDED, "a ReadIndex round ends with its leader's term")                           \
     X(RAFT_READ_SECOND_BEST, "a quorum confirms an older round than the newest")                   \
+    X(RAFT_LEASE_RENEWED, "a no-op is appended to renew a lease")                                  \
+    X(RAFT_LEASE_WAITED, "a new leader has waited until earlier leases were over")                 \
+    X(RAFT_LEASE_RELEASED, "a new leader need not wait: the lease was released for it")            \
+    X(LEASING_CONFIRMS_EARLIER, "a lease confirms a read that was waiting for a round")            \
     X(RAFT_TRANSFER_WAITS, "a transfer waits until its target has caught up")                      \
     X(RAFT_TRANSFER_TIMED_OUT, "nothing came of a transfer in time")                               \
     X(RAFT_TRANSFER_DISK_STUCK, "a leader whose log device hangs hands over")                      \

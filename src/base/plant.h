@@ -54,6 +54,7 @@
     X(B32, sim, "a partly received snapshot is installed")                                         \
     X(B33, sim, "a retried ReadIndex reuses its context")                                          \
     X(B34, sim, "a leader answers reads without confirming its leadership")                        \
+    X(B35, unit_core_raft_lease, "a lease is judged by the time of the last turn")                 \
     X(B36, sim, "a deposed leader answers the reads it had queued")                                \
     X(B37, sim, "no CheckQuorum: a leader without a majority stays leader")                        \
     X(B38, sim, "no PreVote: a rejoining node deposes a healthy leader")                           \
@@ -160,6 +161,25 @@
     X(INSTALLWAIT, sim, "the log is reset before an installed snapshot is persistent")             \
     X(LATEACK, unit_core_raft_promise,                                                             \
       "what a replica acknowledged before it was removed counts when it is added again")           \
+    X(LEASEACKS, unit_core_raft_lease, "the wait for a lease holds back replies, not commits")     \
+    X(LEASEANYINDEX, unit_core_raft_lease, "a release counts for leases from later entries")       \
+    X(LEASEANYTERM, unit_core_raft_lease, "a release counts in later elections")                   \
+    X(LEASEAPPLIED, unit_core_raft_lease, "a lease read does not wait for what is committed")      \
+    X(LEASEBOOT, unit_core_raft_lease, "a restart forgets when the last entry came")               \
+    X(LEASECACHED, unit_core_raft_lease, "entries count as received at the last turn")             \
+    X(LEASECOMMITTED, unit_core_raft_lease, "the wait for a lease begins at the last commit")      \
+    X(LEASEDRIFT, unit_core_raft_lease, "a lease has no margin for the drift of clocks")           \
+    X(LEASEDURABLE, unit_core_raft_lease, "a lease begins when its entry is durable")              \
+    X(LEASEEARLY, unit_core_raft_lease, "an entry gives a lease before it is committed")           \
+    X(LEASEHASTY, unit_core_raft_lease, "a leader releases before its own wait is over")           \
+    X(LEASEINHERITED, unit_core_raft_lease, "a new leader reads by its predecessor's lease")       \
+    X(LEASEKEPT, unit_core_raft_lease, "a leader reads by a lease that it has released")           \
+    X(LEASELATE, unit_core_raft_lease, "a lease begins when its entry is committed")               \
+    X(LEASENOWAIT, sim, "a new leader does not wait for the old one's lease")                      \
+    X(LEASEOVERWRITE, unit_core_raft_lease, "entries that replace others keep their time")         \
+    X(LEASEOWNWAIT, unit_core_raft_lease, "a new leader waits as long as its own setting says")    \
+    X(LEASESNAPSHOT, unit_core_raft_lease, "a snapshot does not count as entries received")        \
+    X(LEASEUNTOLD, unit_core_raft_lease, "a leader takes leases that it has not announced")        \
     X(LOYAL, sim, "a node votes for others while it hears its leader")                             \
     X(MAPABANDON, unit_core_cluster_change,                                                        \
       "nodes of a target that was given up may leave before the next placement")                   \

@@ -190,6 +190,12 @@ static void print_node(struct buf *out, const struct front *front)
          (double)load.expiring_keys},
     };
     print_numbers(out, numbers, sizeof numbers / sizeof numbers[0]);
+    metrics_family(out, "quorate_leader_reads_total", "counter",
+                   "Reads that this node has confirmed as leader: by lease or read_index.");
+    buf_append_format(out, "quorate_leader_reads_total{by=\"lease\"} %llu\n",
+                      (unsigned long long)status.lease_reads);
+    buf_append_format(out, "quorate_leader_reads_total{by=\"read_index\"} %llu\n",
+                      (unsigned long long)status.read_index_reads);
 }
 
 /* ---- others ---- */

@@ -377,6 +377,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     if (node->failure != Q_OK) {
         return;
     }
+    /* Leases rest on this being read after the message has arrived. */
     node->now_ms = node->env->monotonic_ms(node->env->context);
     struct reader r = reader_of(body);
     struct peer_header header;
@@ -473,6 +474,7 @@ static void collect(struct node *node)
         list_remove(link);
         replica_tick(replica);
         expiring_turn(replica);
+        leasing_turn(replica);
         requests_go_on_reading(replica);
         in_time = replica_collect(replica) && !node_has_read_enough(node);
         replica_schedule(replica);

@@ -5,9 +5,9 @@
  * No sockets, no threads, no clock of its own: the server (libuv) and the simulator both drive it
  * by the functions below and call node_turn once after each batch of events. Requests come in as
  * struct node_request and get exactly one reply through `done`, unless cancelled: at once (local
- * reads, refusals), when their log entry is applied, when a ReadIndex round confirmed leadership,
- * or at their deadline. A request that reached a follower is forwarded to the leader; one that
- * finds no leader is parked.
+ * and lease reads, refusals), when their log entry is applied, when a ReadIndex round confirmed
+ * leadership, or at their deadline. A request that reached a follower is forwarded to the leader;
+ * one that finds no leader is parked.
  */
 #ifndef Q_NODE_NODE_H
 #define Q_NODE_NODE_H
@@ -48,6 +48,8 @@ struct node_options {
     /* A group that had nothing to do for so long goes quiet (node/liveness.h); at least some
      * heartbeats above election_min_ms, whatever is said; 0 = never. */
     uint32_t quiet_after_ms;
+    /* Shards led here are read by leases of this length (core/raft/lease.h); 0 = by ReadIndex. */
+    uint32_t lease_ms;
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
     uint32_t linger_ms;          /* Longest wait of what is replicated for company; 0 = none. */
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */

@@ -196,6 +196,8 @@ struct node {
 
     uint64_t forwarded_total;
     uint64_t elections_total;
+    uint64_t lease_reads_total;
+    uint64_t read_index_reads_total;
     size_t leaving_count;    /* Replicas that are to be retired. */
     struct retired *retired; /* Owned array: groups that had a replica here, or rows of one. */
     size_t retired_count;

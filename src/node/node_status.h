@@ -37,6 +37,9 @@ struct node_status {
     size_t waiting;     /* Requests in flight here. */
     uint64_t forwarded; /* Requests sent on to the leader since start. */
     uint64_t elections; /* Role changes to candidate since start. */
+    /* Reads that it has confirmed as leader since start, either way. */
+    uint64_t lease_reads;
+    uint64_t read_index_reads;
     /* Since start, of all groups that it led (docs/internals/checksums.md): */
     uint64_t checksums;   /* Checksum entries proposed. */
     uint64_t divergences; /* Replicas found to differ from a majority. */

@@ -297,7 +297,7 @@ static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
     return stream->entries[applied - start - 1].term == meta->applied_term;
 }
 
-static struct raft_config raft_config_of(struct node *node)
+static struct raft_config raft_config_of(struct node *node, group_id group)
 {
     const size_t append_max = node->options.append_size_max;
     const size_t apply_max = node->options.apply_size_max;
@@ -314,6 +314,7 @@ static struct raft_config raft_config_of(struct node *node)
         .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
         .apply_bytes_max = apply_max > 0 ? apply_max : APPLY_BYTES_MAX,
         .quiet_after_ms = liveness_quiet_after_ms(node),
+        .lease_ms = group == CLUSTER_GROUP_ROOT ? 0 : node->options.lease_ms,
         .seed = prng_next(&node->prng),
     };
 }
@@ -423,7 +424,7 @@ static void fill_replica(struct replica *replica, struct stream *stream)
 {
     struct node *node = replica->node;
     const struct shard_meta *meta = &replica->machine.meta;
-    const struct raft_config config = raft_config_of(node);
+    const struct raft_config config = raft_config_of(node, replica->group);
     const bool fits = log_fits(stream, meta);
     const struct raft_configuration members = members_at_start(replica, stream, fits);
     replica->state_durable = stream->has_state;

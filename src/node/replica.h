@@ -63,8 +63,10 @@ struct replica {
     raft_index fresh_wanted; /* Commit index told, not applied yet, and when it was told. */
     uint64_t fresh_wanted_at_ms;
     uint64_t tick_at_ms; /* No tick before. */
+    uint64_t read_at_ms; /* Of the last read that could use a lease. */
     /* The newest flush asked for makes the state up to here persistent; 0 = none was needed. */
     raft_index flush_index;
+    bool missed_lease;       /* Reads may be waiting for a round that a lease would do for. */
     bool state_durable;      /* The log on disk has a STATE: a start can tell it from a lost one. */
     raft_index noted_commit; /* That it says is committed, ... */
     uint64_t noted_at_ms;    /* ... and when it was written. */

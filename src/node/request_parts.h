@@ -26,7 +26,8 @@ void request_park(struct node *node, struct node_request *request);
 /* Puts it into `deadlines` by its deadline_ms. */
 void request_link_deadline(struct node *node, struct node_request *request);
 bool request_is_write(const struct node_request *request);
-/* A read that waited for shard time is read once more. */
+/* Reads for one that is confirmed, and in no list but `deadlines`: it has waited for shard time,
+ * or has nothing to wait for. */
 void request_read_again(struct replica *replica, struct node_request *request);
 /* Entry `index` of `term` was applied with this reply in node->replies. */
 void requests_applied(struct replica *replica,
@@ -52,6 +53,13 @@ void requests_leave(struct replica *replica);
 /* All that wait are told so; nothing may be in flight but what is parked. */
 void requests_turn_away(struct node *node, const char *text);
 void requests_tick(struct node *node);
+
+/* leasing.c */
+/* Leader: serves a read by its lease, now or when the state has caught up. False: it takes a round.
+ */
+bool leasing_read(struct replica *replica, struct node_request *request);
+/* A new leader tells its group how long its leases are, if that is news. */
+void leasing_turn(struct replica *replica);
 
 /* answering.c */
 /* Takes it out of the list of its state. */

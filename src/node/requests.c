@@ -191,6 +191,9 @@ static void start_read(struct replica *replica, struct node_request *request)
         read_now(replica, request);
         return;
     }
+    if (leasing_read(replica, request)) {
+        return;
+    }
     replica_wake(replica);
     const int err = raft_read_index(&replica->raft, &request->read_context);
     if (err != Q_OK) {
@@ -469,6 +472,7 @@ void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_in
     while (link != NULL && item(link)->read_context <= context) {
         struct node_request *request = item(link);
         list_remove(link);
+        replica->node->read_index_reads_total++;
         request->state = REQUEST_READY;
         request->index = index;
         list_append(&replica->ready, link);

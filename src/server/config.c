@@ -74,6 +74,10 @@ static const struct option_spec specs[] = {
      "how long writes may be gathered for a replica that is busy with earlier ones, or that nobody "
      "waits for; 0: they are sent at once, as always in a profile",
      0, 20, NULL},
+    {"lease-reads", OPTION_SWITCH, false, "false",
+     "leaders answer linearizable reads without asking a majority; only where no node's clock "
+     "ever stops or runs more than 10 % fast or slow",
+     0, 0, NULL},
     {"request-timeout-ms", OPTION_NUMBER, false, "5000",
      "how long a request may wait for a leader or a majority", 10, 600000, NULL},
     {"value-size-max", OPTION_SIZE, false, "16M",
@@ -397,6 +401,12 @@ static bool read_profile_ports(const struct options *options,
            can_listen("peer", &config->peer, error, size);
 }
 
+/* As long as it can be without making an election take longer. */
+static uint32_t lease_ms_for(uint32_t election_min_ms)
+{
+    return election_min_ms < RAFT_LEASE_MS_MAX ? election_min_ms : RAFT_LEASE_MS_MAX;
+}
+
 static void read_numbers(const struct options *options, struct node_options *node)
 {
     node->linger_ms = (uint32_t)options_number(options, "linger-ms");
@@ -405,6 +415,8 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->election_min_ms = (uint32_t)options_number(options, "election-min-ms");
     node->election_max_ms = (uint32_t)options_number(options, "election-max-ms");
     node->quiet_after_ms = (uint32_t)options_number(options, "quiet-after-ms");
+    node->lease_ms =
+        options_switch(options, "lease-reads") ? lease_ms_for(node->election_min_ms) : 0;
     node->request_timeout_ms = (uint32_t)options_number(options, "request-timeout-ms");
     node->shard_count = (uint32_t)options_number(options, "shards");
     node->replication = (uint32_t)options_number(options, "replication");

@@ -183,6 +183,14 @@ class Dev(harness.Dev):
         expect(kind is not None or not found, lambda: "\n".join(found))
 
 
+def expect_lease_reads(dev):
+    """A history says something about leases only if reads were served by them."""
+    pages = b"".join(harness.http_get(dev.http(node), "/metrics")[2] for node in dev.all_nodes())
+    count = sum(map(int, re.findall(rb'quorate_leader_reads_total{by="lease"} (\d+)', pages)))
+    note(f"{count} reads by lease")
+    expect(count > 0, "no read was served by a lease")
+
+
 class Cluster(Serve):
     """Single `quorate serve` processes, for faults that need a grip on one of them."""
 

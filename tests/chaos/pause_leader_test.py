@@ -4,8 +4,9 @@
 import signal
 import time
 
-from chaos import (Dev, Error, Load, Resp, boottime_us, case, encode, equal, expect, kill_pid,
-                   leader, main, note, report_gaps, rounds, wait_for_write, wait_until)
+from chaos import (Dev, Error, Load, Resp, boottime_us, case, encode, equal, expect,
+                   expect_lease_reads, kill_pid, leader, main, note, report_gaps, rounds,
+                   wait_for_write, wait_until)
 
 PAUSE_S = 5
 RESTART_LIMIT_S = 20
@@ -89,6 +90,16 @@ def pause_the_leader():
             faults.append(began)
             note(f"round {number}: {replies}")
         report_gaps("SIGSTOP of the leader", faults, load.stop())
+
+
+@case("a leader that is paused while it holds a lease answers no stale read when it wakes up")
+def pause_the_holder():
+    with Dev(3, options=["--", "--lease-reads"]) as dev:
+        load = Load([dev.resp(node) for node in dev.all_nodes()])
+        faults = [pause_once(dev, number)[0] for number in range(rounds(1, 10))]
+        report_gaps("SIGSTOP of the leader, with leases", faults, load.stop())
+        note(f"its peers replaced: {deceive_once(dev, 0)}")
+        expect_lease_reads(dev)
 
 
 main()

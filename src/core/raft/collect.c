@@ -272,6 +272,9 @@ static void collect_replication(struct raft *raft, struct collector *out)
 
 static void collect_apply(struct raft *raft, struct collector *out)
 {
+    if (Q_PLANT(LEASEACKS) && raft->role == RAFT_LEADER && raft->lease.wait_until_ms != 0) {
+        return;
+    }
     /* Applied state must not run ahead of this node's own durable log (protocols, "the same hole
      * outside leases"); and one batch at a time keeps a turn short. */
     const raft_index end = raft->commit_index < raft->stable_index || Q_PLANT(APPLYEARLY)

@@ -22,12 +22,18 @@ void raft_commit_to(struct raft *raft, raft_index index)
     }
     if (index > raft->commit_index) {
         raft->commit_index = index;
+        if (Q_PLANT(LEASECOMMITTED)) {
+            raft->lease.received_at_ms = raft->now_ms;
+        }
     }
 }
 
 void raft_commit_by_quorum(struct raft *raft)
 {
     Q_CHECK(raft->role == RAFT_LEADER);
+    if (raft->lease.wait_until_ms != 0 && !Q_PLANT(LEASEACKS)) {
+        return; /* An earlier leader may still be reading by its lease. */
+    }
     uint64_t matches[REPLICAS_MAX];
     for (size_t i = 0; i < raft->progress_count; i++) {
         matches[i] = raft->progress[i].match_index;
@@ -42,6 +48,7 @@ void raft_commit_by_quorum(struct raft *raft)
     if (held > raft->commit_index && (held >= raft->term_start_index || Q_PLANT(B01))) {
         Q_MARK_IF(RAFT_COMMIT_OLD_TERMS, raft->commit_index + 1 < raft->term_start_index);
         raft_commit_to(raft, held);
+        raft_lease_committed(raft);
     }
 }
 
@@ -126,6 +133,9 @@ void raft_persisted(struct raft *raft, uint64_t now_ms, uint64_t number)
         /* The leader counts itself like anybody else: by what is durable (section 10.2.1). */
         struct raft_progress *self = raft_progress_mutable(raft, raft->config.self);
         if (self != NULL && raft->stable_index > self->match_index) {
+            if (Q_PLANT(LEASEDURABLE)) {
+                raft->lease.pending_at_ms = raft->now_ms;
+            }
             self->match_index = raft->stable_index;
             raft_commit_by_quorum(raft);
         }

@@ -7,6 +7,8 @@
 
 /* All four lists end to end, each counted as often as it names somebody. */
 #define NAMES_MAX (3 * VOTERS_MAX + REPLICAS_MAX)
+/* In the byte that counts the voters. */
+#define HAS_LEASE 0x80U
 
 static bool contains(const node_id *ids, size_t count, node_id id)
 {
@@ -138,7 +140,7 @@ bool raft_configuration_is_valid(const struct raft_configuration *configuration)
         }
     }
     node_id all[NAMES_MAX];
-    return union_of(c, all) <= REPLICAS_MAX;
+    return union_of(c, all) <= REPLICAS_MAX && c->lease_ms <= RAFT_LEASE_MS_MAX;
 }
 
 void raft_configuration_first(struct raft_configuration *out, size_t count)
@@ -209,7 +211,7 @@ int raft_configuration_change(const struct raft_configuration *from,
         !raft_configuration_is_valid(target)) {
         return Q_EINVAL;
     }
-    if (raft_configuration_equal(from, target)) {
+    if (raft_configuration_equal(from, target) && from->lease_ms == target->lease_ms) {
         return Q_EEXIST;
     }
     struct raft_configuration next = *target;
@@ -257,7 +259,8 @@ static void write_ids(struct writer *w, const node_id *ids, size_t count)
 void raft_configuration_encode(const struct raft_configuration *configuration, struct writer *w)
 {
     Q_CHECK(raft_configuration_is_valid(configuration));
-    write_u8(w, configuration->voter_count);
+    const bool has_lease = configuration->lease_ms > 0;
+    write_u8(w, (uint8_t)(configuration->voter_count | (has_lease ? HAS_LEASE : 0U)));
     write_u8(w, configuration->old_voter_count);
     write_u8(w, configuration->learner_count);
     write_u8(w, configuration->learner_next_count);
@@ -265,6 +268,9 @@ void raft_configuration_encode(const struct raft_configuration *configuration, s
     write_ids(w, configuration->old_voters, configuration->old_voter_count);
     write_ids(w, configuration->learners, configuration->learner_count);
     write_ids(w, configuration->learners_next, configuration->learner_next_count);
+    if (has_lease) {
+        write_u32(w, configuration->lease_ms);
+    }
 }
 
 static void read_ids(struct reader *r, node_id *ids, size_t count)
@@ -276,7 +282,9 @@ static void read_ids(struct reader *r, node_id *ids, size_t count)
 
 int raft_configuration_decode(struct reader *r, struct raft_configuration *out)
 {
-    struct raft_configuration c = {.voter_count = read_u8(r)};
+    const unsigned first = read_u8(r);
+    const bool has_lease = (first & HAS_LEASE) != 0;
+    struct raft_configuration c = {.voter_count = (uint8_t)(first & ~HAS_LEASE)};
     c.old_voter_count = read_u8(r);
     c.learner_count = read_u8(r);
     c.learner_next_count = read_u8(r);
@@ -288,7 +296,8 @@ int raft_configuration_decode(struct reader *r, struct raft_configuration *out)
     read_ids(r, c.old_voters, c.old_voter_count);
     read_ids(r, c.learners, c.learner_count);
     read_ids(r, c.learners_next, c.learner_next_count);
-    if (r->failed || !raft_configuration_is_valid(&c)) {
+    c.lease_ms = has_lease ? read_u32(r) : 0;
+    if (r->failed || (has_lease && c.lease_ms == 0) || !raft_configuration_is_valid(&c)) {
         return Q_EPROTO;
     }
     *out = c;

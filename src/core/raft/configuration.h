@@ -24,10 +24,13 @@
 #include "base/limits.h"
 #include "core/raft/log.h"
 
+/* The longest that one node's setting can make the others wait after an election. */
+#define RAFT_LEASE_MS_MAX 2000
+
 /* Invariants (raft_configuration_is_valid): every list is sorted and distinct, without NODE_NONE;
  * at most REPLICAS_MAX different ids in all; learners are not in any other list; learners_next are
  * old voters that are not voters; nothing but voters may be there without voters, nor learners_next
- * without old voters. */
+ * without old voters; lease_ms <= RAFT_LEASE_MS_MAX. */
 struct raft_configuration {
     node_id voters[VOTERS_MAX];     /* Of the new half while joint. */
     node_id old_voters[VOTERS_MAX]; /* Not empty: joint. */
@@ -37,6 +40,7 @@ struct raft_configuration {
     uint8_t old_voter_count;
     uint8_t learner_count;
     uint8_t learner_next_count;
+    uint32_t lease_ms; /* What a new leader must wait for (lease.h); 0 = there are no leases. */
 };
 
 /* Something that was counted for a member: a match index, a vote, an acknowledged round. */
@@ -57,6 +61,7 @@ bool raft_configuration_has_member(const struct raft_configuration *configuratio
 /* Writes all members, sorted, at most REPLICAS_MAX, and returns how many they are. */
 size_t raft_configuration_members(const struct raft_configuration *configuration,
                                   node_id out_members[REPLICAS_MAX]);
+/* The same members in the same roles; lease_ms is not compared. */
 bool raft_configuration_equal(const struct raft_configuration *a,
                               const struct raft_configuration *b);
 /* All invariants above. For what comes from outside. */
@@ -73,7 +78,7 @@ uint64_t raft_configuration_agreed(const struct raft_configuration *configuratio
 
 /* The configuration to propose on the way from `from` to `target`: `target` itself when the voters
  * stay the same, else the joint one of both. Returns Q_OK; Q_EINVAL when either is empty or joint,
- * or target is not valid; Q_EEXIST when they are equal; Q_ETOOBIG when both together have more
+ * or target is not valid; Q_EEXIST when nothing differs; Q_ETOOBIG when both together have more
  * than REPLICAS_MAX members. */
 int raft_configuration_change(const struct raft_configuration *from,
                               const struct raft_configuration *target,
@@ -81,8 +86,9 @@ int raft_configuration_change(const struct raft_configuration *from,
 /* Ends a joint configuration; changes nothing when it is not joint. */
 void raft_configuration_leave(struct raft_configuration *configuration);
 
-/* u8 counts of voters, old voters, learners and next learners, then their ids, u32 each. */
-#define RAFT_CONFIGURATION_SIZE_MAX (4 + 4 * (3 * VOTERS_MAX + REPLICAS_MAX))
+/* u8 counts of voters, old voters, learners and next learners, then their ids, u32 each. When
+ * lease_ms is not 0 it follows, u32, and the highest bit of the first count is set. */
+#define RAFT_CONFIGURATION_SIZE_MAX (4 + 4 * (3 * VOTERS_MAX + REPLICAS_MAX) + 4)
 void raft_configuration_encode(const struct raft_configuration *configuration, struct writer *w);
 /* Reads one configuration and leaves what follows. Returns Q_OK, or Q_EPROTO when it is cut off or
  * not valid. An empty one is valid. */

@@ -95,6 +95,7 @@ static void become_leader(struct raft *raft)
     reset_progress(raft);
     raft_transfer_clear(raft);
     raft_reads_void(raft);
+    raft_lease_elected(raft);
     raft->heartbeat_deadline_ms = raft_next_beat(raft);
     raft->check_quorum_deadline_ms = raft->now_ms + raft->config.election_max_ms;
 

@@ -21,7 +21,7 @@ typedef uint64_t raft_term;
 typedef uint64_t raft_index;
 
 enum raft_entry_kind {
-    RAFT_ENTRY_NOOP = 1,    /* First entry of each term (section 8 of the paper); empty payload. */
+    RAFT_ENTRY_NOOP = 1,    /* Begins a term (paper, section 8) or renews a lease; no payload. */
     RAFT_ENTRY_COMMAND = 2, /* A client command; the payload is the node's business. */
     RAFT_ENTRY_CONFIG = 3,  /* The payload is a configuration, joint or not (configuration.h). */
     RAFT_ENTRY_LEAVE = 4    /* Leaves the joint configuration before it; empty payload. */

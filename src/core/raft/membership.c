@@ -132,11 +132,7 @@ static bool new_voters_have_caught_up(const struct raft *raft,
     return true;
 }
 
-int raft_propose_configuration(struct raft *raft,
-                               hlc_time hlc,
-                               const struct raft_configuration *target,
-                               struct writer *payload,
-                               raft_index *out_index)
+int raft_may_configure(const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER) {
         return Q_ENOTLEADER;
@@ -153,8 +149,24 @@ int raft_propose_configuration(struct raft *raft,
     if (raft->transfer_target != NODE_NONE) {
         return Q_EBUSY;
     }
+    return Q_OK;
+}
+
+int raft_propose_configuration(struct raft *raft,
+                               hlc_time hlc,
+                               const struct raft_configuration *target,
+                               struct writer *payload,
+                               raft_index *out_index)
+{
+    int err = raft_may_configure(raft);
+    if (err != Q_OK) {
+        return err;
+    }
+    /* It may be shorter than before: this term has committed, so all earlier leases are over. */
+    struct raft_configuration wanted = *target;
+    wanted.lease_ms = raft->config.lease_ms;
     struct raft_configuration next;
-    const int err = raft_configuration_change(&raft->configuration, target, &next);
+    err = raft_configuration_change(&raft->configuration, &wanted, &next);
     if (err != Q_OK) {
         return err;
     }
@@ -204,8 +216,7 @@ void raft_step_down_if_removed(struct raft *raft)
     }
     const node_id successor = raft_best_successor(raft);
     if (successor != NODE_NONE) {
-        const struct raft_message go = {.kind = RAFT_MSG_TIMEOUT_NOW, .to = successor};
-        raft_send(raft, go, false);
+        raft_send_timeout_now(raft, successor);
     }
     raft_become_follower(raft, raft->hard.term, NODE_NONE);
 }

@@ -2,9 +2,9 @@
  *
  *   kind 1 | flags 1 | from 4 | to 4 | term 8 | the fields of the kind, 8 each | APPEND: count 4
  *
- * Flags: bit 0 reject, bit 1 forced, bit 2 quiet. Each kind carries only the fields its row of the
- * table names, in the order of enum field; the others are zero after decoding. The entries of an
- * APPEND follow:
+ * Flags: bit 0 reject, bit 1 forced, bit 2 quiet, bit 3 released. Each kind carries only the fields
+ * its row of the table names, and `index` when released, in the order of enum field; the others are
+ * zero after decoding. The entries of an APPEND follow:
  *
  *   term 8 | hlc 8 | kind 1 | size 4 | payload
  */
@@ -25,7 +25,12 @@ enum field {
     FIELD_SESSION = 1 << 7
 };
 
-enum flag { FLAG_REJECT = 1 << 0, FLAG_FORCED = 1 << 1, FLAG_QUIET = 1 << 2 };
+enum flag {
+    FLAG_REJECT = 1 << 0,
+    FLAG_FORCED = 1 << 1,
+    FLAG_QUIET = 1 << 2,
+    FLAG_RELEASED = 1 << 3
+};
 
 struct layout {
     unsigned fields;
@@ -45,22 +50,27 @@ static const struct layout layouts[] = {
                                FLAG_REJECT},
     [RAFT_MSG_HEARTBEAT] = {FIELD_COMMIT | FIELD_INDEX | FIELD_CONTEXT, FLAG_QUIET},
     [RAFT_MSG_HEARTBEAT_REPLY] = {FIELD_CONTEXT, FLAG_QUIET},
-    [RAFT_MSG_TIMEOUT_NOW] = {0, 0},
+    [RAFT_MSG_TIMEOUT_NOW] = {0, FLAG_RELEASED},
 };
 #define KIND_END (sizeof layouts / sizeof layouts[0])
 
 /* No log gets here in this world; keeps index arithmetic from wrapping. */
 #define INDEX_MAX (UINT64_MAX / 4)
 
+static unsigned fields_of(const struct raft_message *message)
+{
+    return layouts[message->kind].fields | (message->released ? FIELD_INDEX : 0U);
+}
+
 void raft_message_encode(const struct raft_message *message, struct writer *w)
 {
     Q_CHECK(message->kind > 0 && (size_t)message->kind < KIND_END);
     Q_CHECK(message->kind == RAFT_MSG_APPEND || message->entry_count == 0);
-    const struct layout *layout = &layouts[message->kind];
-    const unsigned flags = (message->reject ? FLAG_REJECT : 0U) |
-                           (message->forced ? FLAG_FORCED : 0U) |
-                           (message->quiet ? FLAG_QUIET : 0U);
-    Q_CHECK((flags & ~layout->flags) == 0);
+    const unsigned fields = fields_of(message);
+    const unsigned flags =
+        (message->reject ? FLAG_REJECT : 0U) | (message->forced ? FLAG_FORCED : 0U) |
+        (message->quiet ? FLAG_QUIET : 0U) | (message->released ? FLAG_RELEASED : 0U);
+    Q_CHECK((flags & ~layouts[message->kind].flags) == 0);
     const uint64_t values[] = {
         message->prev_index, message->prev_term, message->commit,  message->index,
         message->hint_index, message->hint_term, message->context, message->session,
@@ -71,7 +81,7 @@ void raft_message_encode(const struct raft_message *message, struct writer *w)
     write_u32(w, message->to);
     write_u64(w, message->term);
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
-        if ((layout->fields >> i & 1) != 0) {
+        if ((fields >> i & 1) != 0) {
             write_u64(w, values[i]);
         }
     }
@@ -125,6 +135,8 @@ static bool read_message(struct reader *r, struct raft_message *out)
     m.reject = (flags & FLAG_REJECT) != 0;
     m.forced = (flags & FLAG_FORCED) != 0;
     m.quiet = (flags & FLAG_QUIET) != 0;
+    m.released = (flags & FLAG_RELEASED) != 0;
+    const unsigned fields = fields_of(&m);
     m.from = read_u32(r);
     m.to = read_u32(r);
     m.term = read_u64(r);
@@ -133,7 +145,7 @@ static bool read_message(struct reader *r, struct raft_message *out)
         &m.hint_index, &m.hint_term, &m.context, &m.session,
     };
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
-        if ((layouts[kind].fields >> i & 1) != 0) {
+        if ((fields >> i & 1) != 0) {
             *values[i] = read_u64(r);
         }
     }

@@ -43,6 +43,7 @@ struct raft_message {
     bool reject;
     bool forced;
     bool quiet;           /* HEARTBEAT: the last one, nothing is going on. Reply: not for me. */
+    bool released;        /* TIMEOUT_NOW: no lease rests on entries up to `index` any more. */
     uint32_t entry_count; /* APPEND only. */
 };
 

@@ -95,6 +95,7 @@ void raft_append_entry(struct raft *raft, const struct raft_entry *entry)
         raft->last_hlc = entry->hlc;
     }
     raft_take_configuration(raft, entry);
+    raft_lease_appended(raft);
 }
 
 /* ---- start ---- */
@@ -107,6 +108,7 @@ static void check_config(const struct raft_config *config)
     Q_CHECK(config->window.messages_max >= 1);
     Q_CHECK(config->window.messages_max <= INFLIGHT_MESSAGES_MAX);
     Q_CHECK(config->window.bytes_max <= UINT32_MAX / 2);
+    Q_CHECK(config->lease_ms <= RAFT_LEASE_MS_MAX);
 }
 
 void raft_init(struct raft *raft,
@@ -151,6 +153,7 @@ void raft_recovered(struct raft *raft, uint64_t now_ms, raft_index applied)
     Q_CHECK(applied >= raft->log.start_index);
     Q_CHECK(applied <= raft->log.last_index);
     raft->now_ms = now_ms;
+    raft->lease.received_at_ms = Q_PLANT(LEASEBOOT) ? 0 : now_ms;
     raft->commit_index = applied;
     raft->applied_index = applied;
     raft->applying_index = applied;
@@ -197,6 +200,7 @@ static void check_quorum(struct raft *raft)
 
 static void leader_tick(struct raft *raft)
 {
+    raft_lease_tick(raft);
     if (raft->now_ms >= raft->check_quorum_deadline_ms) {
         check_quorum(raft);
     }
@@ -246,6 +250,9 @@ uint64_t raft_next_deadline(const struct raft *raft)
         if (progress->linger_until_ms < next && raft_append_lingers(raft, progress)) {
             next = progress->linger_until_ms;
         }
+    }
+    if (raft->lease.wait_until_ms != 0 && raft->lease.wait_until_ms < next) {
+        next = raft->lease.wait_until_ms;
     }
     return next;
 }
@@ -362,7 +369,7 @@ void raft_receive(struct raft *raft,
                   const struct raft_message *message,
                   const struct raft_entry *entries)
 {
-    raft_observe_time(raft, now_ms);
+    raft_observe_time(raft, Q_PLANT(LEASECACHED) ? raft->now_ms : now_ms);
     if (message->from == raft->config.self || message->to != raft->config.self) {
         raft->dropped_messages++;
         return;

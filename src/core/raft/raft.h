@@ -40,6 +40,7 @@
 #include "base/prng.h"
 #include "core/raft/configuration.h"
 #include "core/raft/effect.h"
+#include "core/raft/lease.h"
 #include "core/raft/log.h"
 #include "core/raft/message.h"
 #include "core/raft/progress.h"
@@ -58,6 +59,7 @@ struct raft_config {
     size_t apply_bytes_max;       /* Per APPLY effect, or one entry. */
     uint32_t quiet_after_ms;      /* Nothing to do for so long: quiet. 0 = never; above
                                    * election_min_ms, or it is no proof that all are heard. */
+    uint32_t lease_ms;            /* Of the leases it takes as leader (lease.h); 0 = none. */
     uint64_t seed;                /* For election timeouts. */
 };
 
@@ -133,6 +135,8 @@ struct raft {
     uint64_t read_confirmed;     /* Largest context confirmed by a quorum ... */
     raft_index read_ready_index; /* ... and the index it may be served at. */
     bool read_ready_pending;     /* A READ effect is due. */
+
+    struct raft_lease lease;
 
     node_id transfer_target;
     uint64_t transfer_deadline_ms;
@@ -210,6 +214,7 @@ int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_ind
  * differ the entry is target itself; when voters do it is a joint configuration, and raft leaves
  * that by itself once it is committed. The entry's payload is written to `payload` (room for
  * RAFT_CONFIGURATION_SIZE_MAX), which is the caller's memory and stays as any payload.
+ * Its lease_ms is this leader's, whatever that of `target` is.
  *
  * Returns Q_OK and the entry's index; Q_ENOTLEADER; Q_EUNAVAILABLE before the first commit of this
  * term; Q_EPENDING while the last change is not committed; Q_EJOINT while a joint configuration is

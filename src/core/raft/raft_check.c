@@ -70,6 +70,8 @@ static void check_leader(const struct raft *raft)
     Q_CHECK(raft->hard.vote == raft->config.self);
     Q_CHECK(raft->term_start_index > 0 && raft->term_start_index <= raft->log.last_index);
     Q_CHECK(raft_log_last_term(&raft->log) == raft->hard.term);
+    Q_CHECK(raft->lease.pending_index <= raft->log.last_index);
+    Q_CHECK(raft->lease.pending_index == 0 || raft->lease.pending_index >= raft->term_start_index);
     size_t uncommitted = 0;
     for (raft_index i = raft->commit_index + 1; i <= raft->log.last_index; i++) {
         uncommitted += raft_entry_size(raft_log_at(&raft->log, i));
@@ -110,6 +112,7 @@ static void check_configuration(const struct raft *raft)
         Q_CHECK(entry->kind == RAFT_ENTRY_CONFIG || entry->kind == RAFT_ENTRY_LEAVE);
         raft_configuration_apply(&held, entry);
         Q_CHECK(raft_configuration_equal(&held, &raft->configuration));
+        Q_CHECK(held.lease_ms == raft->configuration.lease_ms);
     } else {
         Q_CHECK(raft_configuration_equal(&raft->base, &raft->configuration) || Q_PLANT(B22));
     }

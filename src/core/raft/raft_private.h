@@ -87,6 +87,8 @@ void raft_sync_progress(struct raft *raft);
 /* What the configuration in force agrees on (raft_configuration_agreed); one value for each
  * progress, in their order. */
 uint64_t raft_agreed(const struct raft *raft, const uint64_t *values);
+/* Q_OK, or why no configuration may be proposed now: see raft_propose_configuration. */
+int raft_may_configure(const struct raft *raft);
 /* Leader: ends a committed joint configuration, its own or that of a leader before it. */
 void raft_leave_joint(struct raft *raft);
 /* Leader: gives up once the entry that took its vote is committed. The caller has told that commit
@@ -104,9 +106,24 @@ void raft_reads_retry(struct raft *raft);
 uint64_t raft_reads_context(const struct raft *raft);
 void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_t context);
 
+/* ---- lease.c ---- */
+
+/* The last entry was appended, and its configuration is in force. */
+void raft_lease_appended(struct raft *raft);
+/* Leader: a quorum has moved the commit index. */
+void raft_lease_committed(struct raft *raft);
+/* Leader: gives up its lease and says so in the message, if that spares its receiver the wait. */
+void raft_lease_release(struct raft *raft, struct raft_message *timeout_now);
+/* It has won, and not yet appended its no-op: the wait for the leases of others begins ... */
+void raft_lease_elected(struct raft *raft);
+/* ... and may be over. */
+void raft_lease_tick(struct raft *raft);
+
 /* ---- transfer.c ---- */
 
 void raft_transfer_clear(struct raft *raft);
+/* Leader: tells `to` to campaign at once. */
+void raft_send_timeout_now(struct raft *raft, node_id to);
 /* The target may have caught up. */
 void raft_transfer_advance(struct raft *raft);
 /* The most caught-up voter heard from lately, other than this one; NODE_NONE when there is none. */

@@ -93,7 +93,11 @@ static void store_entries(struct raft *raft,
         return;
     }
     Q_MARK_IF(RAFT_APPEND_OVERLAPS, held > 0);
-    if (raft->log.last_index > prev_index + held) {
+    const bool overwrites = raft->log.last_index > prev_index + held;
+    if (!Q_PLANT(LEASECOMMITTED) && !(Q_PLANT(LEASEOVERWRITE) && overwrites)) {
+        raft->lease.received_at_ms = raft->now_ms;
+    }
+    if (overwrites) {
         Q_MARK(RAFT_CONFLICT);
         raft_truncate_tail(raft, prev_index + held);
     }

@@ -98,6 +98,9 @@ bool raft_restore(struct raft *raft,
     if (term > raft->hard.term) {
         raft_become_follower(raft, term, NODE_NONE);
     }
+    if (!Q_PLANT(LEASESNAPSHOT)) {
+        raft->lease.received_at_ms = UINT64_MAX; /* Nobody has told it the time meanwhile. */
+    }
     raft_term held_term = 0;
     if (raft_log_term(&raft->log, index, &held_term) && held_term == term && !Q_PLANT(B23)) {
         settle(raft, index);

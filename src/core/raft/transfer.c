@@ -10,6 +10,13 @@ void raft_transfer_clear(struct raft *raft)
     raft->transfer_sent = false;
 }
 
+void raft_send_timeout_now(struct raft *raft, node_id to)
+{
+    struct raft_message go = {.kind = RAFT_MSG_TIMEOUT_NOW, .to = to};
+    raft_lease_release(raft, &go);
+    raft_send(raft, go, false);
+}
+
 void raft_transfer_advance(struct raft *raft)
 {
     if (raft->transfer_target == NODE_NONE || raft->transfer_sent) {
@@ -19,8 +26,7 @@ void raft_transfer_advance(struct raft *raft)
     Q_CHECK(target != NULL);
     Q_MARK_IF(RAFT_TRANSFER_WAITS, target->match_index < raft->log.last_index);
     if (target->match_index == raft->log.last_index) {
-        const struct raft_message go = {.kind = RAFT_MSG_TIMEOUT_NOW, .to = target->id};
-        raft_send(raft, go, false);
+        raft_send_timeout_now(raft, target->id);
         raft->transfer_sent = true;
     }
 }
@@ -110,6 +116,10 @@ void raft_fence(struct raft *raft, bool is_fenced)
 void raft_on_timeout_now(struct raft *raft, const struct raft_message *message)
 {
     if (raft->role == RAFT_FOLLOWER && raft->leader == message->from && raft_may_campaign(raft)) {
+        if (message->released) {
+            raft->lease.released_term = message->term;
+            raft->lease.released_index = message->index;
+        }
         raft_campaign(raft, true);
     }
 }

@@ -44,7 +44,10 @@ static struct raft_message message_of(enum raft_message_kind kind)
         m.quiet = true;
         /* fallthrough */
     case RAFT_MSG_HEARTBEAT_REPLY: m.context = UINT64_C(0x1122334455667788); break;
-    case RAFT_MSG_TIMEOUT_NOW: break;
+    case RAFT_MSG_TIMEOUT_NOW:
+        m.released = true;
+        m.index = 90;
+        break;
     }
     return m;
 }
@@ -101,7 +104,7 @@ static bool equal(const struct raft_message *a, const struct raft_message *b)
            a->commit == b->commit && a->index == b->index && a->hint_index == b->hint_index &&
            a->hint_term == b->hint_term && a->context == b->context && a->session == b->session &&
            a->reject == b->reject && a->forced == b->forced && a->quiet == b->quiet &&
-           a->entry_count == b->entry_count;
+           a->released == b->released && a->entry_count == b->entry_count;
 }
 
 TEST(every_kind_survives_the_round_trip)

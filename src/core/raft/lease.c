@@ -1,0 +1,155 @@
+/* Leader leases: holding one, waiting for those of others, handing over without a wait. */
+#include "core/raft/lease.h"
+
+#include "base/err.h"
+#include "base/mark.h"
+#include "core/raft/raft_private.h"
+
+/* ---- the holder ---- */
+
+uint32_t raft_lease_read_ms(uint32_t lease_ms)
+{
+    Q_CHECK(lease_ms > 0 && lease_ms <= RAFT_LEASE_MS_MAX);
+    if (Q_PLANT(LEASEDRIFT)) {
+        return lease_ms;
+    }
+    /* The reader's clock is slow, the waiter's fast; and a wait that is counted in whole
+     * milliseconds may be nearly one short. */
+    return (lease_ms - 1) * (100 - RAFT_LEASE_DRIFT_PERCENT) / (100 + RAFT_LEASE_DRIFT_PERCENT);
+}
+
+/* Whoever holds an entry that is appended now also holds the one that tells it to wait. */
+static bool takes_leases(const struct raft *raft)
+{
+    return raft->config.lease_ms > 0 && raft->role == RAFT_LEADER &&
+           (raft->configuration.lease_ms == raft->config.lease_ms || Q_PLANT(LEASEUNTOLD));
+}
+
+static void extend_from(struct raft *raft, uint64_t at_ms)
+{
+    raft->lease.expires_at_ms = at_ms + raft_lease_read_ms(raft->config.lease_ms);
+}
+
+static void give_up(struct raft *raft)
+{
+    raft->lease.expires_at_ms = 0;
+    raft->lease.pending_index = 0;
+}
+
+void raft_lease_appended(struct raft *raft)
+{
+    if (!takes_leases(raft) || raft->lease.pending_index != 0) {
+        return;
+    }
+    /* It may be later by now, which only makes the lease shorter. */
+    raft->lease.pending_at_ms = raft->now_ms;
+    raft->lease.pending_index = raft->log.last_index;
+    if (Q_PLANT(LEASEEARLY)) {
+        extend_from(raft, raft->now_ms);
+    }
+}
+
+void raft_lease_committed(struct raft *raft)
+{
+    struct raft_lease *lease = &raft->lease;
+    Q_CHECK(raft->role == RAFT_LEADER);
+    if (lease->pending_index != 0 && lease->pending_index <= raft->commit_index) {
+        extend_from(raft, Q_PLANT(LEASELATE) ? raft->now_ms : lease->pending_at_ms);
+        lease->pending_index = 0;
+    }
+}
+
+bool raft_lease_read(const struct raft *raft, uint64_t now_ms, raft_index *out_index)
+{
+    if (raft->role != RAFT_LEADER ||
+        (Q_PLANT(B35) ? raft->now_ms : now_ms) >= raft->lease.expires_at_ms) {
+        return false;
+    }
+    *out_index = Q_PLANT(LEASEAPPLIED) ? raft->applied_index : raft->commit_index;
+    return true;
+}
+
+bool raft_lease_needs_renewal(const struct raft *raft, uint64_t now_ms)
+{
+    return takes_leases(raft) && raft->lease.pending_index == 0 &&
+           raft->transfer_target == NODE_NONE &&
+           now_ms + raft_lease_read_ms(raft->config.lease_ms) / 2 > raft->lease.expires_at_ms;
+}
+
+void raft_lease_renew(struct raft *raft)
+{
+    Q_CHECK(takes_leases(raft) && raft->transfer_target == NODE_NONE);
+    const struct raft_entry noop = {
+        .term = raft->hard.term,
+        .hlc = raft->last_hlc + 1,
+        .kind = RAFT_ENTRY_NOOP,
+    };
+    Q_MARK(RAFT_LEASE_RENEWED);
+    raft_note_busy(raft);
+    raft_append_entry(raft, &noop);
+    raft->uncommitted_bytes += raft_entry_size(&noop);
+}
+
+bool raft_lease_needs_announcing(const struct raft *raft)
+{
+    return raft->configuration.lease_ms != raft->config.lease_ms &&
+           raft_may_configure(raft) == Q_OK &&
+           raft_configuration_has_voter(&raft->configuration, raft->config.self);
+}
+
+/* ---- handing over ---- */
+
+void raft_lease_release(struct raft *raft, struct raft_message *timeout_now)
+{
+    Q_CHECK(raft->role == RAFT_LEADER && timeout_now->kind == RAFT_MSG_TIMEOUT_NOW);
+    /* It speaks for its predecessors, too: so not before it has waited for them. */
+    const bool has_waited = raft->commit_index >= raft->term_start_index || Q_PLANT(LEASEHASTY);
+    if (raft->configuration.lease_ms == 0 || !has_waited) {
+        return;
+    }
+    if (!Q_PLANT(LEASEKEPT)) {
+        give_up(raft);
+    }
+    timeout_now->released = true;
+    timeout_now->index = raft->log.last_index;
+}
+
+/* A leader whose transfer timed out goes on, with leases from later entries; and any term in
+ * between may have had a leader of its own. */
+static bool is_released(const struct raft *raft)
+{
+    const struct raft_lease *lease = &raft->lease;
+    return lease->released_term > 0 &&
+           (raft->hard.term == lease->released_term + 1 || Q_PLANT(LEASEANYTERM)) &&
+           (raft->log.last_index <= lease->released_index || Q_PLANT(LEASEANYINDEX));
+}
+
+/* ---- the successor ---- */
+
+void raft_lease_elected(struct raft *raft)
+{
+    struct raft_lease *lease = &raft->lease;
+    Q_CHECK(raft->role == RAFT_LEADER && raft_log_last_term(&raft->log) < raft->hard.term);
+    give_up(raft);
+    if (lease->received_at_ms > raft->now_ms) {
+        lease->received_at_ms = raft->now_ms;
+    }
+    if (Q_PLANT(LEASEINHERITED) && takes_leases(raft)) {
+        extend_from(raft, lease->received_at_ms);
+    }
+    const uint64_t over_at_ms =
+        lease->received_at_ms +
+        (Q_PLANT(LEASEOWNWAIT) ? raft->config.lease_ms : raft->configuration.lease_ms);
+    const bool may_be_held = raft->now_ms < over_at_ms && !Q_PLANT(LEASENOWAIT);
+    Q_MARK_IF(RAFT_LEASE_RELEASED, may_be_held && is_released(raft));
+    lease->wait_until_ms = may_be_held && !is_released(raft) ? over_at_ms : 0;
+}
+
+void raft_lease_tick(struct raft *raft)
+{
+    if (raft->lease.wait_until_ms != 0 && raft->now_ms >= raft->lease.wait_until_ms) {
+        Q_MARK(RAFT_LEASE_WAITED);
+        raft->lease.wait_until_ms = 0;
+        raft_commit_by_quorum(raft);
+    }
+}
