@@ -52,7 +52,7 @@ void raft_window_add(struct raft_progress *progress,
     newest->bytes += (uint32_t)bytes;
     newest->messages++;
     progress->inflight_count++;
-    progress->inflight_bytes += bytes;
+    progress->inflight_bytes += (uint32_t)bytes;
 }
 
 void raft_window_free_first(struct raft_progress *progress)
@@ -60,7 +60,7 @@ void raft_window_free_first(struct raft_progress *progress)
     Q_CHECK(progress->flight_count > 0);
     const struct raft_flight *oldest = flight_at(progress, 0);
     progress->inflight_bytes -= oldest->bytes;
-    progress->inflight_count -= oldest->messages;
+    progress->inflight_count -= (uint16_t)oldest->messages;
     progress->flight_first = (uint8_t)((progress->flight_first + 1) % RAFT_WINDOW_RECORDS);
     progress->flight_count--;
 }

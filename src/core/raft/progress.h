@@ -54,8 +54,8 @@ struct raft_progress {
     uint64_t entries_sent_at_ms; /* Last append that had any. */
     uint64_t linger_until_ms;    /* Until then the next append may wait. */
     struct raft_flight flights[RAFT_WINDOW_RECORDS]; /* A ring, oldest first. */
-    size_t inflight_bytes;
-    uint32_t inflight_count; /* Messages. */
+    uint32_t inflight_bytes;
+    uint16_t inflight_count; /* Messages. */
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
