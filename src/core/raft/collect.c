@@ -35,12 +35,27 @@ static bool must_save(const struct raft *raft)
     return hard_is_dirty(raft) || raft->saving_index < raft->log.last_index;
 }
 
+/* Entries that no follower has been sent cannot commit: the leader syncs them when they leave. */
+static bool save_lingers(const struct raft *raft)
+{
+    bool lingers =
+        raft->role == RAFT_LEADER && raft->configuration.voter_count > 1 && !hard_is_dirty(raft);
+    for (size_t i = 0; i < raft->progress_count && lingers; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        lingers =
+            progress->id == raft->config.self || (progress->next_index <= raft->saving_index + 1 &&
+                                                  raft_append_lingers_until(raft, progress) != 0);
+    }
+    return lingers;
+}
+
 static void collect_save(struct raft *raft, struct collector *out)
 {
     if (Q_PLANT(B03) && raft->save_count > 0) {
         return; /* Else one batch would take both, and there would be no bug. */
     }
-    if (!must_save(raft) || raft->save_count == RAFT_SAVES_MAX || !has_room(out)) {
+    if (!must_save(raft) || raft->save_count == RAFT_SAVES_MAX || !has_room(out) ||
+        save_lingers(raft)) {
         return;
     }
     Q_MARK_IF(RAFT_SAVES_OVERLAP, raft->save_count > 0);
@@ -154,13 +169,16 @@ static bool has_news(const struct raft *raft, const struct raft_progress *progre
  * acknowledgement is syncing, and could not begin with more; a spare one holds up no commit, and is
  * needed again as soon as it is faster than another; a commit index alone is likely to find entries
  * to go with. A leader that is about to leave its group has no later chance. */
-bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress)
+uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_progress *progress)
 {
     const bool is_urgent = progress->next_index <= raft->log.last_index &&
                            progress->inflight_count == 0 && !progress->is_spare;
-    return raft->now_ms < progress->linger_until_ms && progress->state == RAFT_REPLICATE &&
-           !is_urgent && has_news(raft, progress) &&
-           raft_configuration_has_voter(&raft->configuration, raft->config.self);
+    const uint64_t until_ms = progress->entries_sent_at_ms + raft->config.linger_ms;
+    const bool lingers = progress->may_linger && raft->now_ms < until_ms &&
+                         progress->state == RAFT_REPLICATE && !is_urgent &&
+                         has_news(raft, progress) &&
+                         raft_configuration_has_voter(&raft->configuration, raft->config.self);
+    return lingers ? until_ms : 0;
 }
 
 /* Company is expected when entries come in close succession: a lone write is known everywhere at
@@ -173,7 +191,7 @@ static void plan_lingering(const struct raft *raft,
     const bool has_entries = append->message.entry_count > 0;
     const bool is_busy = has_entries && raft->now_ms < progress->entries_sent_at_ms + 2 * linger_ms;
     const bool is_cut = append->last < raft->log.last_index;
-    progress->linger_until_ms = is_busy && !is_cut ? raft->now_ms + linger_ms : 0;
+    progress->may_linger = is_busy && !is_cut;
     if (has_entries) {
         progress->entries_sent_at_ms = raft->now_ms;
     }
@@ -188,7 +206,7 @@ static bool append_is_due(const struct raft *raft, const struct raft_progress *p
             Q_MARK(RAFT_WINDOW_FULL);
             return false;
         }
-        return has_news(raft, progress) && !raft_append_lingers(raft, progress);
+        return has_news(raft, progress) && raft_append_lingers_until(raft, progress) == 0;
     case RAFT_SNAPSHOT: return false;
     }
     return false;

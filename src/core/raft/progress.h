@@ -52,14 +52,14 @@ struct raft_progress {
     uint64_t read_acked;         /* Largest ReadIndex context it confirmed in this term. */
     uint64_t heard_at_ms;        /* Last message from it; 0 = never. For status. */
     uint64_t entries_sent_at_ms; /* Last append that had any. */
-    uint64_t linger_until_ms;    /* Until then the next append may wait. */
     struct raft_flight flights[RAFT_WINDOW_RECORDS]; /* A ring, oldest first. */
     uint32_t inflight_bytes;
     uint16_t inflight_count; /* Messages. */
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
-    bool is_spare;        /* What it acknowledged last had been committed without it. */
+    bool may_linger : 1;  /* The next append, until linger_ms after entries_sent_at_ms. */
+    bool is_spare : 1;    /* What it acknowledged last had been committed without it. */
     bool recently_active; /* Heard since the last CheckQuorum. */
     bool heartbeat_due;   /* Collect sends it a heartbeat. */
     bool append_wanted;   /* Collect sends it an append even when there is nothing new. */

@@ -45,8 +45,8 @@ bool raft_leader_is_alive(const struct raft *raft);
 
 /* ---- collect.c ---- */
 
-/* There is an append for the follower, and it waits until linger_until_ms at most. */
-bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress);
+/* Until when an append for the follower waits at most; 0: none does. */
+uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_progress *progress);
 
 /* ---- replication.c ---- */
 

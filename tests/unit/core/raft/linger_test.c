@@ -32,10 +32,12 @@ TEST(entries_gather_until_the_follower_has_answered_or_the_time_is_up)
         (void)one_propose(&one, 10);
         one_collect(&one);
         EXPECT(entries_to(&one, 2) == -1 && entries_to(&one, 3) == -1);
+        EXPECT(one_effect(&one, RAFT_EFFECT_SAVE) == NULL);
     }
     one_ack(&one, 2, index);
     one_collect(&one);
     EXPECT(entries_to(&one, 2) == 5 && entries_to(&one, 3) == -1);
+    EXPECT(one_effect(&one, RAFT_EFFECT_SAVE) != NULL);
     EXPECT(raft_next_deadline(&one.raft) == one.now_ms + LINGER_MS);
     one_advance(&one, LINGER_MS);
     one_collect(&one);
