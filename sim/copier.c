@@ -86,14 +86,13 @@ static bool add_fields(struct engine *engine,
     return is_whole && left == 0;
 }
 
-/* A counter or a set. */
+/* A value that merges. */
 static bool add_merged(struct copier *copier, struct record *record, struct reader contents)
 {
     uint8_t head[RECORD_HEAD_SIZE_MAX];
     char number[24];
     struct cells cells;
     struct cells_view view;
-    struct cell cell;
     stored_skip_head(&contents);
     if (!cells_read(read_bytes(&contents, reader_left(&contents)), &cells)) {
         return false;
@@ -102,11 +101,14 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
     if (view.kind == CELLS_NOTHING) {
         return true;
     }
-    const bool has_parts = view.kind == CELLS_SET || view.sibling_count > 1;
-    record->kind = view.kind == CELLS_SET ? RECORD_SET
-                   : has_parts            ? RECORD_SIBLINGS
-                                          : RECORD_STRING;
-    record->count = has_parts && view.kind != CELLS_SET ? view.sibling_count : view.member_count;
+    struct cells_parts parts =
+        cells_parts_of(&cells, &view, hlc_from_ms(copier->opening.cut.time_ms));
+    const bool has_parts = view.kind != CELLS_STRING || view.sibling_count > 1;
+    record->kind = view.kind == CELLS_SET    ? RECORD_SET
+                   : view.kind == CELLS_HASH ? RECORD_HASH
+                   : has_parts               ? RECORD_SIBLINGS
+                                             : RECORD_STRING;
+    record->count = parts.count;
     record->expires_ms = hlc_to_ms(view.expires);
     struct writer w = writer_of(head, sizeof head);
     record_write_head(&w, record);
@@ -114,10 +116,9 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
     if (!has_parts) {
         digest = record_digest_value(digest, cells_text(&view, number));
     }
-    struct reader r = reader_of(cells.bytes);
-    while (has_parts && cells_next(&r, &cell)) {
-        const struct bytes *part = cells_part(&cell, hlc_from_ms(copier->opening.cut.time_ms));
-        digest = part != NULL ? record_digest_value(digest, *part) : digest;
+    struct bytes part;
+    while (has_parts && cells_parts_next(&parts, &part)) {
+        digest = record_digest_value(digest, part);
     }
     copier->keys++;
     copier->digest += digest;
@@ -139,7 +140,7 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
     if (header.expires_ms != 0 && header.expires_ms <= cut->time_ms) {
         return true;
     }
-    if (header.type == VALUE_CELLS || header.type == VALUE_SET) {
+    if (value_is_merged(header.type)) {
         return add_merged(copier, &record, contents);
     }
     record.expires_ms = header.expires_ms;

@@ -109,6 +109,7 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("rovers"), seed));
     if (prng_chance(&prng, 1, 2)) {
         out->rover_count = (uint32_t)prng_between(&prng, 1, 4);
+        out->rover_hash = prng_chance(&prng, 1, 2);
     }
 }
 

@@ -68,6 +68,7 @@
     X(uint32_t, odd_percent, "odd_percent", 0, 100, 0, "requests that no history holds")           \
     X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
+    X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
       "a node gathers events before a turn")                                                       \

@@ -108,7 +108,7 @@ static void make_keyspace(struct rover *rover)
                      .floor = CLUSTER_LEVEL_ONE,
                      .replication = draw_replication(rover),
                      .shard_count = (uint16_t)prng_between(&rover->prng, 1, 3),
-                     .value_size_max = 1024}};
+                     .value_size_max = world->options.rover_hash ? 4096 : 1024}};
     (void)cluster_name_set(&command.keyspace.name, bytes_of_text("rovers"));
     world->roving.is_changing = true;
     world->roving.change = (struct map_change){.done = answered_change, .owner = world};
@@ -123,6 +123,7 @@ static bool has_keyspace(struct world *world)
             ? cluster_map_keyspace_by_number(world->maps.map, ROVER_KEYSPACE)
             : NULL;
     world->roving.keeps_siblings = keyspace != NULL && keyspace->keeps_siblings;
+    world->roving.merged.is_hash = world->options.rover_hash && !world->roving.keeps_siblings;
     return keyspace != NULL;
 }
 
@@ -191,12 +192,17 @@ static bool draw_merging(struct rover *rover)
         return world->roving.closed >= ROVER_KEYS;
     }
     const bool keeps_siblings = world->roving.keeps_siblings;
-    if (!keeps_siblings && !prng_chance(&rover->prng, 1, 4)) {
+    const bool is_hash = world->roving.merged.is_hash;
+    if (!keeps_siblings && !prng_chance(&rover->prng, is_hash ? 2 : 1, 4)) {
         return false;
     }
     *ask = (struct merged_ask){.deed = (enum merged_deed)prng_below(&rover->prng, 5),
                                .level = (enum causal_level)prng_below(&rover->prng, 4),
                                .client = rover->number};
+    if (is_hash && ask->deed < MERGED_SADD && prng_chance(&rover->prng, 1, 2)) {
+        /* Writes of one field have to meet each other, and be read before the next one. */
+        ask->deed = ask->deed == MERGED_INCR ? MERGED_SADD : MERGED_SMEMBERS;
+    }
     if (world->roving.merged.member_count == MERGED_MEMBERS_MAX && ask->deed == MERGED_SADD) {
         ask->deed = MERGED_SMEMBERS;
     }
@@ -235,12 +241,40 @@ static void say_siblings(struct rover *rover)
     buf_clear(&rover->siblings);
 }
 
+/* HSET set m7 x last w7; HDEL set m7; HGETALL set */
+static void say_hash(struct rover *rover)
+{
+    const struct merged_ask *ask = &rover->merged_ask;
+    char field[16];
+    char writer[16];
+    (void)snprintf(field, sizeof field, "m%u", ask->member);
+    (void)snprintf(writer, sizeof writer, "w%u", ask->member);
+    const bool reads = ask->deed == MERGED_SMEMBERS;
+    const char *words[9] = {reads ? "HGETALL" : ask->deed == MERGED_SADD ? "HSET" : "HDEL",
+                            "set",
+                            field,
+                            "x",
+                            "last",
+                            writer};
+    size_t count = reads ? 2 : ask->deed == MERGED_SADD ? 6 : 3;
+    words[count++] = "LEVEL";
+    words[count++] = LEVELS[ask->level];
+    words[count++] = "WITHMETA";
+    add_command(&rover->request, words, count);
+    world_trace(rover->world, "rover %u -> node %u: %s %s level %s", rover->number, rover->host,
+                words[0], reads ? "set" : field, LEVELS[ask->level]);
+}
+
 static void say_merging(struct rover *rover)
 {
     static const char *const NAMES[] = {"INCR", "GET", "SADD", "SREM", "SMEMBERS"};
     const struct merged_ask *ask = &rover->merged_ask;
     if (rover->world->roving.keeps_siblings && ask->deed >= MERGED_SADD) {
         say_siblings(rover);
+        return;
+    }
+    if (rover->world->roving.merged.is_hash && ask->deed >= MERGED_SADD) {
+        say_hash(rover);
         return;
     }
     const bool is_of_set = ask->deed >= MERGED_SADD;
@@ -568,7 +602,7 @@ static struct causal_version version_of(struct bytes text)
     return (struct causal_version){.time = (uint64_t)time, .origin = (uint32_t)origin};
 }
 
-static void end_merging(struct rover *rover, struct bytes value, uint32_t node)
+static void end_merging(struct rover *rover, struct bytes value, struct causal_version version)
 {
     struct world *world = rover->world;
     struct merged *merged = &world->roving.merged;
@@ -577,7 +611,7 @@ static void end_merging(struct rover *rover, struct bytes value, uint32_t node)
         buf_append(&rover->siblings, value);
     }
     if (world->phase != PHASE_CLOSING) {
-        merged_answered(merged, &rover->merged_ask, value, node, &world->violation);
+        merged_answered(merged, &rover->merged_ask, value, version, &world->violation);
     } else {
         merged_close(merged, &rover->merged_ask, value, survives, world, &world->violation);
         world->roving.closed++;
@@ -607,7 +641,7 @@ static void end_deed(struct rover *rover, const struct resp_reply *reply)
     buf_clear(&rover->token);
     buf_append(&rover->token, meta.parts[2]);
     if (rover->is_merging) {
-        end_merging(rover, value, version.origin);
+        end_merging(rover, value, version);
         return;
     }
     if (rover->ask.write != 0) {

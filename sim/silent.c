@@ -129,7 +129,7 @@ static void spoil_copy(struct world *world, struct silent_row *row, group_id gro
     struct storage_key deleted;
     Q_CHECK(right.size > 0);
     /* Parts of a value that merges may come to others, which nobody would know again. */
-    const bool merges = right.data[0] == VALUE_CELLS || right.data[0] == VALUE_SET;
+    const bool merges = value_is_merged(right.data[0]);
     switch (merges ? 2 : prng_below(&world->prng, 3)) {
     case 0: /* Another value. */
         buf_append(&row->wrong, bytes_of(right.data, right.size - 1));

@@ -51,7 +51,7 @@ bool merged_asks(struct merged *merged, struct merged_ask *ask, uint64_t random)
 }
 
 /* The next of "m7,m12", as the reader joins them; -1 at the end. */
-static int64_t next_member(struct bytes value, size_t *at)
+static int64_t next_number(struct bytes value, uint8_t letter, size_t *at)
 {
     while (*at < value.size) {
         const size_t start = *at;
@@ -61,12 +61,17 @@ static int64_t next_member(struct bytes value, size_t *at)
             end++;
         }
         *at = end + 1;
-        if (value.data[start] == 'm' &&
+        if (value.data[start] == letter &&
             bytes_to_int64(bytes_of(value.data + start + 1, end - start - 1), &number)) {
             return number;
         }
     }
     return -1;
+}
+
+static int64_t next_member(struct bytes value, size_t *at)
+{
+    return next_number(value, 'm', at);
 }
 
 void merged_replaces(struct merged *merged, struct merged_ask *ask, struct bytes siblings)
@@ -98,11 +103,37 @@ static int64_t number_in(struct bytes value)
     return bytes_to_int64(value, &number) ? number : 0;
 }
 
+static void look_at_last(const struct merged *merged,
+                         struct bytes value,
+                         struct violation *violation)
+{
+    size_t at = 0;
+    const int64_t last = next_number(value, 'w', &at);
+    if (!merged->is_hash || (last >= 0 && !merged->members[last].added.is_done)) {
+        return; /* Nobody was told its stamp. */
+    }
+    at = 0;
+    for (int64_t field = next_member(value, &at); field >= 0; field = next_member(value, &at)) {
+        if (last < 0 || merged->members[field].added.time > merged->members[last].added.time) {
+            violation_report(violation, "merged",
+                             "field 'last' is older than m%lld, which was written with it: %.*s",
+                             (long long)field, (int)value.size, (const char *)value.data);
+        }
+    }
+}
+
+/* A field is deleted also by a replica that has not got it yet. */
+static bool is_newer_than_field(const struct merged *merged, uint32_t member, uint64_t time)
+{
+    return merged->is_hash && time > merged->members[member].added.time;
+}
+
 static void look_at_members(const struct merged *merged,
                             const struct merged_ask *ask,
                             struct bytes value,
                             struct violation *violation)
 {
+    look_at_last(merged, value, violation);
     for (size_t i = 0; i < ask->member_count; i++) {
         const struct merged_member *member = &merged->members[i];
         const bool is_own =
@@ -120,10 +151,11 @@ static void look_at_members(const struct merged *merged,
 void merged_answered(struct merged *merged,
                      const struct merged_ask *ask,
                      struct bytes value,
-                     uint32_t node,
+                     struct causal_version version,
                      struct violation *violation)
 {
-    const struct merged_change change = {true, is_by_quorum(ask->level), node};
+    const struct merged_change change = {true, is_by_quorum(ask->level), version.origin,
+                                         version.time};
     const int64_t number = number_in(value);
     int64_t *known = &merged->known[ask->client];
     for (size_t i = 0; i < ask->replaced_count; i++) {
@@ -132,7 +164,7 @@ void merged_answered(struct merged *merged,
     switch (ask->deed) {
     case MERGED_INCR:
         merged->on_many += change.is_on_many;
-        merged->taken[node % MERGED_NODES_MAX]++;
+        merged->taken[change.node % MERGED_NODES_MAX]++;
         *known = number > *known + 1 ? number : *known + 1;
         return;
     case MERGED_GET:
@@ -149,7 +181,8 @@ void merged_answered(struct merged *merged,
         return;
     case MERGED_SADD: merged->members[ask->member].added = change; return;
     case MERGED_SREM:
-        if (number == 1 && ask->replaced_count == 0) {
+        if ((number == 1 && ask->replaced_count == 0) ||
+            is_newer_than_field(merged, ask->member, change.time)) {
             merged->members[ask->member].removed = change;
         }
         return;
@@ -195,6 +228,7 @@ void merged_close(const struct merged *merged,
                   struct violation *violation)
 {
     if (ask->deed == MERGED_SMEMBERS) {
+        look_at_last(merged, value, violation);
         close_members(merged, value, survives, context, violation);
         return;
     }

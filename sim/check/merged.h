@@ -1,12 +1,14 @@
 /* The judge of values that merge, in leaderless keyspaces: a counter to which ones are added, and a
  * set of members that are put in once each, and taken out at most once. Siblings are such a set:
- * who writes one takes out those that it has read.
+ * who writes one takes out those that it has read. So are the fields of a hash; who adds "m7" there
+ * sets the field "last" to "w7" with it.
  *
  * Demanded:
  * - a quorum read finds all that a quorum had taken before it was asked for, and is never below
  *   what another one had shown
  * - a bound read (`causal` and above) finds what its client has done, and counts no less than it
  * has seen and added
+ * - "last" is of no older write than any other field that is read with it
  * - in the end everything is there that was acknowledged, and nothing that was not asked for
  */
 #ifndef Q_SIM_CHECK_MERGED_H
@@ -27,7 +29,8 @@ enum merged_deed { MERGED_INCR, MERGED_GET, MERGED_SADD, MERGED_SREM, MERGED_SME
 struct merged_change {
     bool is_done;
     bool is_on_many; /* ... by a quorum. */
-    uint32_t node;   /* Who took it. */
+    uint32_t node;   /* Who took it, ... */
+    uint64_t time;   /* ... and its stamp. */
 };
 
 struct merged_member {
@@ -39,6 +42,7 @@ struct merged_member {
 
 /* Zeroed: nothing was done. */
 struct merged {
+    bool is_hash;
     uint32_t asked;                    /* Ones, whatever became of them, ... */
     uint32_t on_many;                  /* ... those that a quorum has taken, ... */
     uint32_t taken[MERGED_NODES_MAX];  /* ... and those that one node has. */
@@ -66,11 +70,11 @@ struct merged_ask {
 bool merged_asks(struct merged *merged, struct merged_ask *ask, uint64_t random);
 /* The write replaces the siblings that an answer has: before merged_asks. */
 void merged_replaces(struct merged *merged, struct merged_ask *ask, struct bytes siblings);
-/* An answer; `node` is who took a change. */
+/* An answer; `version` is that of a change. */
 void merged_answered(struct merged *merged,
                      const struct merged_ask *ask,
                      struct bytes value,
-                     uint32_t node,
+                     struct causal_version version,
                      struct violation *violation);
 /* Quorum reads of the end: GET and SMEMBERS. */
 void merged_close(const struct merged *merged,

@@ -123,6 +123,7 @@
     X(COPYOLDMAP, unit_node_leaderless,                                                            \
       "a copy is given to a new replica under an older map than it is new by")                     \
     X(COUNTAPPLIED, sim, "an increment starts from what is applied, not from what is logged")      \
+    X(FIELDARRIVAL, sim, "of two values of a field the one that arrives last stays")               \
     X(CELLSREPLAY, unit_node_leaderless_merging,                                                   \
       "replaying the log forgets deletions inside merged values")                                  \
     X(CELLSFIRST, sim, "a quorum read of a merged value returns one replica's part of it")         \

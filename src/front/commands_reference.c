@@ -1,4 +1,5 @@
 #include "front/commands.h"
+#include "front/resp_handlers.h"
 
 static const char *const groups[] = {"string",     "list",         "hash",     "set",
                                      "generic",    "transactions", "pubsub",   "server",
@@ -97,6 +98,9 @@ static void write_cell(struct buf *out, struct bytes text)
 /* Which levels a command has, in keyspaces of either engine. */
 static const char *levels_of(const struct command *command)
 {
+    const bool reads_first =
+        command->prepare == prepare_setnx || command->prepare == prepare_msetnx ||
+        command->prepare == prepare_hsetnx || command->prepare == prepare_getset;
     const struct request plain = {.op = command->op};
     if (command->prepare == NULL || command->op == OP_NOTHING) {
         return "";
@@ -107,7 +111,7 @@ static const char *levels_of(const struct command *command)
     if (request_is_about_siblings(command->op)) {
         return "one causal quorum all";
     }
-    const bool is_everywhere = request_needs_order(&plain) == NULL;
+    const bool is_everywhere = !reads_first && request_needs_order(&plain) == NULL;
     if (op_writes(command->op)) {
         return is_everywhere ? "linearizable; one causal quorum all" : "linearizable";
     }

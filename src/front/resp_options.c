@@ -158,8 +158,11 @@ static bool ends_with_meta(const struct command *command, const struct bytes *ar
 {
     const enum op op = command->op;
     const bool may_have_meta = op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_INCRBY ||
-                               request_merges_as_set(op) || request_is_about_siblings(op);
-    if (!may_have_meta || count <= needed_by(command)) {
+                               (request_merges_as_set(op) && op != OP_SSCAN) || op == OP_HGETALL ||
+                               op == OP_HDEL || request_is_about_siblings(op);
+    /* Pairs and options leave an even count: only behind them is it no value. */
+    const bool is_behind_pairs = op == OP_HSET && count % 2 == 1;
+    if (!(may_have_meta || is_behind_pairs) || count <= needed_by(command)) {
         return false;
     }
     return (command->flags & COMMAND_MANY) != 0

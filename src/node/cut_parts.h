@@ -21,12 +21,11 @@ struct cut_stream {
     struct engine_iterator *keys;     /* Owned; NULL = at the end. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
     uint64_t elements_left;
-    enum record_kind holds; /* What that is. */
-    /* Of the leaderless set it is in, borrowed from `keys`; of the row of fields, from `elements`.
-     */
-    struct reader members;
-    bool is_in_set;
-    char number[24];   /* Of the counter it is in. */
+    enum record_kind holds;   /* What that is. */
+    struct reader members;    /* Of the row of fields it is in, borrowed from `elements`. */
+    bool is_in_parts;         /* Of a value that merges: ... */
+    struct cells_parts parts; /* ... these, borrowed from `keys`. */
+    char number[24];          /* Of the counter it is in. */
     struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
     bool is_over;      /* The END is written. */
     /* Of the key it is in. */

@@ -176,7 +176,7 @@ static int begin_elements(struct cut_stream *stream,
     return Q_OK;
 }
 
-/* A value that merges: the number or text that it is, or its members. */
+/* A value that merges: the number or text that it is, or its parts. */
 static int begin_merged(struct cut_stream *stream,
                         struct record *record,
                         struct reader *contents,
@@ -190,13 +190,14 @@ static int begin_merged(struct cut_stream *stream,
     }
     cells_view(&cells, hlc_from_ms(stream->alive_ms), &view);
     record->expires_ms = hlc_to_ms(view.expires);
-    const bool has_siblings = view.sibling_count > 1;
-    if (view.kind == CELLS_SET || has_siblings) {
-        record->kind = has_siblings ? RECORD_SIBLINGS : RECORD_SET;
-        record->count = has_siblings ? view.sibling_count : view.member_count;
+    if (view.kind == CELLS_SET || view.kind == CELLS_HASH || view.sibling_count > 1) {
+        stream->parts = cells_parts_of(&cells, &view, hlc_from_ms(stream->alive_ms));
+        stream->is_in_parts = true;
+        record->kind = view.kind == CELLS_SET    ? RECORD_SET
+                       : view.kind == CELLS_HASH ? RECORD_HASH
+                                                 : RECORD_SIBLINGS;
+        record->count = stream->parts.count;
         begin_key(stream, record, out);
-        stream->members = reader_of(cells.bytes);
-        stream->is_in_set = true;
     } else if (view.kind == CELLS_STRING) {
         begin_key(stream, record, out);
         begin_value(stream, cells_text(&view, stream->number), out, budget);
@@ -205,19 +206,16 @@ static int begin_merged(struct cut_stream *stream,
     return Q_OK;
 }
 
-static void next_member(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static void next_part(struct cut_stream *stream, struct buf *out, struct budget *budget)
 {
-    struct cell cell;
-    while (cells_next(&stream->members, &cell)) {
-        const struct bytes *part = cells_part(&cell, hlc_from_ms(stream->alive_ms));
-        if (part != NULL) {
-            budget->keys--;
-            begin_value(stream, *part, out, budget);
-            return;
-        }
+    struct bytes part;
+    if (cells_parts_next(&stream->parts, &part)) {
+        budget->keys--;
+        begin_value(stream, part, out, budget);
+        return;
     }
     end_key(stream);
-    stream->is_in_set = false;
+    stream->is_in_parts = false;
 }
 
 static bool is_gone(const struct cut_stream *stream, const struct value_header *header)
@@ -264,7 +262,7 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
     if (contents.failed) {
         return Q_ECORRUPT;
     }
-    if (header.type == VALUE_CELLS || header.type == VALUE_SET) {
+    if (value_is_merged(header.type)) {
         return begin_merged(stream, &record, &contents, out, budget);
     }
     const struct bytes value = read_bytes(&contents, reader_left(&contents));
@@ -316,8 +314,8 @@ int cut_stream_slice(struct cut_stream *stream, struct buf *out)
             copy_rest(stream, out, &budget);
         } else if (stream->elements != NULL) {
             err = next_element(stream, out, &budget);
-        } else if (stream->is_in_set) {
-            next_member(stream, out, &budget);
+        } else if (stream->is_in_parts) {
+            next_part(stream, out, &budget);
         } else {
             err = next_key(stream, out, &budget);
         }

@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "node/inspection.h"
+#include "node/leaderless/merging.h"
 #include "node/machine/versions.h"
 #include "node/node_private.h"
 #include "node/reply.h"
@@ -51,7 +52,11 @@ static void describe_copy(const struct copy *copy,
 {
     const struct version *version = &record->version;
     const bool is_there = version_exists(version);
-    out->holds = !is_there ? "nothing" : version->is_tombstone ? "deleted" : "string";
+    struct cells_view view;
+    merging_view(record, 0, &view);
+    out->holds = !is_there               ? "nothing"
+                 : version->is_tombstone ? "deleted"
+                                         : cells_kind_name(view.kind);
     out->size = record->value.size;
     out->time = version->dot.hlc;
     out->origin = version->dot.origin;

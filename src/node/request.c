@@ -285,7 +285,13 @@ int request_decode_inner(struct bytes in,
 bool request_merges_as_set(enum op op)
 {
     return op == OP_SADD || op == OP_SREM || op == OP_SMEMBERS || op == OP_SISMEMBER ||
-           op == OP_SCARD;
+           op == OP_SCARD || op == OP_SSCAN;
+}
+
+bool request_merges_as_hash(enum op op)
+{
+    return op == OP_HSET || op == OP_HDEL || op == OP_HMGET || op == OP_HGETALL || op == OP_HLEN ||
+           op == OP_HEXISTS || op == OP_HSTRLEN || op == OP_HSCAN;
 }
 
 const char *request_needs_order(const struct request *request)
@@ -314,11 +320,11 @@ const char *request_needs_order(const struct request *request)
                          op == OP_TTL || op == OP_SCAN || op == OP_DBSIZE || op == OP_SLOT_COUNT ||
                          op == OP_SLOT_KEYS || op == OP_INSPECT || op == OP_INCRBY ||
                          request_merges_as_set(op) || request_is_about_siblings(op) ||
-                         (op == OP_MSET && request->flags == 0);
+                         ((op == OP_MSET || request_merges_as_hash(op)) && request->flags == 0);
     return is_fine ? NULL
                    : "this command needs an order of writes, and so a raft keyspace; a leaderless "
                      "one has GET, SET, DEL, MGET, MSET, EXISTS, STRLEN, GETRANGE, INCR, DECR, "
-                     "SADD, SREM, SMEMBERS, TTL, TYPE, SCAN and DBSIZE";
+                     "SADD, SREM, SMEMBERS, HSET, HDEL, HGET, HGETALL, TTL, TYPE, SCAN and DBSIZE";
 }
 
 bool version_fits(hlc_time version, int64_t condition)
@@ -333,6 +339,6 @@ bool request_is_about_siblings(enum op op)
 
 bool request_is_about_set(enum op op)
 {
-    return request_merges_as_set(op) || op == OP_SSCAN || op == OP_SMISMEMBER || op == OP_SPOP ||
+    return request_merges_as_set(op) || op == OP_SMISMEMBER || op == OP_SPOP ||
            op == OP_SRANDMEMBER;
 }

@@ -177,8 +177,9 @@ struct request {
 bool op_writes(enum op op);
 
 bool request_is_about_set(enum op op);
-/* Those that sets of leaderless keyspaces have. */
+/* Those that sets and hashes of leaderless keyspaces have. */
 bool request_merges_as_set(enum op op);
+bool request_merges_as_hash(enum op op);
 bool request_is_about_siblings(enum op op);
 
 /* Leaderless keyspaces have what can be said without an order of writes: replacing a value, adding

@@ -193,7 +193,7 @@ def left_out():
         equal(here.ok("EXISTS", "list"), 0)  # Nothing is half there.
 
 
-@case("sets come into a keyspace that merges, and a server without newer commands will do")
+@case("sets and hashes come into a keyspace that merges, from a server without newer commands")
 def sets():
     create("merging", 1, "--engine", "leaderless")
     port = free_base_port()
@@ -203,13 +203,14 @@ def sets():
         there.ok("AUTH", "secret")
         there.ok("SADD", "numbers", *range(5000))
         there.ok("SADD", "words", "LEVEL", "a", "one two")
+        there.ok("HSET", "fields", "LEVEL", "one", "a", "WITHMETA")
         there.ok("SET", "passing", "1", "PX", 3_600_000)
         there.ok("RPUSH", "list", *range(100))
         address = f"127.0.0.1:{port}"
         contains(quorate("redis", address, "--keyspace", "1", code=1)[1], "NOAUTH")
         env = {"REDISCLI_AUTH": "secret"}
         found = told(["redis", address], "--keyspace", "1", code=1, env=env)
-        equal((found["same"], found["missing"]["examples"]), (3, ["list"]))
+        equal((found["same"], found["missing"]["examples"]), (4, ["list"]))
         there.ok("DEL", "list")
     with keyspace(1) as here:
         equal(here.ok("SCARD", "numbers"), 5000)

@@ -2,6 +2,7 @@
 """A leaderless keyspace on real nodes: levels, sessions, nodes that stand still, die, and leave."""
 # time limit: 240 s
 import http.client
+import random
 import signal
 
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, main, note,
@@ -145,6 +146,65 @@ def merged():
         equal([connection.read() for _ in range(500)], list(range(1, 501)))
 
 
+def canonical(command, reply):
+    """Without the order of fields, which nobody promises."""
+    if isinstance(reply, Error):
+        return str(reply)
+    if command in ("HGETALL", "HSCAN"):
+        pairs = reply[1] if command == "HSCAN" else reply
+        return sorted(zip(pairs[::2], pairs[1::2]))
+    if command == "SSCAN":
+        return reply[0], sorted(reply[1])
+    return sorted(reply) if command in ("HKEYS", "HVALS") else reply
+
+
+@case("to one client a hash answers as one of a raft keyspace does")
+def hashes():
+    draw = random.Random(33)
+    with client(1) as loose, Resp(cluster.resp(1)) as ordered:
+        for _ in range(600):
+            a, b, c = (draw.choice(["", "a", "ab", "b", "WITHMETA"]) for _ in range(3))
+            command, *rest = draw.choice(
+                [("HSET", a, b), ("HSET", a, "1", b, "2", c, "3"), ("HMSET", a, c), ("HDEL", a),
+                 ("HDEL", a, b, "a"), ("HGET", a), ("HMGET", a, b, c), ("HEXISTS", a),
+                 ("HSTRLEN", a), ("HLEN",), ("HGETALL",), ("HKEYS",), ("HVALS",), ("TYPE",),
+                 ("HSCAN", 0, "MATCH", "a*"), ("SSCAN", 0), ("EXISTS",), ("GET",), ("DEL",),
+                 draw.choice([("SET", a), ("SADD", a), ("INCR",)])])
+            equal(*(canonical(command, each.command(command, "drawn", *rest))
+                    for each in (loose, ordered)), f"{command} {rest}")
+        for command in ("HSETNX", "HINCRBY"):
+            refused(loose.command(command, "drawn", "a", 1), "ERR this command needs an order")
+        loose.ok("DEL", "drawn")
+
+
+@case("a hash is as large as a value may be, and a full one can still be changed")
+def large_hash():
+    most = 2 * 1024 * 1024 - 21 - len("f")
+    with client(1) as connection:
+        refused(connection.command("HSET", "large", "f", "x" * (most + 1)), "TOOBIG")
+        equal(connection.command("HSET", "large", "f", "x" * most), 1)
+        refused(connection.command("HSET", "large", "g", ""), "TOOBIG")
+        refused(connection.command("HMGET", "large", *["f"] * 1000), "TOOBIG")
+        equal(connection.command("HSET", "large", "f", "y"), 0)
+        equal(connection.command("HDEL", "large", "f", "LEVEL", "all"), 1)
+
+
+PROFILE = [b"both", b"second", b"left", b"1", b"right", b""]
+
+
+@case("fields of a hash that are written at different nodes merge one by one")
+def fields():
+    equal(at(1, "HSET", "profile", "old", "x", "both", "first", "LEVEL", "all"), 2)
+    apart(1, lambda: equal(at(1, "HSET", "profile", "left", "1"), 1))
+    apart(2, lambda: equal(at(2, "HSET", "profile", "right", "", "both", "second"), 1))
+    apart(3, lambda: equal(at(3, "HDEL", "profile", "old"), 1))
+    for node in (1, 2, 3):
+        wait_until(lambda node=node: at(node, "HGETALL", "profile", "LEVEL", "all") == PROFILE, 20,
+                   "all fields are there")
+    equal(at(1, "SCAN", 0, "COUNT", 10000, "TYPE", "hash")[1], [b"profile"])
+    contains(quorate("inspect", "key", "profile", "--keyspace", "carts"), "hash")
+
+
 @case("a keyspace that keeps siblings returns both of two writes that knew nothing of each other")
 def siblings():
     quorate("keyspace", "create", "baskets", "--conflicts", "siblings", "--rf", "3", "--number",
@@ -165,6 +225,7 @@ def siblings():
     equal(ask(1, "Q.REPLACE", "cart", "", "left", "LEVEL", "all"), "OK", "unseen: it stays beside")
     equal(ask(2, "Q.REPLACE", "cart", context, "right", "LEVEL", "all"), "OK")
     equal(ask(3, "Q.SIBLINGS", "cart", "LEVEL", "all")[1:], [b"right", b"left"])
+    equal(ask(3, "HSET", "gone", "f", "v"), 1)
     equal(ask(3, "SET", "gone", "x", "LEVEL", "all"), "OK")
     equal(ask(1, "Q.REMOVE", "gone", ask(1, "Q.SIBLINGS", "gone")[0], "LEVEL", "all"), "OK")
     equal(ask(2, "GET", "gone", "LEVEL", "all"), None)
@@ -233,6 +294,7 @@ def backup():
                 equal(connection.command("GET", key, "LEVEL", "all"), value, key)
             refused(connection.command("APPEND", "late1", "x"), "ERR this command needs an order")
             equal(connection.command("GET", "hits"), b"47")
+            equal(connection.command("HGETALL", "profile"), PROFILE)
             equal(connection.command("SMEMBERS", "tags"), [b"LEVEL", b"both", b"left", b"right"])
             connection.ok("SELECT", "2")
             equal(connection.command("Q.SIBLINGS", "cart")[1:], [b"right", b"left"])

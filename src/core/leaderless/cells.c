@@ -24,6 +24,10 @@ static void write_cell(struct writer *w, const struct cell *cell)
         write_u64(w, (uint64_t)cell->replaced_sum);
         return;
     case CELL_MEMBER: write_sized(w, cell->name); return;
+    case CELL_FIELD:
+        write_sized(w, cell->name);
+        write_sized(w, cell->text);
+        return;
     case CELL_SIBLING:
         write_u32(w, cell->born.origin);
         write_u64(w, cell->born.hlc);
@@ -56,6 +60,10 @@ bool cells_next(struct reader *r, struct cell *out_cell)
         r->failed = r->failed || out_cell->is_gone;
         break;
     case CELL_MEMBER: out_cell->name = read_sized(r); break;
+    case CELL_FIELD:
+        out_cell->name = read_sized(r);
+        out_cell->text = read_sized(r);
+        break;
     case CELL_SIBLING:
         out_cell->born.origin = read_u32(r);
         out_cell->born.hlc = read_u64(r);
@@ -67,6 +75,11 @@ bool cells_next(struct reader *r, struct cell *out_cell)
     return !r->failed;
 }
 
+static bool is_named(const struct cell *cell)
+{
+    return cell->kind == CELL_MEMBER || cell->kind == CELL_FIELD;
+}
+
 /* The order in which cells stand; 0 = of two with the same name one stays. */
 static int compare_names(const struct cell *a, const struct cell *b)
 {
@@ -76,7 +89,7 @@ static int compare_names(const struct cell *a, const struct cell *b)
     if (a->kind == CELL_COUNT && a->dot.origin != b->dot.origin) {
         return a->dot.origin < b->dot.origin ? -1 : 1;
     }
-    return a->kind == CELL_MEMBER    ? bytes_compare(a->name, b->name)
+    return is_named(a)               ? bytes_compare(a->name, b->name)
            : a->kind == CELL_SIBLING ? dot_compare(a->born, b->born)
                                      : 0;
 }
@@ -188,6 +201,17 @@ static struct cell newest_sibling(const struct cells *cells, hlc_time now, size_
     return newest;
 }
 
+const char *cells_kind_name(enum cells_kind kind)
+{
+    switch (kind) {
+    case CELLS_STRING: return "string";
+    case CELLS_SET: return "set";
+    case CELLS_HASH: return "hash";
+    case CELLS_NOTHING: break;
+    }
+    return "none";
+}
+
 void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_view)
 {
     size_t siblings = 0;
@@ -199,17 +223,21 @@ void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_
     bool has_counts = false;
     int64_t sum = 0;
     size_t members = 0;
+    size_t fields = 0;
     while (cells_next(&r, &cell)) {
         if (cell.kind == CELL_COUNT && is_counted(&cell, &text, now)) {
             has_counts = true;
             sum = add_up_to_limit(sum, counted(&cell));
         }
         members += cell.kind == CELL_MEMBER && !cell.is_gone;
+        fields += cell.kind == CELL_FIELD && !cell.is_gone;
     }
-    *out_view = (struct cells_view){
-        .kind = CELLS_STRING, .member_count = members, .sibling_count = siblings};
+    *out_view = (struct cells_view){.kind = CELLS_STRING,
+                                    .member_count = members,
+                                    .field_count = fields,
+                                    .sibling_count = siblings};
     if (!has_text && !has_counts) {
-        out_view->kind = members > 0 ? CELLS_SET : CELLS_NOTHING;
+        out_view->kind = fields > 0 ? CELLS_HASH : members > 0 ? CELLS_SET : CELLS_NOTHING;
         return;
     }
     int64_t number = 0;
@@ -228,11 +256,46 @@ struct bytes cells_text(const struct cells_view *view, char number[24])
                            : view->text;
 }
 
-const struct bytes *cells_part(const struct cell *cell, hlc_time now)
+bool cells_is_element(const struct cell *cell, hlc_time now)
 {
-    return is_sibling(cell, now)                         ? &cell->text
-           : cell->kind == CELL_MEMBER && !cell->is_gone ? &cell->name
-                                                         : NULL;
+    return is_sibling(cell, now) || (is_named(cell) && !cell->is_gone);
+}
+
+struct cells_parts cells_parts_of(const struct cells *cells,
+                                  const struct cells_view *view,
+                                  hlc_time now)
+{
+    struct cells_parts parts = {.count = view->sibling_count,
+                                .cells = reader_of(cells->bytes),
+                                .kind = CELL_SIBLING,
+                                .now = now};
+    if (view->kind == CELLS_SET) {
+        parts.kind = CELL_MEMBER;
+        parts.count = view->member_count;
+    } else if (view->kind == CELLS_HASH) {
+        parts.kind = CELL_FIELD;
+        parts.count = 2 * view->field_count;
+    }
+    return parts;
+}
+
+bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part)
+{
+    if (parts->is_at_value) {
+        parts->is_at_value = false;
+        *out_part = parts->value;
+        return true;
+    }
+    struct cell cell;
+    while (cells_next(&parts->cells, &cell)) {
+        if (cell.kind == parts->kind && cells_is_element(&cell, parts->now)) {
+            parts->is_at_value = cell.kind == CELL_FIELD;
+            parts->value = cell.text;
+            *out_part = is_named(&cell) ? cell.name : cell.text;
+            return true;
+        }
+    }
+    return false;
 }
 
 void cells_describe(const struct cells *cells, struct version *version)
@@ -263,6 +326,9 @@ static void add_seen(struct vector *seen, struct dot dot, hlc_time stable)
 
 static struct cell newer_of(const struct cell *a, const struct cell *b)
 {
+    if (a->kind == CELL_FIELD && Q_PLANT(FIELDARRIVAL)) {
+        return *b;
+    }
     struct cell cell = dot_compare(a->dot, b->dot) >= 0 ? *a : *b;
     const struct cell *replaced = a->replaced >= b->replaced ? a : b;
     cell.replaced = replaced->replaced;
@@ -329,20 +395,25 @@ void cells_of_version(const struct version *version, struct bytes text, struct w
     write_cell(w, &cell);
 }
 
-/* What the key held besides texts. */
-static void replace_others(const struct cells *held,
-                           const struct version *version,
-                           struct writer *w)
+/* The counts, members or fields that the key held. */
+static void replace_all(const struct cells *held,
+                        enum cell_kind kind,
+                        const struct version *version,
+                        struct writer *w)
 {
     struct reader r = reader_of(held->bytes);
     struct cell cell;
     while (cells_next(&r, &cell)) {
-        if (cell.kind == CELL_COUNT) {
+        if (cell.kind != kind) {
+            continue;
+        }
+        if (kind == CELL_COUNT) {
             cell.replaced = cell.dot.hlc;
             cell.replaced_sum = cell.sum;
             write_cell(w, &cell);
-        } else if (cell.kind == CELL_MEMBER && !cell.is_gone) {
+        } else if (!cell.is_gone) {
             cell.is_gone = true;
+            cell.text = bytes_of(NULL, 0);
             cell.dot = version->dot;
             write_cell(w, &cell);
         }
@@ -355,7 +426,9 @@ void cells_replace(const struct cells *held,
                    struct writer *w)
 {
     cells_of_version(version, text, w);
-    replace_others(held, version, w);
+    replace_all(held, CELL_COUNT, version, w);
+    replace_all(held, CELL_MEMBER, version, w);
+    replace_all(held, CELL_FIELD, version, w);
 }
 
 void cells_replace_siblings(const struct cells *held,
@@ -372,7 +445,8 @@ void cells_replace_siblings(const struct cells *held,
     const struct cells_context *replaced =
         context != NULL && !Q_PLANT(SIBLINGUNREAD) ? context : &seen;
     write_head(w, version->dot);
-    replace_others(held, version, w);
+    replace_all(held, CELL_COUNT, version, w);
+    replace_all(held, CELL_MEMBER, version, w);
     for (size_t i = 0; i < replaced->count && !Q_PLANT(B58); i++) {
         const struct cell cell = {
             .kind = CELL_SIBLING, .is_gone = true, .dot = version->dot, .born = replaced->dots[i]};
@@ -386,6 +460,7 @@ void cells_replace_siblings(const struct cells *held,
                                   .text = text};
         write_cell(w, &cell);
     }
+    replace_all(held, CELL_FIELD, version, w);
 }
 
 /* ---- contexts ---- */
@@ -505,27 +580,28 @@ bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writ
     return true;
 }
 
-size_t cells_change_members(const struct cells *held,
-                            struct dot dot,
-                            const struct bytes *members,
-                            size_t count,
-                            bool is_removal,
-                            struct writer *w)
+size_t cells_change(const struct cells *held,
+                    struct dot dot,
+                    const struct cells_change *change,
+                    struct writer *w)
 {
     struct reader r = reader_of(held->bytes);
     struct cell at = {0};
     bool has_at = cells_next(&r, &at);
     size_t changed = 0;
     write_head(w, dot);
-    for (size_t i = 0; i < count; i++) {
-        const struct cell cell = {
-            .kind = CELL_MEMBER, .is_gone = is_removal, .dot = dot, .name = members[i]};
+    for (size_t i = 0; i < change->count; i++) {
+        const struct cell cell = {.kind = change->kind,
+                                  .is_gone = change->is_removal,
+                                  .dot = dot,
+                                  .name = change->elements[i].name,
+                                  .text = change->elements[i].value};
         while (has_at && compare_names(&at, &cell) < 0) {
             has_at = cells_next(&r, &at);
         }
         const bool is_there = has_at && compare_names(&at, &cell) == 0 && !at.is_gone;
-        changed += is_there == is_removal;
-        if (is_there || !is_removal) {
+        changed += is_there == cell.is_gone;
+        if (is_there || !cell.is_gone || cell.kind == CELL_FIELD) {
             write_cell(w, &cell);
         }
     }

@@ -1,5 +1,5 @@
-/* Values that merge instead of replacing each other: counters, sets and siblings of leaderless
- * keyspaces.
+/* Values that merge instead of replacing each other: counters, sets, hashes and siblings of
+ * leaderless keyspaces.
  *
  * DESIGN
  *
@@ -11,6 +11,7 @@
  *   text     one        what the last SET wrote, or that it was deleted
  *   count    an origin  the sum of what this origin was told to add
  *   member   itself     that it is in the set, or was taken out
+ *   field    its name   its value, or that it was deleted
  *   sibling  its write  one of several texts, or that it was replaced
  *
  * A counter is the text, when that is a number, and all counts. Only its origin changes a count, so
@@ -18,6 +19,9 @@
  * count how much that was. What others add at the same time stays. When all of a count was
  * replaced, its origin begins anew: `since` says from when on it counts, and what was noted before
  * is void.
+ *
+ * Writers that knew nothing of each other may have given a key several types. A string then hides a
+ * hash, and a hash hides a set.
  *
  * Where siblings are kept a SET replaces the texts that its context names, or the newest one, and
  * all others stay beside it until somebody has seen them (dotted version vectors; Preguica et al.
@@ -40,6 +44,7 @@
  *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin
  *     member  size 4, name
  *     sibling origin 4, hlc 8: its write; expires 8, size 4, value
+ *     field   size 4, name, size 4, value
  */
 #ifndef Q_CORE_LEADERLESS_CELLS_H
 #define Q_CORE_LEADERLESS_CELLS_H
@@ -54,17 +59,17 @@
 /* Of one key; past it a SET is refused. */
 #define CELLS_SIBLINGS_MAX ((size_t)64)
 
-enum cell_kind { CELL_TEXT = 1, CELL_COUNT = 2, CELL_MEMBER = 3, CELL_SIBLING = 4 };
+enum cell_kind { CELL_TEXT = 1, CELL_COUNT = 2, CELL_MEMBER = 3, CELL_SIBLING = 4, CELL_FIELD = 5 };
 
 struct cell {
     enum cell_kind kind;
     bool is_gone; /* Not a count. */
     struct dot dot;
-    struct bytes name; /* Member. */
+    struct bytes name; /* Member, field. */
     /* Sibling: the write that it is from; `dot` may be the one that replaced it. */
     struct dot born;
-    struct bytes text; /* Text, sibling. */
-    hlc_time expires;  /* Likewise; 0 = never. */
+    struct bytes text; /* Text, sibling, field. */
+    hlc_time expires;  /* Text, sibling; 0 = never. */
     /* Count: what `dot.origin` has added from `since` on, and how much of that, up to the write
      * `replaced`, is void. */
     hlc_time since;
@@ -84,22 +89,44 @@ bool cells_read(struct bytes in, struct cells *out_cells);
 /* The next cell; false at the end. */
 bool cells_next(struct reader *r, struct cell *out_cell);
 
+enum cells_kind { CELLS_NOTHING, CELLS_STRING, CELLS_SET, CELLS_HASH };
+/* As TYPE says it. */
+const char *cells_kind_name(enum cells_kind kind);
+
 /* What a reader finds at `now`. */
 struct cells_view {
-    enum { CELLS_NOTHING, CELLS_STRING, CELLS_SET } kind;
+    enum cells_kind kind;
     /* Of a string: its text, or the number that it is. */
     bool is_number;
     int64_t number;
     struct bytes text; /* When it is no number. */
     hlc_time expires;
     size_t member_count;
+    size_t field_count;
     size_t sibling_count; /* The text is the newest of them. */
 };
 void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_view);
 /* A string as clients have it, a number written into `number`; empty when it is none. */
 struct bytes cells_text(const struct cells_view *view, char number[24]);
-/* A member or a sibling that is there at `now`; NULL of any other cell. */
-const struct bytes *cells_part(const struct cell *cell, hlc_time now);
+/* A member, field or sibling that is there at `now`. */
+bool cells_is_element(const struct cell *cell, hlc_time now);
+
+/* Goes through what a view consists of: members, siblings, or names and values of fields in turn.
+ */
+struct cells_parts {
+    size_t count; /* Of all. */
+    struct reader cells;
+    enum cell_kind kind;
+    hlc_time now;
+    bool is_at_value; /* The next part is ... */
+    struct bytes value;
+};
+struct cells_parts cells_parts_of(const struct cells *cells,
+                                  const struct cells_view *view,
+                                  hlc_time now);
+/* False at the end. The part borrows from the cells. */
+bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part);
+
 /* Fills in whether the value is gone, or will be. */
 void cells_describe(const struct cells *cells, struct version *version);
 /* What SET wrote last, or the deletion that took its place: which of two is newer is for the last
@@ -149,13 +176,26 @@ void cells_replace(const struct cells *held,
                    struct writer *w);
 /* False when the origin's sum would overflow. */
 bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writer *w);
-/* Puts members, ascending and each once, into the set or takes them out. Returns how many were not
- * there, or were. */
-size_t cells_change_members(const struct cells *held,
-                            struct dot dot,
-                            const struct bytes *members,
-                            size_t count,
-                            bool is_removal,
-                            struct writer *w);
+
+/* A member, or a field with its value. */
+struct cells_element {
+    struct bytes name;
+    struct bytes value;
+};
+
+/* SADD, SREM, HSET or HDEL. */
+struct cells_change {
+    enum cell_kind kind; /* Member or field. */
+    bool is_removal;
+    const struct cells_element *elements; /* Ascending by name, each once. */
+    size_t count;
+};
+
+/* Returns how many elements were not there; of a removal: how many were. A member is removed only
+ * if it is there. A field is deleted anyway: an older value of it may be on its way. */
+size_t cells_change(const struct cells *held,
+                    struct dot dot,
+                    const struct cells_change *change,
+                    struct writer *w);
 
 #endif

@@ -131,7 +131,7 @@ struct dot merging_newest(const struct copy *copy, const struct leaderless_recor
 
 bool merging_adds(enum op op)
 {
-    return op == OP_INCRBY || op == OP_SADD || op == OP_SREM;
+    return op == OP_INCRBY || op == OP_SADD || op == OP_SREM || op == OP_HSET || op == OP_HDEL;
 }
 
 /* By the shard: a request of another node names no keyspace. */
@@ -214,19 +214,29 @@ static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells
     return true;
 }
 
-static int compare_members(const void *a, const void *b)
+/* By name, and then as they stand in the request, whose bytes they borrow. */
+static int compare_elements(const void *left, const void *right)
 {
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+    const struct bytes a = ((const struct cells_element *)left)->name;
+    const struct bytes b = ((const struct cells_element *)right)->name;
+    const int order = bytes_compare(a, b);
+    return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
 }
 
-/* Ascending, each once. Returns how many. */
-static size_t sort_members(struct bytes *members, size_t count)
+/* Those of a request, ascending, and of each name the last. Returns how many. */
+static size_t sort_elements(const struct request *request, struct cells_element *out_elements)
 {
+    const size_t step = request->op == OP_HSET ? 2 : 1;
+    size_t count = 0;
+    for (size_t i = 1; i < request->arg_count; i += step) {
+        out_elements[count++] = (struct cells_element){
+            request->args[i], step == 2 ? request->args[i + 1] : bytes_of(NULL, 0)};
+    }
+    qsort(out_elements, count, sizeof *out_elements, compare_elements);
     size_t kept = 0;
-    qsort(members, count, sizeof *members, compare_members);
     for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || !bytes_equal(members[kept - 1], members[i])) {
-            members[kept++] = members[i];
+        if (i + 1 == count || !bytes_equal(out_elements[i].name, out_elements[i + 1].name)) {
+            out_elements[kept++] = out_elements[i];
         }
     }
     return kept;
@@ -254,40 +264,54 @@ static bool add_number(struct round *round,
     return true;
 }
 
-/* INCRBY, SADD or SREM. */
-static bool add(struct round *round,
-                const struct cells *held,
-                struct dot dot,
-                size_t size_max,
-                struct writer *w)
+/* What was added on both sides of a partition may be above the limit: that can shrink, not grow. */
+static bool grows_too_large(const struct round *round, const struct cells *held, struct bytes delta)
 {
-    struct node *node = round->node;
-    struct cells_view view;
-    struct request decoded;
-    const int err = request_decode(payload_bytes(round->request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
-    cells_view(held, dot.hlc, &view);
-    const bool is_number = decoded.op == OP_INCRBY;
-    if (view.kind == (is_number ? CELLS_SET : CELLS_STRING)) {
-        return refuse(round, "WRONGTYPE",
-                      "Operation against a key holding the wrong kind of value");
+    const struct cluster_keyspace *keyspace = keyspace_of(round);
+    const uint64_t size_max = keyspace != NULL ? keyspace->value_size_max : VALUE_SIZE_DEFAULT;
+    if (held->bytes.size + delta.size <= size_max) {
+        return false;
     }
-    if (is_number) {
-        return add_number(round, held, &view, dot, w);
-    }
-    const bool is_removal = decoded.op == OP_SREM;
-    const size_t count = sort_members(node->args + 1, decoded.arg_count - 1);
-    round->answer = (int64_t)cells_change_members(held, dot, node->args + 1, count, is_removal, w);
-    if (!is_removal && held->bytes.size + writer_size(w) > size_max) {
-        return refuse(round, "TOOBIG", "the set would have more bytes than a value may have");
+    const struct cells news = read_sound(delta);
+    const size_t size = merge(round_copy(round), held, &news).bytes.size;
+    return size > size_max && size > held->bytes.size;
+}
+
+static bool change_elements(struct round *round,
+                            const struct cells *held,
+                            struct dot dot,
+                            struct writer *w)
+{
+    const struct request request = round_request(round);
+    struct cells_element *elements = heap_alloc_raw(request.arg_count * sizeof *elements);
+    const struct cells_change change = {
+        .kind = request_merges_as_set(request.op) ? CELL_MEMBER : CELL_FIELD,
+        .is_removal = request.op == OP_SREM || request.op == OP_HDEL,
+        .elements = elements,
+        .count = sort_elements(&request, elements),
+    };
+    round->answer = (int64_t)cells_change(held, dot, &change, w);
+    heap_free(elements);
+    if (grows_too_large(round, held, bytes_of(w->start, writer_size(w)))) {
+        return refuse(round, "TOOBIG",
+                      "the set or hash would have more bytes than a value may have; spread it over "
+                      "several keys, or use a raft keyspace");
     }
     return true;
 }
 
-static uint64_t size_max_of(const struct round *round)
+/* What merging_adds. */
+static bool add(struct round *round, const struct cells *held, struct dot dot, struct writer *w)
 {
-    const struct cluster_keyspace *keyspace = keyspace_of(round);
-    return keyspace != NULL ? keyspace->value_size_max : VALUE_SIZE_DEFAULT;
+    const enum op op = round->request->request.op;
+    struct cells_view view;
+    cells_view(held, dot.hlc, &view);
+    if (view.kind != CELLS_NOTHING && view.kind != merging_kind_for(op)) {
+        return refuse(round, "WRONGTYPE",
+                      "Operation against a key holding the wrong kind of value");
+    }
+    return op == OP_INCRBY ? add_number(round, held, &view, dot, w)
+                           : change_elements(round, held, dot, w);
 }
 
 /* SET, DEL or REPLACE where siblings are kept. */
@@ -316,7 +340,7 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
     if (!foresee(copy, round->key, &held)) {
         return refuse(round, "ERR", "the storage failed");
     }
-    /* A member takes 17 bytes besides itself, and in the request at least 4. */
+    /* An element takes up to 21 bytes besides itself, and in the request at least 4. */
     const bool is_addition = merging_adds(round->request->request.op);
     const size_t most = CELLS_HEAD_MAX + (is_addition ? 6 * round->request->payload->size
                                                       : held.bytes.size + record->value.size);
@@ -327,7 +351,7 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
         }
     } else if (!is_addition) {
         cells_replace(&held, &record->version, record->value, &w);
-    } else if (!add(round, &held, record->version.dot, size_max_of(round), &w)) {
+    } else if (!add(round, &held, record->version.dot, &w)) {
         return false;
     }
     /* The answer tells of all that is in the value. */
@@ -342,6 +366,13 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
 }
 
 /* ---- reads ---- */
+
+enum cells_kind merging_kind_for(enum op op)
+{
+    return request_merges_as_set(op)    ? CELLS_SET
+           : request_merges_as_hash(op) ? CELLS_HASH
+                                        : CELLS_STRING;
+}
 
 void merging_view(const struct leaderless_record *record, hlc_time now, struct cells_view *out_view)
 {

@@ -27,7 +27,7 @@ struct dot merging_newest(const struct copy *copy, const struct leaderless_recor
 /* Of a write that was just begun: what its stamp must be above, and whether it is never repeated.
  */
 void merging_begin(struct round *round);
-/* INCRBY, SADD, SREM: it adds to a value that merges. */
+/* INCRBY, SADD, SREM, HSET, HDEL: it adds to a value that merges. */
 bool merging_adds(enum op op);
 /* It does, or the shard has such values: its write has to be made by merging_write. */
 bool merging_is_due(const struct copy *copy, const struct round *round);
@@ -36,6 +36,8 @@ bool merging_is_due(const struct copy *copy, const struct round *round);
  * is over. */
 bool merging_write(struct round *round, struct copy *copy, struct leaderless_record *record);
 
+/* The type of value that an operation on one key is for. */
+enum cells_kind merging_kind_for(enum op op);
 /* What a read shows at `now`, also of a plain version. */
 void merging_view(const struct leaderless_record *record,
                   hlc_time now,

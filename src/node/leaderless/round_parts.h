@@ -40,6 +40,8 @@ bool round_go_on_reading(struct round *round);
 /* Answers a write that has been made. */
 void round_end_write(struct round *round);
 
+/* With its arguments, which are in node->args until the next request is decoded. */
+struct request round_request(const struct round *round);
 /* The copy that coordinates, which may have gone meanwhile. */
 struct copy *round_copy(const struct round *round);
 /* This node is none of the shard's replicas any more: another one is asked, unless something was
@@ -58,5 +60,9 @@ void round_reply(const struct round *round,
                  const struct leaderless_record *found,
                  uint64_t now_ms,
                  struct buf *reply);
+/* round_elements.c: the same of a read of a set or a hash, given all its parts. */
+void round_reply_elements(const struct request *request,
+                          struct cells_parts parts,
+                          struct buf *reply);
 
 #endif

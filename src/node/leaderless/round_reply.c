@@ -24,45 +24,6 @@ static struct cells cells_in(const struct leaderless_record *found)
     return cells;
 }
 
-static void reply_members(const struct leaderless_record *found, size_t count, struct buf *reply)
-{
-    const struct cells cells = cells_in(found);
-    struct cell cell;
-    reply_array(reply, count);
-    struct reader r = reader_of(cells.bytes);
-    while (count > 0 && cells_next(&r, &cell)) {
-        if (cell.kind == CELL_MEMBER && !cell.is_gone) {
-            reply_bulk(reply, cell.name);
-        }
-    }
-}
-
-static bool has_member(const struct leaderless_record *found, struct bytes member)
-{
-    const struct cells cells = cells_in(found);
-    struct cell cell;
-    struct reader r = reader_of(cells.bytes);
-    while (cells_next(&r, &cell)) {
-        if (cell.kind == CELL_MEMBER && !cell.is_gone && bytes_equal(cell.name, member)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void reply_of_set(const struct round *round,
-                         const struct leaderless_record *found,
-                         const struct cells_view *view,
-                         struct buf *reply)
-{
-    const size_t count = view->kind == CELLS_SET ? view->member_count : 0;
-    switch ((unsigned)round->request->request.op) {
-    case OP_SCARD: reply_integer(reply, (int64_t)count); return;
-    case OP_SMEMBERS: reply_members(found, count, reply); return;
-    default: reply_integer(reply, count > 0 && has_member(found, round->value));
-    }
-}
-
 /* The newest first. */
 static void reply_siblings(const struct leaderless_record *found, hlc_time now, struct buf *reply)
 {
@@ -87,16 +48,11 @@ static void reply_siblings(const struct leaderless_record *found, hlc_time now, 
     }
 }
 
-static bool is_about_sets(enum op op)
-{
-    return op == OP_SMEMBERS || op == OP_SCARD || op == OP_SISMEMBER;
-}
-
 /* The key has a value, and one that the command is not for. */
 static bool is_wrong_type(enum op op, const struct cells_view *view)
 {
     const bool is_for_any = op == OP_EXISTS || op == OP_TYPE || op == OP_TTL || op == OP_MGET;
-    return !is_for_any && view->kind == (is_about_sets(op) ? CELLS_STRING : CELLS_SET);
+    return !is_for_any && view->kind != CELLS_NOTHING && view->kind != merging_kind_for(op);
 }
 
 void round_reply(const struct round *round,
@@ -104,7 +60,6 @@ void round_reply(const struct round *round,
                  uint64_t now_ms,
                  struct buf *reply)
 {
-    static const char *const TYPES[] = {"none", "string", "set"};
     const struct request *request = &round->request->request;
     const enum op op = request->op;
     struct cells_view view;
@@ -124,13 +79,15 @@ void round_reply(const struct round *round,
     } else if (op == OP_STRLEN) {
         reply_integer(reply, (int64_t)text.size);
     } else if (op == OP_TYPE) {
-        reply_status(reply, TYPES[view.kind]);
+        reply_status(reply, cells_kind_name(view.kind));
     } else if (op == OP_GETRANGE) {
         reply_bulk(reply, string_part(text, request));
     } else if (op == OP_SIBLINGS) {
         reply_siblings(found, hlc_from_ms(now_ms), reply);
-    } else if (is_about_sets(op)) {
-        reply_of_set(round, found, &view, reply);
+    } else if (merging_kind_for(op) != CELLS_STRING) {
+        const struct request whole = round_request(round);
+        const struct cells cells = cells_in(found);
+        round_reply_elements(&whole, cells_parts_of(&cells, &view, hlc_from_ms(now_ms)), reply);
     } else {
         Q_CHECK(op == OP_TTL); /* keyspace_admits lets nothing else in. */
         const uint64_t expires_ms = hlc_to_ms(view.expires);

@@ -89,6 +89,15 @@ void round_move_on(struct round *round)
     request_route(node, request);
 }
 
+struct request round_request(const struct round *round)
+{
+    struct request decoded;
+    const int err =
+        request_decode(payload_bytes(round->request->payload), &decoded, round->node->args);
+    Q_CHECK(err == Q_OK);
+    return decoded;
+}
+
 struct copy *round_copy(const struct round *round)
 {
     return node_copy(round->node, round->request->group);
@@ -185,7 +194,7 @@ static struct round *round_new(struct node *node, struct node_request *request)
         round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
     }
     round->key = decoded.args[0];
-    if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_SISMEMBER) {
+    if (decoded.op == OP_SET || decoded.op == OP_MSET) {
         round->value = decoded.args[1];
         round->expires = expiry_of(node, &decoded);
     }

@@ -108,6 +108,7 @@ bool storage_key_expiry_split(struct bytes storage_key,
 #define VALUE_HASH            'H'
 #define VALUE_FIELDS          'F' /* A set of a raft keyspace: fields without values (fields.h). */
 #define VALUE_SET             'M' /* Of leaderless keyspaces only (versions.h). */
+#define VALUE_MAP             'D' /* Likewise: a hash. */
 #define VALUE_EXPIRES         1   /* The flag, and all there are. */
 #define VALUE_HEADER_SIZE_MAX 18
 

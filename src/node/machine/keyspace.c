@@ -14,7 +14,7 @@ static const struct type {
 } types[] = {
     {"string", REQUEST_SCAN_STRING, VALUE_STRING}, {"list", REQUEST_SCAN_LIST, VALUE_LIST},
     {"hash", REQUEST_SCAN_HASH, VALUE_HASH},       {"set", REQUEST_SCAN_SET, VALUE_FIELDS},
-    {"set", REQUEST_SCAN_SET, VALUE_SET},
+    {"set", REQUEST_SCAN_SET, VALUE_SET},          {"hash", REQUEST_SCAN_HASH, VALUE_MAP},
 };
 
 #define TYPE_COUNT (sizeof types / sizeof types[0])

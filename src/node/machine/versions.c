@@ -27,7 +27,7 @@ static uint64_t purge_ms(const struct version *version)
 static int parse(const struct value *row, struct bytes key, struct leaderless_record *out_record)
 {
     struct reader r = reader_of(row->contents);
-    const bool is_merged = row->type == VALUE_CELLS || row->type == VALUE_SET;
+    const bool is_merged = value_is_merged(row->type);
     const bool is_tombstone =
         row->type == VALUE_TOMBSTONE || (is_merged && row->expires_ms == GONE_SINCE_1970_MS);
     *out_record = (struct leaderless_record){
@@ -84,7 +84,7 @@ static uint8_t type_of(const struct leaderless_record *record)
     const bool is_sound = cells_read(record->value, &cells);
     Q_CHECK(is_sound);
     cells_view(&cells, 0, &view);
-    return view.kind == CELLS_SET ? VALUE_SET : VALUE_CELLS;
+    return view.kind == CELLS_SET ? VALUE_SET : view.kind == CELLS_HASH ? VALUE_MAP : VALUE_CELLS;
 }
 
 void stored_write(struct machine *machine,
@@ -282,8 +282,10 @@ uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, u
     hash = hash_bytes_seeded(Q_PLANT(B62) ? record->value : text, hash);
     struct reader r = reader_of(cells.bytes);
     while (cells_next(&r, &cell)) {
-        const struct bytes *part = cells_part(&cell, now);
-        hash = part != NULL ? hash_bytes_seeded(*part, hash ^ cell.born.hlc) : hash;
+        if (cells_is_element(&cell, now)) {
+            hash = hash_bytes_seeded(cell.name, hash ^ cell.born.hlc ^ cell.kind);
+            hash = hash_bytes_seeded(cell.text, hash);
+        }
     }
     return hash;
 }

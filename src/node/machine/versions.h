@@ -7,9 +7,10 @@
  *
  * A deletion is a row of type 'T'; it says of itself that it expired in 1970, so that whoever walks
  * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A value that merges with others
- * (core/leaderless/cells.h) is one of type 'M' when it is a set and else 'C', and says the same
- * when nothing is left of it; how many there are is META's count of lists, which copies have not.
- * Rows that can be forgotten one day have one in EXPIRY, at the time from which on that may be.
+ * (core/leaderless/cells.h) is one of type 'M' when it is a set, 'D' when a hash, else 'C', and
+ * says the same when nothing is left of it; how many there are is META's count of lists, which
+ * copies have not. Rows that can be forgotten one day have one in EXPIRY, at the time from which on
+ * that may be.
  *
  * Which version stays is for core/leaderless to say. Replicas log different entries in different
  * orders, so what META counts is not the same on them; the KEY rows are, in the end.
@@ -20,8 +21,13 @@
 #include "core/leaderless/record.h"
 #include "node/machine/machine_private.h"
 
-/* A value that merges and is no set. */
+/* A value that merges and is neither set nor hash. */
 #define VALUE_CELLS 'C'
+
+static inline bool value_is_merged(uint8_t type)
+{
+    return type == VALUE_CELLS || type == VALUE_SET || type == VALUE_MAP;
+}
 
 /* A version with what belongs to it; value and key are borrowed until stored_release. */
 struct stored_version {

@@ -80,9 +80,10 @@ static struct value change(const struct value *held,
 {
     static struct value delta;
     const struct cells cells = cells_in(held);
-    const struct bytes members[] = {bytes_of_text(member)};
+    const struct cells_element element = {.name = bytes_of_text(member)};
+    const struct cells_change asked = {CELL_MEMBER, removes, &element, 1};
     struct writer w = writer_of(delta.memory, SIZE);
-    (void)cells_change_members(&cells, dot, members, 1, removes, &w);
+    (void)cells_change(&cells, dot, &asked, &w);
     REQUIRE(!w.failed);
     delta.size = writer_size(&w);
     return delta;

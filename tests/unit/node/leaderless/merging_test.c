@@ -29,6 +29,52 @@ TEST(each_side_of_a_partition_adds_to_a_set_and_afterwards_it_has_all)
     loose_close();
 }
 
+static void set_field(node_id at, const char *field, const char *value)
+{
+    const struct bytes args[] = {bytes_of_text("set"), bytes_of_text(field), bytes_of_text(value)};
+    const struct request request = {
+        .op = OP_HSET, .level = LEVEL_ONE, .keyspace = loose, .args = args, .arg_count = 3};
+    answer_ask(&world, at, &answer, request, 1000);
+    root_run_for(&world, 200);
+    REQUIRE(answer.count == 1 && answer.item.kind == REPLY_INTEGER);
+}
+
+TEST(of_each_field_the_later_write_stays_also_when_it_deletes_what_it_has_not_seen)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "k", "the clocks are set");
+    loose_cut_off(1, true);
+    set_field(1, "left", "1");
+    set_field(1, "deleted", "1");
+    set_field(2, "both", "1");
+    set_field(1, "both", "later");
+    EXPECT(run_integer(2, OP_HDEL, LEVEL_ONE, "deleted") == 0);
+    loose_cut_off(1, false);
+    loose_settle();
+    for (node_id at = 1; at <= 3; at++) {
+        EXPECT(run_integer(at, OP_HLEN, LEVEL_ONE, NULL) == 2);
+        EXPECT(run_integer(at, OP_HSTRLEN, LEVEL_ONE, "both") == 5);
+        EXPECT(run_integer(at, OP_HEXISTS, LEVEL_ONE, "deleted") == 0);
+    }
+    loose_close();
+}
+
+TEST(a_hash_hides_a_set_that_was_made_beside_it_and_del_takes_both)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "k", "the clocks are set");
+    loose_cut_off(1, true);
+    set_field(1, "field", "1");
+    EXPECT(run_integer(2, OP_SADD, LEVEL_ONE, "member") == 1);
+    loose_cut_off(1, false);
+    loose_settle();
+    EXPECT(run_integer(2, OP_HLEN, LEVEL_ONE, NULL) == 1);
+    EXPECT(loose_is_refused(loose_run(2, OP_SCARD, LEVEL_ONE, "set", NULL), "WRONGTYPE"));
+    EXPECT(run_integer(2, OP_DEL, LEVEL_ONE, NULL) == 1);
+    EXPECT(run_integer(2, OP_EXISTS, LEVEL_ONE, NULL) == 0);
+    loose_close();
+}
+
 /* The log has the deletion, and then an older write that came late. Read again, with a stable time
  * that is above both, it brought the older one back. */
 TEST(what_was_deleted_is_not_brought_back_by_reading_the_log_again)
@@ -52,4 +98,6 @@ TEST(what_was_deleted_is_not_brought_back_by_reading_the_log_again)
 }
 
 TEST_MAIN(CASE(each_side_of_a_partition_adds_to_a_set_and_afterwards_it_has_all),
+          CASE(of_each_field_the_later_write_stays_also_when_it_deletes_what_it_has_not_seen),
+          CASE(a_hash_hides_a_set_that_was_made_beside_it_and_del_takes_both),
           CASE(what_was_deleted_is_not_brought_back_by_reading_the_log_again))
