@@ -34,7 +34,8 @@ enum event_kind {
     EVENT_FAULT_END,      /* The fault of class `a` with number `b` on `node` ends. */
     EVENT_SAMPLE,         /* Costly checks are due. */
     EVENT_PHASE,          /* The run looks whether its phase is over. */
-    EVENT_ONLOOKER        /* Whoever watches keys looks again. */
+    EVENT_ONLOOKER,       /* Whoever watches keys looks again, ... */
+    EVENT_CACHE           /* ... and whoever watches those of the rovers. */
 };
 
 struct event {

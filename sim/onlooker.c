@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "node/machine/keys.h"
-#include "node/reply.h"
 #include "sim/atlas.h"
 #include "sim/draw.h"
 #include "sim/world.h"
@@ -120,17 +119,15 @@ static void on_done(struct feed *feed, struct bytes error)
         forget_all(onlooker);
     }
     struct reader r = reader_of(buf_bytes(&feed->found));
-    struct reply_item key;
-    struct reply_item what;
-    struct reply_item version;
+    struct change_event event;
     world_trace(onlooker->world, "onlooker: from %.*s, %zu changes",
                 (int)buf_size(&onlooker->position),
                 (const char *)buf_bytes(&onlooker->position).data, feed->found_count);
-    while (reply_read(&r, &key) && reply_read(&r, &what) && reply_read(&r, &version)) {
-        world_trace(onlooker->world, "onlooker: %.*s %.*s %llx", (int)key.bytes.size,
-                    (const char *)key.bytes.data, (int)what.bytes.size,
-                    (const char *)what.bytes.data, (unsigned long long)version.integer);
-        take_change(onlooker, key.bytes, what.bytes, (hlc_time)version.integer);
+    while (change_event_read(&r, &event)) {
+        world_trace(onlooker->world, "onlooker: %.*s %.*s %llx", (int)event.key.size,
+                    (const char *)event.key.data, (int)event.name.size,
+                    (const char *)event.name.data, (unsigned long long)event.version.hlc);
+        take_change(onlooker, event.key, event.name, event.version.hlc);
     }
     buf_clear(&onlooker->position);
     feed_print_position(feed, &onlooker->position);

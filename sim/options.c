@@ -110,6 +110,9 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
     if (prng_chance(&prng, 1, 2)) {
         out->rover_count = (uint32_t)prng_between(&prng, 1, 4);
         out->rover_hash = prng_chance(&prng, 1, 2);
+        if (prng_chance(&prng, 1, 2)) {
+            out->cache_every_us = draw_log_uniform(&prng, SECOND / 50, 2 * SECOND);
+        }
     }
 }
 

@@ -40,6 +40,8 @@
       "between cuts that somebody takes to copy a shard; 0 = none")                                \
     X(uint64_t, onlooker_every_us, "onlooker_every_us", 0, 3600000000, 0,                          \
       "between looks at what has changed; 0 = nobody watches keys")                                \
+    X(uint64_t, cache_every_us, "cache_every_us", 0, 3600000000, 0,                                \
+      "the same in the rovers' keyspace")                                                          \
     X(uint32_t, changes_size, "changes_size", 0, 1073741824, 0,                                    \
       "bytes of changes that a node remembers; 0 = as the product")                                \
     X(uint32_t, client_count, "clients", 1, CLIENTS_MAX, 1, "")                                    \

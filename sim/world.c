@@ -477,6 +477,7 @@ static void happen(struct world *world, struct event *event)
     case EVENT_ROVER_TIMEOUT: rover_timeout(&world->rovers[event->a], event); break;
     case EVENT_STEWARD: steward_wake(world); break;
     case EVENT_COPIER: copier_wake(&world->copier); break;
+    case EVENT_CACHE: cache_wake(&world->cache); break;
     case EVENT_ONLOOKER: onlooker_wake(&world->onlooker); break;
     case EVENT_FAULT: faults_happen(world, event); break;
     case EVENT_FAULT_END: faults_end(world, event); break;
@@ -550,6 +551,7 @@ struct world *world_new(const struct sim_options *options)
     map_book_init(&world->maps, &world->violation);
     steward_init(world);
     copier_init(&world->copier, world);
+    cache_init(&world->cache, world);
     onlooker_init(&world->onlooker, world);
     world->operations_left = options->operation_count;
     world->history = history_new();
@@ -595,6 +597,7 @@ void world_free(struct world *world)
         host_deinit(&world->hosts[id]);
     }
     copier_deinit(&world->copier);
+    cache_deinit(&world->cache);
     onlooker_deinit(&world->onlooker);
     for (size_t i = 0; i < world->local_read_count; i++) {
         heap_free(world->local_reads[i].data);

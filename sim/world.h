@@ -14,6 +14,7 @@
 #ifndef Q_SIM_WORLD_H
 #define Q_SIM_WORLD_H
 
+#include "sim/cache.h"
 #include "sim/check/checks.h"
 #include "sim/check/history.h"
 #include "sim/check/maps.h"
@@ -138,6 +139,7 @@ struct world {
     struct steward steward;
     struct copier copier;
     struct onlooker onlooker;
+    struct cache cache;
     struct violation violation;
     uint64_t undecided; /* Keys whose linearizability took too long to judge. */
     uint64_t hash;      /* Of every step so far. */

@@ -268,6 +268,8 @@
     X(MACHINE_FIELDS_PAGE, "HSCAN or SSCAN stops before the last field")                           \
     X(CHANGES_FORGOTTEN, "the oldest changes are forgotten, for want of room")                     \
     X(CHANGES_TOO_OLD, "a watcher comes for changes that are forgotten")                           \
+    X(CHANGES_SOURCE_ASKED, "changes are asked of the copy on another node that a position names") \
+    X(CHANGES_SOURCE_GONE, "another copy answers a watcher than its position names")               \
     X(ACKNOWLEDGED_WAITS, "WAIT waits for more replicas than a write needs")                       \
     X(SCAN_STOPS, "SCAN ends before all keys were visited")                                        \
     X(RESCUE_WHOLE, "a group keeps its majority when most disks are lost for ever")                \

@@ -244,6 +244,8 @@
     X(TOKENFLOOR, unit_core_leaderless_token, "the floor of a token is not looked at")             \
     X(TOKENFOLD, unit_core_leaderless_random, "what does not fit into a token is forgotten")       \
     X(CHANGELOST, sim, "changes of some entries are not remembered for watchers")                  \
+    X(FEEDREPAIR, sim, "what comes to a copy by read repair or transfer is not told to watchers")  \
+    X(FEEDSWITCH, sim, "a feed goes on at another copy without saying that it has missed changes") \
     X(TOKENMAP, unit_core_leaderless_read_round,                                                   \
       "a token from a newer map is judged by an older one")                                        \
     X(VERSIONBLIND, sim, "a write is done though its key has another version than it asks for")    \

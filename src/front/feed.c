@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/reply.h"
+#include "base/plant.h"
 
 #include <stdio.h>
 
@@ -42,8 +42,9 @@ static void follow_map(struct feed *feed)
         }
         const group_id group = map->shards[i].group;
         const struct feed_place *place = find_place(feed->places, feed->place_count, group);
-        places[count++] = (struct feed_place){
-            .group = group, .next = place != NULL ? place->next : feed->place_count > 0};
+        places[count++] = place != NULL
+                              ? *place
+                              : (struct feed_place){.group = group, .next = feed->place_count > 0};
         known += place != NULL;
     }
     feed->has_missed |= known < feed->place_count;
@@ -52,22 +53,38 @@ static void follow_map(struct feed *feed)
     feed->place_count = count;
 }
 
-/* Reads a number and the byte behind it, if there is one. */
-static bool take_number(struct reader *r, uint8_t end, uint64_t *out_number)
+static bool take_byte(struct reader *r, uint8_t byte)
+{
+    return reader_left(r) > 0 && *r->at == byte && read_u8(r) == byte;
+}
+
+/* From 1 to `max`. */
+static bool take_number(struct reader *r, uint64_t max, uint64_t *out_number)
 {
     *out_number = 0;
-    size_t digits = 0;
-    for (; reader_left(r) > 0 && *r->at != end; digits++) {
-        const uint8_t c = read_u8(r);
-        if (c < '0' || c > '9' || digits == 18) {
-            return false;
-        }
-        *out_number = *out_number * 10 + (c - '0');
+    for (size_t digits = 0; digits < 18 && reader_left(r) > 0 && *r->at >= '0' && *r->at <= '9';
+         digits++) {
+        *out_number = *out_number * 10 + (uint64_t)(read_u8(r) - '0');
     }
-    if (reader_left(r) > 0) {
-        (void)read_u8(r);
+    return *out_number >= 1 && *out_number <= max;
+}
+
+static bool take_place(struct reader *r, struct feed_place *out_place)
+{
+    uint64_t group = 0;
+    uint64_t next = 0;
+    uint64_t node = 0;
+    uint64_t epoch = 0;
+    if (!take_number(r, UINT32_MAX, &group) || !take_byte(r, ':') ||
+        !take_number(r, INT64_MAX, &next)) {
+        return false;
     }
-    return digits > 0;
+    if (take_byte(r, '@') && !(take_number(r, UINT32_MAX, &node) && take_byte(r, '.') &&
+                               take_number(r, CHANGE_EPOCH_MAX, &epoch))) {
+        return false;
+    }
+    *out_place = (struct feed_place){(group_id)group, next, {(node_id)node, epoch}};
+    return reader_left(r) == 0 || take_byte(r, ',');
 }
 
 static bool take_places(struct feed *feed, struct bytes text)
@@ -75,18 +92,15 @@ static bool take_places(struct feed *feed, struct bytes text)
     struct reader r = reader_of(text);
     size_t capacity = 0;
     while (reader_left(&r) > 0) {
-        uint64_t group = 0;
-        uint64_t next = 0;
-        if (!take_number(&r, ':', &group) || !take_number(&r, ',', &next) || group > UINT32_MAX ||
-            next == 0 || feed->place_count == SHARDS_MAX) {
+        struct feed_place place;
+        if (!take_place(&r, &place) || feed->place_count == SHARDS_MAX) {
             return false;
         }
         if (feed->place_count == capacity) {
             capacity = capacity == 0 ? 16 : capacity * 2;
             feed->places = heap_realloc(feed->places, capacity * sizeof *feed->places);
         }
-        feed->places[feed->place_count++] =
-            (struct feed_place){.group = (group_id)group, .next = next};
+        feed->places[feed->place_count++] = place;
     }
     return feed->place_count > 0;
 }
@@ -115,6 +129,10 @@ void feed_print_position(const struct feed *feed, struct buf *out)
     for (size_t i = 0; i < feed->place_count; i++) {
         buf_append_format(out, "%s%u:%llu", i > 0 ? "," : "", feed->places[i].group,
                           (unsigned long long)feed->places[i].next);
+        const struct change_source source = feed->places[i].source;
+        if (source.node != NODE_NONE) {
+            buf_append_format(out, "@%u.%llu", source.node, (unsigned long long)source.epoch);
+        }
     }
 }
 
@@ -150,28 +168,28 @@ static void finish(struct feed *feed, struct bytes error)
 /* A shard's answer. False: it ended the feed. */
 static bool take_answer(struct feed *feed)
 {
-    struct reader r = reader_of(buf_bytes(&feed->answer));
-    struct reply_item head;
-    struct reply_item next;
-    struct reply_item first;
-    if (!reply_read(&r, &head) || head.kind != REPLY_ARRAY || !reply_read(&r, &next) ||
-        !reply_read(&r, &first)) {
+    struct change_page page;
+    struct bytes error;
+    if (!change_page_read(buf_bytes(&feed->answer), &page, &error)) {
         if (!feed->asks_leader) {
             feed->asks_leader = true; /* Which may make it wait, and so it is no loop. */
             return true;
         }
-        finish(feed, head.bytes);
+        finish(feed, error);
         return false;
     }
     feed->asks_leader = false;
     struct feed_place *place = &feed->places[feed->at];
-    if (place->next != 0 && place->next < (uint64_t)first.integer) {
+    if (place->next != 0 && !change_source_is_same(place->source, page.source)) {
+        feed->has_missed |= !Q_PLANT(FEEDSWITCH);
+    } else if (place->next != 0 && place->next < page.first) {
         feed->has_missed = true;
-        next.integer = first.integer;
+        page.next = page.first;
     }
-    place->next = (uint64_t)next.integer;
-    feed->found_count += ((size_t)head.integer - 2) / 3;
-    buf_append(&feed->found, bytes_of(r.at, reader_left(&r)));
+    place->next = page.next;
+    place->source = page.source;
+    feed->found_count += page.count;
+    buf_append(&feed->found, page.events);
     feed->at++;
     return true;
 }
@@ -181,7 +199,9 @@ static void on_answer(struct node_request *request, struct bytes reply);
 static void ask(struct feed *feed)
 {
     const struct feed_place *place = &feed->places[feed->at];
-    const struct bytes prefix = buf_bytes(&feed->prefix);
+    uint8_t source[CHANGE_SOURCE_SIZE];
+    const struct bytes args[] = {buf_bytes(&feed->prefix),
+                                 change_source_encode(place->source, source)};
     feed->request = (struct node_request){
         .request = {.op = OP_CHANGES,
                     .level = feed->asks_leader     ? LEVEL_LINEARIZABLE
@@ -190,8 +210,8 @@ static void ask(struct feed *feed)
                     .keyspace = feed->keyspace,
                     .a = (int64_t)place->next,
                     .b = (int64_t)(feed->count_max - feed->found_count),
-                    .args = &prefix,
-                    .arg_count = 1},
+                    .args = args,
+                    .arg_count = 2},
         .only_group = place->group,
         .token = feed->token,
         .done = on_answer,

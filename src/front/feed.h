@@ -5,13 +5,17 @@
  *
  *     <cluster, 8 hex digits>/<group>:<entry>,<group>:<entry>...
  *
- * and good at every node. What is read is bounded by `count_max`, and what waits is the feed
+ * and good at every node. In a leaderless keyspace the numbers are those of one copy of the shard,
+ * which is named behind each: @<node>.<epoch>.
+ *
+ * What is read is bounded by `count_max`, and what waits is the feed
  * alone: any number of them cost one request for each shard and node (feed_hub.c).
  */
 #ifndef Q_FRONT_FEED_H
 #define Q_FRONT_FEED_H
 
 #include "front/session.h"
+#include "node/change_page.h"
 
 /* Most changes of one answer, and longest wait. */
 #define FEED_COUNT_MAX     10000
@@ -21,6 +25,7 @@
 struct feed_place {
     group_id group;
     uint64_t next; /* Entry to go on from; 0 = from now on. */
+    struct change_source source;
 };
 
 struct feed {
@@ -36,9 +41,9 @@ struct feed {
     void (*done)(struct feed *feed, struct bytes error);
     void *owner;
     /* Out. */
-    struct buf found; /* Owned: key, name of the change, version; as node/reply.h has them. */
+    struct buf found; /* Owned: for change_event_read. */
     size_t found_count;
-    bool has_missed; /* Changes that nobody remembers came before these. */
+    bool has_missed; /* Changes that cannot be told may have come before these. */
 
     /* Private. */
     struct buf prefix;         /* Owned. */

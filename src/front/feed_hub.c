@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "front/feed.h"
-#include "node/reply.h"
 
 /* How long one request may wait; feeds end when their time is up, to that precision. */
 #define POLL_MS 500
@@ -22,17 +21,18 @@ struct feed_hub {
     bool looks_again;    /* ... has it look again. */
 };
 
-/* Of one shard. */
+/* Of one shard, and one source of it. */
 struct poll {
     struct list link;
     struct feed_hub *hub;
     group_id group;
+    struct change_source source;
     uint64_t next; /* There is nothing yet from that entry on; 0 = nobody knows. */
     uint64_t from; /* That it was asked for last. */
     struct node_request request;
     bool is_asked;
     bool asks_leader; /* The replica here would not answer. */
-    bool is_gone;     /* The keyspace has other shards now. */
+    bool is_gone;     /* The keyspace has other shards now, or the source is no more. */
 };
 
 static struct feed *feed_at(struct list *link)
@@ -66,17 +66,32 @@ static struct feed_hub *find_hub(struct front *front, keyspace_id keyspace)
     return hub;
 }
 
-static struct poll *find_poll(struct feed_hub *hub, group_id group)
+static bool is_for(const struct poll *poll, const struct feed_place *place)
+{
+    return poll->group == place->group && change_source_is_same(poll->source, place->source);
+}
+
+/* NULL when there is none. */
+static struct poll *find_poll(struct feed_hub *hub, const struct feed_place *place)
 {
     for (struct list *at = hub->polls.next; at != &hub->polls; at = at->next) {
-        if (poll_at(at)->group == group) {
+        if (is_for(poll_at(at), place) && !poll_at(at)->is_gone) {
             return poll_at(at);
         }
     }
-    struct poll *poll = heap_alloc(sizeof *poll);
-    poll->hub = hub;
-    poll->group = group;
-    list_append(&hub->polls, &poll->link);
+    return NULL;
+}
+
+static struct poll *need_poll(struct feed_hub *hub, const struct feed_place *place)
+{
+    struct poll *poll = find_poll(hub, place);
+    if (poll == NULL) {
+        poll = heap_alloc(sizeof *poll);
+        poll->hub = hub;
+        poll->group = place->group;
+        poll->source = place->source;
+        list_append(&hub->polls, &poll->link);
+    }
     return poll;
 }
 
@@ -87,7 +102,7 @@ static struct poll *find_poll(struct feed_hub *hub, group_id group)
 static bool is_behind(struct feed_hub *hub, const struct feed *feed)
 {
     for (size_t i = 0; i < feed->place_count && feed->woken != hub->answers; i++) {
-        if (feed->places[i].next < find_poll(hub, feed->places[i].group)->next) {
+        if (feed->places[i].next < need_poll(hub, &feed->places[i])->next) {
             return true;
         }
     }
@@ -134,7 +149,7 @@ static uint64_t first_place(const struct poll *poll)
     for (struct list *at = end->next; at != end; at = at->next) {
         const struct feed *feed = feed_at(at);
         for (size_t i = 0; i < feed->place_count; i++) {
-            if (feed->places[i].group == poll->group && feed->places[i].next < least) {
+            if (is_for(poll, &feed->places[i]) && feed->places[i].next < least) {
                 least = feed->places[i].next;
             }
         }
@@ -144,7 +159,8 @@ static uint64_t first_place(const struct poll *poll)
 
 static void ask(struct poll *poll)
 {
-    static const struct bytes all = {0};
+    uint8_t source[CHANGE_SOURCE_SIZE];
+    const struct bytes args[] = {bytes_of(NULL, 0), change_source_encode(poll->source, source)};
     poll->is_asked = true;
     poll->from = poll->next > 0 ? poll->next : first_place(poll);
     poll->request = (struct node_request){
@@ -153,8 +169,8 @@ static void ask(struct poll *poll)
                     .keyspace = poll->hub->keyspace,
                     .a = (int64_t)poll->from,
                     .b = CHANGES_WAIT,
-                    .args = &all,
-                    .arg_count = 1},
+                    .args = args,
+                    .arg_count = 2},
         .only_group = poll->group,
         .timeout_ms = POLL_MS,
         .done = on_answer,
@@ -163,12 +179,17 @@ static void ask(struct poll *poll)
     node_submit(poll->hub->front->node, &poll->request);
 }
 
-/* Asks again for those who still wait, and ends when nobody does. */
+/* Lets go of polls that are gone, and ends when nobody waits. */
 static void settle(struct feed_hub *hub)
 {
     bool is_idle = true;
-    for (struct list *at = hub->polls.next; at != &hub->polls; at = at->next) {
+    for (struct list *at = hub->polls.next, *next = at->next; at != &hub->polls;
+         at = next, next = at->next) {
         is_idle = is_idle && !poll_at(at)->is_asked;
+        if (poll_at(at)->is_gone) {
+            list_remove(at);
+            heap_free(poll_at(at));
+        }
     }
     if (!is_idle || !list_is_empty(&hub->waiting)) {
         return;
@@ -214,11 +235,9 @@ static bool begins_with(struct bytes key, struct bytes prefix)
 /* Whether any of the changes in an answer is about the feed's keys. */
 static bool is_about(const struct feed *feed, struct reader changes)
 {
-    struct reply_item key;
-    struct reply_item rest;
-    while (reply_read(&changes, &key) && reply_read(&changes, &rest) &&
-           reply_read(&changes, &rest)) {
-        if (begins_with(key.bytes, buf_bytes(&feed->prefix))) {
+    struct change_event event;
+    while (change_event_read(&changes, &event)) {
+        if (begins_with(event.key, buf_bytes(&feed->prefix))) {
             return true;
         }
     }
@@ -234,7 +253,7 @@ static void tell(struct poll *poll, bool is_whole, struct reader changes)
         struct feed *feed = feed_at(at);
         for (size_t i = 0; i < feed->place_count; i++) {
             struct feed_place *place = &feed->places[i];
-            if (place->group != poll->group || place->next >= poll->next) {
+            if (!is_for(poll, place) || place->next >= poll->next) {
                 continue;
             }
             if (is_whole && place->next >= poll->from && !is_about(feed, changes)) {
@@ -256,28 +275,28 @@ static void wake_all(struct feed_hub *hub)
 static void on_answer(struct node_request *request, struct bytes reply)
 {
     struct poll *poll = request->owner;
-    struct reader r = reader_of(reply);
-    struct reply_item next;
-    struct reply_item first;
-    const bool is_error = reply_read(&r, &next) && next.kind == REPLY_ERROR;
-    poll->is_gone =
-        is_error && cluster_map_shard(node_map(poll->hub->front->node), poll->group) == NULL;
+    struct change_page page = {0};
+    struct bytes error = {0};
+    const bool is_error = !change_page_read(reply, &page, &error);
+    poll->is_gone = is_error
+                        ? cluster_map_shard(node_map(poll->hub->front->node), poll->group) == NULL
+                        : page.next != 0 && !change_source_is_same(page.source, poll->source);
     if (poll->is_gone) {
         wake_all(poll->hub); /* They have to look for the new ones. */
     } else if (is_error && poll->asks_leader) {
         buf_clear(&poll->hub->error);
-        buf_append(&poll->hub->error, next.bytes);
+        buf_append(&poll->hub->error, error);
     }
     poll->asks_leader = is_error && !poll->asks_leader;
     poll->is_asked = false;
     poll->hub->answers++;
-    if (!is_error && reply_read(&r, &next) && reply_read(&r, &first)) {
+    if (!is_error && !poll->is_gone) {
         /* What is forgotten is passed over: who was before it is told when he asks. */
-        const bool is_whole = (uint64_t)first.integer <= poll->from;
-        const uint64_t reached = (uint64_t)(is_whole ? next.integer : first.integer);
+        const bool is_whole = page.first <= poll->from;
+        const uint64_t reached = is_whole ? page.next : page.first;
         if (reached > poll->next) {
             poll->next = reached;
-            tell(poll, is_whole, r);
+            tell(poll, is_whole, reader_of(page.events));
         }
     }
     look(poll->hub);
@@ -289,8 +308,8 @@ bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *plac
     for (struct list *at = hubs->next; at != NULL && at != hubs; at = at->next) {
         struct feed_hub *hub = LIST_ITEM(at, struct feed_hub, link);
         if (hub->keyspace == feed->keyspace) {
-            const struct poll *poll = find_poll(hub, place->group);
-            return poll->is_asked && poll->next > 0 && place->next >= poll->next;
+            const struct poll *poll = find_poll(hub, place);
+            return poll != NULL && poll->is_asked && poll->next > 0 && place->next >= poll->next;
         }
     }
     return false;
@@ -300,7 +319,7 @@ void feed_hub_wait(struct feed *feed)
 {
     struct feed_hub *hub = find_hub(feed->front, feed->keyspace);
     for (size_t i = 0; i < feed->place_count; i++) {
-        (void)find_poll(hub, feed->places[i].group);
+        (void)need_poll(hub, &feed->places[i]);
     }
     list_append(&hub->waiting, &feed->link);
     feed->has_news = is_behind(hub, feed);

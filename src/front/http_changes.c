@@ -4,11 +4,11 @@
 #include "front/acl/http_access.h"
 #include "front/feed.h"
 #include "front/http_answer.h"
+#include "front/http_causal.h"
 #include "front/http_options.h"
 #include "front/http_refusal.h"
 #include "front/http_value.h"
 #include "front/version_text.h"
-#include "node/reply.h"
 
 #define STREAM_TYPE "text/event-stream"
 /* How long a browser waits before it asks for more. */
@@ -33,18 +33,16 @@ static void abandon(struct http_errand *errand)
 /* The next change as an object; false at the end. */
 static bool print_change(struct reader *r, struct buf *out)
 {
-    struct reply_item key;
-    struct reply_item change;
-    struct reply_item version;
+    struct change_event event;
     char text[VERSION_TEXT_SIZE];
-    if (!reply_read(r, &key) || !reply_read(r, &change) || !reply_read(r, &version)) {
+    if (!change_event_read(r, &event)) {
         return false;
     }
-    version_print((struct dot){.hlc = (hlc_time)version.integer, .origin = ORIGIN_RAFT}, text);
+    version_print(event.version, text);
     buf_append_text(out, "{\"key\":");
-    http_key_print(out, key.bytes);
+    http_key_print(out, event.key);
     buf_append_text(out, ",\"change\":\"");
-    buf_append(out, change.bytes);
+    buf_append(out, event.name);
     buf_append_format(out, "\",\"version\":\"%s\"}", text);
     return true;
 }
@@ -88,6 +86,9 @@ static void on_done(struct feed *feed, struct bytes error)
     if (error.size > 0) {
         http_refuse(http, error);
     } else {
+        const struct node_request read = {
+            .request = {.level = LEVEL_CAUSAL, .keyspace = feed->keyspace}, .token = feed->token};
+        http_causal_tell(http, &read);
         feed_print_position(feed, &position);
         (changes->is_stream ? print_events : print_page)(changes, buf_bytes(&position), &body);
         http_answer_as(http, 200, changes->is_stream ? STREAM_TYPE : "application/json",
@@ -131,11 +132,13 @@ static bool begin(struct changes *changes, const struct cluster_keyspace *keyspa
     struct buf prefix = {0};
     struct buf position = {0};
     bool is_begun = false;
-    if (keyspace->engine != CLUSTER_ENGINE_RAFT) {
-        http_answer_error(http, 400, "needs_raft",
-                          "changes can be watched in raft keyspaces: they need an order of writes",
-                          bytes_of_text(keyspace->name.text));
-    } else if (!take_query(changes, &prefix, &position)) {
+    if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        if (!http_causal_take(http, keyspace, LEVEL_CAUSAL)) {
+            return false;
+        }
+        changes->feed.token = http->token;
+    }
+    if (!take_query(changes, &prefix, &position)) {
         http_answer_error(http, 400, "bad_query",
                           "prefix and from are texts, wait is up to 60000 ms, limit 1 to 10000",
                           http->request.query);

@@ -16,7 +16,6 @@
 #include "front/feed.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 
@@ -140,12 +139,10 @@ static void on_done(struct feed *feed, struct bytes error)
         return;
     }
     struct reader r = reader_of(buf_bytes(&feed->found));
-    struct reply_item key;
-    struct reply_item change;
-    struct reply_item version;
-    while (reply_read(&r, &key) && reply_read(&r, &change) && reply_read(&r, &version)) {
-        publish(followed, "keyspace", key.bytes, change.bytes);
-        publish(followed, "keyevent", change.bytes, key.bytes);
+    struct change_event event;
+    while (change_event_read(&r, &event)) {
+        publish(followed, "keyspace", event.key, event.name);
+        publish(followed, "keyevent", event.name, event.key);
     }
     const bool has_news = feed->found_count > 0;
     go_on(followed);
@@ -205,7 +202,7 @@ static bool keyspace_of(struct call *call,
         return false;
     }
     *out = node_keyspace_by_number(node, (uint16_t)number);
-    return *out != NULL && (*out)->engine == CLUSTER_ENGINE_RAFT;
+    return *out != NULL;
 }
 
 static struct followed *follow(struct call *call, const struct cluster_keyspace *keyspace)
@@ -373,7 +370,7 @@ static void subscribe(struct call *call, bool is_pattern)
             if (followed == NULL) {
                 resp_print_error_format(
                     call->out, "ERR",
-                    "there are messages about changes in raft keyspaces only: "
+                    "there are messages about changes of keys only: "
                     "__keyspace@<number>__:<key> and __keyevent@<number>__:<change>, at most %d",
                     SUBSCRIPTIONS_MAX);
                 return;

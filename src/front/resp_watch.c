@@ -5,7 +5,6 @@
 #include "front/resp_errand.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/reply.h"
 
 struct feed_errand {
     struct resp_errand base;
@@ -19,7 +18,7 @@ static void abandon(struct resp_errand *base)
     heap_free(errand);
 }
 
-/* [position, [[key, change, version] ...], 1 when changes before these are forgotten] */
+/* [position, [[key, change, version] ...], 1 when changes were missed] */
 static void on_done(struct feed *feed, struct bytes error)
 {
     struct feed_errand *errand = feed->owner;
@@ -29,18 +28,16 @@ static void on_done(struct feed *feed, struct bytes error)
     } else {
         struct buf position = {0};
         struct reader r = reader_of(buf_bytes(&feed->found));
-        struct reply_item item;
+        struct change_event event;
         feed_print_position(feed, &position);
         resp_print_array(&out, 3);
         resp_print_bulk(&out, buf_bytes(&position));
         resp_print_array(&out, feed->found_count);
-        while (reply_read(&r, &item)) {
+        while (change_event_read(&r, &event)) {
             resp_print_array(&out, 3);
-            resp_print_bulk(&out, item.bytes);
-            (void)reply_read(&r, &item);
-            resp_print_bulk(&out, item.bytes);
-            (void)reply_read(&r, &item);
-            resp_print_integer(&out, item.integer);
+            resp_print_bulk(&out, event.key);
+            resp_print_bulk(&out, event.name);
+            resp_print_integer(&out, (int64_t)event.version.hlc);
         }
         resp_print_integer(&out, feed->has_missed);
         buf_deinit(&position);
@@ -104,16 +101,11 @@ struct resp_errand *start_q_watch(struct call *call)
         heap_free(errand);
         return NULL;
     }
-    if (call->keyspace->engine != CLUSTER_ENGINE_RAFT) {
-        resp_print_error_format(call->out, "ERR",
-                                "changes can be watched in raft keyspaces: they need an order of "
-                                "writes");
-    } else if (!feed_init(&errand->feed, call->args[1], position)) {
+    if (!feed_init(&errand->feed, call->args[1], position)) {
         resp_print_error_format(call->out, "ERR",
                                 "that is no position of this cluster: Q.WATCH returns one");
-    } else {
-        return &errand->base;
+        heap_free(errand);
+        return NULL;
     }
-    heap_free(errand);
-    return NULL;
+    return &errand->base;
 }

@@ -5,15 +5,14 @@
 #include "base/os/heap.h"
 #include "base/plant.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 /* A block is full then. Small ones, because the oldest is forgotten as a whole. */
 #define BLOCK_SIZE ((size_t)32 * 1024)
 /* What a block takes besides its records. */
 #define BLOCK_OVERHEAD sizeof(struct change_block)
 
-/* Records: index u64 | version u64 | op u8 | is gone u8 | key size u16 | key. */
-#define RECORD_HEAD_SIZE 20
+/* Records: index u64 | hlc u64 | origin u32 | op u8 | is gone u8 | key size u16 | key. */
+#define RECORD_HEAD_SIZE 24
 
 struct change_block {
     struct list link;       /* In changes->blocks. */
@@ -22,14 +21,6 @@ struct change_block {
     raft_index first_index; /* Of its first record. */
     struct buf records;
     size_t counted; /* Its part of the node's bytes. */
-};
-
-struct change {
-    raft_index index;
-    hlc_time version;
-    enum op op;
-    bool is_gone;
-    struct bytes key;
 };
 
 static struct change_block *block_at(struct list *link)
@@ -64,9 +55,9 @@ static void begin_anew(struct change_memory *memory, struct changes *changes, ra
     changes->last = first - 1;
 }
 
-void changes_free(struct replica *replica)
+void changes_clear(struct node *node, struct changes *changes)
 {
-    begin_anew(&replica->node->change_memory, &replica->changes, 1);
+    begin_anew(&node->change_memory, changes, 1);
 }
 
 /* The oldest of the node goes, but for the one that is being written. */
@@ -102,15 +93,15 @@ static struct change_block *block_for(struct change_memory *memory,
     return block;
 }
 
-static void add(struct replica *replica, raft_index index, const struct change *change)
+static void add(struct change_memory *memory, struct changes *changes, const struct change *change)
 {
-    struct change_memory *memory = &replica->node->change_memory;
-    struct change_block *block = block_for(memory, &replica->changes, index);
-    replica->changes.last = index;
+    struct change_block *block = block_for(memory, changes, change->index);
+    changes->last = change->index;
     const size_t size = RECORD_HEAD_SIZE + change->key.size;
     struct writer w = writer_of(buf_reserve(&block->records, size), size);
-    write_u64(&w, index);
-    write_u64(&w, change->version);
+    write_u64(&w, change->index);
+    write_u64(&w, change->version.hlc);
+    write_u32(&w, change->version.origin);
     write_u8(&w, (uint8_t)change->op);
     write_u8(&w, change->is_gone);
     write_u16(&w, (uint16_t)change->key.size);
@@ -120,6 +111,13 @@ static void add(struct replica *replica, raft_index index, const struct change *
     memory->bytes -= block->counted;
     block->counted = BLOCK_OVERHEAD + block->records.capacity;
     memory->bytes += block->counted;
+}
+
+void changes_add(struct node *node, struct changes *changes, const struct change *change)
+{
+    Q_CHECK(change->index == changes->last + 1);
+    add(&node->change_memory, changes, change);
+    keep_within_limit(&node->change_memory);
 }
 
 void changes_note(struct replica *replica, raft_index index)
@@ -132,12 +130,13 @@ void changes_note(struct replica *replica, raft_index index)
     struct machine_change written;
     size_t at = 0;
     while (machine_next_change(&replica->machine, &at, &written)) {
-        const struct change change = {.version = replica->machine.entry_hlc,
+        const struct change change = {.index = index,
+                                      .version = {replica->machine.entry_hlc, ORIGIN_RAFT},
                                       .op = written.op,
                                       .is_gone = written.is_gone,
                                       .key = written.key};
         if (!Q_PLANT(CHANGELOST) || index % 16 != 0) {
-            add(replica, index, &change);
+            add(&replica->node->change_memory, changes, &change);
         }
     }
     changes->last = index;
@@ -181,7 +180,8 @@ static bool next_record(struct reader *r, struct change *out_change)
         return false;
     }
     out_change->index = read_u64(r);
-    out_change->version = read_u64(r);
+    out_change->version.hlc = read_u64(r);
+    out_change->version.origin = read_u32(r);
     out_change->op = (enum op)read_u8(r);
     out_change->is_gone = read_u8(r) != 0;
     out_change->key = read_bytes(r, read_u16(r));
@@ -220,9 +220,9 @@ static bool take_block(const struct change_block *block,
             return false;
         }
         if (begins_with(change.key, prefix)) {
-            reply_bulk(&page->records, change.key);
-            reply_bulk(&page->records, bytes_of_text(change_name(change.op, change.is_gone)));
-            reply_integer(&page->records, (int64_t)change.version);
+            const struct change_event event = {
+                change.key, bytes_of_text(change_name(change.op, change.is_gone)), change.version};
+            change_event_print(&event, &page->records);
             page->count++;
         }
         page->next = change.index + 1;
@@ -246,51 +246,73 @@ static void fill_page(const struct changes *changes,
     page->next = changes->last + 1;
 }
 
-static void answer(struct node *node,
-                   struct node_request *request,
-                   raft_index first,
-                   const struct page *page)
+static void answer(struct node *node, struct node_request *request, const struct change_page *page)
 {
     struct buf reply = {0};
-    reply_array(&reply, 2 + 3 * page->count);
-    reply_integer(&reply, (int64_t)page->next);
-    reply_integer(&reply, (int64_t)first);
-    buf_append(&reply, buf_bytes(&page->records));
+    change_page_print(page, &reply);
     request_finish(node, request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
-void changes_answer_nothing(struct node *node, struct node_request *request)
+/* Who hears of a write and then reads the key must find it, whichever copy answers. */
+static void depend_on(const struct node *node, struct node_request *request, struct bytes events)
 {
-    const struct page nothing = {0};
-    answer(node, request, 0, &nothing);
+    struct token told = {.map_version = node->view.map->version};
+    struct reader r = reader_of(events);
+    struct change_event event;
+    while (change_event_read(&r, &event)) {
+        token_need(&told, request->group, event.version);
+    }
+    token_settle(&told, node->copies.stable.time);
+    token_merge(request->token, &told);
 }
 
 void changes_read(struct replica *replica,
                   struct node_request *request,
                   const struct request *asked)
 {
-    struct node *node = replica->node;
     struct changes *changes = &replica->changes;
     const raft_index applied = replica->machine.meta.applied_index;
     if (changes->last != applied) {
-        begin_anew(&node->change_memory, changes, applied + 1);
+        begin_anew(&replica->node->change_memory, changes, applied + 1);
     }
-    const raft_index from = asked->a > 0 ? (raft_index)asked->a : applied + 1;
-    if (asked->a > 0 && from > applied && asked->b == CHANGES_WAIT) {
+    if ((raft_index)asked->a > applied && asked->b == CHANGES_WAIT) {
         /* Also when another replica was further: this one will get there. */
         request->due_ms = 0;
         request->state = REQUEST_DUE;
         list_append(&replica->due_reads, &request->link);
         return;
     }
+    changes_answer(replica->node, changes, request, asked);
+}
+
+void changes_answer(struct node *node,
+                    const struct changes *changes,
+                    struct node_request *request,
+                    const struct request *asked)
+{
+    const raft_index from = asked->a > 0 ? (raft_index)asked->a : changes->last + 1;
     const size_t wanted = asked->b == CHANGES_WAIT ? CHANGES_WAIT_PAGE : (size_t)asked->b;
     struct page page = {.next = from,
                         .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX};
-    if (from >= changes->first && from <= applied) {
+    if (from >= changes->first && from <= changes->last) {
         fill_page(changes, from, asked->args[0], &page);
     }
     Q_MARK_IF(CHANGES_TOO_OLD, from < changes->first);
-    answer(node, request, changes->first, &page);
+    const struct change_page found = {.next = page.next,
+                                      .first = changes->first,
+                                      .source = changes->source,
+                                      .count = page.count,
+                                      .events = buf_bytes(&page.records)};
+    if (request->token != NULL && changes->source.node != NODE_NONE) {
+        depend_on(node, request, found.events);
+    }
+    answer(node, request, &found);
     buf_deinit(&page.records);
+}
+
+void changes_answer_nothing(struct node *node, struct node_request *request)
+{
+    const struct change_page nothing = {0};
+    answer(node, request, &nothing);
 }

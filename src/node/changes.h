@@ -11,12 +11,16 @@
  *
  * A change is seen in what an entry writes, not in what it asks for: conditions that fail change
  * nothing, and keys whose time has come are gone with an entry, too. Values are not kept.
+ *
+ * Copies of leaderless shards use the same memory, with numbers of their own
+ * (leaderless/copy_feed.h).
  */
 #ifndef Q_NODE_CHANGES_H
 #define Q_NODE_CHANGES_H
 
 #include "base/list.h"
 #include "core/raft/raft.h"
+#include "node/change_page.h"
 #include "node/request.h"
 
 struct node;
@@ -30,11 +34,20 @@ struct node_request;
 #define CHANGES_PAGE_SIZE ((size_t)1024 * 1024)
 #define CHANGES_WAIT_PAGE 100 /* In the answer to who has waited. */
 
+struct change {
+    raft_index index; /* Of its entry. */
+    struct dot version;
+    enum op op;
+    bool is_gone;
+    struct bytes key;
+};
+
 /* Of one replica. */
 struct changes {
     struct list blocks; /* Owned: struct change_block, the oldest first. */
     raft_index first;   /* All changes of the entries from here ... */
     raft_index last;    /* ... to here are remembered; before it: none are. */
+    struct change_source source;
 };
 
 /* Of a node. */
@@ -45,7 +58,10 @@ struct change_memory {
 };
 
 void changes_init(struct changes *changes);
-void changes_free(struct replica *replica);
+/* Forgets all; the next entry is the first. */
+void changes_clear(struct node *node, struct changes *changes);
+/* Remembers the only change of entry changes->last + 1. */
+void changes_add(struct node *node, struct changes *changes, const struct change *change);
 /* The machine has just applied the entry, and not committed its batch. */
 void changes_note(struct replica *replica, raft_index index);
 
@@ -55,6 +71,12 @@ void changes_read(struct replica *replica,
                   struct node_request *request,
                   const struct request *asked);
 
+/* Answers at once, with what there is. The request's token gets the writes to a leaderless shard
+ * that it is told of. */
+void changes_answer(struct node *node,
+                    const struct changes *changes,
+                    struct node_request *request,
+                    const struct request *asked);
 /* It has waited for as long as it may: its answer has the entry 0. */
 void changes_answer_nothing(struct node *node, struct node_request *request);
 

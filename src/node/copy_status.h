@@ -4,6 +4,7 @@
 
 #include "core/cluster/map.h"
 #include "core/leaderless/vector.h"
+#include "node/change_page.h"
 
 struct node;
 
@@ -37,6 +38,14 @@ void node_copy_status(const struct node *node, size_t place, struct copy_status 
 uint64_t node_copy_applied(const struct node *node, size_t place, group_id *out_group);
 /* The same for copies in which reads find the same; 0 = there is no copy here. O(n). */
 uint64_t node_copy_hash(struct node *node, group_id group);
+/* The same of one key, whose time to live is taken not to be over; 0 = there is none. False when
+ * the copy here is not that source, has changes from `next` on, or cannot be read. */
+bool node_copy_key_hash(struct node *node,
+                        group_id group,
+                        struct change_source source,
+                        uint64_t next,
+                        struct bytes key,
+                        uint64_t *out_hash);
 /* All copies of a node together. */
 struct copies_summary {
     size_t count;

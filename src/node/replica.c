@@ -673,7 +673,7 @@ void replica_free(struct replica *replica)
     list_remove(&replica->dirty_link);
     list_remove(&replica->saving_link);
     node->log_bytes -= replica->log_bytes_noted;
-    changes_free(replica);
+    changes_clear(replica->node, &replica->changes);
     machine_deinit(&replica->machine);
     heap_free(replica->witnesses);
     heap_free(replica->payloads);

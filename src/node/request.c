@@ -151,7 +151,7 @@ static const struct {
     [OP_SPOP] = {1, 1},         [OP_SRANDMEMBER] = {1, 1}, [OP_INCRBYFLOAT] = {2, 2},
     [OP_SETRANGE] = {2, 2},     [OP_DELETE_IF] = {2, 2},   [OP_RENAME] = {2, 2},
     [OP_LINDEX] = {1, 1},       [OP_LSET] = {2, 2},        [OP_LTRIM] = {1, 1},
-    [OP_MEMORY] = {1, 1},       [OP_CHANGES] = {1, 1},
+    [OP_MEMORY] = {1, 1},       [OP_CHANGES] = {1, 2},
 };
 
 /* Whoever applies a request indexes its arguments by that, and trusts its numbers. */
@@ -318,8 +318,9 @@ const char *request_needs_order(const struct request *request)
     const bool is_fine = op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_EXISTS ||
                          op == OP_STRLEN || op == OP_GETRANGE || op == OP_MGET || op == OP_TYPE ||
                          op == OP_TTL || op == OP_SCAN || op == OP_DBSIZE || op == OP_SLOT_COUNT ||
-                         op == OP_SLOT_KEYS || op == OP_INSPECT || op == OP_INCRBY ||
-                         request_merges_as_set(op) || request_is_about_siblings(op) ||
+                         op == OP_SLOT_KEYS || op == OP_INSPECT || op == OP_CHANGES ||
+                         op == OP_INCRBY || request_merges_as_set(op) ||
+                         request_is_about_siblings(op) ||
                          ((op == OP_MSET || request_merges_as_hash(op)) && request->flags == 0);
     return is_fine ? NULL
                    : "this command needs an order of writes, and so a raft keyspace; a leaderless "

@@ -81,7 +81,7 @@
     X(OP_LSET, 119, true)         /* key value; a = index -> OK */                                 \
     X(OP_LTRIM, 120, true)        /* key; a, b as LRANGE: what stays -> OK */                      \
     X(OP_MEMORY, 121, false)      /* key; a = samples -> bytes it takes, about | nil */            \
-    X(OP_CHANGES, 122, false)     /* prefix; a = entry, 0 = from now, b = most; node/changes.h */  \
+    X(OP_CHANGES, 122, false)     /* prefix [source]; a = from, b = most; node/change_page.h */    \
     X(OP_ACKNOWLEDGED, 123,                                                                        \
       false)                  /* a = wanted -> other replicas that have all; acknowledged.c */     \
     X(OP_HAND_OVER, 70, true) /* A leader's own, see machine/handover.h -> OK */                   \

@@ -306,6 +306,7 @@ static struct copy *copy_new(struct node *node, group_id group)
     list_init(&copy->log_link);
     list_init(&copy->news_link);
     list_init(&copy->held);
+    copy_feed_init(copy);
     return copy;
 }
 
@@ -389,6 +390,7 @@ void copy_free(struct copy *copy)
     successor_stop(copy);
     scrub_leave(copy);
     copy_drop_held(copy);
+    copy_feed_deinit(copy);
     if (route != NULL && route->copy == copy) {
         route->copy = NULL;
         node->copies.count--;
@@ -489,7 +491,9 @@ static void push_news(struct node *node)
     struct list *link = list_first(&node->copies.news);
     while (link != NULL) {
         list_remove(link);
-        copy_push(LIST_ITEM(link, struct copy, news_link));
+        struct copy *copy = LIST_ITEM(link, struct copy, news_link);
+        copy_push(copy);
+        copy_feed_wake(copy);
         link = list_first(&node->copies.news);
     }
 }

@@ -29,6 +29,7 @@
 #include "core/leaderless/leaderless.h"
 #include "core/leaderless/message.h"
 #include "core/leaderless/stable.h"
+#include "node/leaderless/copy_feed.h"
 #include "node/leaderless/parting.h"
 #include "node/leaderless/scrub.h"
 #include "node/machine/machine.h"
@@ -125,6 +126,7 @@ struct copy {
     raft_index merged_until; /* The last entry whose value merges with others. */
     struct parting parting;
     struct copy_checks checks;
+    struct copy_feed feed;
 };
 
 /* The node's part. */
@@ -266,7 +268,7 @@ struct buf *copy_send(struct node *node,
                       size_t tail_size);
 void copy_append_record(struct buf *out, struct bytes record);
 void copies_flush(struct node *node);
-/* Peers may lack something: they are sent it in this turn. */
+/* Peers and watchers may lack something: they are sent it in this turn. */
 void copy_touch(struct copy *copy);
 /* Streams to each peer what it lacks. */
 void copy_push(struct copy *copy);

@@ -253,6 +253,9 @@ static int store(struct copy *copy, struct copy_entry *entry)
                          !vector_covers(copy_had(copy), record.version.dot);
     if (replaces) {
         stored_write(&copy->machine, &record, &before.record);
+        if (entry->kind != COPY_REPAIR || !Q_PLANT(FEEDREPAIR)) {
+            copy_feed_note(copy, &current, &record, &record.version);
+        }
     } else if (is_news && current.dot.origin == copy->core.self && copy->node->booted) {
         conflicts_look(copy->node, copy->group, &before.record, &record);
     }

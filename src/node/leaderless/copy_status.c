@@ -144,3 +144,23 @@ uint64_t node_stable_ms(const struct node *node)
 {
     return hlc_to_ms(node->copies.stable.time);
 }
+
+bool node_copy_key_hash(struct node *node,
+                        group_id group,
+                        struct change_source source,
+                        uint64_t next,
+                        struct bytes key,
+                        uint64_t *out_hash)
+{
+    struct copy *copy = node_copy(node, group);
+    struct stored_version stored;
+    if (copy == NULL || node->failure != Q_OK ||
+        !change_source_is_same(copy->feed.changes.source, source) ||
+        copy->feed.changes.last >= next || stored_read(&copy->machine, key, &stored) != Q_OK) {
+        return false;
+    }
+    *out_hash =
+        version_is_gone(&stored.record.version, 0) ? 0 : stored_hash_one(&stored.record, 0, 1);
+    stored_release(&copy->machine, &stored);
+    return true;
+}

@@ -234,10 +234,10 @@ void copies_report(struct node *node)
     copies->clean_at_ms = 0;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, link);
-        size_t purged = 0;
         const hlc_time low = report_copy(copy);
         report.low = low < report.low ? low : report.low;
-        const int err = stored_purge(&copy->machine, copies->stable.time, PURGE_MAX, &purged);
+        const int err = stored_purge(&copy->machine, copies->stable.time, PURGE_MAX,
+                                     copy_feed_note_purged, copy);
         if (err != Q_OK) {
             node_fail_storage(node, err, "forgetting deleted keys in db/ failed");
             return;

@@ -115,6 +115,9 @@ void merging_store(struct copy *copy,
     cells_describe(&cells, &record.version);
     merge_tokens(copy, before, news, &record);
     Q_MARK(LEADERLESS_MERGED);
+    if (!bytes_equal(cells.bytes, held.bytes)) {
+        copy_feed_note(copy, &before->version, news, &record.version);
+    }
     stored_write(&copy->machine, &record, before);
 }
 

@@ -310,8 +310,14 @@ void rounds_take(struct node *node, struct node_request *request)
         request_regroup(node, request); /* Its keyspace has other shards now. */
         return;
     }
+    const bool is_feed = request->request.op == OP_CHANGES;
+    if (is_feed && copy_feed_forward(node, request)) {
+        return;
+    }
     if (copy != NULL && copy_may_serve(copy)) {
-        if (is_about_keys(request->request.op)) {
+        if (is_feed) {
+            copy_feed_read(copy, request);
+        } else if (is_about_keys(request->request.op)) {
             go_on(round_new(node, request));
         } else {
             read_here(copy, request);

@@ -132,8 +132,12 @@ static void delete_version(struct machine *machine,
 }
 
 /* A row of EXPIRY whose time has come. */
-static int forget(
-    struct machine *machine, struct bytes key, uint64_t at_ms, hlc_time stable, size_t *out_count)
+static int forget(struct machine *machine,
+                  struct bytes key,
+                  uint64_t at_ms,
+                  hlc_time stable,
+                  stored_forget_fn tell,
+                  void *context)
 {
     struct stored_version stored;
     const int err = stored_read(machine, key, &stored);
@@ -144,13 +148,14 @@ static int forget(
     if (matches && version_may_be_purged(&stored.record.version, stable, false)) {
         Q_MARK(LEADERLESS_PURGED);
         delete_version(machine, key, &stored.record);
-        (*out_count)++;
+        tell(context, &stored.record);
     }
     stored_release(machine, &stored);
     return matches ? Q_OK : Q_ECORRUPT;
 }
 
-int stored_purge(struct machine *machine, hlc_time stable, size_t limit, size_t *out_count)
+int stored_purge(
+    struct machine *machine, hlc_time stable, size_t limit, stored_forget_fn tell, void *context)
 {
     struct shard_meta *meta = &machine->meta;
     const uint64_t stable_ms = hlc_to_ms(stable);
@@ -175,7 +180,7 @@ int stored_purge(struct machine *machine, hlc_time stable, size_t limit, size_t 
         } else if (ms > stable_ms || looked_at == limit) {
             next_ms = ms;
         } else {
-            err = forget(machine, key, ms, stable, out_count);
+            err = forget(machine, key, ms, stable, tell, context);
             looked_at++;
         }
     }

@@ -47,8 +47,10 @@ void stored_write(struct machine *machine,
                   const struct leaderless_record *before);
 
 /* Forgets up to `limit` keys that are gone for everybody (version_may_be_purged). The overlay must
- * be empty, and is committed. Adds to *out_count. */
-int stored_purge(struct machine *machine, hlc_time stable, size_t limit, size_t *out_count);
+ * be empty, and is committed. Tells of each. */
+typedef void (*stored_forget_fn)(void *context, const struct leaderless_record *record);
+int stored_purge(
+    struct machine *machine, hlc_time stable, size_t limit, stored_forget_fn tell, void *context);
 
 /* Visits versions that `known` does not cover, from *place on, until `visit` returns false or so
  * many keys were looked at. *place is then the one to go on from, 0 at the end. */

@@ -1,0 +1,166 @@
+#include "node/leaderless/copy_feed.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "node/node_private.h"
+
+/* A source that owes an answer for so long is given up; well above what a question may wait there.
+ */
+#define SOURCE_PATIENCE_MS 2000
+
+void copy_feed_init(struct copy *copy)
+{
+    changes_init(&copy->feed.changes);
+    list_init(&copy->feed.waiting);
+}
+
+void copy_feed_deinit(struct copy *copy)
+{
+    while (!list_is_empty(&copy->feed.waiting)) {
+        list_remove(list_first(&copy->feed.waiting));
+    }
+    changes_clear(copy->node, &copy->feed.changes);
+}
+
+/* ---- remembering ---- */
+
+static bool is_watched(const struct copy *copy)
+{
+    return copy->feed.changes.source.node != NODE_NONE;
+}
+
+static void add(struct copy *copy, struct change change)
+{
+    change.index = copy->feed.changes.last + 1;
+    changes_add(copy->node, &copy->feed.changes, &change);
+}
+
+/* What a write was, by the cells that it has left; OP_NOTHING when there are none. */
+static enum op op_of(const struct cells *cells, struct dot write)
+{
+    enum op op = OP_NOTHING;
+    struct reader r = reader_of(cells->bytes);
+    struct cell cell;
+    while (cells_next(&r, &cell)) {
+        if (dot_compare(cell.dot, write) != 0) {
+            continue;
+        }
+        switch (cell.kind) {
+        case CELL_TEXT:
+        case CELL_SIBLING: op = cell.is_gone ? op : OP_SET; break;
+        case CELL_COUNT: op = OP_INCRBY; break;
+        case CELL_MEMBER: op = cell.is_gone ? OP_SREM : OP_SADD; break;
+        case CELL_FIELD: op = cell.is_gone ? OP_HDEL : OP_HSET; break;
+        }
+        if (op == OP_SET) {
+            break; /* Its other cells are what it has replaced. */
+        }
+    }
+    return op;
+}
+
+void copy_feed_note(struct copy *copy,
+                    const struct version *before,
+                    const struct leaderless_record *news,
+                    const struct version *after)
+{
+    if (!is_watched(copy) || (version_is_gone(before, 0) && version_is_gone(after, 0))) {
+        return;
+    }
+    struct change change = {.op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
+    struct cells cells = {0};
+    const bool is_sound = !news->is_merged || cells_read(news->value, &cells);
+    Q_CHECK(is_sound);
+    /* The whole value of another copy may bring writes of several origins. */
+    for (size_t i = 0; i < cells.seen.count; i++) {
+        change.version = cells.seen.entries[i];
+        if (dot_compare(change.version, news->version.dot) != 0 &&
+            !vector_covers(copy_had(copy), change.version)) {
+            change.op = op_of(&cells, change.version);
+            add(copy, change);
+        }
+    }
+    change.version = news->version.dot;
+    change.op = news->is_merged ? op_of(&cells, change.version) : OP_SET;
+    add(copy, change);
+}
+
+void copy_feed_note_purged(void *context, const struct leaderless_record *record)
+{
+    struct copy *copy = context;
+    if (is_watched(copy) && !record->version.is_tombstone) {
+        add(copy, (struct change){.version = record->version.dot,
+                                  .op = OP_TICK,
+                                  .is_gone = true,
+                                  .key = record->key});
+        copy_touch(copy);
+    }
+}
+
+void copy_feed_wake(struct copy *copy)
+{
+    /* Moved aside first: who is answered may ask again, or end others. */
+    struct list due;
+    list_init(&due);
+    struct list *link = copy->feed.waiting.next;
+    while (link != &copy->feed.waiting) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        if ((raft_index)request->request.a <= copy->feed.changes.last) {
+            list_remove(&request->link);
+            list_append(&due, &request->link);
+        }
+    }
+    while (!list_is_empty(&due)) {
+        link = list_first(&due);
+        list_remove(link);
+        copy_feed_read(copy, LIST_ITEM(link, struct node_request, link));
+    }
+}
+
+/* ---- answering ---- */
+
+static struct change_source decode(struct node *node,
+                                   const struct node_request *request,
+                                   struct request *out_asked)
+{
+    const int err = request_decode(payload_bytes(request->payload), out_asked, node->args);
+    Q_CHECK(err == Q_OK);
+    return out_asked->arg_count > 1 ? change_source_decode(out_asked->args[1])
+                                    : (struct change_source){0};
+}
+
+bool copy_feed_forward(struct node *node, struct node_request *request)
+{
+    struct request asked;
+    const struct peer *source = node_peer(node, decode(node, request, &asked).node);
+    if (source == NULL || request_is_remote(request) || request->attempts > 0 ||
+        (source->asked_at_ms != 0 && node->now_ms >= source->asked_at_ms + SOURCE_PATIENCE_MS)) {
+        return false;
+    }
+    Q_MARK(CHANGES_SOURCE_ASKED);
+    request->attempts++;
+    return forward_send(node, request, source->id);
+}
+
+void copy_feed_read(struct copy *copy, struct node_request *request)
+{
+    struct node *node = copy->node;
+    struct changes *changes = &copy->feed.changes;
+    if (!is_watched(copy)) {
+        changes->source =
+            (struct change_source){node->self, prng_between(&node->prng, 1, CHANGE_EPOCH_MAX)};
+    }
+    struct request asked;
+    if (!change_source_is_same(decode(node, request, &asked), changes->source)) {
+        Q_MARK_IF(CHANGES_SOURCE_GONE, asked.a > 0);
+        asked.a = 0;
+    }
+    if ((raft_index)asked.a > changes->last && asked.b == CHANGES_WAIT) {
+        request->state = REQUEST_DUE;
+        list_append(&copy->feed.waiting, &request->link);
+        return;
+    }
+    changes_answer(node, changes, request, &asked);
+}
