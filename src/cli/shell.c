@@ -18,6 +18,7 @@ struct talk {
     struct resp_connection *connection; /* Owned; NULL = none. */
     uint16_t keyspace;
     char level[LEVEL_SIZE]; /* Empty: none was chosen. */
+    char number[8];         /* Of a keyspace that was named; a word may borrow it. */
     bool tells_time;
     bool is_in_multi; /* Also when the connection that knew of it is gone. */
     bool is_wrong;    /* The last line could not be understood. */
@@ -140,13 +141,76 @@ static enum cli_exit ask(struct talk *talk)
     return talk->connection->items[0].kind == RESP_ERROR ? CLI_ERROR : CLI_OK;
 }
 
+/* ---- names ---- */
+
+/* For shell_next_keyspace; borrowed until the next question. Empty when the node cannot be asked.
+ */
+static struct bytes ask_keyspaces(struct talk *talk)
+{
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    if (talk->is_in_multi || (talk->connection == NULL && !connect_again(talk))) {
+        return bytes_of(NULL, 0);
+    }
+    if (resp_connection_ask(talk->connection, words, 2, talk->shell->timeout_ms) != Q_OK) {
+        hang_up(talk);
+        return bytes_of(NULL, 0);
+    }
+    const struct resp_item *answer = &talk->connection->items[0];
+    return answer->kind == RESP_BULK ? answer->bytes : bytes_of(NULL, 0);
+}
+
+/* Puts the number of a keyspace in the place of its name. False after saying that there is none. */
+static bool resolve_keyspace(struct talk *talk, struct bytes *word)
+{
+    int64_t given = 0;
+    if (bytes_to_int64(*word, &given)) {
+        return true;
+    }
+    struct bytes info = ask_keyspaces(talk);
+    struct bytes number;
+    struct bytes name;
+    while (shell_next_keyspace(&info, &number, &name)) {
+        if (bytes_equal(name, *word)) {
+            (void)snprintf(talk->number, sizeof talk->number, "%.*s", (int)number.size,
+                           (const char *)number.data);
+            *word = bytes_of_text(talk->number);
+            return true;
+        }
+    }
+    (void)fputs("no keyspace of that name was found: `INFO keyspace` lists them\n",
+                talk->shell->out);
+    return false;
+}
+
+/* A shell_choices_fn. */
+static void list_choices(void *context, struct bytes before, struct buf *out)
+{
+    static const char *const LEVELS[] = {"linearizable", "local", "one", "causal",
+                                         "quorum",       "all",   NULL};
+    struct talk *talk = context;
+    if (is_word(before, "keyspace")) {
+        struct bytes info = ask_keyspaces(talk);
+        struct bytes number;
+        struct bytes name;
+        while (shell_next_keyspace(&info, &number, &name)) {
+            buf_append(out, name);
+            buf_append_uint(out, 0, 1);
+        }
+        return;
+    }
+    const char *const *names = is_word(before, "level") ? LEVELS : talk->shell->names;
+    for (size_t i = 0; names[i] != NULL; i++) {
+        buf_append(out, bytes_of(names[i], strlen(names[i]) + 1));
+    }
+}
+
 /* ---- words of its own ---- */
 
 static void print_help(const struct shell *shell)
 {
     (void)fputs("Any Redis command, e.g. SET greeting hello; `help SET` explains one. Besides:\n"
                 "  level LEVEL    of what follows: linearizable, local, one, causal, quorum, all\n"
-                "  keyspace N     by its number; the same as SELECT N\n"
+                "  keyspace NAME  goes there; with a number the same as SELECT\n"
                 "  timing         says how long each answer takes, or no more\n"
                 "  exit           or Ctrl-D\n",
                 shell->out);
@@ -178,6 +242,10 @@ static bool serve_here(struct talk *talk, enum cli_exit *out_code)
     }
     if (is_word(words->words[0], "keyspace")) {
         words->words[0] = bytes_of_text("SELECT");
+        if (words->count == 2 && !resolve_keyspace(talk, &words->words[1])) {
+            *out_code = CLI_ERROR;
+            return true;
+        }
     }
     if (is_word(words->words[0], "level") && words->count == 2) {
         words->words[2] = words->words[1];
@@ -268,7 +336,7 @@ enum cli_exit shell_run(const struct shell *shell)
     enum cli_exit code = CLI_OK;
     (void)snprintf(talk.level, sizeof talk.level, "%s", shell->level);
     if (shell->is_terminal) {
-        shell_line_begin(shell->names);
+        shell_line_begin(list_choices, &talk);
         (void)fputs("`help` says what there is.\n", shell->out);
     }
     while (read_command(&talk)) {

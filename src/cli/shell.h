@@ -47,12 +47,19 @@ enum shell_cut {
 
 enum shell_cut shell_cut(struct bytes line, struct shell_words *out);
 
+/* The next line "db1:name=carts,..." of what INFO keyspace says, from which both results borrow.
+ * False at the end. */
+bool shell_next_keyspace(struct bytes *info, struct bytes *out_number, struct bytes *out_name);
+
+/* Appends the words that may be typed behind the word `before`, each with a zero byte. */
+typedef void (*shell_choices_fn)(void *context, struct bytes before, struct buf *out);
+
 /* At the terminal, with editing, history and completion. NULL at the end. The caller owns the
  * result. */
 char *shell_line_read(const char *prompt);
 /* Puts what was typed into the history. */
 void shell_line_remember(struct bytes lines);
-void shell_line_begin(const char *const *names);
+void shell_line_begin(shell_choices_fn choices, void *context);
 void shell_line_end(void);
 
 struct resp_connection;

@@ -13,29 +13,50 @@
 
 #define HISTORY_LINES 1000
 
-static const char *const *completed; /* Borrowed; the last one is NULL. */
+static shell_choices_fn find_choices;
+static void *choices_context;
+static struct buf choices_left; /* Owned. */
 static char history_path[4096];
+
+/* The word before the one at the cursor, of which `typed_size` bytes are there. */
+static struct bytes word_before(size_t typed_size)
+{
+    size_t end = (size_t)rl_point > typed_size ? (size_t)rl_point - typed_size : 0;
+    while (end > 0 && rl_line_buffer[end - 1] == ' ') {
+        end--;
+    }
+    size_t begin = end;
+    while (begin > 0 && rl_line_buffer[begin - 1] != ' ') {
+        begin--;
+    }
+    return bytes_of(rl_line_buffer + begin, end - begin);
+}
 
 /* The next name that begins so; libedit asks until there is none, and frees each: its heap is ours.
  */
 static char *next_name(const char *text, int state)
 {
-    static size_t at;
-    at = state == 0 ? 0 : at;
-    while (completed != NULL && completed[at] != NULL) {
-        const char *name = completed[at++];
-        if (strncasecmp(name, text, strlen(text)) == 0) {
-            const size_t size = strlen(name) + 1;
-            return memcpy(heap_alloc_raw(size), name, size);
-        }
+    if (state == 0) {
+        buf_clear(&choices_left);
+        find_choices(choices_context, word_before(strlen(text)), &choices_left);
     }
-    return NULL;
+    char *found = NULL;
+    while (found == NULL && buf_size(&choices_left) > 0) {
+        const char *name = (const char *)buf_bytes(&choices_left).data;
+        const size_t size = strlen(name) + 1;
+        if (strncasecmp(name, text, strlen(text)) == 0) {
+            found = memcpy(heap_alloc_raw(size), name, size);
+        }
+        buf_trim(&choices_left, size);
+    }
+    return found;
 }
 
-void shell_line_begin(const char *const *names)
+void shell_line_begin(shell_choices_fn choices, void *context)
 {
     const char *home = getenv("HOME");
-    completed = names;
+    find_choices = choices;
+    choices_context = context;
     (void)setlocale(LC_CTYPE, ""); /* Else libedit drops all that is not ASCII. */
     (void)rl_initialize();
     rl_completion_entry_function = next_name;
@@ -68,6 +89,7 @@ void shell_line_remember(struct bytes lines)
 
 void shell_line_end(void)
 {
+    buf_deinit(&choices_left);
     if (history_path[0] != '\0') {
         const mode_t before = umask(077); /* Values are nobody else's business. */
         (void)write_history(history_path);

@@ -97,7 +97,9 @@ static const struct command config_commands[] = {
      "pattern [pattern ...]", ANSWER(answer_config_get)},
     {"resetstat", 2, ADMIN, NO_KEYS, "server", "Sets the counters of INFO stats to zero.", "",
      ANSWER(answer_config_resetstat)},
-    {"set", -4, ADMIN, NO_KEYS, "server", "Always refused: settings are flags of the program.",
+    {"set", -4, ADMIN, NO_KEYS, "server",
+     "Sets `slowlog-log-slower-than` of this node until it restarts. Accepts what is always so, as "
+     "classes of `notify-keyspace-events`; other settings are flags of the program.",
      "name value [name value ...]", ANSWER(answer_config_set)},
 };
 

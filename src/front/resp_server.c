@@ -231,11 +231,12 @@ static const struct config_row {
     {"maxclients", NULL},
     {"maxmemory", "0"},
     {"maxmemory-policy", "noeviction"},
-    {"notify-keyspace-events", ""},
+    {"notify-keyspace-events", "AKE"},
     {"port", NULL},
     {"proto-max-bulk-len", NULL},
     {"save", ""},
     {"slave-read-only", "no"},
+    {"slowlog-log-slower-than", NULL},
     {"timeout", NULL},
 };
 
@@ -274,18 +275,20 @@ static void print_config_value(struct call *call, const struct config_row *row)
         resp_print_text(call->out, front->data_directory == NULL ? "" : front->data_directory);
         return;
     }
-    unsigned long long value = front->value_size_max;
+    long long value = (long long)front->value_size_max;
     if (bytes_equal_word(name, "PORT")) {
         value = front->listeners[0].port;
     } else if (bytes_equal_word(name, "DATABASES")) {
         value = databases_of(front);
     } else if (bytes_equal_word(name, "MAXCLIENTS")) {
-        value = front->clients_max;
+        value = (long long)front->clients_max;
     } else if (bytes_equal_word(name, "TIMEOUT")) {
-        value = front->idle_timeout_ms / 1000; /* Redis counts seconds. */
+        value = (long long)(front->idle_timeout_ms / 1000); /* Redis counts seconds. */
+    } else if (bytes_equal_word(name, "SLOWLOG-LOG-SLOWER-THAN")) {
+        value = front->slow_log.least_us > 0 ? (long long)front->slow_log.least_us : -1;
     }
     char text[32];
-    (void)snprintf(text, sizeof text, "%llu", value);
+    (void)snprintf(text, sizeof text, "%lld", value);
     resp_print_text(call->out, text);
 }
 
@@ -304,11 +307,58 @@ void answer_config_get(struct call *call)
     }
 }
 
+/* Redis' classes of events, but for misses and new keys, of which nobody is told. */
+static bool are_always_told(struct bytes classes)
+{
+    static const char TOLD[] = "AKEg$lshzxetd";
+    for (size_t i = 0; i < classes.size; i++) {
+        if (memchr(TOLD, classes.data[i], sizeof TOLD - 1) == NULL) {
+            return false;
+        }
+    }
+    return classes.size > 0;
+}
+
+/* Programs set what they rely on when they start: that is fine where it is so anyway. */
+static bool is_so_already(struct bytes name, struct bytes value)
+{
+    if (bytes_equal_word(name, "NOTIFY-KEYSPACE-EVENTS")) {
+        return are_always_told(value);
+    }
+    for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
+        const struct config_row *row = &config_rows[i];
+        if (row->value != NULL && glob_matches(bytes_of_text(row->name), name, GLOB_IGNORE_CASE)) {
+            return bytes_equal(value, bytes_of_text(row->value));
+        }
+    }
+    return false;
+}
+
+/* All of them, or none. */
 void answer_config_set(struct call *call)
 {
-    resp_print_error_format(call->out, "ERR",
-                            "CONFIG SET is not supported: settings are flags, environment or file "
-                            "of `quorate serve`");
+    struct slow_log *slow_log = &call->resp->session->front->slow_log;
+    uint64_t least_us = slow_log->least_us;
+    if (call->arg_count % 2 == 1) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    for (size_t i = 2; i < call->arg_count; i += 2) {
+        if (bytes_equal_word(call->args[i], "SLOWLOG-LOG-SLOWER-THAN")) {
+            int64_t us = 0;
+            if (!call_integer(call, call->args[i + 1], &us)) {
+                return;
+            }
+            least_us = us < 0 ? 0 : us == 0 ? 1 : (uint64_t)us; /* Redis: none, all. */
+        } else if (!is_so_already(call->args[i], call->args[i + 1])) {
+            resp_print_error_format(call->out, "ERR",
+                                    "CONFIG SET changes slowlog-log-slower-than only: other "
+                                    "settings are flags, environment or file of `quorate serve`");
+            return;
+        }
+    }
+    slow_log->least_us = least_us;
+    resp_print_status(call->out, bytes_of_text("OK"));
 }
 
 void answer_config_resetstat(struct call *call)

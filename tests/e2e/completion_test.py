@@ -51,6 +51,23 @@ def fish():
     equal(run([QUORATE, "completion", "tcsh"])[0], 2)
 
 
+@case("--help of every command has examples, and every flag of its table")
+def helps():
+    tables = {}  # What fish is told is made from them.
+    for line in run([QUORATE, "completion", "fish"])[1].splitlines():
+        if flag := re.search(r"' -l (\S+) -d", line):
+            command = tuple(re.findall(r"seen_subcommand_from ([\w-]+)", line))
+            tables.setdefault(command, []).append(flag.group(1))
+    expect(("member", "drain") in tables and ("serve",) in tables, tables)
+    # Without a subcommand it is the ring's, whose help is asked for by its profile.
+    tables["inspect", "--profile", "ring"] = tables.pop(("inspect",))
+    for command, flags in tables.items():
+        code, out, err = run([QUORATE, *command, "--help"])
+        equal((code, err), (0, ""), str(command))
+        expect("examples:" in out, command)
+        equal(set(flags) - set(re.findall(r"--([\w-]+)", out)), set(), str(command))
+
+
 @case("the manual page has every command, and is sound")
 def manual():
     text = (install() / "share" / "man" / "man1" / "quorate.1").read_text()

@@ -53,12 +53,30 @@ def levels():
             equal(at(node, "GET", key, "LEVEL", level), level.encode(), key)
             if level in ("quorum", "all"):
                 equal(at(1 + node % 3, "GET", key, "LEVEL", "quorum"), level.encode(), key)
+    token = ""
     for i in range(200):
         with client(1 + i % 3) as writer, client(1 + (i + 1) % 3) as reader:
+            # Only a write that knows of the one before is sure to win over it.
+            equal(writer.command("Q.AFTER", token), "OK")
             equal(writer.command("SET", "s", f"v{i}"), "OK")
-            equal(reader.command("Q.AFTER", writer.command("Q.TOKEN")), "OK")
+            token = writer.command("Q.TOKEN")
+            equal(reader.command("Q.AFTER", token), "OK")
             equal(reader.command("GET", "s"), f"v{i}".encode())
     refused(at(1, "APPEND", "n", "x"), "ERR this command needs an order of writes")
+
+
+@case("the level of a request goes before that of its connection, its client's name, its keyspace")
+def precedence():
+    with client(1) as connection:
+        def level(*options):
+            return connection.ok("GET", "s", *options, "WITHMETA")[3]
+        equal(level(), b"causal")
+        connection.ok("CLIENT", "SETNAME", "app;level=quorum")
+        equal(level(), b"quorum")
+        connection.ok("CLIENT", "LEVEL", "one")
+        equal((level(), level("LEVEL", "all")), (b"one", b"all"))
+        connection.ok("CLIENT", "LEVEL", "default")
+        equal(level(), b"quorum")
 
 
 def over_http(node, method, path, headers=None, body=None):

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """`quorate shell`: through a pipe, and at a terminal with editing, completion and history."""
+import contextlib
 import os
 import pty
 import select
@@ -7,7 +8,8 @@ import signal
 import stat
 import time
 
-from harness import QUORATE, Dev, case, contains, equal, expect, main, new_directory, run
+from harness import (QUORATE, Dev, case, contains, equal, expect, main, new_directory, run,
+                     wait_until)
 
 dev = Dev(3)
 RED = "\x1b[31m(error)\x1b[0m "
@@ -46,8 +48,13 @@ class Terminal:
         return self.until(end)
 
     def close(self):
-        os.write(self.fd, b"\x04")
-        return os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
+        def has_ended():
+            # Ctrl-D is lost when it comes between the prompt and the editor's taking the terminal.
+            with contextlib.suppress(OSError):
+                os.write(self.fd, b"\x04")
+            pid, status = os.waitpid(self.pid, os.WNOHANG)
+            return pid and [os.waitstatus_to_exitcode(status)]
+        return wait_until(has_ended, 20, "the shell ends")[0]
 
 
 @case("through a pipe each line is answered as it is, and the last one gives the exit code")
@@ -101,6 +108,20 @@ def terminal():
     again = Terminal(home)
     again.type("\x10\x10\x10\x10\n")
     equal(again.close(), 0)
+
+
+@case("levels and the names of keyspaces are completed")
+def completion():
+    equal(run([QUORATE, "keyspace", "create", "carts", "--shards", "1", "--number", "12", "--http",
+               f"127.0.0.1:{dev.http(1)}"])[0], 0)
+    wait_until(lambda: "carts" in piped("INFO keyspace\n"), 10, "the node knows the keyspace")
+    shell = Terminal(new_directory())
+    contains(shell.type("get Müller level linea\t\n"), "(nil)\n")
+    contains(shell.type("keyspace ca\t\n"), "[12]> ")
+    contains(shell.type("level ca\t\n"), "[12] causal> ")
+    contains(shell.type("keyspace nothing\n"), "no keyspace of that name")
+    contains(shell.type("keyspace 0\n"), f"{shell.address} causal> ")
+    equal(shell.close(), 0)
 
 
 @case("a node that goes is told of, and the shell goes on when it is back")

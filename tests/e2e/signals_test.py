@@ -2,6 +2,7 @@
 """Signals and orderly stops: exit 0, leadership handed over, nothing acknowledged lost."""
 # time limit: 300 s
 import signal
+import socket
 import threading
 import time
 
@@ -109,6 +110,23 @@ def in_flight():
     expect(value >= last, f"acknowledged {last}, found {value}")
     cluster.start(leader)
     cluster.wait_ready()
+
+
+@case("systemd hears that a node is ready, how it is, that it lives, and that it stops")
+def systemd():
+    with Serve(1) as alone, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
+        path = str(alone.directory / "notify")
+        listener.bind(path)
+        listener.settimeout(1)
+        heard = set()
+
+        def has_heard(*wanted):
+            heard.add(listener.recv(4096).decode().split("=")[0])
+            return heard >= set(wanted)
+        process = alone.start(1, env={"NOTIFY_SOCKET": path, "WATCHDOG_USEC": "1000000"})
+        wait_until(lambda: has_heard("READY", "STATUS", "WATCHDOG"), 30, "its first words")
+        equal(process.stop(), 0)
+        wait_until(lambda: has_heard("STOPPING"), 10, "its last word")
 
 
 @case("USR1 and HUP do not end a node")

@@ -366,7 +366,17 @@ TEST(the_server_commands_answer)
     EXPECT(bench_says(bench, "config get dir po?t\r\n",
                       "*4\r\n$3\r\ndir\r\n$5\r\n/data\r\n$4\r\nport\r\n$4\r\n7480\r\n"));
     EXPECT(bench_says(bench, "config get nosuch\r\n", "*0\r\n"));
-    EXPECT(output_has(bench, "config set a b\r\n", "-ERR CONFIG SET is not supported"));
+    EXPECT(output_has(bench, "config set a b\r\n", "-ERR CONFIG SET changes"));
+    EXPECT(
+        bench_says(bench, "config set notify-keyspace-events Egx APPENDONLY yes\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config set notify-keyspace-events Km\r\n", "-ERR CONFIG SET"));
+    EXPECT(output_has(bench, "config set appendonly yes save\r\n", "-ERR syntax"));
+    EXPECT(bench_says(bench, "config set slowlog-log-slower-than 77\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config set slowlog-log-slower-than 5 appendonly no\r\n", "-ERR"));
+    EXPECT(output_has(bench, "config set slowlog-log-slower-than x\r\n", "-ERR value"));
+    EXPECT(output_has(bench, "config get slowlog*\r\n", "\r\n77\r\n"));
+    EXPECT(bench_says(bench, "config set slowlog-log-slower-than -5\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config get slowlog*\r\n", "\r\n-1\r\n"));
     EXPECT(bench_says(bench, "config resetstat\r\n", "+OK\r\n"));
     EXPECT(output_has(bench, "client list\r\n", "id=1 addr=127.0.0.1:5000 name= "));
     bench_free(bench);
