@@ -4,7 +4,7 @@
  *
  *   STRETCH    origin 4, prev 8, until 8, count 4, operations: size 4 and record each
  *   REPORT     asks 1, done 1, written 8, V
- *   STABLE     low 8, stable 8
+ *   STABLE     low 8, stable 8, due 8
  *   CONFIRM    request 8, dot, key size 4, key, record or nothing: the rest
  *   CONFIRMED  request 8, dot, newest dot
  *   ASK        request 8, number 4, asks 1, key size 4, key, record or nothing: the rest
@@ -101,6 +101,7 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
     case LEADERLESS_MSG_STABLE:
         write_u64(w, message->low);
         write_u64(w, message->stable);
+        write_u64(w, message->due);
         return;
     case LEADERLESS_MSG_CONFIRM:
         write_u64(w, message->request);
@@ -259,6 +260,7 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
     case LEADERLESS_MSG_STABLE:
         message->low = read_u64(r);
         message->stable = read_u64(r);
+        message->due = read_u64(r);
         return;
     case LEADERLESS_MSG_CONFIRM:
         message->request = read_u64(r);

@@ -56,6 +56,7 @@ struct leaderless_message {
     size_t record_count; /* STATE, COMPARED: they follow as operations of a STRETCH do. */
     hlc_time low;
     hlc_time stable;
+    hlc_time due; /* STABLE: the sender can forget a key once that time is stable; 0 = none. */
     struct dot dot;
     struct dot newest;
     hlc_time written; /* REPORT: the newest operation of the receiver that the sender has seen. */

@@ -205,11 +205,20 @@ static bool misses_anybody(const struct copy *copy, const struct holders *holder
     return misses;
 }
 
+/* Time becomes stable only while all nodes beat, those without a copy of that key's shard, too. */
+static void beat_until(struct node *node, hlc_time due)
+{
+    if (due > node->copies.stable.time && hlc_to_ms(due) <= copies_time_ms(node)) {
+        copies_saw(node, due);
+    }
+}
+
 static void say_stable(struct node *node, node_id to)
 {
     struct leaderless_message message = message_of(node, LEADERLESS_MSG_STABLE);
     message.low = node->copies.low;
     message.stable = node->copies.stable.time;
+    message.due = hlc_from_ms(node->copies.clean_at_ms);
     (void)copy_send(node, to, CLUSTER_GROUP_ROOT, &message, 0);
 }
 
@@ -250,6 +259,7 @@ void copies_report(struct node *node)
     }
     stable_reported(&copies->stable, &report);
     copies->low = report.low;
+    beat_until(node, hlc_from_ms(copies->clean_at_ms));
     for (size_t i = 0; i < copies->stable.count; i++) {
         if (copies->stable.reports[i].node != node->self) {
             say_stable(node, copies->stable.reports[i].node);
@@ -454,6 +464,7 @@ static void take_stable(struct node *node, node_id from, const struct leaderless
     stable_adopt(&node->copies.stable, message->stable);
     hlc_observe(&node->copies.clock.hlc, node->copies.stable.time);
     node->copies.knows_stable = true;
+    beat_until(node, message->due);
     if (message->stable < node->copies.stable.time && copies_pace_ms(node) == 0) {
         say_stable(node, from); /* Who has everything is silent, and others wait for it. */
     }

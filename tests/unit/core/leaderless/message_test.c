@@ -38,6 +38,7 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
     case LEADERLESS_MSG_STABLE:
         message.low = 8;
         message.stable = 7;
+        message.due = 9;
         break;
     case LEADERLESS_MSG_CONFIRM:
     case LEADERLESS_MSG_CONFIRMED:
