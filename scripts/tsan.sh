@@ -4,7 +4,7 @@
 # usage: scripts/tsan.sh
 #
 # Unit tests of net, server and store, then three nodes under redis-benchmark, kill -9 and restarts
-# (tests/e2e/front_door_test.py). Any report is a failure.
+# (tests/e2e/front_door_test.py), and processes of two cells. Any report is a failure.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -24,3 +24,4 @@ for name in "${tests[@]}"; do
     "build/tsan/tests/$name"
 done
 QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/front_door_test.py
+QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/cells_test.py

@@ -1,6 +1,7 @@
 /* Faults of processes and machines: they die, stand still, or hardly get to run. */
 #include "sim/draw.h"
 #include "sim/fault_kinds.h"
+#include "sim/process.h"
 
 #define PAUSE_MAX_US (60 * SECOND)
 
@@ -10,7 +11,7 @@ void fault_kill(struct world *world)
 {
     struct host *host = fault_pick_host(world);
     if (host != NULL) {
-        host_crash(host, false, fault_draw_length(world));
+        sim_crash_process(host, false, fault_draw_length(world));
     }
 }
 
@@ -18,7 +19,7 @@ void fault_power(struct world *world)
 {
     struct host *host = fault_pick_host(world);
     if (host != NULL) {
-        host_crash(host, true, fault_draw_length(world));
+        sim_crash_process(host, true, fault_draw_length(world));
     }
 }
 

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "node/resharding.h"
+#include "sim/process.h"
 #include "sim/world.h"
 
 static struct mirror *mirror_of(const struct host *host, group_id group)
@@ -216,8 +217,10 @@ static void check_group(struct host *host, group_id group, const struct raft *ra
         check_leases(world, group);
     }
     check_configuration(oracle, mirror, raft);
+    check_voters_apart(world, group, raft);
     if (group == CLUSTER_GROUP_ROOT) {
         map_book_follow(&world->maps, raft, decides_alone(raft) ? node_map(host->node) : NULL);
+        check_copies_apart(world);
     }
     check_leader_completeness(oracle, mirror);
     check_quiet(oracle, mirror, raft, heard_by(host, 1),

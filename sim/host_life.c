@@ -1,6 +1,7 @@
 /* How a simulated machine and its process begin, stand still, die and end. */
 #include "base/check.h"
 #include "base/err.h"
+#include "sim/process.h"
 #include "sim/world.h"
 
 #include <stdio.h>
@@ -88,6 +89,9 @@ static void set_node_options(struct host *host, struct node_options *out)
     if (host->id > host->world->founder_count) { /* One that joins later. */
         out->address_count = 0;
         set_contacts(host, out);
+        const struct cluster_node *first =
+            cluster_map_node(host->world->maps.map, sim_first_cell(host->world, host->id));
+        out->first_cell = first != NULL && first->id != host->id ? first->nonce : 0;
     }
 }
 

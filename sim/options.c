@@ -334,6 +334,7 @@ static void draw_steward(struct sim_options *out, uint64_t seed)
     out->steward_every_us = draw_log_uniform(&prng, SECOND / 2, max_us);
     if (prng_chance(&prng, 1, 2)) {
         out->joiner_count = (uint32_t)prng_between(&prng, 1, 2);
+        out->has_cells = prng_chance(&prng, 1, 3);
     }
     out->user_percent = prng_chance(&prng, 1, 5) ? 30 : 0;
 }

@@ -33,6 +33,7 @@
     X(uint32_t, prefer_after_ms, "prefer_after_ms", 0, 3600000, 0,                                 \
       "a leader hands over to the preferred one")                                                  \
     X(uint32_t, joiner_count, "joiners", 0, 2, 0, "nodes that may join, if there is a steward")    \
+    X(bool, has_cells, "cells", 0, 1, 0, "those that join are cells of the founders' processes")   \
     X(uint64_t, steward_every_us, "steward_every_us", 0, 3600000000, 0,                            \
       "between changes of the cluster that an operator asks for; 0 = none")                        \
     X(uint32_t, user_percent, "user_percent", 0, 100, 0, "of those changes are about users")       \

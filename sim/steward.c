@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "sim/atlas.h"
 #include "sim/draw.h"
+#include "sim/process.h"
 #include "sim/world.h"
 
 #include <stdio.h>
@@ -57,7 +58,8 @@ static bool draw_state(struct world *world,
     const struct cluster_node *node = cluster_map_node(map, pick_member(world, map));
     enum cluster_node_state state = CLUSTER_NODE_NORMAL;
     if (node->state == CLUSTER_NODE_NORMAL) {
-        const bool goes = world->options.joiner_count > 0 && prng_chance(&world->prng, 1, 2);
+        const bool goes = world->options.joiner_count > 0 && prng_chance(&world->prng, 1, 2) &&
+                          !sim_has_cells(world, node->id);
         state = goes ? CLUSTER_NODE_REMOVING : CLUSTER_NODE_DRAINING;
     }
     *out = (struct cluster_command){.kind = CLUSTER_COMMAND_STATE,

@@ -182,6 +182,7 @@
     X(LEASESNAPSHOT, unit_core_raft_lease, "a snapshot does not count as entries received")        \
     X(LEASEUNTOLD, unit_core_raft_lease, "a leader takes leases that it has not announced")        \
     X(LOYAL, sim, "a node votes for others while it hears its leader")                             \
+    X(MAPCELLS, sim, "two cells of one process may be replicas of one group")                      \
     X(MAPABANDON, unit_core_cluster_change,                                                        \
       "nodes of a target that was given up may leave before the next placement")                   \
     X(MAPBACK, sim, "a node goes back to an older cluster map that its replica of group 0 has")    \

@@ -36,6 +36,48 @@ static size_t count_live(const json_t *cluster, const json_t *members)
     return count;
 }
 
+/* The number of the first cell of a node's process. */
+static int64_t process_of(const json_t *cluster, int64_t number)
+{
+    const json_t *first = json_object_get(cluster_node(cluster, number), "first_cell");
+    return first != NULL ? json_integer_value(first) : number;
+}
+
+/* One of the members, but for the one that is leaving, is in that node's process. */
+static bool have_process(const json_t *cluster,
+                         const json_t *members,
+                         int64_t leaving,
+                         int64_t number)
+{
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const int64_t member = json_integer_value(json_array_get(members, i));
+        if (member != leaving && process_of(cluster, member) == process_of(cluster, number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Processes that there are without that node; 0 = with all. */
+static size_t count_processes(const json_t *cluster, int64_t leaving)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    json_t *seen = json_array();
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const int64_t number = cluster_number(node, "number");
+        const bool goes =
+            number == leaving ||
+            (!is_normal(node) && process_of(cluster, number) == process_of(cluster, leaving));
+        if (!goes && !have_process(cluster, seen, 0, number)) {
+            (void)json_array_append_new(seen, json_integer(number));
+        }
+    }
+    const size_t count = json_array_size(seen);
+    json_decref(seen);
+    return count;
+}
+
 /* Nodes that may be given a replica. */
 struct spare {
     size_t all;
@@ -49,7 +91,8 @@ static struct spare count_spare(const json_t *cluster, const json_t *members, in
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const int64_t number = cluster_number(node, "number");
-        if (is_normal(node) && number != leaving && !cluster_list_has(members, number)) {
+        if (is_normal(node) && number != leaving &&
+            !have_process(cluster, members, leaving, number)) {
             spare.all++;
             spare.live += cluster_truth(node, "alive") ? 1 : 0;
         }
@@ -62,22 +105,22 @@ static size_t at_most(size_t value, size_t limit)
     return value < limit ? value : limit;
 }
 
-/* Group 0 has as many voters as the number of nodes asks for. */
+/* Group 0 has as many voters as the number of processes asks for. */
 static void forecast_root(const json_t *cluster,
                           enum quorum_change change,
                           int64_t node,
                           struct quorum_row *row)
 {
     const json_t *members = json_object_get(json_object_get(cluster, "map_group"), "replicas");
-    const size_t nodes = json_array_size(json_object_get(cluster, "nodes"));
+    const size_t processes = count_processes(cluster, 0);
     const bool leaves = change != QUORUM_JOINS;
     struct spare spare = count_spare(cluster, members, leaves ? node : 0);
-    size_t wanted = voters_wanted(nodes);
+    size_t wanted = voters_wanted(processes);
     if (change == QUORUM_JOINS) {
-        wanted = voters_wanted(nodes + 1);
+        wanted = voters_wanted(processes + 1);
         spare.live++;
     } else if (change == QUORUM_LEAVES) {
-        wanted = voters_wanted(nodes - 1);
+        wanted = voters_wanted(count_processes(cluster, node));
     } else {
         spare.live++;
     }

@@ -76,6 +76,10 @@ static json_t *make_node(const struct node *self,
     (void)json_object_set_new(json, "address",
                               http_json_of_bytes(cluster_address_bytes(&node->peer)));
     (void)json_object_set_new(json, "zone", make_text(&node->zone));
+    const struct cluster_node *first = cluster_map_node_by_nonce(map, node->first_cell);
+    if (first != NULL) {
+        (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
+    }
     (void)json_object_set_new(json, "listeners", make_listeners(node));
     (void)json_object_set_new(json, "replaces",
                               make_number_or_null(node->replaces, node->replaces != NODE_NONE));

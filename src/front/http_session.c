@@ -15,8 +15,13 @@ static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
 
 struct http_session *http_session_new(struct session *session)
 {
-    /* Else a page would lack, without a word, what there was no memory for. */
-    json_set_alloc_funcs(heap_alloc_raw, heap_free);
+    /* Else a page would lack, without a word, what there was no memory for. A process with several
+     * cells has set it before their threads began. */
+    json_malloc_t allocate = NULL;
+    json_get_alloc_funcs(&allocate, NULL);
+    if (allocate != heap_alloc_raw) {
+        json_set_alloc_funcs(heap_alloc_raw, heap_free);
+    }
     struct http_session *http = heap_alloc(sizeof *http);
     http->session = session;
     http->dialect = &http_native;

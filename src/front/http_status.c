@@ -20,7 +20,8 @@ struct overview {
     /* How many more nodes the group that can bear the fewest can bear; below 0: no majority. */
     int spare;
     group_id spare_group;
-    bool leads; /* Some group. */
+    bool leads;     /* Some group. */
+    bool has_cells; /* Some process has several. */
     /* By place in the map. */
     json_t *led[CLUSTER_NODES_MAX]; /* Owned until they are part of the page. */
     /* Of groups that this node leads, the largest. */
@@ -77,6 +78,7 @@ static void look(struct overview *overview)
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         overview->alive += node_is_alive(overview->front->node, map->nodes[i].id) ? 1 : 0;
         overview->led[i] = json_array();
+        overview->has_cells = overview->has_cells || map->nodes[i].first_cell != 0;
     }
     for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
         look_at_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
@@ -111,6 +113,8 @@ static const char *what_is_left(const struct overview *overview)
 
 static void print_spare(struct buf *out, const struct overview *overview)
 {
+    /* A process has one replica of a group at most, so the number holds for whole processes. */
+    const bool has_cells = overview->has_cells;
     if (overview->spare < 0) {
         buf_append_text(out, ", ");
         print_group(out, overview->spare_group);
@@ -118,11 +122,12 @@ static void print_spare(struct buf *out, const struct overview *overview)
     } else if (overview->leaderless > 0) {
         buf_append_text(out, ", requests wait for an election");
     } else if (overview->spare == 0) {
-        buf_append_text(out, ", no further node may fail");
+        buf_append_format(out, ", no further %s may fail", has_cells ? "process" : "node");
     } else if (overview->spare == 1) {
-        buf_append_text(out, ", one more node may fail");
+        buf_append_format(out, ", one more %s may fail", has_cells ? "process" : "node");
     } else {
-        buf_append_format(out, ", %d more nodes may fail", overview->spare);
+        buf_append_format(out, ", %d more %s may fail", overview->spare,
+                          has_cells ? "processes" : "nodes");
     }
 }
 

@@ -8,6 +8,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <unistd.h>
 
 /* How long a client may take to hang up after we did. */
 #define LEAVE_MS 1000
@@ -444,7 +445,20 @@ static void refuse(struct connection *connection)
     leave(connection);
 }
 
-void connection_accept(struct listener *listener)
+static bool attach(struct connection *connection, int fd)
+{
+    if (fd < 0) {
+        return uv_accept((uv_stream_t *)&connection->listener->socket,
+                         (uv_stream_t *)&connection->socket) == 0;
+    }
+    if (uv_tcp_open(&connection->socket, fd) != 0) {
+        (void)close(fd);
+        return false;
+    }
+    return true;
+}
+
+void connection_accept(struct listener *listener, int fd)
 {
     struct connection *connection = heap_alloc(sizeof *connection);
     connection->listener = listener;
@@ -454,7 +468,7 @@ void connection_accept(struct listener *listener)
     listener->stats.open++;
     Q_CHECK(uv_tcp_init(loop_uv(listener->loop), &connection->socket) == 0);
     connection->socket.data = connection;
-    if (uv_accept((uv_stream_t *)&listener->socket, (uv_stream_t *)&connection->socket) != 0) {
+    if (!attach(connection, fd)) {
         connection_close(connection);
         return;
     }

@@ -61,8 +61,8 @@ struct connection_owner {
  * full. Takes note only; cheap to repeat. */
 void connection_wake(struct connection *connection);
 
-/* For the listener alone: takes the next waiting client, or refuses it. */
-void connection_accept(struct listener *listener);
+/* For the listener alone: takes the client of `fd` (-1: the next that waits), or refuses it. */
+void connection_accept(struct listener *listener, int fd);
 /* For the listener alone: closes at once. */
 void connection_close(struct connection *connection);
 /* For the listener alone: enforces the time limits. */

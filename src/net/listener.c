@@ -1,13 +1,16 @@
 #include "net/listener.h"
 
+#include "base/check.h"
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "net/listener_private.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <unistd.h>
 
 /* Clients connecting at once before the kernel turns them away; the kernel caps it at somaxconn. */
 #define BACKLOG 1024
@@ -41,11 +44,33 @@ static void handle_closed(uv_handle_t *handle)
     listener_release(listener);
 }
 
+static void free_handle(uv_handle_t *handle)
+{
+    heap_free(handle);
+}
+
+/* A handle of libuv cannot leave its loop; a copy of its descriptor can. */
+static void hand_over(struct listener *listener)
+{
+    uv_tcp_t *client = heap_alloc(sizeof *client);
+    Q_CHECK(uv_tcp_init(loop_uv(listener->loop), client) == 0);
+    uv_os_fd_t fd = -1;
+    const bool is_there = uv_accept((uv_stream_t *)&listener->socket, (uv_stream_t *)client) == 0 &&
+                          uv_fileno((const uv_handle_t *)client, &fd) == 0;
+    const int copy = is_there ? fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1) : -1;
+    uv_close((uv_handle_t *)client, free_handle);
+    if (copy >= 0) {
+        listener->options.hand_over(listener->options.owner.context, copy);
+    }
+}
+
 static void on_client(uv_stream_t *socket, int status)
 {
     struct listener *listener = socket->data;
-    if (status == 0) {
-        connection_accept(listener);
+    if (status == 0 && listener->options.hand_over != NULL) {
+        hand_over(listener);
+    } else if (status == 0) {
+        connection_accept(listener, -1);
     }
 }
 
@@ -130,6 +155,15 @@ int listener_new(struct loop *loop,
     (void)uv_timer_start(&listener->sweep, sweep, every_ms, every_ms);
     *out_listener = listener;
     return Q_OK;
+}
+
+void listener_adopt(struct listener *listener, int fd)
+{
+    if (listener->stopped) {
+        (void)close(fd);
+        return;
+    }
+    connection_accept(listener, fd);
 }
 
 void listener_stop(struct listener *listener)

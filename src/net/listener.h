@@ -30,6 +30,9 @@ struct listener_options {
         refusal; /* Sent to a client that is one too many. Lives as long as the listener. */
     struct connection_owner owner;
     struct budget *budget; /* Borrowed; NULL = none. */
+    /* When set, the listener serves nobody: this is given each client's socket, with owner.context,
+     * and owns it. */
+    void (*hand_over)(void *context, int fd);
 };
 
 struct listener_stats {
@@ -49,6 +52,8 @@ int listener_new(struct loop *loop,
                  struct listener **out_listener,
                  char *error,
                  size_t error_size);
+/* Serves a client that another listener has handed over, or refuses it; owns `fd`. */
+void listener_adopt(struct listener *listener, int fd);
 /* Accepts nobody any more; the connections stay. */
 void listener_stop(struct listener *listener);
 /* As stop; and the connections read nothing more, answer what they have read, and end. */

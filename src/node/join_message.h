@@ -25,7 +25,7 @@
 struct join_wish {
     bool is_member; /* It has a number already, that of the message's sender. */
     bool lost_disk; /* Its address is a member's, whose data directory it no longer has. */
-    struct cluster_node node; /* nonce, zone, peer; the rest is zero. */
+    struct cluster_node node; /* nonce, first_cell, zone, peer; the rest is zero. */
 };
 
 void join_wish_write(struct writer *w, const struct join_wish *wish);

@@ -18,6 +18,7 @@ static void own_wish(const struct node *node, struct join_wish *out_wish)
     *out_wish = (struct join_wish){.is_member = node->booted,
                                    .lost_disk = node->options.rejoin && !node->booted};
     out_wish->node.nonce = node->identity.nonce;
+    out_wish->node.first_cell = node->options.first_cell;
     const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(node->options.self));
     const int zone_err = cluster_name_set(&out_wish->node.zone, bytes_of_text(node->options.zone));
     Q_CHECK(err == Q_OK && zone_err == Q_OK); /* node_start has looked at them. */
@@ -368,6 +369,14 @@ int joining_look(struct node *node, char *error, size_t error_size)
                        "join as a new node (--join)",
                        cluster, node->self);
         return Q_EGONE;
+    }
+    if (node->options.first_cell != 0 && self->first_cell != node->options.first_cell) {
+        (void)snprintf(error, error_size,
+                       "the data directory is that of node %u, which joined as part of another "
+                       "process: here it could share a fate with other replicas of its shards. Put "
+                       "it back, or move it away so that the cell joins anew",
+                       node->self);
+        return Q_EINVAL;
     }
     const struct cluster_node *there =
         cluster_map_node_by_peer(map, bytes_of_text(node->options.self));

@@ -119,6 +119,8 @@ struct node_options {
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
     bool gives_up_lost;
+    /* The nonce of the first cell of its process (core/cluster/processes.h); 0 = it is that one. */
+    uint64_t first_cell;
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
     bool is_in_jar;                   /* It is looked at, and will not run: node/rescue_jar.h. */
     struct own_keyspace own;          /* That the cluster is to have besides the first one. */

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/map_edit.h"
+#include "core/cluster/processes.h"
 #include "node/map_buf.h"
 
 /* ---- the old one ---- */
@@ -82,7 +83,7 @@ static const struct rescue_survey *survey_of(const struct rescue_plan *plan, nod
 
 static void add_member(const struct rescue_plan *plan, struct cluster_members *members, node_id id)
 {
-    if (survey_of(plan, id) != NULL && !cluster_members_have(members, id) &&
+    if (survey_of(plan, id) != NULL && !cluster_members_have_process(plan->old_map, members, id) &&
         members->count < CLUSTER_REPLICAS_MAX) {
         members->nodes[members->count++] = id;
     }
@@ -137,6 +138,22 @@ static bool all_are_left(const struct rescue_plan *plan, const struct cluster_me
     return true;
 }
 
+/* Of two copies in one process, as a move between its cells leaves them, one is a replica; the
+ * other passes on what only it has, and goes. */
+static void place_copies(const struct rescue_plan *plan,
+                         const struct cluster_members *copies,
+                         struct cluster_shard *shard)
+{
+    shard->replicas = (struct cluster_members){0};
+    for (size_t i = 0; i < copies->count; i++) {
+        const bool is_second =
+            cluster_members_have_process(plan->old_map, &shard->replicas, copies->nodes[i]);
+        struct cluster_members *set = is_second ? &shard->abandoned : &shard->replicas;
+        set->nodes[set->count++] = copies->nodes[i];
+    }
+    shard->target = shard->replicas;
+}
+
 static void place_shard(const struct rescue_plan *plan,
                         const struct rescue_group *group,
                         uint64_t version,
@@ -148,9 +165,9 @@ static void place_shard(const struct rescue_plan *plan,
         all_are_left(plan, &shard->target) && all_are_left(plan, &shard->abandoned)) {
         return; /* Nothing has happened to it. */
     }
+    shard->abandoned = (struct cluster_members){0};
     if (group->is_leaderless && group->fate != RESCUE_EMPTY) {
-        shard->replicas = group->copies;
-        shard->target = group->copies;
+        place_copies(plan, &group->copies, shard);
     } else if (is_root || group->fate == RESCUE_EMPTY) {
         /* No replica of before counts any more: the group begins with this one. */
         shard->replicas = source;
@@ -163,7 +180,6 @@ static void place_shard(const struct rescue_plan *plan,
         shard->replicas = voters_left(plan, group, shard);
         shard->target = shard->replicas;
     }
-    shard->abandoned = (struct cluster_members){0};
     shard->epoch++;
     shard->changed = version;
 }

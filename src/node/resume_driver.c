@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/processes.h"
 
 #include <stdio.h>
 
@@ -98,7 +99,8 @@ static size_t add_member(node_id *members, size_t count, node_id id)
 
 /* Whoever may remember something: the members by the log, and those that the map has in force. A
  * log that was left behind names nodes which have no replica any more and answer nothing, so who is
- * in the map's eyes no member is not asked. */
+ * in the map's eyes no member is not asked. Nor is another cell of this process that is only about
+ * to come: it was on the same disk. */
 static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEERS_MAX + 1])
 {
     const struct node *node = replica->node;
@@ -107,8 +109,10 @@ static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEE
     const size_t member_count = raft_configuration_members(&replica->raft.configuration, members);
     size_t count = 0;
     for (size_t i = 0; i < member_count; i++) {
+        const bool is_fellow_cell = members[i] != node->self &&
+                                    cluster_same_process(node->view.map, members[i], node->self);
         if (shard == NULL || cluster_members_have(&shard->replicas, members[i]) ||
-            cluster_members_have(&shard->target, members[i])) {
+            (cluster_members_have(&shard->target, members[i]) && !is_fellow_cell)) {
             count = add_member(out, count, members[i]);
         }
     }

@@ -150,6 +150,49 @@ static int open_door(struct server *server,
     return listener_new(server->loop, &options, &door->listener, error, error_size);
 }
 
+void server_adopt_client(void *context, size_t door, int fd)
+{
+    struct server *server = context;
+    listener_adopt(server->resp[door].listener, fd);
+}
+
+/* To each cell in turn, but for those that take none now. The first takes them at any time. */
+static void deal_out(void *context, int fd)
+{
+    struct door *door = context;
+    struct server *server = door->server;
+    size_t cell = door->dealt_count++ % server->config.cell_count;
+    while (cell != 0) {
+        if (endpoint_hand_over(server->endpoint, cell, (size_t)(door - server->resp), fd)) {
+            return;
+        }
+        cell = door->dealt_count++ % server->config.cell_count;
+    }
+    listener_adopt(door->listener, fd);
+}
+
+static int open_shared(struct server *server, size_t place, char *error, size_t error_size)
+{
+    if (server->endpoint == NULL || server->place.cell > 0) {
+        return Q_OK;
+    }
+    struct door *door = &server->resp[place];
+    const struct listener_options options = {.address =
+                                                 server->place.process->listeners[place].listen,
+                                             .limits = connection_limits_default(),
+                                             .owner = {.context = door},
+                                             .hand_over = deal_out};
+    return listener_new(server->loop, &options, &door->shared, error, error_size);
+}
+
+static void close_shared(struct server *server)
+{
+    for (size_t i = 0; i < server->config.listener_count; i++) {
+        listener_close(server->resp[i].shared);
+        server->resp[i].shared = NULL;
+    }
+}
+
 static void fill_address(struct client_address *out,
                          enum client_protocol protocol,
                          const char *name,
@@ -214,7 +257,10 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         door->front = &front->listeners[i];
         door->front->moved = config->moved;
         (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
-        const int result = open_door(server, door, &config->listen, error, error_size);
+        int result = open_shared(server, i, error, error_size);
+        if (result == Q_OK) {
+            result = open_door(server, door, &config->listen, error, error_size);
+        }
         if (result != Q_OK) {
             return result;
         }
@@ -243,6 +289,7 @@ struct door *server_door_at(struct server *server, size_t place, const char **ou
 
 void server_drain_doors(struct server *server)
 {
+    close_shared(server);
     const char *name = NULL;
     for (size_t i = 0; server_door_at(server, i, &name) != NULL; i++) {
         listener_drain(server_door_at(server, i, &name)->listener);
@@ -251,6 +298,7 @@ void server_drain_doors(struct server *server)
 
 void server_close_doors(struct server *server)
 {
+    close_shared(server);
     const char *name = NULL;
     for (size_t i = 0; server_door_at(server, i, &name) != NULL; i++) {
         listener_close(server_door_at(server, i, &name)->listener);

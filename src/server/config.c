@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "core/cluster/map.h"
 #include "front/dialects/replicas.h"
+#include "server/cell_config.h"
 #include "server/profile.h"
 
 #include <limits.h>
@@ -49,6 +50,13 @@ static const struct option_spec specs[] = {
     {"replication", OPTION_NUMBER, false, "3",
      "replicas of each of them, or as many as there are nodes; the same on each of its first nodes",
      1, CLUSTER_REPLICAS_MAX, NULL},
+    {"cells", OPTION_NUMBER, false, "1",
+     "threads that serve, each a node of the cluster with a part of the shards, the clients and "
+     "the memory",
+     1, PROCESS_CELLS_MAX, NULL},
+    {"cell-port-step", OPTION_NUMBER, false, "100",
+     "with several cells, cell k has ports of its own, k times so much above those given", 1, 30000,
+     NULL},
     {"listen", OPTION_ADDRESS, false, "127.0.0.1:7480", "where Redis clients connect", 0, 0, NULL},
     {"listener", OPTION_LISTENERS, false, "",
      "another place for Redis clients, or more about that of --listen (name=client); may be given "
@@ -498,6 +506,11 @@ bool config_from_options(struct options *options,
     config.drain_ms = (uint32_t)options_number(options, "drain-ms");
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
+    config.cell_count = options_number(options, "cells");
+    config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
+    if (!cell_config_check(&config, error, error_size)) {
+        return false;
+    }
     *out_config = config;
     return true;
 }

@@ -24,6 +24,9 @@ extern const struct option_table serve_options;
 /* The native interface and a profile's. */
 #define HTTP_DOORS_MAX 2
 
+/* Each is a node of the cluster, which has CLUSTER_NODES_MAX: eight such processes. */
+#define PROCESS_CELLS_MAX 16
+
 struct http_door_config {
     const char *name; /* LISTENER_HTTP, or the profile's. */
     enum session_kind kind;
@@ -43,6 +46,8 @@ struct config {
     struct node_options node; /* All but the seed. */
     uint8_t partition_size;   /* See struct front. */
     bool starts_over;         /* See struct profile. */
+    size_t cell_count;
+    uint32_t cell_port_step;
     size_t connections_max;
     size_t table_memory;
     size_t client_memory_max;

@@ -35,6 +35,8 @@
 
 static const struct option_spec specs[] = {
     {"nodes", OPTION_NUMBER, false, "3", "how many nodes", 1, NODES_MAX, NULL},
+    {"cells", OPTION_NUMBER, false, "1", "threads that serve in each of them, as for serve", 1,
+     PROCESS_CELLS_MAX, NULL},
     {"dir", OPTION_PATH, false, "./quorate-dev", "where data, logs and pid files go", 0, 0, NULL},
     {"base-port", OPTION_NUMBER, false, "7480",
      "node i: RESP at base + 10 (i - 1), HTTP one up, peers two up", 1,
@@ -244,6 +246,7 @@ static bool plan(struct dev *dev, const struct options *options)
     dev->program[length > 0 ? length : 0] = '\0';
     dev->launch = (struct dev_launch){.program = dev->program,
                                       .cluster = dev->cluster,
+                                      .cell_count = options_number(options, "cells"),
                                       .profile = dev->launch.profile,
                                       .flags = options->rest,
                                       .flag_count = options->rest_count};

@@ -146,6 +146,11 @@ bool dev_child_start(struct dev_child *child,
     for (size_t i = 0; i < own_count; i++) {
         words[count++] = own[i];
     }
+    char cells[32];
+    if (launch->cell_count > 1) {
+        (void)snprintf(cells, sizeof cells, "--cells=%zu", launch->cell_count);
+        words[count++] = cells;
+    }
     if (launch->flag_count + count + 1 > FLAGS_MAX) {
         (void)snprintf(error, error_size, "too many flags after --");
         return false;

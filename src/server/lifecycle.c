@@ -5,9 +5,13 @@
  * was leader stays a moment longer, because the others still owe it the news: what they forwarded
  * to it must be answered, or their clients hear "outcome unknown". A second TERM or INT skips the
  * rest. HUP reloads, USR1 logs the state.
+ *
+ * Every cell of a process gets each signal. One that is drained stays until all are, for their
+ * requests may need its shards. The first speaks to systemd.
  */
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "core/cluster/processes.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 
@@ -79,7 +83,12 @@ static void start_stopping(struct server *server, int number)
         return;
     }
     log_event(LOG_INFO, "stopping", "signal=%d drain_ms=%u", number, server->config.drain_ms);
-    notify_send("STOPPING=1");
+    if (server->place.cell == 0) {
+        notify_send("STOPPING=1");
+    }
+    if (server->endpoint != NULL) {
+        endpoint_advance(server->endpoint, CELL_STOPPING);
+    }
     const uint64_t now_ms = clock_monotonic_ms();
     server->stage = SERVER_RESIGNING;
     server->resign_until_ms = now_ms + server->config.drain_ms / 2;
@@ -90,8 +99,21 @@ static void start_stopping(struct server *server, int number)
     node_resign(server->node);
 }
 
+static bool are_all_drained(struct server *server)
+{
+    if (server->endpoint == NULL) {
+        return true;
+    }
+    endpoint_advance(server->endpoint, CELL_DRAINED);
+    return exchange_least_stage(server->place.exchange) >= CELL_DRAINED;
+}
+
 void server_advance_stop(struct server *server)
 {
+    if (server->stage == SERVER_SERVING && server->place.cell > 0 &&
+        exchange_stage(server->place.exchange, 0) == CELL_ENDED) {
+        start_stopping(server, SIGTERM); /* The signal came before this cell watched for it. */
+    }
     if (server->stage == SERVER_SERVING) {
         return;
     }
@@ -99,7 +121,9 @@ void server_advance_stop(struct server *server)
     struct node_status status;
     node_status(server->node, &status);
     if (server->stage == SERVER_RESIGNING) {
-        const bool is_alone = status.peer_count <= 1;
+        const struct cluster_map *map = node_map(server->node);
+        const bool is_alone =
+            status.peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
         const bool is_replaced = status.role != RAFT_LEADER && status.leader != NODE_NONE;
         if (is_alone || !server->was_leader || is_replaced || now_ms >= server->resign_until_ms) {
             start_draining(server, &status);
@@ -109,7 +133,7 @@ void server_advance_stop(struct server *server)
     const bool is_quiet = server_clients(server) == 0 && status.waiting == 0 &&
                           now_ms >= server->stay_until_ms &&
                           !log_thread_is_busy(server->log_thread);
-    if (is_quiet || now_ms >= server->drain_until_ms) {
+    if ((is_quiet && are_all_drained(server)) || now_ms >= server->drain_until_ms) {
         loop_stop(server->loop);
     }
 }
@@ -123,7 +147,11 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct server *server = handle->data;
     switch (number) {
-    case SIGHUP: server->hooks.reload(server->hooks.context); break;
+    case SIGHUP:
+        if (server->place.cell == 0) {
+            server->hooks.reload(server->hooks.context);
+        }
+        break;
     case SIGUSR1: dump_state(server); break;
     default: start_stopping(server, number); break;
     }
@@ -149,7 +177,9 @@ static void tell_systemd(struct server *server)
 static void on_housekeeping(uv_timer_t *timer)
 {
     struct server *server = timer->data;
-    tell_systemd(server);
+    if (server->place.cell == 0) {
+        tell_systemd(server);
+    }
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {
         /* Readers that are slow, and not slow enough to be closed, must not keep it for ever. */
         budget_make_room(&server->client_memory);
@@ -161,8 +191,9 @@ static void on_housekeeping(uv_timer_t *timer)
     }
 }
 
-void server_watch_signals(struct server *server)
+void server_watch_signals(struct server *server, const struct server_hooks *hooks)
 {
+    server->hooks = *hooks;
     (void)signal(SIGPIPE, SIG_IGN);
     uv_loop_t *uv = loop_uv(server->loop);
     for (size_t i = 0; i < sizeof watched / sizeof watched[0]; i++) {
@@ -170,7 +201,7 @@ void server_watch_signals(struct server *server)
         server->signals[i].data = server;
         (void)uv_signal_start(&server->signals[i], on_signal, watched[i]);
     }
-    server->watchdog_ms = notify_watchdog_ms();
+    server->watchdog_ms = server->place.cell == 0 ? notify_watchdog_ms() : 0;
     uint64_t every_ms = HOUSEKEEPING_MS;
     if (server->watchdog_ms > 0 && server->watchdog_ms < every_ms) {
         every_ms = server->watchdog_ms;

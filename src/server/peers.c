@@ -1,21 +1,13 @@
-/* The node's messages: outgoing ones go to the peer's link, incoming frames to the node. */
+/* The node's messages: outgoing ones go to the peer's link, incoming frames to the node.
+ * Between the cells of a process the exchange stands in for the links. */
+#include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "server/cell_config.h"
 #include "server/server_private.h"
 
 #include <stdio.h>
-
-struct buf *server_peer_begin(void *context, node_id to)
-{
-    struct peer_link *link = server_link_to(context, to);
-    return link != NULL ? peer_link_begin(link) : NULL;
-}
-
-void server_peer_end(void *context, node_id to)
-{
-    peer_link_end(server_link_to(context, to));
-}
 
 static uint64_t cluster_id(void *context)
 {
@@ -43,6 +35,13 @@ static void receive(void *context, const struct frame *frame)
     node_receive(server->node, frame->from, frame->cluster_id, frame->body);
 }
 
+static void receive_local(void *context, const struct frame *frame)
+{
+    if (frame_is_for(frame, self(context))) {
+        receive(context, frame);
+    }
+}
+
 /* ---- links follow what the node knows of its cluster ---- */
 
 static struct server_link *find_link(const struct server *server, node_id id)
@@ -64,6 +63,50 @@ struct peer_link *server_link_to(const struct server *server, node_id id)
 {
     const struct server_link *link = find_link(server, id);
     return link != NULL ? link->link : NULL;
+}
+
+struct buf *server_peer_begin(void *context, node_id to)
+{
+    struct server *server = context;
+    const struct server_link *link = find_link(server, to);
+    if (link != NULL && link->is_local) {
+        return endpoint_begin(server->endpoint, link->cell);
+    }
+    return link != NULL && link->link != NULL ? peer_link_begin(link->link) : NULL;
+}
+
+void server_peer_end(void *context, node_id to)
+{
+    struct server *server = context;
+    const struct server_link *link = find_link(server, to);
+    Q_CHECK(link != NULL);
+    if (!link->is_local) {
+        peer_link_end(link->link);
+        return;
+    }
+    const node_id from = self(server);
+    const bool knows_peer = from != NODE_NONE && to < LINK_STRANGER_FIRST;
+    const struct frame frame = {
+        .cluster_id = cluster_id(server), .from = from, .to = knows_peer ? to : NODE_NONE};
+    endpoint_end(server->endpoint, link->cell, &frame);
+}
+
+static bool is_connected(const struct server_link *link)
+{
+    return link->is_local || (link->link != NULL && peer_link_is_connected(link->link));
+}
+
+static bool find_cell(const struct server *server, const char *address, size_t *out_cell)
+{
+    for (size_t i = 0; server->endpoint != NULL && i < server->config.cell_count; i++) {
+        char own[NODE_ADDRESS_SIZE_MAX];
+        cell_config_address(server->place.process, i, own);
+        if (strcmp(own, address) == 0 && exchange_stage(server->place.exchange, i) != CELL_ENDED) {
+            *out_cell = i;
+            return true;
+        }
+    }
+    return false;
 }
 
 /* NULL when it cannot be dialled. */
@@ -94,22 +137,24 @@ static void make_link(struct server *server,
     if (old != NULL && strcmp(old->address, wanted->address) == 0) {
         *out = *old;
         old->link = NULL;
+        old->is_local = false;
         return;
     }
     out->id = wanted->id;
-    out->link = dial(server, wanted);
+    out->is_local = find_cell(server, wanted->address, &out->cell);
+    out->link = out->is_local ? NULL : dial(server, wanted);
     (void)snprintf(out->address, sizeof out->address, "%s", wanted->address);
 }
 
 /* A node that gets another table of peers, because it was let into a cluster, begins with nobody
- * connected. Links that were up before and go on would never say so. */
+ * connected. Links that were up before and go on would never say so, and local ones never do. */
 static void tell_connected(struct server *server)
 {
     for (size_t i = 0; i < node_link_count(server->node); i++) {
         struct node_link wanted;
         node_link_at(server->node, i, &wanted);
-        const struct peer_link *link = server_link_to(server, wanted.id);
-        if (!wanted.connected && link != NULL && peer_link_is_connected(link)) {
+        const struct server_link *link = find_link(server, wanted.id);
+        if (!wanted.connected && link != NULL && is_connected(link)) {
             node_peer_changed(server->node, wanted.id, true);
         }
     }
@@ -134,16 +179,26 @@ void server_follow_peers(struct server *server)
     server->links = links;
     server->link_count = count;
     for (size_t i = 0; i < old_count; i++) {
-        if (old[i].link != NULL) {
-            const bool was_connected = peer_link_is_connected(old[i].link);
-            peer_link_close(old[i].link);
-            if (was_connected) {
-                node_peer_changed(server->node, old[i].id, false);
-            }
+        const bool was_connected = is_connected(&old[i]);
+        peer_link_close(old[i].link);
+        if (was_connected) {
+            node_peer_changed(server->node, old[i].id, false);
         }
     }
     heap_free(old);
     tell_connected(server);
+    if (server->endpoint != NULL) {
+        loop_again(server->loop); /* No event of a socket follows a new local link. */
+    }
+}
+
+void server_open_endpoint(struct server *server)
+{
+    const struct endpoint_owner owner = {server, receive_local, server_adopt_client};
+    const struct server_place *place = &server->place;
+    if (place->exchange != NULL) {
+        server->endpoint = endpoint_open(place->exchange, place->cell, server->loop, &owner);
+    }
 }
 
 int server_open_peers(struct server *server, char *error, size_t error_size)
@@ -165,6 +220,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
 
 void server_close_peers(struct server *server)
 {
+    endpoint_close(server->endpoint);
     peer_input_close(server->peer_input);
     for (size_t i = 0; i < server->link_count; i++) {
         peer_link_close(server->links[i].link);

@@ -79,6 +79,10 @@ void server_print_process(void *context, struct buf *out)
 {
     print_table(context, out);
     print_closed(context, out);
+    const struct server *server = context;
+    if (server->place.cell > 0) {
+        return; /* Or sums would count the process once for each cell. */
+    }
     struct rusage used = {0};
     struct rlimit files = {0};
     (void)getrusage(RUSAGE_SELF, &used);

@@ -1,6 +1,7 @@
 /* `quorate recover ...`: flags, and who is asked whether it is really lost. */
 #include "base/check.h"
 #include "cli/http_client.h"
+#include "core/cluster/processes.h"
 #include "server/commands.h"
 #include "server/recover.h"
 
@@ -144,6 +145,26 @@ static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
     return CLI_ERROR;
 }
 
+/* The cells of a process share a disk: one that is missing was forgotten rather than lost. */
+static enum cli_exit expect_all_cells(const struct recover_case *all)
+{
+    const struct cluster_map *map = all->plan.old_map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        for (size_t j = 0; j < all->count && cluster_map_node(all->plan.map, id) == NULL; j++) {
+            if (cluster_same_process(map, id, all->surveys[j].self)) {
+                cluster_complain(all->client,
+                                 "refused: node %u is a cell of the same process as node %u. Give "
+                                 "the directory of each cell (--data-dir DIR --data-dir DIR/cell-2 "
+                                 "...), or --force if it is lost",
+                                 id, all->surveys[j].self);
+                return CLI_ERROR;
+            }
+        }
+    }
+    return CLI_OK;
+}
+
 /* ---- commands ---- */
 
 /* The at-th directory of --data-dir; false at the end. */
@@ -184,6 +205,9 @@ static enum cli_exit run_plan(const struct options *options, const struct cluste
     enum cli_exit result = collect(all, options);
     if (result == CLI_OK) {
         result = recover_decide(all);
+    }
+    if (result == CLI_OK && !options_switch(options, "force")) {
+        result = expect_all_cells(all);
     }
     if (result == CLI_OK) {
         result = expect_lost(all, options_switch(options, "force"));

@@ -174,7 +174,7 @@ static int listen_to_clients(struct replicas_server *server,
                                  "Content-Length: 0\r\nConnection: close\r\n\r\n"),
         .owner = clients_owner(server, opened),
     };
-    options.limits.connections_max = clients_possible(config->connections_max);
+    options.limits.connections_max = clients_possible(config->connections_max, 1);
     return listener_new(server->loop, &options, &server->listener, error, error_size);
 }
 

@@ -1,12 +1,12 @@
-/* `quorate serve`: settings, then one running node, then the exit code. */
+/* `quorate serve`: settings, then the running cells, then the exit code. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "server/commands.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
+#include "server/process.h"
 #include "server/profile.h"
-#include "server/server.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -99,15 +99,15 @@ static void say_waiting(const struct config *config, const char *reason)
 }
 
 /* A full disk is somebody's work in progress: whoever makes room must not have to start us, too. */
-static int open_server(const struct config *config,
-                       struct server **out_server,
-                       char *error,
-                       size_t error_size)
+static int open_process(const struct config *config,
+                        struct process **out_process,
+                        char *error,
+                        size_t error_size)
 {
     for (unsigned tries = 0;; tries++) {
         int result = Q_ENOSPC;
         if (data_directory_has_space(config->data_directory)) {
-            result = server_new(config, out_server, error, error_size);
+            result = process_new(config, out_process, error, error_size);
         } else {
             (void)snprintf(error, error_size, "less than %llu MiB are free there",
                            (unsigned long long)DATA_DIRECTORY_SPACE_MIN >> 20);
@@ -136,9 +136,9 @@ static int run(struct invocation *invocation, const struct config *config)
 {
     invocation->data_directory = config->data_directory;
     log_configure((enum log_level)config->log_level, config->log_json);
-    struct server *server = NULL;
+    struct process *process = NULL;
     char error[1024];
-    const int result = open_server(config, &server, error, sizeof error);
+    const int result = open_process(config, &process, error, sizeof error);
     if (result == Q_EGONE && config->starts_over) {
         start_over(invocation);
     }
@@ -150,8 +150,8 @@ static int run(struct invocation *invocation, const struct config *config)
                                        .reload = reload,
                                        .start_again = start_again,
                                        .start_over = start_over};
-    server_run(server, &hooks);
-    server_free(server);
+    process_run(process, &hooks);
+    process_free(process);
     log_event(LOG_INFO, "stopped", "data=\"%s\"", config->data_directory);
     return EXIT_OK;
 }
@@ -175,6 +175,11 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     }
     if (options.warning[0] != '\0') {
         (void)fprintf(stderr, "quorate serve: warning: %s\n", options.warning);
+    }
+    if (profile_chosen(&options) != NULL && options_number(&options, "cells") > 1) {
+        (void)fprintf(stderr, "quorate serve: cells: to the clients of a profile a process is one "
+                              "node; leave --cells out\n");
+        goto out;
     }
     if (profile_chosen(&options) != NULL && profile_chosen(&options)->run != NULL) {
         code = profile_chosen(&options)->run(&options);

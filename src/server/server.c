@@ -4,8 +4,10 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/processes.h"
 #include "front/acl/directory.h"
 #include "node/rescue_alone.h"
+#include "server/cell_config.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 
@@ -62,6 +64,11 @@ static void turn(void *context)
     server_follow_peers(server);
     const char *reason = NULL;
     const int health = node_health(server->node, &reason);
+    if (health == Q_EGONE && server->place.cell > 0) {
+        log_event(LOG_WARN, "cell_left", "reason=\"%s\"", reason);
+        loop_stop(server->loop);
+        return;
+    }
     if (health != Q_OK) {
         log_event(LOG_ERROR, "node_failed", "reason=\"%s\"", reason);
         if (health == Q_ENOSPC) {
@@ -70,6 +77,9 @@ static void turn(void *context)
             server->hooks.start_over(server->hooks.context);
         }
         _exit(EXIT_ERROR);
+    }
+    if (server->endpoint != NULL && node_map(server->node) != NULL) {
+        endpoint_advance(server->endpoint, CELL_SERVING);
     }
     server_advance_stop(server);
     server_go_on_alone(server);
@@ -89,7 +99,7 @@ static uint64_t next_deadline(void *context)
 }
 
 /* Every client is a descriptor; the soft limit of 1024 is for programs that use select. */
-size_t clients_possible(size_t wanted)
+size_t clients_possible(size_t wanted, size_t cell_count)
 {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
@@ -98,7 +108,8 @@ size_t clients_possible(size_t wanted)
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit); /* Else the soft limit stays; looked at next. */
     (void)getrlimit(RLIMIT_NOFILE, &limit);
-    const rlim_t reserved = 512 + HTTP_CLIENTS_MAX; /* The engine's files, peers, the log. */
+    /* The engine's files, peers, the log. */
+    const rlim_t reserved = cell_count * (512 + HTTP_CLIENTS_MAX);
     const rlim_t possible = limit.rlim_cur > reserved + 64 ? limit.rlim_cur - reserved : 64;
     if (wanted <= possible) {
         return wanted;
@@ -165,7 +176,8 @@ static void compare_list(const struct server *server)
     if (!has_list || !status.booted) {
         return;
     }
-    bool is_same = status.peer_count == options->address_count;
+    const size_t members = cluster_count_processes(node_map(server->node), NULL);
+    bool is_same = members == options->address_count;
     for (size_t i = 0; i < options->address_count && is_same; i++) {
         is_same = false;
         for (size_t j = 0; j < status.peer_count; j++) {
@@ -173,8 +185,8 @@ static void compare_list(const struct server *server)
         }
     }
     if (!is_same) {
-        log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"",
-                  status.peer_count, options->address_count,
+        log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"", members,
+                  options->address_count,
                   "the cluster has other members; they are changed with quorate member");
     }
 }
@@ -253,6 +265,7 @@ static int open_everything(struct server *server, char *error, size_t error_size
     server->has_directory = true;
     const struct loop_owner owner = {server, turn, next_deadline};
     server->loop = loop_new(&owner);
+    server_open_endpoint(server);
     const struct log_thread_owner log_owner = {server, execute_log_job, log_job_done};
     server->log_thread = log_thread_new(server->loop, &log_owner);
     result = server_start_node(server, error, error_size);
@@ -269,14 +282,15 @@ static int open_everything(struct server *server, char *error, size_t error_size
     return result;
 }
 
-int server_new(const struct config *config,
+int server_new(const struct server_place *place,
                struct server **out_server,
                char *error,
                size_t error_size)
 {
     struct server *server = heap_alloc(sizeof *server);
-    server->config = *config;
-    server->config.connections_max = clients_possible(server->config.connections_max);
+    server->place = *place;
+    cell_config_make(place->process, place->cell, &server->config);
+    server->config.node.first_cell = place->first_cell;
     budget_init(&server->client_memory, server->config.client_memory_max);
     const int result = open_everything(server, error, error_size);
     if (result != Q_OK) {
@@ -292,14 +306,13 @@ static void print_door(const struct address *address, const struct door *door, c
 {
     (void)snprintf(out, 280, "-");
     if (door->listener != NULL) {
-        (void)snprintf(out, 280, "%s:%u", address->host, listener_port(door->listener));
+        (void)snprintf(out, 280, "%s:%u", address->host,
+                       listener_port(door->shared != NULL ? door->shared : door->listener));
     }
 }
 
-void server_run(struct server *server, const struct server_hooks *hooks)
+void server_run(struct server *server)
 {
-    server->hooks = *hooks;
-    server_watch_signals(server);
     char resp[280];
     char http[280];
     print_door(&server->config.listeners[0].listen, &server->resp[0], resp);
@@ -309,7 +322,9 @@ void server_run(struct server *server, const struct server_hooks *hooks)
               (long)getpid(), node_self(server->node), resp, http,
               server->config.profile != NULL ? server->config.profile : "-",
               server->config.data_directory);
-    notify_send("READY=1");
+    if (server->place.cell == 0) {
+        notify_send("READY=1");
+    }
     loop_run(server->loop);
 }
 

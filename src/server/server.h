@@ -16,11 +16,20 @@
 
 #include "server/config.h"
 
+struct exchange;
 struct server;
+
+/* Which cell of its process it is (process.h). */
+struct server_place {
+    const struct config *process; /* Borrowed. */
+    struct exchange *exchange;    /* Borrowed; NULL = it is the only one. */
+    size_t cell;                  /* From 0. */
+    uint64_t first_cell;          /* For its node_options. */
+};
 
 /* Opens the data directory, recovers, and listens. The caller owns the result: server_free. On
  * failure `error` says what to do; Q_ELOCKED, Q_EINVAL, Q_EIO, Q_ENOSPC, Q_ECORRUPT, Q_EEXIST. */
-int server_new(const struct config *config,
+int server_new(const struct server_place *place,
                struct server **out_server,
                char *error,
                size_t error_size);
@@ -34,8 +43,10 @@ struct server_hooks {
     void (*start_over)(void *context);
 };
 
+/* Before server_run, which may be called by another thread. */
+void server_watch_signals(struct server *server, const struct server_hooks *hooks);
 /* Serves until SIGTERM or SIGINT came and what was begun is finished. */
-void server_run(struct server *server, const struct server_hooks *hooks);
+void server_run(struct server *server);
 /* Makes everything durable and lets go of it. NULL is fine. */
 void server_free(struct server *server);
 

@@ -9,6 +9,7 @@
 #include "net/peer_input.h"
 #include "net/peer_link.h"
 #include "server/data_directory.h"
+#include "server/exchange.h"
 #include "server/flush_thread.h"
 #include "server/log_thread.h"
 #include "server/password_worker.h"
@@ -25,12 +26,17 @@ struct door {
     struct front_listener *front;       /* Of RESP. */
     size_t connections_max;
     struct listener *listener;
+    /* At the first of several cells: the port of the process, whose clients are dealt out. */
+    struct listener *shared;
+    size_t dealt_count;
 };
 
-/* A link that the node wants (node_link_at); NULL = its address cannot be dialled. */
+/* A link that the node wants (node_link_at). */
 struct server_link {
     node_id id;
-    struct peer_link *link;
+    struct peer_link *link;              /* NULL = it is local, or its address cannot be dialled. */
+    bool is_local;                       /* To a cell of this process ... */
+    size_t cell;                         /* ... which is this one. */
     char address[NODE_ADDRESS_SIZE_MAX]; /* It dials. */
 };
 
@@ -41,7 +47,9 @@ enum server_stage {
 };
 
 struct server {
-    struct config config;
+    struct server_place place;
+    struct config config;      /* Of this cell. */
+    struct endpoint *endpoint; /* NULL = it is the only cell. */
     struct data_directory directory;
     struct loop *loop;
     struct log_thread *log_thread;
@@ -86,6 +94,8 @@ void clients_wake(void *context, struct session *session);
 int server_open_doors(struct server *server, char *error, size_t error_size);
 /* Tells a node that was just started where the doors are. */
 void server_tell_addresses(struct server *server);
+/* For the endpoint; `context` is the server. */
+void server_adopt_client(void *context, size_t door, int fd);
 void server_drain_doors(struct server *server);
 void server_close_doors(struct server *server);
 /* The doors one after the other, RESP first; NULL past the last one. */
@@ -94,6 +104,8 @@ struct door *server_door_at(struct server *server, size_t place, const char **ou
 size_t server_clients(const struct server *server);
 
 /* peers.c: the node's messages. */
+/* With several cells; before anything that may fail, so that the others learn of its end. */
+void server_open_endpoint(struct server *server);
 int server_open_peers(struct server *server, char *error, size_t error_size);
 void server_close_peers(struct server *server);
 /* NULL when there is no link to that node. */
@@ -113,14 +125,13 @@ uint64_t server_alone_deadline(const struct server *server);
 
 /* server.c: raises the limit of open files as far as it goes; returns how many of the clients
  * wanted it leaves room for. */
-size_t clients_possible(size_t wanted);
+size_t clients_possible(size_t wanted, size_t cell_count);
 
 /* process_metrics.c */
 /* `context` is the server. */
 void server_print_process(void *context, struct buf *out);
 
 /* lifecycle.c: signals, orderly stop, systemd. */
-void server_watch_signals(struct server *server);
 void server_close_handles(struct server *server);
 /* Once per turn: goes on with stopping, if that is what we are at. */
 void server_advance_stop(struct server *server);

@@ -4,13 +4,19 @@
 #include <stdio.h>
 #include <time.h>
 
-static enum log_level lowest_level = LOG_INFO;
-static bool as_json;
+static _Atomic enum log_level lowest_level = LOG_INFO;
+static _Atomic bool as_json;
+static _Thread_local unsigned cell;
 
 void log_configure(enum log_level lowest, bool json)
 {
     lowest_level = lowest;
     as_json = json;
+}
+
+void log_set_cell(unsigned number)
+{
+    cell = number;
 }
 
 static const char *level_name(enum log_level level)
@@ -50,12 +56,14 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
         return;
     }
     char raw[1024];
+    const size_t used = cell > 0 ? (size_t)snprintf(raw, sizeof raw, "cell=%u ", cell) : 0;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(raw, sizeof raw, format, arguments);
+    (void)vsnprintf(raw + used, sizeof raw - used, format, arguments);
     va_end(arguments);
     char fields[2048];
-    escape(fields, sizeof fields, raw, as_json);
+    const bool is_json = as_json;
+    escape(fields, sizeof fields, raw, is_json);
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     struct tm utc;
@@ -63,7 +71,7 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
     char stamp[32];
     (void)strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &utc);
     (void)fprintf(stderr,
-                  as_json ? "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"event\":\"%s\","
+                  is_json ? "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"event\":\"%s\","
                             "\"fields\":\"%s\"}\n"
                           : "time=%s.%03ldZ level=%s event=%s %s\n",
                   stamp, now.tv_nsec / 1000000, level_name(level), event, fields);

@@ -5,6 +5,7 @@
 #include "base/plant.h"
 #include "core/cluster/change_private.h"
 #include "core/cluster/map_edit.h"
+#include "core/cluster/processes.h"
 
 int change_none(struct change *change, uint32_t id)
 {
@@ -89,6 +90,10 @@ static int check_target(struct change *change, const struct cluster_shard *shard
                       node == NULL ? "no member" : cluster_node_state_text(node->state));
             return change_refuse(change, " and cannot be given a replica");
         }
+    }
+    if (!cluster_members_are_apart(change->map, wanted)) {
+        return change_refuse(change, "two of these nodes are cells of one process, and would fail "
+                                     "together: choose nodes of different processes");
     }
     if (shard->group == CLUSTER_GROUP_ROOT && wanted->count % 2 == 0) {
         return change_refuse(change, "the cluster map has an odd number of voters");

@@ -5,6 +5,7 @@
 #include "core/cluster/map_codec.h"
 #include "core/cluster/map_edit.h"
 #include "core/cluster/placement.h"
+#include "core/cluster/processes.h"
 
 void change_say_keyspace(struct change *change, const struct cluster_keyspace *keyspace)
 {
@@ -67,18 +68,15 @@ static bool next_seats(struct reader *r, struct cluster_members *out_seats)
     return !r->failed;
 }
 
-/* At least one node, each once, and all of them may be given replicas. */
+/* At least one node, each process once, and all of them may be given replicas. */
 static bool seats_are_fine(const struct cluster_map *map, const struct cluster_members *seats)
 {
     bool is_fine = seats->count > 0;
     for (size_t i = 0; i < seats->count; i++) {
         const struct cluster_node *node = cluster_map_node(map, seats->nodes[i]);
         is_fine = is_fine && node != NULL && node->state == CLUSTER_NODE_NORMAL;
-        for (size_t j = 0; j < i; j++) {
-            is_fine = is_fine && seats->nodes[i] != seats->nodes[j];
-        }
     }
-    return is_fine;
+    return is_fine && cluster_members_are_apart(map, seats);
 }
 
 /* For a new keyspace they come with the command; an old one has them. */
@@ -126,7 +124,10 @@ static int check_replication(struct change *change, keyspace_id self)
         return Q_OK;
     }
     text_number(&change->text, wanted);
-    text_word(&change->text, " replicas need as many nodes, and the cluster has ");
+    const bool has_cells = cluster_count_processes(change->map, NULL) < change->map->node_count;
+    text_word(&change->text, " replicas need as many ");
+    text_word(&change->text, has_cells ? "processes" : "nodes");
+    text_word(&change->text, ", and the cluster has ");
     text_number(&change->text, nodes);
     text_word(&change->text, " that may hold data: add nodes, or ask for --rf ");
     text_number(&change->text, nodes);
@@ -288,14 +289,15 @@ static int check_splits(struct change *change)
 bool change_mark_dead(const struct change *change, uint8_t replication, bool *out_dead)
 {
     const struct cluster_command *command = change->command;
-    size_t takers = 0;
+    bool may_take[CLUSTER_NODES_MAX] = {false};
     for (size_t i = 0; i < change->map->node_count; i++) {
         out_dead[i] = false;
         for (size_t j = 0; j < command->dead_count; j++) {
             out_dead[i] = out_dead[i] || command->dead[j] == change->map->nodes[i].id;
         }
-        takers += change->map->nodes[i].state == CLUSTER_NODE_NORMAL && !out_dead[i];
+        may_take[i] = change->map->nodes[i].state == CLUSTER_NODE_NORMAL && !out_dead[i];
     }
+    const size_t takers = cluster_count_processes(change->map, may_take);
     return takers > 0 && (replication > CLUSTER_REPLICAS_MAX || takers >= replication);
 }
 

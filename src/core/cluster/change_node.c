@@ -4,6 +4,7 @@
 #include "base/plant.h"
 #include "core/cluster/change_private.h"
 #include "core/cluster/map_edit.h"
+#include "core/cluster/processes.h"
 
 static void say_node(struct change *change, node_id id)
 {
@@ -69,6 +70,12 @@ static int check_newcomer(struct change *change, node_id old)
     const struct cluster_node *holder = holder_of(change->map, &asked->peer, old);
     if (holder != NULL) {
         return refuse_address(change, holder);
+    }
+    const struct cluster_node *first = cluster_map_node_by_nonce(change->map, asked->first_cell);
+    if (asked->first_cell != 0 &&
+        (first == NULL || first->first_cell != 0 || first->state == CLUSTER_NODE_REMOVING)) {
+        return change_refuse(change, "the first cell of this process is not in the cluster as "
+                                     "such, or is leaving it: start the process with --cells 1");
     }
     if (change->map->node_count == CLUSTER_NODES_MAX) {
         text_word(&change->text, "the cluster has ");
@@ -189,7 +196,12 @@ static struct cluster_node *replacer_of(struct cluster_map *map, node_id old)
 /* May the cluster do with one normal node less? */
 static int check_enough(struct change *change, const struct cluster_node *node, const char *verb)
 {
-    const size_t left = cluster_map_normal_count(change->map) - 1;
+    bool stays[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < change->map->node_count; i++) {
+        const struct cluster_node *other = &change->map->nodes[i];
+        stays[i] = other != node && other->state == CLUSTER_NODE_NORMAL;
+    }
+    const size_t left = cluster_count_processes(change->map, stays);
     const struct cluster_keyspace *lacks = change_short_of(change->map, left);
     if (left == 0) {
         say_node(change, node->id);
@@ -293,6 +305,17 @@ static int make_leave(struct change *change, struct cluster_node *node)
     return Q_OK;
 }
 
+/* A process ends with its first cell. */
+static int refuse_first_cell(struct change *change, node_id first, node_id other)
+{
+    say_node(change, first);
+    text_word(
+        &change->text,
+        " is the first cell of its process, which leaves last: begin with quorate member remove ");
+    text_number(&change->text, other);
+    return Q_EINVAL;
+}
+
 int change_state(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -311,6 +334,10 @@ int change_state(struct change *change)
     }
     if (node->changed != command->made_for) {
         return change_stale(change, "node", id, node->changed);
+    }
+    const struct cluster_node *cell = cluster_next_cell(change->map, node, NULL);
+    if (cell != NULL && (wanted == CLUSTER_NODE_REMOVING || wanted == CLUSTER_NODE_LEFT)) {
+        return refuse_first_cell(change, id, cell->id);
     }
     switch (wanted) {
     case CLUSTER_NODE_NORMAL: return make_normal(change, node);
@@ -357,6 +384,17 @@ static int check_replaced(struct change *change, const struct cluster_node *old)
     return change_refuse(change, " already: remove that one first if another is to do it");
 }
 
+/* Who replaces a first cell replaces its process. */
+static void remove_cells(struct cluster_map *map, const struct cluster_node *first)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].first_cell == first->nonce) {
+            map->nodes[i].state = CLUSTER_NODE_REMOVING;
+            map->nodes[i].changed = map->version;
+        }
+    }
+}
+
 int change_replace(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -373,6 +411,12 @@ int change_replace(struct change *change)
     if (old->changed != command->made_for) {
         return change_stale(change, "node", old->id, old->changed);
     }
+    if (old->first_cell == 0 && (there != NULL ? there : &command->node)->first_cell != 0) {
+        say_node(change, old->id);
+        return change_refuse(change,
+                             " stands for a whole process, and a further cell of one cannot take "
+                             "its place: name the --peer address of a new process");
+    }
     result = check_replaced(change, old);
     if (result != Q_OK) {
         return result;
@@ -385,6 +429,7 @@ int change_replace(struct change *change)
         change_begin(change, there != NULL ? there->id : change->map->next_node);
     old->state = CLUSTER_NODE_REMOVING;
     old->changed = version;
+    remove_cells(change->map, old);
     if (there == NULL) {
         add_newcomer(change, command->old);
         return Q_OK;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/processes.h"
 #include "core/cluster/slot.h"
 
 void cluster_map_copy(struct cluster_map *to, const struct cluster_map *from)
@@ -162,11 +163,11 @@ size_t cluster_map_node_load(const struct cluster_map *map, node_id id)
 
 size_t cluster_map_normal_count(const struct cluster_map *map)
 {
-    size_t count = 0;
+    bool is_normal[CLUSTER_NODES_MAX] = {false};
     for (size_t i = 0; i < map->node_count; i++) {
-        count += map->nodes[i].state == CLUSTER_NODE_NORMAL;
+        is_normal[i] = map->nodes[i].state == CLUSTER_NODE_NORMAL;
     }
-    return count;
+    return cluster_count_processes(map, is_normal);
 }
 
 size_t cluster_keyspace_shards(const struct cluster_keyspace *keyspace)

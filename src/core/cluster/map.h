@@ -82,7 +82,10 @@ struct cluster_node {
     node_id id;
     enum cluster_node_state state;
     uint64_t changed;
-    uint64_t nonce;   /* Of its data directory; never 0. */
+    uint64_t nonce; /* Of its data directory; never 0. */
+    /* It runs in the process of the node with that nonce (processes.h); 0 = it is the first cell
+     * of its own. Never changes. */
+    uint64_t first_cell;
     node_id replaces; /* This node takes over the replicas of that one, which is removing. */
     struct cluster_name zone; /* May be empty: all such nodes are in one zone. */
     struct cluster_address peer;
@@ -126,7 +129,8 @@ struct cluster_split {
     uint8_t bytes[CLUSTER_SPLIT_SIZE_MAX];
 };
 
-/* Distinct nodes. The first one is preferred as leader. */
+/* Distinct nodes; as replicas or a target, of distinct processes. The first one is preferred as
+ * leader. */
 struct cluster_members {
     uint8_t count;
     node_id nodes[CLUSTER_REPLICAS_MAX];
@@ -230,7 +234,7 @@ bool cluster_map_is_gone(const struct cluster_map *map, enum cluster_gone_kind k
 /* Groups, group 0 included, that have the node among their replicas, their target or what was
  * given up. O(shards). */
 size_t cluster_map_node_load(const struct cluster_map *map, node_id id);
-/* Nodes that may be given replicas: the normal ones. */
+/* Processes that may be given a replica of a group: those with a normal node. */
 size_t cluster_map_normal_count(const struct cluster_map *map);
 /* Shards that the map has of it: more than shard_count while it grows. */
 size_t cluster_keyspace_shards(const struct cluster_keyspace *keyspace);

@@ -1,6 +1,7 @@
 /* The invariants of a cluster map, looked at one by one. */
 #include "core/cluster/map.h"
 #include "core/cluster/placement.h"
+#include "core/cluster/processes.h"
 
 static bool name_is_in_use(const struct cluster_name *name)
 {
@@ -167,7 +168,9 @@ static bool shard_is_valid(const struct cluster_map *map, const struct cluster_s
     return shard->epoch > 0 && shard->changed <= map->version && shard->replicas.count > 0 &&
            shard->target.count > 0 && members_are_valid(map, &shard->replicas) &&
            members_are_valid(map, &shard->target) && members_are_valid(map, &shard->abandoned) &&
-           first_is_valid(map, shard) && shard->split.size <= CLUSTER_SPLIT_SIZE_MAX;
+           cluster_members_are_apart(map, &shard->replicas) &&
+           cluster_members_are_apart(map, &shard->target) && first_is_valid(map, shard) &&
+           shard->split.size <= CLUSTER_SPLIT_SIZE_MAX;
 }
 
 static struct bytes split_of(const struct cluster_shard *shard)

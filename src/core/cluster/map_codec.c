@@ -10,6 +10,8 @@
 #define DELTA_FORMAT 3
 /* The same with all users at its end: written only when one of them has changed. */
 #define DELTA_FORMAT_USERS 4
+/* Added to the number of a node's listeners: the nonce of its first cell follows. */
+#define HAS_FIRST_CELL 0x80
 
 /* What stands before the items. */
 struct head {
@@ -42,7 +44,10 @@ void map_write_places(struct writer *w, const struct cluster_node *node)
 {
     write_short(w, cluster_name_bytes(&node->zone));
     write_address(w, &node->peer);
-    write_u8(w, node->listener_count);
+    write_u8(w, (uint8_t)(node->listener_count | (node->first_cell != 0 ? HAS_FIRST_CELL : 0)));
+    if (node->first_cell != 0) {
+        write_u64(w, node->first_cell);
+    }
     for (size_t i = 0; i < node->listener_count; i++) {
         const struct cluster_listener *listener = &node->listeners[i];
         write_short(w, cluster_name_bytes(&listener->name));
@@ -241,8 +246,10 @@ void map_read_places(struct reader *r, struct cluster_node *out_node)
 {
     read_name(r, &out_node->zone);
     read_address(r, &out_node->peer);
-    const uint8_t count = read_u8(r);
-    if (count > CLUSTER_LISTENERS_MAX) {
+    const uint8_t flagged = read_u8(r);
+    const uint8_t count = flagged & (HAS_FIRST_CELL - 1);
+    out_node->first_cell = flagged != count ? read_u64(r) : 0;
+    if (count > CLUSTER_LISTENERS_MAX || (flagged != count && out_node->first_cell == 0)) {
         r->failed = true;
     }
     for (size_t i = 0; i < count && !r->failed; i++) {

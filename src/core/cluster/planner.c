@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "core/cluster/planner_private.h"
+#include "core/cluster/processes.h"
 
 bool planner_is_full(const struct planner *planner)
 {
@@ -109,6 +110,7 @@ static void let_leave(struct planner *planner)
     const struct cluster_map *map = planner->map;
     for (size_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].state == CLUSTER_NODE_REMOVING &&
+            cluster_next_cell(map, &map->nodes[i], NULL) == NULL &&
             cluster_map_node_load(map, map->nodes[i].id) == 0) {
             planner->plan->leaves[planner->plan->leave_count++] = map->nodes[i].id;
         }

@@ -1,6 +1,7 @@
 /* What the planner does with time left: equal loads, and equally many leaders. */
 #include "base/check.h"
 #include "core/cluster/planner_private.h"
+#include "core/cluster/processes.h"
 
 /* --- Shares ----------------------------------------------------------------------------------- */
 
@@ -14,18 +15,33 @@ static void count_zones(const struct planner *planner, size_t *out_nodes)
     }
 }
 
+/* Likewise their processes: the most replicas of one shard that each zone can hold. */
+static void count_processes(const struct planner *planner,
+                            const size_t *zone_nodes,
+                            size_t *out_processes)
+{
+    for (size_t zone = 0; zone < CLUSTER_NODES_MAX; zone++) {
+        bool counts[CLUSTER_NODES_MAX] = {false};
+        for (size_t i = 0; zone_nodes[zone] > 0 && i < planner->map->node_count; i++) {
+            counts[i] = planner->spread.nodes[i].may_take && planner->spread.nodes[i].zone == zone;
+        }
+        out_processes[zone] =
+            zone_nodes[zone] > 0 ? cluster_count_processes(planner->map, counts) : 0;
+    }
+}
+
 static size_t lesser(size_t a, size_t b)
 {
     return a < b ? a : b;
 }
 
 /* The smallest number of replicas in a zone with which all zones together hold a whole shard. */
-static size_t zone_max_of(const size_t *zone_nodes, size_t replicas)
+static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
 {
     for (size_t limit = 1; limit < replicas; limit++) {
         size_t room = 0;
         for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
-            room += lesser(zone_nodes[i], limit);
+            room += lesser(zone_processes[i], limit);
         }
         if (room >= replicas) {
             return limit;
@@ -79,11 +95,13 @@ static void share_in_zone(struct planner *planner, size_t zone, uint64_t load, u
 void planner_share_out(struct planner *planner)
 {
     size_t zone_nodes[CLUSTER_NODES_MAX];
+    size_t zone_processes[CLUSTER_NODES_MAX];
     uint64_t shards[CLUSTER_REPLICAS_MAX + 1];
     count_zones(planner, zone_nodes);
+    count_processes(planner, zone_nodes, zone_processes);
     uint64_t demand = count_demand(planner, shards);
     for (size_t i = 0; i <= CLUSTER_REPLICAS_MAX; i++) {
-        planner->zone_max[i] = zone_max_of(zone_nodes, i);
+        planner->zone_max[i] = zone_max_of(zone_processes, i);
     }
     memset(planner->shares, 0, sizeof planner->shares);
     bool is_capped = true;
@@ -97,7 +115,7 @@ void planner_share_out(struct planner *planner)
         for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
             uint64_t room = 0;
             for (size_t j = 1; j <= CLUSTER_REPLICAS_MAX; j++) {
-                room += shards[j] * lesser(zone_nodes[i], planner->zone_max[j]);
+                room += shards[j] * lesser(zone_processes[i], planner->zone_max[j]);
             }
             if (zone_nodes[i] > 0 && room * nodes < even * zone_nodes[i]) {
                 share_in_zone(planner, i, room, zone_nodes[i]);
@@ -138,6 +156,25 @@ size_t planner_choose(const struct planner *planner,
 
 /* --- Loads ------------------------------------------------------------------------------------ */
 
+/* A process with more cells than others may be unable to reach their shares, for it holds each
+ * shard once. What it has is spread over its cells all the same. */
+static bool evens_cells(const struct planner *planner, size_t from, size_t to)
+{
+    const struct spread_node *giver = &planner->spread.nodes[from];
+    const struct spread_node *taker = &planner->spread.nodes[to];
+    return giver->process == taker->process && giver->zone == taker->zone &&
+           giver->load > taker->load + 1;
+}
+
+static bool has_too_many(const struct planner *planner, size_t place)
+{
+    bool has = planner->spread.nodes[place].load > planner->shares[place].least;
+    for (size_t i = 0; i < planner->map->node_count && !has; i++) {
+        has = evens_cells(planner, place, i);
+    }
+    return has;
+}
+
 /* Is it one of the moves that have to be made? From above a share to below one; not from one node
  * to another that is as near to its share. */
 static bool brings_nearer(const struct planner *planner, size_t from, size_t to)
@@ -145,7 +182,8 @@ static bool brings_nearer(const struct planner *planner, size_t from, size_t to)
     const uint32_t has = planner->spread.nodes[from].load;
     const uint32_t gets = planner->spread.nodes[to].load;
     return (has > planner->shares[from].most && gets < planner->shares[to].most) ||
-           (has > planner->shares[from].least && gets < planner->shares[to].least);
+           (has > planner->shares[from].least && gets < planner->shares[to].least) ||
+           evens_cells(planner, from, to);
 }
 
 /* The emptiest node that may take a shard's replica from `from`; SPREAD_NOBODY when none may. */
@@ -159,7 +197,7 @@ static size_t receiver_of(const struct planner *planner,
         const struct spread_node *node = &planner->spread.nodes[i];
         if (node->may_take && brings_nearer(planner, from, i) && !planner_is_busy(planner, i) &&
             (best == SPREAD_NOBODY || node->load < planner->spread.nodes[best].load) &&
-            !cluster_members_have(others, planner->map->nodes[i].id) &&
+            !cluster_members_have_process(planner->map, others, planner->map->nodes[i].id) &&
             spread_in_zone(&planner->spread, others, node->zone) < zone_max) {
             best = i;
         }
@@ -220,9 +258,9 @@ static size_t fullest(const struct planner *planner, const bool *is_tried)
     size_t best = SPREAD_NOBODY;
     for (size_t i = 0; i < planner->map->node_count; i++) {
         const struct spread_node *node = &planner->spread.nodes[i];
-        if (node->may_take && !is_tried[i] && node->load > planner->shares[i].least &&
-            !planner_is_busy(planner, i) &&
-            (best == SPREAD_NOBODY || node->load > planner->spread.nodes[best].load)) {
+        if (node->may_take && !is_tried[i] && !planner_is_busy(planner, i) &&
+            (best == SPREAD_NOBODY || node->load > planner->spread.nodes[best].load) &&
+            has_too_many(planner, i)) {
             best = i;
         }
     }

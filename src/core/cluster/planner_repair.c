@@ -1,6 +1,7 @@
 /* What the planner does first: enough replicas, on the right nodes, in the right zones. */
 #include "base/check.h"
 #include "core/cluster/planner_private.h"
+#include "core/cluster/processes.h"
 
 static size_t place_of(const struct planner *planner,
                        const struct cluster_members *members,
@@ -61,7 +62,7 @@ static bool add_voter(const struct planner *planner,
 {
     size_t place = instead == NODE_NONE ? SPREAD_NOBODY : replacer_of(planner, instead);
     if (place == SPREAD_NOBODY || !planner->spread.nodes[place].may_take ||
-        cluster_members_have(voters, planner->map->nodes[place].id)) {
+        cluster_members_have_process(planner->map, voters, planner->map->nodes[place].id)) {
         place = spread_choose(&planner->spread, voters);
     }
     if (place == SPREAD_NOBODY) {
@@ -114,7 +115,7 @@ static bool next_voters(const struct planner *planner, struct cluster_members *v
     struct cluster_members others = *voters;
     others.nodes[others.count++] = old; /* It is not to be chosen again. */
     if (!add_voter(planner, &others, old)) {
-        return false;
+        return add_voter(planner, voters, old); /* Another cell of its process. */
     }
     voters->nodes[voters->count++] = others.nodes[others.count - 1];
     return true;
@@ -226,17 +227,17 @@ static bool swap(struct planner *planner, struct repair *repair, size_t at)
     if (planner_is_busy(planner, old)) {
         return false;
     }
+    struct cluster_members others = repair->members;
+    drop_member(&others, at);
     size_t place = replacer_of(planner, repair->members.nodes[at]);
     if (place != SPREAD_NOBODY && planner->spread.nodes[place].may_keep &&
-        cluster_members_have(&repair->members, planner->map->nodes[place].id)) {
+        cluster_members_have_process(planner->map, &others, planner->map->nodes[place].id)) {
         place = SPREAD_NOBODY; /* It cannot take a second one; any other may. */
     }
     if (place != SPREAD_NOBODY &&
         (!planner->spread.nodes[place].may_take || planner_is_busy(planner, place))) {
         return false; /* The seat is kept for it. */
     }
-    struct cluster_members others = repair->members;
-    drop_member(&others, at);
     if (place == SPREAD_NOBODY) {
         place = planner_choose(planner, &others, false);
     }

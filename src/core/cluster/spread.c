@@ -1,6 +1,7 @@
 #include "core/cluster/spread.h"
 
 #include "base/check.h"
+#include "core/cluster/processes.h"
 
 size_t spread_place(const struct spread *spread, node_id id)
 {
@@ -34,6 +35,7 @@ void spread_init(struct spread *spread,
         node->may_keep = map->nodes[i].state == CLUSTER_NODE_NORMAL && !given_up;
         node->may_take = node->may_keep && !(is_dead != NULL && is_dead[i]);
         node->zone = zone_of(map, i);
+        node->process = cluster_node_process(&map->nodes[i]);
     }
 }
 
@@ -94,7 +96,7 @@ size_t spread_choose(const struct spread *spread, const struct cluster_members *
         bool may_take = spread->nodes[i].may_take;
         size_t in_zone = 0;
         for (size_t j = 0; j < members->count; j++) {
-            may_take = may_take && places[j] != i;
+            may_take = may_take && spread->nodes[places[j]].process != spread->nodes[i].process;
             in_zone += spread->nodes[places[j]].zone == spread->nodes[i].zone;
         }
         if (may_take && (best == SPREAD_NOBODY || in_zone < best_in_zone ||

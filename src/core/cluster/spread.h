@@ -1,5 +1,5 @@
-/* Choosing nodes for the replicas of a shard, one at a time: distinct, zones first, then least
- * load.
+/* Choosing nodes for the replicas of a shard, one at a time: of distinct processes, zones first,
+ * then least load.
  *
  * A struct spread counts what each node is to hold. Whoever plans begins with the targets of all
  * shards and then adds, moves and takes away replicas in it; the map itself is not touched.
@@ -20,6 +20,7 @@ struct spread_node {
     bool may_take; /* New replicas: normal, and not known as dead. */
     bool may_keep; /* What it has: normal, and not given up. */
     uint16_t zone; /* Place of the first node in the same zone. */
+    uint64_t process;
     uint32_t load;
     uint32_t keyspace_load;
     uint32_t leads; /* Shards that prefer it as their leader. */

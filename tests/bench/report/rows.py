@@ -1,13 +1,14 @@
 """The base row, and one factor changed at a time. What a target compares is in the same row."""
 import functools
 
-from .systems import Quorate
+from .systems import Cells, Quorate
 from .turns import (ECHO, ETCD_3, FLOOR_1, FLOOR_3, QUORATE_1, QUORATE_3, REDIS, Entry, Row,
                     measure_rows)
 
 LEASE = functools.partial(Quorate, 3, options=["--lease-reads"])
 LEADERLESS = functools.partial(Quorate, 3, leaderless=True)
 SHARDED = functools.partial(Quorate, 3, shards=16)
+CELLS = {"1 cell": functools.partial(Cells, 1), "2 cells": functools.partial(Cells, 2)}
 SET, GET = {"reads": 0}, {"reads": 100}
 
 quorate, etcd, redis = Entry("Quorate", QUORATE_3), Entry("etcd", ETCD_3), Entry("redis", REDIS)
@@ -22,6 +23,9 @@ levels = [Entry(f"Quorate, leaderless {level}", LEADERLESS, flags={"level": leve
           for level in ("one", "causal", "quorum", "all")]
 sharded = [Entry("Quorate, cluster-aware client", SHARDED, flags={"cluster_aware": True}),
            Entry("Quorate, plain client", SHARDED, "all")]
+cells = [Entry(f"Quorate, {name}, {client} client", kind, flags=flags)
+         for client, flags in (("cluster-aware", {"cluster_aware": True}), ("plain", {}))
+         for name, kind in CELLS.items()]
 
 ROWS = {
     "set": Row("SET, base", [quorate, etcd_64, redis, floor], SET),
@@ -46,6 +50,10 @@ ROWS = {
     "get-levels": Row("GET, levels", [quorate, *levels], GET),
     "set-16shards": Row("SET, 16 shards", sharded, SET),
     "get-16shards": Row("GET, 16 shards", sharded, GET),
+    "set-cells": Row("SET, 1 process, 16 shards", cells, SET),
+    "set-cells-p16": Row("SET, 1 process, 16 shards, pipeline 16", cells, {**SET, "pipeline": 16}),
+    "get-cells": Row("GET, 1 process, 16 shards", cells, GET),
+    "get-cells-p16": Row("GET, 1 process, 16 shards, pipeline 16", cells, {**GET, "pipeline": 16}),
     "set-4k": Row("SET, 4 KiB", [*stores, floor], SET, 4096),
     "get-4k": Row("GET, 4 KiB", stores, GET, 4096),
     "set-64k": Row("SET, 64 KiB", [*stores, floor], SET, 65536),

@@ -154,6 +154,27 @@ class Quorate(System):
         return self.total("quorate_log_syncs_total")
 
 
+class Cells(Quorate):
+    """One process with 16 shards. Cell k has the ports that node k + 1 would have."""
+
+    def __init__(self, cells, *data):
+        super().__init__(cells, *data, shards=16,
+                         options=["--cells", cells, "--cell-port-step", 10])
+        self.nodes = 1
+        self.places = [1, *range(3, cells + 2)]
+
+    def has_preferred_leaders(self):
+        return all(sum(shard["leader"] == status["self"] for shard in status["shards"]
+                       if shard["keyspace"] == "default") == self.shards // len(self.places)
+                   for status in map(self.status, self.places))
+
+    def leaders(self):
+        return [1] * self.shards
+
+    def total(self, name):
+        return sum(metric(self.http(place), name) for place in self.places)
+
+
 class Etcd(System):
     protocol = "etcd"
 

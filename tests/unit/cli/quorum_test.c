@@ -195,7 +195,25 @@ TEST(groups_with_the_same_numbers_are_printed_together)
     forget(&outcome);
 }
 
-TEST_MAIN(CASE(removing_a_live_node_of_four_keeps_all_quorums),
+TEST(only_its_own_process_can_take_over_from_a_cell_when_all_others_have_the_group)
+{
+    const char *const shards[] = {"123", NULL};
+    json_t *cluster = make_cluster("+++-++", "123", shards);
+    for (size_t i = 0; i < 3; i++) {
+        json_t *cell = json_array_get(json_object_get(cluster, "nodes"), 3 + i);
+        json_object_set_new(cell, "first_cell", json_integer((json_int_t)i + 1));
+    }
+    for (int64_t node = 1; node <= 2; node++) {
+        struct outcome outcome = foretell(cluster, QUORUM_LEAVES, node);
+        EXPECT(outcome.quorum.rows[0].voters_after == 3);
+        EXPECT(outcome.quorum.rows[1].has_taker == (node == 2));
+        quorum_deinit(&outcome.quorum);
+    }
+    json_decref(cluster);
+}
+
+TEST_MAIN(CASE(only_its_own_process_can_take_over_from_a_cell_when_all_others_have_the_group),
+          CASE(removing_a_live_node_of_four_keeps_all_quorums),
           CASE(only_groups_that_the_node_is_in_are_foretold),
           CASE(removing_the_dead_node_of_four_heals),
           CASE(removing_a_live_node_while_another_one_is_dead_is_asked_about),

@@ -1,0 +1,81 @@
+#include "core/cluster/processes.h"
+
+#include "base/plant.h"
+
+uint64_t cluster_node_process(const struct cluster_node *node)
+{
+    return node->first_cell != 0 && !Q_PLANT(MAPCELLS) ? node->first_cell : node->nonce;
+}
+
+bool cluster_same_process(const struct cluster_map *map, node_id a, node_id b)
+{
+    const struct cluster_node *left = cluster_map_node(map, a);
+    const struct cluster_node *right = cluster_map_node(map, b);
+    return left != NULL && right != NULL &&
+           cluster_node_process(left) == cluster_node_process(right);
+}
+
+bool cluster_members_have_process(const struct cluster_map *map,
+                                  const struct cluster_members *members,
+                                  node_id id)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        if (cluster_same_process(map, members->nodes[i], id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool cluster_members_are_apart(const struct cluster_map *map, const struct cluster_members *members)
+{
+    uint64_t processes[CLUSTER_REPLICAS_MAX];
+    for (size_t i = 0; i < members->count; i++) {
+        const struct cluster_node *node = cluster_map_node(map, members->nodes[i]);
+        if (node == NULL) {
+            return false;
+        }
+        processes[i] = cluster_node_process(node);
+        for (size_t j = 0; j < i; j++) {
+            if (processes[i] == processes[j]) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* A first cell is a member before the others of its process, so only these look back. */
+static bool is_counted_already(const struct cluster_map *map, const bool *counts, size_t place)
+{
+    const struct cluster_node *node = &map->nodes[place];
+    for (size_t i = 0; node->first_cell != 0 && i < place; i++) {
+        if ((counts == NULL || counts[i]) &&
+            cluster_node_process(&map->nodes[i]) == cluster_node_process(node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t cluster_count_processes(const struct cluster_map *map, const bool *counts)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        count += (counts == NULL || counts[i]) && !is_counted_already(map, counts, i);
+    }
+    return count;
+}
+
+const struct cluster_node *cluster_next_cell(const struct cluster_map *map,
+                                             const struct cluster_node *first,
+                                             const struct cluster_node *after)
+{
+    for (size_t i = after != NULL ? (size_t)(after - map->nodes) + 1 : 0; i < map->node_count;
+         i++) {
+        if (map->nodes[i].first_cell == first->nonce) {
+            return &map->nodes[i];
+        }
+    }
+    return NULL;
+}
