@@ -43,7 +43,8 @@ JOBS = 2
 # QUORATE_FAULTS=full: `make storage-faults`.
 UNIT_LIMIT_S = 3600 if os.environ.get("QUORATE_FAULTS") == "full" else 300
 SCRIPT_LIMIT_S = 300
-BUILD_LIMIT_S = 900
+# Against hangs, not slowness: a day of many changes has half of all files linted.
+LONG_LIMIT_S = 1800
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
 
@@ -257,10 +258,10 @@ def build_suites(groups):
     release = ["all"] if groups == {"tidy"} else [*programs, "libquorate", "tools"]
     if groups - {"unit", "fuzz"}:
         yield Suite("build", "release", ["scripts/build.sh", "release", *release], judge_exit(),
-                    BUILD_LIMIT_S)
+                    LONG_LIMIT_S)
     if "unit" in groups:
         yield Suite("build", "debug", ["scripts/build.sh", "debug", "unit_tests"], judge_exit(),
-                    BUILD_LIMIT_S)
+                    LONG_LIMIT_S)
 
 
 def tidy_suites(everything, rotates):
@@ -269,7 +270,7 @@ def tidy_suites(everything, rotates):
     yield Suite("tidy", "clang-format", ["scripts/lint.py", "format"], judge_exit())
     yield Suite("tidy", "clang-tidy",
                 ["scripts/lint.py", "tidy", *(["--rotate"] if rotates else [])], judge_exit(),
-                BUILD_LIMIT_S)
+                LONG_LIMIT_S)
     yield Suite("tidy", "purity of core, wire and base",
                 ["bash", "-c", f"scripts/build.sh release {' '.join(rooms)} && scripts/purity.sh"],
                 judge_exit())
@@ -301,7 +302,7 @@ def sim_suites(everything):
     # A hundred seeds do not get everywhere; a thousand must.
     required = ["--require-marks"] if everything else []
     yield Suite("sim", f"{seeds} seeds", [sim, "--seeds", seeds, "--jobs", JOBS, *required],
-                judge_sim(0), 600, alone=True)
+                judge_sim(0), LONG_LIMIT_S, alone=True)
     yield Suite("sim", "marks that one seed does not reach are named",
                 [sim, "--seeds", 1, "--require-marks"], judge_unreached)
     yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
@@ -330,7 +331,7 @@ def sim_suites(everything):
                     judge_sim(0), 600, alone=True)
         yield Suite("sim", "planted bugs, a third",
                     ["scripts/sim_plants.py", "--tap", "--rotate", "--seeds", 1000, "--jobs", JOBS],
-                    judge_tap, 600, alone=True)
+                    judge_tap, LONG_LIMIT_S, alone=True)
         yield Suite("sim", "planted bugs that crash states must show, a third",
                     ["scripts/sim_plants.py", "--tap", "--crash", "--rotate", "--jobs", JOBS],
                     judge_tap, 600, alone=True)
