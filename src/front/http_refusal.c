@@ -24,6 +24,8 @@ static const struct {
     {"ERR storage", {500, "storage", "this node cannot read its disk; ask another one"}},
     {"ERR the keyspace was dropped", {404, "no_keyspace", "the keyspace was dropped meanwhile"}},
     {"NOREPLICAS ", {503, "unavailable", "nothing was done; try again, or with another level"}},
+    {"NOSNAPSHOT ",
+     {503, "no_snapshot", "this node cannot scan from a snapshot now; see the detail"}},
     {"OUTCOMEUNKNOWN ",
      {504, "unknown",
       "the write may or may not take effect; try again with the same Idempotency-Key, or read"}},

@@ -13,6 +13,7 @@
 #include "front/version_text.h"
 #include "node/reply.h"
 #include "node/scan_cursor.h"
+#include "node/scan_snapshot.h"
 #include "node/sight.h"
 
 #include <stdio.h>
@@ -27,6 +28,7 @@
 struct scan {
     struct http_errand errand;
     struct http_session *http;
+    struct scan_snapshot *snapshot; /* Owned; NULL = pages are of the newest state. */
     struct node_request ask;
     struct request request; /* As each page is asked for, but for the cursor. */
     struct buf pattern;     /* Owned. */
@@ -34,6 +36,7 @@ struct scan {
     bool has_after;         /* ... of the first page. */
     bool has_values;
     bool is_lines;
+    bool wants_snapshot;
     bool is_begun;      /* The head of the lines has been sent. */
     bool is_asking;     /* The node has `ask`. */
     bool is_submitting; /* An answer that comes meanwhile is looked at afterwards. */
@@ -46,6 +49,9 @@ struct scan {
 
 static void scan_free(struct scan *scan)
 {
+    if (scan->snapshot != NULL) {
+        scan_snapshot_free(scan->snapshot);
+    }
     buf_deinit(&scan->pattern);
     buf_deinit(&scan->after);
     buf_deinit(&scan->reply);
@@ -55,7 +61,7 @@ static void scan_free(struct scan *scan)
 static void abandon(struct http_errand *errand)
 {
     struct scan *scan = LIST_ITEM(errand, struct scan, errand);
-    if (scan->is_asking) {
+    if (scan->is_asking && scan->snapshot == NULL) {
         node_cancel(scan->http->session->front->node, &scan->ask);
     }
     scan_free(scan);
@@ -255,7 +261,11 @@ static void walk(struct scan *scan)
     scan->began_us = metrics_begin(front->metrics);
     scan->is_asking = true;
     scan->is_submitting = true;
-    node_submit(front->node, &scan->ask);
+    if (scan->snapshot != NULL) {
+        scan_snapshot_read(scan->snapshot, &scan->ask);
+    } else {
+        node_submit(front->node, &scan->ask);
+    }
     scan->is_submitting = false;
     if (!scan->is_asking && take_reply(scan)) {
         session_wake(scan->http->session);
@@ -320,20 +330,43 @@ static bool take_query(struct scan *scan, const struct cluster_keyspace *keyspac
     struct bytes accept = {0};
     int64_t cursor = 0;
     int64_t values = 0;
+    int64_t snapshot = 0;
     (void)http_header_find(&http->request, "ACCEPT", &accept);
     scan->is_lines = bytes_equal(accept, bytes_of_text(LINES_TYPE));
     scan->left = scan->is_lines ? INT64_MAX : LIMIT_DEFAULT;
     if (!take_after(scan, keyspace) || !take_prefix(scan) ||
         !http_query_number(http, "limit", 1, INT64_MAX, &scan->left) ||
         !http_query_number(http, "values", 0, INT64_MAX, &values) ||
+        !http_query_number(http, "snapshot", 0, INT64_MAX, &snapshot) ||
         !http_query_number(http, "cursor", 0, INT64_MAX, &cursor) ||
         (cursor > 0 && scan->has_after)) {
         return false;
     }
     scan->cursor = scan->has_after ? scan->cursor : (uint64_t)cursor;
     scan->has_values = values > 0;
+    scan->wants_snapshot = snapshot > 0;
     scan->request.b = scan->is_lines ? LINES_AT_ONCE : LIMIT_MAX;
     scan->request.flags = scan->has_values ? REQUEST_SCAN_VALUES : 0;
+    return true;
+}
+
+/* False: the client has been told why not. */
+static bool may_have_snapshot(const struct scan *scan, const struct cluster_keyspace *keyspace)
+{
+    struct http_session *http = scan->http;
+    if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        http_answer_error(http, 400, "needs_raft",
+                          "a snapshot needs a raft keyspace: in a leaderless one no replica alone "
+                          "has the newest of each key; list the keys without it",
+                          http->request.query);
+        return false;
+    }
+    if (!scan->is_lines) {
+        http_answer_error(http, 400, "bad_query",
+                          "a snapshot lasts for one answer: send Accept: " LINES_TYPE,
+                          http->request.query);
+        return false;
+    }
     return true;
 }
 
@@ -350,7 +383,7 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     if (!take_query(scan, keyspace)) {
         http_answer_error(
             http, 400, "bad_query",
-            "cursor is of the answer before, limit and values are numbers, prefix and "
+            "cursor is of the answer before, limit, values and snapshot are numbers, prefix and "
             "after texts; and cursor or after, not both",
             http->request.query);
         scan_free(scan);
@@ -365,6 +398,7 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
         return;
     }
     if ((scan->has_values && !http_access_has_prefix(http, "get")) ||
+        (scan->wants_snapshot && !may_have_snapshot(scan, keyspace)) ||
         !http_options_take(http, keyspace, &scan->ask)) {
         scan_free(scan);
         return;
@@ -373,6 +407,10 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     scan->request.keyspace = keyspace->id;
     scan->request.level = scan->ask.request.level;
     scan->request.max_stale_ms = scan->ask.request.max_stale_ms;
+    if (scan->wants_snapshot) {
+        scan->ask.request = scan->request;
+        scan->snapshot = scan_snapshot_new(http->session->front->node, &scan->ask);
+    }
     http_await(http, &scan->errand);
     walk(scan);
 }

@@ -119,6 +119,9 @@ static void print_requests(struct buf *out, const struct metrics *metrics)
         "How long the node worked at a time, to apply writes, read and answer: all others "
         "wait meanwhile.");
     print_histogram(out, "quorate_turn_seconds", "", &metrics->turns);
+    metrics_family(out, "quorate_apply_seconds", "histogram",
+                   "To apply one batch of entries to the state of a shard, raft or leaderless.");
+    print_histogram(out, "quorate_apply_seconds", "", &metrics->applies);
     metrics_family(out, "quorate_errors_total", "counter",
                    "Requests that the node answered with an error, by its first word.");
     for (size_t i = 0; i < METRICS_ERRORS; i++) {

@@ -172,6 +172,7 @@ void node_free(struct node *node)
     planning_stop(node);
     own_keyspace_stop(node);
     cuts_stop(node);
+    scan_snapshots_stop(node);
     snapshot_send_stop(node);
     snapshot_receive_stop(node);
     checksum_stop(node);
@@ -515,6 +516,7 @@ void node_turn(struct node *node)
         map_tick(node);
         counting_step(node);
         cuts_turn(node);
+        scan_snapshots_turn(node);
         checksum_turn(node);
         fence_turn(node);
         placing_turn(node);
@@ -574,6 +576,7 @@ uint64_t node_next_deadline(const struct node *node)
         at = earlier(at, node->now_ms + 1);
     }
     at = earlier(at, cuts_deadline(node));
+    at = earlier(at, scan_snapshots_deadline(node));
     at = earlier(at, snapshot_send_deadline(node));
     at = earlier(at, about_next_deadline(node));
     at = earlier(at, map_deadline(node));
@@ -634,6 +637,11 @@ void node_transfer(struct node *node, group_id group, node_id to)
 }
 
 /* ---- what others may see ---- */
+
+void node_set_apply_timer(struct node *node, struct apply_timer timer)
+{
+    node->apply_timer = timer;
+}
 
 struct wal *node_wal(struct node *node)
 {

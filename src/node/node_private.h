@@ -18,6 +18,7 @@
  *   scatter.c           requests on keys of several groups
  *   inspecting.c        what a replica holds of a key, for who asks them all
  *   scan.c              SCAN over the groups
+ *   scan_snapshot.c     SCAN from one snapshot of the replicas here
  *   counting.c          DBSIZE in slices
  *   cut.c               cuts: the state as of an index, held for somebody who copies it
  *   cut_stream.c        what is in them, as records
@@ -59,6 +60,7 @@
 #include "core/raft/raft.h"
 #include "node/about.h"
 #include "node/agenda.h"
+#include "node/apply_timer.h"
 #include "node/checksum.h"
 #include "node/fence.h"
 #include "node/hosting.h"
@@ -168,6 +170,10 @@ struct node {
     struct list changes_again; /* Changes of the map that wait for their next try ... */
     uint64_t changes_at_ms;    /* ... then. */
     struct list seatings;      /* Wishes of where replicas are to be (node/seating). */
+
+    struct list scan_snapshots; /* Held, or about to be taken. */
+    size_t scan_snapshot_count;
+    struct apply_timer apply_timer;
 
     struct copies copies;
     struct cuts *cuts;                  /* Owned; NULL = nobody has asked for one. */

@@ -392,7 +392,7 @@ static size_t apply_size(const struct replica *replica, const struct raft_effect
 }
 
 /* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
-static bool finish_batch(struct replica *replica, raft_index last)
+static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
 {
     struct node *node = replica->node;
     const int err = machine_commit(&replica->machine);
@@ -400,6 +400,7 @@ static bool finish_batch(struct replica *replica, raft_index last)
         node_fail_storage(node, err, "writing applied entries to db/ failed");
         return false;
     }
+    apply_timer_end(&node->apply_timer, began_us);
     raft_applied(&replica->raft, last);
     requests_deliver(replica);
     if (buf_size(&node->replies) > APPLY_REPLIES_MAX) {
@@ -414,6 +415,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
 {
     struct node *node = replica->node;
     buf_clear(&node->replies);
+    uint64_t began_us = apply_timer_begin(&node->apply_timer);
     for (raft_index i = first; i <= last; i++) {
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
@@ -432,13 +434,17 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         const bool is_full = buf_size(&node->replies) > APPLY_REPLIES_MAX ||
                              replica->machine.overlay.bytes > APPLY_WRITES_MAX;
         const bool is_checksum = checksum_is_entry(&entry);
-        if ((is_full || is_checksum || i == last) && !finish_batch(replica, i)) {
+        const bool ends_batch = is_full || is_checksum || i == last;
+        if (ends_batch && !finish_batch(replica, i, began_us)) {
             return false;
         }
         if (is_checksum) {
             checksum_applied(replica, i, &entry);
         } else if (entry.kind == RAFT_ENTRY_COMMAND) {
             checksum_written(replica, i);
+        }
+        if (ends_batch && i < last) {
+            began_us = apply_timer_begin(&node->apply_timer);
         }
     }
     return true;

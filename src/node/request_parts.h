@@ -173,9 +173,16 @@ bool scan_stop_at(const struct node *node,
                   keyspace_id keyspace,
                   uint64_t cursor,
                   struct scan_stop *out_stop);
+/* Appends what a group has replied at `stop`, with a cursor of the keyspace for its own. */
+void scan_reply_at(const struct scan_stop *stop, struct bytes of_group, struct buf *out);
 /* Takes a SCAN where there are several groups; else false. */
 bool scan_submit(struct node *node, struct node_request *whole);
 void scan_cancel(struct node *node, struct node_request *whole);
+
+/* scan_snapshot.c */
+void scan_snapshots_turn(struct node *node);
+uint64_t scan_snapshots_deadline(const struct node *node);
+void scan_snapshots_stop(struct node *node);
 
 /* counting.c */
 void counting_start(struct replica *replica, struct node_request *request);

@@ -18,6 +18,7 @@ void requests_init(struct node *node)
 {
     list_init(&node->deadlines);
     list_init(&node->counting);
+    list_init(&node->scan_snapshots);
     node->forwarded = heap_alloc(ID_BUCKETS * sizeof *node->forwarded);
     for (size_t i = 0; i < ID_BUCKETS; i++) {
         list_init(&node->forwarded[i]);

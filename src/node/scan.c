@@ -139,6 +139,22 @@ static uint64_t cursor_behind(const struct scan_stop *stop, uint64_t place)
     return is_inside ? stop->base + (place >> stop->shift) : stop->next;
 }
 
+void scan_reply_at(const struct scan_stop *stop, struct bytes of_group, struct buf *out)
+{
+    uint64_t place = 0;
+    size_t count = 0;
+    struct bytes keys;
+    if (!read_reply(of_group, &place, &count, &keys)) {
+        buf_append(out, of_group);
+        return;
+    }
+    uint8_t text[20];
+    reply_array(out, 2);
+    reply_bulk(out, bytes_of(text, bytes_from_int64((int64_t)cursor_behind(stop, place), text)));
+    reply_array(out, count);
+    buf_append(out, keys);
+}
+
 /* ---- the walk ---- */
 
 /* The groups asked so far had as many keys as the client wants to have looked at, at most. */
@@ -167,11 +183,7 @@ static bool goes_on(struct scan *scan)
         return true;
     }
     struct buf reply = {0};
-    uint8_t text[20];
-    reply_array(&reply, 2);
-    reply_bulk(&reply, bytes_of(text, bytes_from_int64((int64_t)scan->cursor, text)));
-    reply_array(&reply, count);
-    buf_append(&reply, keys);
+    scan_reply_at(&scan->stop, buf_bytes(&scan->reply), &reply);
     scan_end(scan, buf_bytes(&reply));
     buf_deinit(&reply);
     return false;

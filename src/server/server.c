@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
+#include "node/apply_timer.h"
 #include "node/rescue_alone.h"
 #include "server/cell_config.h"
 #include "server/notify.h"
@@ -233,8 +234,14 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);
-    return result == Q_OK ? node_start(options, &server->env, &server->node, error, error_size)
-                          : result;
+    if (result == Q_OK) {
+        result = node_start(options, &server->env, &server->node, error, error_size);
+    }
+    if (result == Q_OK) {
+        node_set_apply_timer(server->node,
+                             (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
+    }
+    return result;
 }
 
 void server_stop_node(struct server *server)

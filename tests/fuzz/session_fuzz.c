@@ -19,6 +19,7 @@
 #include "node/resharding.h"
 #include "node/sight.h"
 #include "node/transaction.h"
+#include "unit/front/fake_scan_snapshot.h"
 
 #include <stdlib.h>
 

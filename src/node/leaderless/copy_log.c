@@ -394,11 +394,13 @@ static void apply_durable(struct copy *copy)
     while (node->failure == Q_OK && is_durable(copy, copy->machine.meta.applied_index + 1)) {
         const raft_index first = copy->machine.meta.applied_index + 1;
         raft_index last = first;
+        const uint64_t began_us = apply_timer_begin(&node->apply_timer);
         const int err = apply_batch(copy, &last);
         if (err != Q_OK) {
             node_fail_storage(node, err, "writing applied entries to db/ failed");
             return;
         }
+        apply_timer_end(&node->apply_timer, began_us);
         tell_of(copy, first, last);
         scrub_schedule(copy);
     }

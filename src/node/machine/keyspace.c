@@ -186,7 +186,10 @@ static uint64_t run_end(const struct machine *machine, uint64_t place)
 
 /* Visits `b` keys from place `a` on, or fewer when they are large, and further to the end of the
  * last place visited, because the cursor cannot point between two keys of one place. */
-int key_scan(struct machine *machine, const struct request *request, struct buf *reply)
+static int scan_in(struct machine *machine,
+                   struct engine_snapshot *snapshot,
+                   const struct request *request,
+                   struct buf *reply)
 {
     if (request->a < 0 || (uint64_t)request->a >= KEY_PLACE_END) {
         reply_error(reply, "ERR", "invalid cursor");
@@ -198,8 +201,8 @@ int key_scan(struct machine *machine, const struct request *request, struct buf 
     storage_key_at_place(&from, machine->group, (uint64_t)request->a);
     storage_key_space(&to, machine->group, SPACE_ELEMENT);
     const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct engine_iterator *iterator = ops->iterator_new(
+        machine->engine, snapshot, storage_key_bytes(&from), storage_key_bytes(&to));
     struct buf keys = {0};
     const bool has_values = (request->flags & REQUEST_SCAN_VALUES) != 0;
     size_t found = 0;
@@ -248,4 +251,22 @@ int key_scan(struct machine *machine, const struct request *request, struct buf 
     buf_append(reply, buf_bytes(&keys));
     buf_deinit(&keys);
     return err;
+}
+
+int key_scan(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return scan_in(machine, NULL, request, reply);
+}
+
+int machine_scan_snapshot(const struct machine *machine,
+                          struct engine_snapshot *snapshot,
+                          hlc_time shard_time,
+                          const struct request *request,
+                          struct buf *reply)
+{
+    struct machine then = {.engine = machine->engine,
+                           .group = machine->group,
+                           .meta = {.shard_time = shard_time},
+                           .handover = machine->handover};
+    return scan_in(&then, snapshot, request, reply);
 }

@@ -449,11 +449,27 @@ int machine_commit(struct machine *machine)
     return err;
 }
 
+static int say_index(struct machine *machine, struct buf *reply)
+{
+    const int err = machine->read_now_ms > 0
+                        ? machine_last_due(machine, machine->read_now_ms, &machine->read_due_ms)
+                        : Q_OK;
+    if (err == Q_OK) {
+        reply_integer(reply, (int64_t)machine->meta.applied_index);
+    } else {
+        reply_error(reply, "ERR", "storage: %s", err_text(err));
+    }
+    return err;
+}
+
 int machine_read(struct machine *machine, const struct request *request, struct buf *reply)
 {
     Q_CHECK(machine->overlay.operation_count == 0);
     Q_CHECK(!op_writes(request->op));
     const size_t before = buf_size(reply);
+    if (request->op == OP_NOTHING && request->a == MACHINE_SAY_INDEX) {
+        return say_index(machine, reply);
+    }
     if (operations[request->op] == NULL) {
         reply_status(reply, "OK");
         return Q_OK;

@@ -43,6 +43,9 @@
 #define SCAN_BYTES     ((size_t)1024 * 1024)
 #define SCAN_MET_BYTES ((size_t)16 * 1024 * 1024)
 
+/* As `a` of OP_NOTHING: the reply is the applied index that a read of all keys would see. */
+#define MACHINE_SAY_INDEX 1
+
 /* Keys removed at most because their time has come: by one entry, and by one OP_TICK, which has
  * nothing else to do. A shard under load removes faster than it can add. */
 #define PURGE_PER_ENTRY 16
@@ -164,6 +167,13 @@ int machine_read_at(struct machine *machine,
                     uint64_t now_ms,
                     struct buf *reply,
                     uint64_t *out_due_ms);
+/* OP_SCAN in a snapshot that was taken at that shard time, with no reshard since. Q_OK, or the
+ * engine's error and a reply of no use. */
+int machine_scan_snapshot(const struct machine *machine,
+                          struct engine_snapshot *snapshot,
+                          hlc_time shard_time,
+                          const struct request *request,
+                          struct buf *reply);
 /* Shard time in ms since 1970. */
 uint64_t machine_ms(const struct machine *machine);
 /* A time in (shard time, now_ms] by which all keys are gone that `now_ms` has passed; 0 = there is

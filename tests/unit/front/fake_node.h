@@ -61,6 +61,7 @@ struct node {
 #include "unit/front/fake_cuts.h"
 #include "unit/front/fake_groups.h"
 #include "unit/front/fake_keyspaces.h"
+#include "unit/front/fake_scan_snapshot.h"
 
 static inline struct bytes fake_copy(struct bytes bytes)
 {
