@@ -158,6 +158,9 @@ static void check_files(struct doctor *doctor, int64_t node, const struct page *
 {
     const double open = metric(page, "process_open_fds");
     const double most = metric(page, "process_max_fds");
+    if (most < 0) {
+        return; /* A further cell: the first one tells of the process. */
+    }
     const bool is_close = open > most * FILES_SHARE;
     find(doctor, node, "files", is_close ? WRONG : FINE, "%.0f of %.0f possible are open%s", open,
          most,
@@ -251,8 +254,54 @@ static bool is_raft(const json_t *status, const json_t *shard)
     return false;
 }
 
+static bool holds(const json_t *node, const json_t *shard)
+{
+    const json_t *replicas = json_object_get(shard, "replicas");
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        if (json_equal(json_array_get(replicas, i), json_object_get(node, "number"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *leader_in(const json_t *cluster, int64_t id)
+{
+    const json_t *shards = json_object_get(cluster, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        if (cluster_number(json_array_get(shards, i), "id") == id) {
+            return json_object_get(json_array_get(shards, i), "leader");
+        }
+    }
+    return json_null();
+}
+
+/* The asked node need not know who leads a shard that it does not hold (and has no term of): fills
+ * in what `node` knows of those that it holds. */
+static void learn_leaders(const struct doctor *doctor, json_t *status, const json_t *node)
+{
+    struct cluster_client client = *doctor->client;
+    client.http = address_of(node);
+    const json_t *shards = json_object_get(status, "shards");
+    json_t *cluster = NULL;
+    for (size_t i = 0; client.http != NULL && i < json_array_size(shards); i++) {
+        json_t *shard = json_array_get(shards, i);
+        if (!json_is_null(json_object_get(shard, "leader")) ||
+            !json_is_null(json_object_get(shard, "term")) || !holds(node, shard) ||
+            !is_raft(status, shard)) {
+            continue;
+        }
+        cluster = cluster != NULL ? cluster : cluster_fetch(&client, NULL);
+        if (cluster == NULL) {
+            return; /* check_node says so. */
+        }
+        (void)json_object_set(shard, "leader", leader_in(cluster, cluster_number(shard, "id")));
+    }
+    json_decref(cluster);
+}
+
 /* As the asked node sees them. */
-static void check_cluster(struct doctor *doctor, const json_t *status)
+static void check_cluster(struct doctor *doctor, json_t *status)
 {
     const json_t *nodes = json_object_get(status, "nodes");
     const json_t *shards = json_object_get(status, "shards");
@@ -264,6 +313,8 @@ static void check_cluster(struct doctor *doctor, const json_t *status)
             find(
                 doctor, cluster_number(node, "number"), "peers", WRONG,
                 "the asked node does not hear it: it is down, or port 7482 between them is closed");
+        } else {
+            learn_leaders(doctor, status, node);
         }
     }
     for (size_t i = 0; i < json_array_size(shards); i++) {
@@ -273,9 +324,8 @@ static void check_cluster(struct doctor *doctor, const json_t *status)
     }
     if (leaderless > 0) {
         find(doctor, 0, "leaders", WRONG,
-             "%zu of %zu shards have no leader that the asked node knows: most of their replicas "
-             "are "
-             "away, or an election is under way",
+             "%zu of %zu shards have no known leader: most of their replicas are away, or an "
+             "election is under way",
              leaderless, json_array_size(shards));
     }
 }

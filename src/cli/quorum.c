@@ -78,6 +78,22 @@ static size_t count_processes(const json_t *cluster, int64_t leaving)
     return count;
 }
 
+size_t quorum_normal_count(const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    json_t *seen = json_array();
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const int64_t number = cluster_number(node, "number");
+        if (is_normal(node) && !have_process(cluster, seen, 0, number)) {
+            (void)json_array_append_new(seen, json_integer(number));
+        }
+    }
+    const size_t count = json_array_size(seen);
+    json_decref(seen);
+    return count;
+}
+
 /* Nodes that may be given a replica. */
 struct spare {
     size_t all;

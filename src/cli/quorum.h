@@ -42,6 +42,9 @@ void quorum_forecast(const json_t *cluster,
                      struct quorum *out_quorum);
 void quorum_deinit(struct quorum *quorum);
 
+/* Processes that may be given a replica: those with a normal node. */
+size_t quorum_normal_count(const json_t *cluster);
+
 /* Lines for people, neighbouring groups with the same numbers together. */
 void quorum_print(const struct quorum *quorum, FILE *out);
 /* "group", number, keyspace or "-", voters, live, voters after, live after: tabs between. */

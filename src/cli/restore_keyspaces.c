@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/quorum.h"
 #include "cli/reshard.h"
 #include "cli/restore.h"
 
@@ -127,7 +128,7 @@ bool restore_may_begin(struct restore *restore)
 /* ---- making them ---- */
 
 /* What a node says of how many there are: "rf". */
-static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, int64_t nodes)
+static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, int64_t processes)
 {
     const char *asked = restore->request->rf;
     const json_t *was = json_object_get(keyspace, "rf");
@@ -138,17 +139,17 @@ static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, 
     }
     if (json_is_string(was) && strcmp(json_string_value(was), "given") == 0) {
         /* Where they were says nothing about the new nodes. */
-        return json_integer(nodes < RF_DEFAULT ? nodes : RF_DEFAULT);
+        return json_integer(processes < RF_DEFAULT ? processes : RF_DEFAULT);
     }
-    if (!json_is_integer(was) || json_integer_value(was) <= nodes) {
+    if (!json_is_integer(was) || json_integer_value(was) <= processes) {
         return json_deep_copy(was);
     }
     cluster_complain(&restore->request->client,
                      "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; "
                      "`quorate keyspace alter %s --rf %lld` when there are",
-                     name_of(keyspace), (long long)json_integer_value(was), (long long)nodes,
+                     name_of(keyspace), (long long)json_integer_value(was), (long long)processes,
                      name_of(keyspace), (long long)json_integer_value(was));
-    return json_integer(nodes);
+    return json_integer(processes);
 }
 
 static void copy_field(json_t *to, const json_t *from, const char *field)
@@ -172,14 +173,14 @@ static bool reshard_first(const struct restore *restore)
 }
 
 /* The first keyspace is there: it takes the settings, and a name by which it is known. */
-static bool take_first(struct restore *restore, const json_t *cluster, int64_t nodes)
+static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
 {
     const json_t *there = find_first(json_object_get(cluster, "keyspaces"));
     const json_t *wanted = find_first(json_object_get(restore->manifest, "keyspaces"));
     json_t *body = json_object();
     (void)json_object_set_new(body, "name", json_string(restore->marker));
     if (wanted != NULL) {
-        (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, nodes));
+        (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
     }
     return alter(restore, name_of(there), body) &&
@@ -202,7 +203,10 @@ static uint16_t free_number(const struct restore *restore, const json_t *cluster
     return 0; /* There are fewer keyspaces than numbers. */
 }
 
-static bool create(struct restore *restore, const json_t *keyspace, uint16_t number, int64_t nodes)
+static bool create(struct restore *restore,
+                   const json_t *keyspace,
+                   uint16_t number,
+                   int64_t processes)
 {
     const char *placement = json_string_value(json_object_get(keyspace, "placement"));
     const bool may_have_others = strcmp(placement, "ranges") != 0 && strcmp(placement, "full") != 0;
@@ -221,14 +225,14 @@ static bool create(struct restore *restore, const json_t *keyspace, uint16_t num
     if (restore->request->shards > 0 && may_have_others) {
         (void)json_object_set_new(body, "shards", json_integer(restore->request->shards));
     }
-    (void)json_object_set_new(body, "rf", choose_rf(restore, keyspace, nodes));
+    (void)json_object_set_new(body, "rf", choose_rf(restore, keyspace, processes));
     (void)json_object_set_new(body, "number", json_integer(number));
     (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
     return change(restore, "POST", "/v1/cluster/keyspaces", body);
 }
 
 /* Finds or makes one of the others. */
-static bool make_other(struct restore *restore, size_t place, int64_t nodes)
+static bool make_other(struct restore *restore, size_t place, int64_t processes)
 {
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspace = json_array_get(json_object_get(restore->manifest, "keyspaces"), place);
@@ -243,7 +247,7 @@ static bool make_other(struct restore *restore, size_t place, int64_t nodes)
     restore->numbers[place] = json_is_integer(number) ? (uint16_t)json_integer_value(number)
                                                       : free_number(restore, cluster);
     if (there == NULL) {
-        is_made = create(restore, keyspace, restore->numbers[place], nodes);
+        is_made = create(restore, keyspace, restore->numbers[place], processes);
     } else if (!json_is_integer(number)) { /* It was made, and has lost its number again. */
         is_made = alter(restore, name_of(keyspace),
                         json_pack("{s:i}", "number", (int)restore->numbers[place]));
@@ -261,16 +265,12 @@ bool restore_make_keyspaces(struct restore *restore)
     if (cluster == NULL) {
         return false;
     }
-    int64_t nodes = 0;
-    for (size_t i = 0; i < json_array_size(json_object_get(cluster, "nodes")); i++) {
-        const json_t *node = json_array_get(json_object_get(cluster, "nodes"), i);
-        nodes += strcmp(json_string_value(json_object_get(node, "state")), "normal") == 0;
-    }
-    bool is_made = take_first(restore, cluster, nodes);
+    const int64_t processes = (int64_t)quorum_normal_count(cluster);
+    bool is_made = take_first(restore, cluster, processes);
     json_decref(cluster);
     for (size_t i = 0; i < json_array_size(keyspaces) && is_made; i++) {
         if (json_array_get(keyspaces, i) != first) {
-            is_made = make_other(restore, i, nodes);
+            is_made = make_other(restore, i, processes);
         }
     }
     return is_made;

@@ -121,3 +121,15 @@ void cell_config_address(const struct config *process, size_t cell, char out[NOD
         (void)snprintf(colon, NODE_ADDRESS_SIZE_MAX - (size_t)(colon - out), ":%u", own.port);
     }
 }
+
+size_t cell_config_at(const struct config *process, const char *address)
+{
+    for (size_t cell = 0; cell < process->cell_count; cell++) {
+        char own[NODE_ADDRESS_SIZE_MAX];
+        cell_config_address(process, cell, own);
+        if (strcmp(own, address) == 0) {
+            return cell;
+        }
+    }
+    return process->cell_count;
+}

@@ -16,5 +16,7 @@ bool cell_config_directory(const struct config *process, size_t cell, char *out,
 void cell_config_address(const struct config *process,
                          size_t cell,
                          char out[NODE_ADDRESS_SIZE_MAX]);
+/* The cell that is reached there; cell_count when none is. */
+size_t cell_config_at(const struct config *process, const char *address);
 
 #endif

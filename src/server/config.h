@@ -54,6 +54,7 @@ struct config {
     uint32_t idle_timeout_ms;
     uint64_t slow_log_us;
     bool skips_auth;
+    bool gives_up_cells;
     uint32_t drain_ms;
     int log_level; /* enum log_level. */
     bool log_json;

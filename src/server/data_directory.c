@@ -103,22 +103,49 @@ static int take_lock(int directory_fd, const char *path, int *out_fd, char *erro
     return Q_OK;
 }
 
-/* Anything there besides what a fresh file system or we ourselves put there? */
+/* The next name besides what a fresh file system or we ourselves put there; NULL at the end. */
+static const char *next_name(DIR *directory)
+{
+    const char *harmless[] = {".", "..", LOCK_NAME, VERSION_NEW, "lost+found"};
+    for (const struct dirent *entry = readdir(directory); entry != NULL;
+         entry = readdir(directory)) {
+        bool found = true;
+        for (size_t i = 0; i < sizeof harmless / sizeof harmless[0]; i++) {
+            found = found && strcmp(entry->d_name, harmless[i]) != 0;
+        }
+        if (found) {
+            return entry->d_name;
+        }
+    }
+    return NULL;
+}
+
+/* The mount point of a disk for a further cell, say. */
+static bool is_empty_cell(const char *parent, const char *name)
+{
+    char path[PATH_MAX];
+    const int length = snprintf(path, sizeof path, "%s/%s", parent, name);
+    const bool is_cell = strncmp(name, "cell-", 5) == 0 && (size_t)length < sizeof path;
+    DIR *directory = is_cell ? opendir(path) : NULL;
+    if (directory == NULL) {
+        return false;
+    }
+    const bool is_empty = next_name(directory) == NULL;
+    (void)closedir(directory);
+    return is_empty;
+}
+
 static bool has_data(const char *path)
 {
     DIR *directory = opendir(path);
     if (directory == NULL) {
         return false;
     }
-    bool found = false;
-    const char *harmless[] = {".", "..", LOCK_NAME, VERSION_NEW, "lost+found"};
-    for (const struct dirent *entry = readdir(directory); entry != NULL && !found;
-         entry = readdir(directory)) {
-        found = true;
-        for (size_t i = 0; i < sizeof harmless / sizeof harmless[0]; i++) {
-            found = found && strcmp(entry->d_name, harmless[i]) != 0;
-        }
+    const char *name = next_name(directory);
+    while (name != NULL && is_empty_cell(path, name)) {
+        name = next_name(directory);
     }
+    const bool found = name != NULL;
     (void)closedir(directory);
     return found;
 }

@@ -96,17 +96,22 @@ static bool is_connected(const struct server_link *link)
     return link->is_local || (link->link != NULL && peer_link_is_connected(link->link));
 }
 
-static bool find_cell(const struct server *server, const char *address, size_t *out_cell)
+/* A member is known by its nonce: after a start at another address the map has the old one, until
+ * the cells have talked. Of a stranger there is only the address. */
+static bool find_cell(const struct server *server, const struct node_link *wanted, size_t *out_cell)
 {
-    for (size_t i = 0; server->endpoint != NULL && i < server->config.cell_count; i++) {
-        char own[NODE_ADDRESS_SIZE_MAX];
-        cell_config_address(server->place.process, i, own);
-        if (strcmp(own, address) == 0 && exchange_stage(server->place.exchange, i) != CELL_ENDED) {
-            *out_cell = i;
-            return true;
-        }
+    if (server->endpoint == NULL) {
+        return false;
     }
-    return false;
+    const struct server_place *place = &server->place;
+    const struct cluster_map *map = node_map(server->node);
+    const struct cluster_node *member = map != NULL ? cluster_map_node(map, wanted->id) : NULL;
+    size_t cell = cell_config_at(place->process, wanted->address);
+    for (size_t i = 0; member != NULL && i < server->config.cell_count; i++) {
+        cell = place->nonces[i] == member->nonce ? i : cell;
+    }
+    *out_cell = cell;
+    return cell < server->config.cell_count && exchange_stage(place->exchange, cell) != CELL_ENDED;
 }
 
 /* NULL when it cannot be dialled. */
@@ -141,7 +146,7 @@ static void make_link(struct server *server,
         return;
     }
     out->id = wanted->id;
-    out->is_local = find_cell(server, wanted->address, &out->cell);
+    out->is_local = find_cell(server, wanted, &out->cell);
     out->link = out->is_local ? NULL : dial(server, wanted);
     (void)snprintf(out->address, sizeof out->address, "%s", wanted->address);
 }

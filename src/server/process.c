@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/processes.h"
 #include "node/identity.h"
 #include "server/cell_config.h"
 #include "server/server_private.h"
@@ -17,6 +18,7 @@ struct process {
     struct config config;
     struct exchange *exchange;               /* NULL with one cell. */
     struct server *cells[PROCESS_CELLS_MAX]; /* Owned, until a thread has it; NULL = it has left. */
+    uint64_t nonces[PROCESS_CELLS_MAX];      /* read_nonce, also of cells that are not started. */
 };
 
 static void log_as(const struct config *config, size_t cell)
@@ -38,23 +40,111 @@ static uint64_t read_nonce(const struct config *config, size_t cell)
     return result == Q_OK ? identity.nonce : 0;
 }
 
-/* A member that is simply not started would leave its shards a replica short. */
-static int check_none_left_out(const struct process *process, char *error, size_t error_size)
+static bool is_replaced(const struct cluster_map *map, node_id id)
 {
-    const struct cluster_map *map = node_map(process->cells[0]->node);
-    for (size_t count = PROCESS_CELLS_MAX; map != NULL && count > process->config.cell_count;
-         count--) {
-        const struct cluster_node *member =
-            cluster_map_node_by_nonce(map, read_nonce(&process->config, count - 1));
-        if (member != NULL) {
-            (void)snprintf(error, error_size,
-                           "%s/cell-%zu is node %u of the cluster: start with --cells %zu; to have "
-                           "fewer, let that node leave first (quorate member remove %u)",
-                           process->config.data_directory, count, member->id, count, member->id);
-            return Q_EINVAL;
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].replaces == id) {
+            return true;
         }
     }
+    return false;
+}
+
+/* The other replicas cannot fill a new one: there are none, or they are no majority. */
+static bool depends_on(const struct cluster_map *map, const struct cluster_shard *shard, node_id id)
+{
+    const size_t enough = cluster_shard_is_leaderless(map, shard) ? 2 : 3;
+    return shard->replicas.count < enough && cluster_members_have(&shard->replicas, id);
+}
+
+static bool is_indispensable(const struct cluster_map *map, node_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (depends_on(map, &map->shards[i], id)) {
+            return true;
+        }
+    }
+    return depends_on(map, &map->root, id);
+}
+
+/* A member's directory is not there. An empty cell at its address would take its place for good. */
+static int check_lost_cell(const struct config *config,
+                           const struct cluster_map *map,
+                           const struct cluster_node *member,
+                           char *error,
+                           size_t error_size)
+{
+    if (config->gives_up_cells || is_replaced(map, member->id)) {
+        return Q_OK;
+    }
+    const size_t cell = cell_config_at(config, member->peer.text);
+    if (cell == config->cell_count) {
+        (void)snprintf(error, error_size,
+                       "node %u at %s is a cell of this process, but %s has no readable directory "
+                       "of it: mount it or put it back, and give --cells as before; if it is lost, "
+                       "start with --give-up-cells and run quorate member remove %u",
+                       member->id, member->peer.text, config->data_directory, member->id);
+        return Q_EINVAL;
+    }
+    if (is_indispensable(map, member->id)) {
+        (void)snprintf(error, error_size,
+                       "%s/cell-%zu does not hold node %u, whose shards cannot go on without it: "
+                       "mount it or put it back; if it is lost, see quorate recover, or serve the "
+                       "other shards with --give-up-cells",
+                       config->data_directory, cell + 1, member->id);
+        return Q_EINVAL;
+    }
     return Q_OK;
+}
+
+/* A member that is simply not started would leave its shards a replica short. */
+static int check_further_cell(const struct process *process,
+                              const struct cluster_map *map,
+                              const struct cluster_node *member,
+                              char *error,
+                              size_t error_size)
+{
+    size_t cell = 0;
+    while (cell < PROCESS_CELLS_MAX && process->nonces[cell] != member->nonce) {
+        cell++;
+    }
+    if (cell == PROCESS_CELLS_MAX) {
+        return check_lost_cell(&process->config, map, member, error, error_size);
+    }
+    if (cell >= process->config.cell_count) {
+        (void)snprintf(
+            error, error_size,
+            "%s/cell-%zu is node %u of the cluster: start with --cells %zu or more; to have "
+            "fewer, let that node leave first (quorate member remove %u)",
+            process->config.data_directory, cell + 1, member->id, cell + 1, member->id);
+        return Q_EINVAL;
+    }
+    return Q_OK;
+}
+
+/* Is this the process that the map of its first cell describes? */
+static int check_against_map(const struct process *process, char *error, size_t error_size)
+{
+    const struct node *node = process->cells[0]->node;
+    const struct cluster_map *map = node_map(node);
+    const struct cluster_node *self = map != NULL ? cluster_map_node(map, node_self(node)) : NULL;
+    if (self == NULL) {
+        return Q_OK;
+    }
+    const struct cluster_node *first = cluster_map_node_by_nonce(map, self->first_cell);
+    if (first != NULL) {
+        (void)snprintf(error, error_size,
+                       "%s is node %u, a further cell in the process of node %u: give that node's "
+                       "directory as --data-dir, with --cells",
+                       process->config.data_directory, self->id, first->id);
+        return Q_EINVAL;
+    }
+    int result = Q_OK;
+    for (const struct cluster_node *member = cluster_next_cell(map, self, NULL);
+         member != NULL && result == Q_OK; member = cluster_next_cell(map, self, member)) {
+        result = check_further_cell(process, map, member, error, error_size);
+    }
+    return result;
 }
 
 static int open_cell(struct process *process, size_t cell, char *error, size_t error_size)
@@ -62,14 +152,17 @@ static int open_cell(struct process *process, size_t cell, char *error, size_t e
     const struct server_place place = {.process = &process->config,
                                        .exchange = process->exchange,
                                        .cell = cell,
-                                       .first_cell =
-                                           cell > 0 ? read_nonce(&process->config, 0) : 0};
-    if (cell > 0 && place.first_cell == 0) {
+                                       .nonces = process->nonces};
+    if (cell > 0 && process->nonces[0] == 0) {
         (void)snprintf(error, error_size, "the identity file of the first cell cannot be read");
         return Q_EIO;
     }
     log_as(&process->config, cell);
-    return server_new(&place, &process->cells[cell], error, error_size);
+    const int result = server_new(&place, &process->cells[cell], error, error_size);
+    if (result == Q_OK) {
+        process->nonces[cell] = read_nonce(&process->config, cell); /* It may be new. */
+    }
+    return result;
 }
 
 static int open_further_cell(struct process *process, size_t cell, char *error, size_t error_size)
@@ -117,9 +210,12 @@ int process_new(const struct config *config,
         json_set_alloc_funcs(heap_alloc_raw, heap_free);
         json_object_seed(0);
     }
+    for (size_t cell = 1; cell < PROCESS_CELLS_MAX; cell++) {
+        process->nonces[cell] = read_nonce(config, cell);
+    }
     int result = open_cell(process, 0, error, error_size);
     if (result == Q_OK) {
-        result = check_none_left_out(process, error, error_size);
+        result = check_against_map(process, error, error_size);
     }
     for (size_t cell = 1; cell < config->cell_count && result == Q_OK; cell++) {
         result = open_further_cell(process, cell, error, error_size);

@@ -297,7 +297,7 @@ int server_new(const struct server_place *place,
     struct server *server = heap_alloc(sizeof *server);
     server->place = *place;
     cell_config_make(place->process, place->cell, &server->config);
-    server->config.node.first_cell = place->first_cell;
+    server->config.node.first_cell = place->cell > 0 ? place->nonces[0] : 0;
     budget_init(&server->client_memory, server->config.client_memory_max);
     const int result = open_everything(server, error, error_size);
     if (result != Q_OK) {

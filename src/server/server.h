@@ -24,7 +24,7 @@ struct server_place {
     const struct config *process; /* Borrowed. */
     struct exchange *exchange;    /* Borrowed; NULL = it is the only one. */
     size_t cell;                  /* From 0. */
-    uint64_t first_cell;          /* For its node_options. */
+    const uint64_t *nonces;       /* Borrowed; of each cell's directory. Fixed once they run. */
 };
 
 /* Opens the data directory, recovers, and listens. The caller owns the result: server_free. On

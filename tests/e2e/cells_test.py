@@ -54,6 +54,14 @@ def wait_spread(cluster, newest=0):
 
 
 @contextlib.contextmanager
+def lone_process():
+    with Cells(1) as cluster:
+        cluster.start_all()
+        wait_spread(cluster)
+        yield cluster
+
+
+@contextlib.contextmanager
 def load(ports):
     """Yields the keys whose writes were acknowledged, by port."""
     acknowledged = {port: [] for port in ports}
@@ -103,6 +111,11 @@ def three_processes():
         shutil.rmtree(cluster.data_directory(3))
         cluster.start(3)
         wait_spread(cluster, newest=8)
+        equal(cluster.cli("backup", cluster.directory / "backup")[0], 0)
+        with lone_process() as target:
+            restore = target.cli("restore", cluster.directory / "backup", "--port", target.resp(1))
+            equal(restore[0], 0, restore[2])
+            contains(restore[2], "had 3 replicas and gets 1")
         for process in cluster.processes.values():
             process.kill()
 
@@ -122,6 +135,9 @@ def three_processes():
         shutil.rmtree(cluster.data_directory(1) / "cell-2")
         shutil.move(cluster.data_directory(2) / "cell-2", cluster.data_directory(1))
         contains(cluster.refusal(1), "part of another process")
+        cluster.start(2)  # What its second cell held is on two other processes.
+        wait_until(lambda: "event=serving cell=2" in cluster.processes[2].stderr(), LIMIT_S,
+                   "an empty cell starts")
 
 
 @case("a node gets a second cell, shares clients and shards with it, and gives it up again")
@@ -166,6 +182,76 @@ def one_process():
         for cells in (2, 1):
             restart(cells=cells)
             expect_keys(port, acknowledged)
+
+
+@case("cells find each other at other ports")
+def other_ports():
+    with lone_process() as cluster:
+        keys = range(30)
+        for key in keys:
+            equal(settled(cluster.resp(1), "SET", key, key), "OK")
+        equal(cluster.processes[1].stop(), 0)
+        cluster.base += 10
+        cluster.start_all()
+        wanted = [f"127.0.0.1:{cluster.peer(1) + step}" for step in (0, 2 * STEP)]
+        wait_until(lambda: all(address in cluster.cli("member", "list")[1] for address in wanted),
+                   LIMIT_S, "the map has the new addresses")
+        expect_keys(cluster.resp(1), {cluster.resp(1): keys})
+
+
+@case("a cell's directory is not started alone, nor given up unasked")
+def lost_directory():
+    with lone_process() as cluster:
+        equal(cluster.processes[1].stop(), 0)
+        second = cluster.data_directory(1) / "cell-2"
+        contains(cluster.refusal(1, cells=1, data_dir=second, cluster=None,
+                                 peer=f"127.0.0.1:{cluster.peer(1) + 2 * STEP}"), "a further cell")
+        (second / "identity").write_text("damaged")
+        contains(cluster.refusal(1, cells=1), "no readable directory")
+        shutil.rmtree(second)
+        contains(cluster.refusal(1, cells=1), "no readable directory")
+        contains(cluster.refusal(1), "cannot go on without it")
+        second.mkdir()
+        contains(cluster.refusal(1), "cannot go on without it")
+
+        cluster.start(1, cells=1, env={"QUORATE_GIVE_UP_CELLS": "true"})
+        wait_until(lambda: "3 of 6 shards have no" in cluster.cli("doctor")[1], LIMIT_S,
+                   "the other shards are served")
+        equal(cluster.processes[1].stop(), 0)
+
+
+@case("an empty mount point is taken for a cell; one with files is not")
+def mount_point():
+    with Cells(1) as cluster:
+        second = cluster.data_directory(1) / "cell-2"
+        (second / "lost+found").mkdir(parents=True)
+        (second / "file").touch()
+        contains(cluster.refusal(1), "node1 holds files but no VERSION")
+        (second / "file").unlink()
+        cluster.start_all()
+
+
+@case("the doctor finds the leaders in all cells, and users log in at each")
+def doctor_and_users():
+    with lone_process() as cluster:
+        def is_well():
+            findings = json.loads(cluster.cli("doctor", "-o", "json")[1])["findings"]
+            checks = collections.Counter(finding["check"] for finding in findings)
+            return (checks["leaders"], checks["files"], checks["clock"]) == (0, 1, 2)
+        wait_until(is_well, LIMIT_S, "no leader is missed, and files are counted once")
+
+        port = cluster.resp(1)
+        equal(resp(port, "ACL", "SETUSER", "default", "resetpass", ">secret"), "OK")
+        wait_until(lambda: all("NOAUTH" in str(resp(port, "GET", 1)) for _ in range(2)), LIMIT_S,
+                   "both cells ask for the password")
+        ports = set()
+        for _ in range(2):
+            with Resp(port) as connection:
+                contains(str(connection.command("AUTH", "guess")), "WRONGPASS")
+                wait_until(lambda: connection.command("AUTH", "secret") == "OK", LIMIT_S, "AUTH")
+                equal(connection.command("MGET", *range(30)), [None] * 30)
+                ports.add(re.search(rb"tcp_port:(\d+)", connection.command("INFO", "server"))[1])
+        equal(len(ports), 2)
 
 
 @case("ports in use, ports that do not exist, too many cells and profiles are refused")

@@ -384,6 +384,32 @@ static int check_replaced(struct change *change, const struct cluster_node *old)
     return change_refuse(change, " already: remove that one first if another is to do it");
 }
 
+/* The process of `cell` has a normal node other than `except`. */
+static bool has_normal_cell(const struct cluster_map *map,
+                            const struct cluster_node *cell,
+                            const struct cluster_node *except)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *node = &map->nodes[i];
+        if (node != except && node->state == CLUSTER_NODE_NORMAL &&
+            cluster_node_process(node) == cluster_node_process(cell)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* There is a process less when its last normal cell gives way to one that counts already. */
+static int check_processes_left(struct change *change,
+                                const struct cluster_node *old,
+                                const struct cluster_node *replacer)
+{
+    const bool is_one_less = old->first_cell != 0 && old->state == CLUSTER_NODE_NORMAL &&
+                             !has_normal_cell(change->map, old, old) &&
+                             has_normal_cell(change->map, replacer, old);
+    return is_one_less ? check_enough(change, old, "replaced by that cell") : Q_OK;
+}
+
 /* Who replaces a first cell replaces its process. */
 static void remove_cells(struct cluster_map *map, const struct cluster_node *first)
 {
@@ -422,6 +448,9 @@ int change_replace(struct change *change)
         return result;
     }
     result = there != NULL ? check_replacer(change, there) : check_newcomer(change, old->id);
+    if (result == Q_OK) {
+        result = check_processes_left(change, old, there != NULL ? there : &command->node);
+    }
     if (result != Q_OK) {
         return result;
     }

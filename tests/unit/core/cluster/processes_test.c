@@ -208,6 +208,18 @@ TEST(replacing_a_first_cell_replaces_its_process)
     EXPECT(map.node_count == 5 && cluster_map_node_load(&map, 7) == 13);
 }
 
+TEST(a_replacement_leaves_enough_processes)
+{
+    begin(0);
+    EXPECT(set_state(1, CLUSTER_NODE_DRAINING) == Q_OK);
+    settle();
+    EXPECT(join(2, 4) == Q_EINVAL && strstr(answer.text, "keeps 3 replicas") != NULL);
+    EXPECT(join(1, 4) == Q_OK);
+    settle();
+    EXPECT(join(NODE_NONE, 7) == Q_OK);
+    EXPECT(join(2, 6) == Q_OK);
+}
+
 static node_id any_node(struct prng *prng)
 {
     return map.nodes[prng_below(prng, map.node_count)].id;
@@ -272,4 +284,5 @@ TEST_MAIN(CASE(each_process_spreads_its_shards_evenly_over_its_cells),
           CASE(two_cells_of_a_process_are_refused_as_target_as_seats_and_in_a_map),
           CASE(a_cell_is_drained_into_its_process_but_the_last_one_is_needed),
           CASE(replacing_a_first_cell_replaces_its_process),
+          CASE(a_replacement_leaves_enough_processes),
           CASE(random_lives_keep_the_rule_and_come_to_rest))
