@@ -5,7 +5,7 @@ Every ```sh block of a page runs in order against a fresh cluster, with the docu
 directories replaced by the test's own. What a comment quotes must be in the output. Lines that
 begin with `make` are left out: the runner of these tests and .ci/run are such lines themselves, and
 `make run` is the cluster the test starts. A line that ends with `&` starts a process for the rest
-of the page; a line NAME=VALUE sets a variable for the rest of its block.
+of the page; a line [export] NAME=VALUE sets a variable for the rest of its block.
 """
 import re
 import shlex
@@ -40,7 +40,7 @@ class Page:
         """The line for this test's cluster."""
         line = re.sub(r"quorate status(?! --http)",
                       f"quorate status --http 127.0.0.1:{FIRST_PORT + 1}", line)
-        line = re.sub(r"quorate ((?:member|keyspace|reshard|inspect) \w+)",
+        line = re.sub(r"quorate ((?:member|keyspace|reshard|inspect|user) \w+)",
                       rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
         line = PORT.sub(lambda m: str(self.dev.base + int(m.group()) - FIRST_PORT), line)
         line = line.replace("quorate-dev/", f"{self.dev.directory}/data/")
@@ -78,6 +78,9 @@ class Page:
             for line in lines:
                 if re.match(r"\w+=", line):
                     self.set_variable(line)
+                elif line.startswith("export "):
+                    self.run_line(line)
+                    self.variables.append(line.split(";")[0])
                 elif "quorate status" in line:
                     # A status is a moment's view: what it is to show may be a moment away.
                     wait_until(lambda line=line: self.holds(line), STATUS_LIMIT_S, line)

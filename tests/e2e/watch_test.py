@@ -165,6 +165,7 @@ def away():
             equal(missed, 0)
             expect(changes, f"only {len(seen)}")
             seen |= {key for key, _ in changes}
+    wait_until(lambda: dev.is_ready(1), 20, "the killed node is back for the cases below")
 
 
 @case("a position that means nothing is refused, and one that is too old says so")
