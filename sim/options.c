@@ -412,6 +412,24 @@ static void draw_leases(struct sim_options *out, uint64_t seed)
     out->fault_interval_us[FAULT_SUSPEND] = draw_log_uniform(&prng, SECOND / 2, 4 * SECOND);
 }
 
+/* Writes of several keys that are done in part, and repeated while shards split and merge. Other
+ * runs met that once in a thousand. */
+static void make_churning(struct sim_options *out)
+{
+    out->node_count = 3;
+    out->replication = 3;
+    out->shard_count = 4;
+    out->keys_per_class = 4;
+    out->client_count = 12;
+    out->operation_count = 1500;
+    out->duration_us = 20 * SECOND;
+    out->many_percent = 80;
+    out->steward_every_us = SECOND / 20;
+    out->request_timeout_ms = 300;
+    out->patience_us = 2 * SECOND / 5;
+    out->fault_interval_us[FAULT_KILL] = SECOND;
+}
+
 void sim_options_draw(struct sim_options *out, uint64_t seed)
 {
     static const uint32_t NODE_COUNTS[] = {1, 2, 3, 3, 3, 3, 3, 4, 5, 5};
@@ -422,6 +440,11 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     struct prng prng;
     prng_init(&prng, seed);
     sim_options_plain(out, seed);
+    if (seed % 24 == 19) { /* No drawn seed of tests/seeds.txt was one of them. */
+        make_churning(out);
+        draw_hot_path(out, seed);
+        return;
+    }
     out->node_count = NODE_COUNTS[prng_below(&prng, sizeof NODE_COUNTS / sizeof NODE_COUNTS[0])];
     out->client_count = (uint32_t)prng_between(&prng, 2, 16);
     out->operation_count = (uint32_t)draw_log_uniform(&prng, 200, 3000);
