@@ -190,7 +190,8 @@ QUORATE_API int quorate_append(struct quorate *db,
                                struct quorate_bytes value,
                                const struct quorate_options *options,
                                uint64_t *out_size);
-/* Adds to the number at a key, 0 if there is none. out_value, which may be NULL: the new one. */
+/* Adds to the number at a key, 0 if there is none. out_value, which may be NULL: the new one. In a
+ * leaderless keyspace that is one replica's sum, at every level: quorate_get gathers all. */
 QUORATE_API int quorate_increment(struct quorate *db,
                                   struct quorate_bytes key,
                                   int64_t by,

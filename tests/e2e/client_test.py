@@ -291,9 +291,9 @@ def unrepeatable():
         note(f"{done} done, {unknown} unknown")
         equal(done + unknown, 300, str(set(codes)))
         wait_until(lambda: all(dev.is_ready(node) for node in dev.all_nodes()), 30, "all serve")
-        code, value = db.increment("seen", 0, level=lib.ALL)
+        code, value = db.get("seen", level=lib.ALL)
         equal(code, lib.OK, db.error())
-        expect(done <= value - began <= 300, f"{value - began} counted")
+        expect(done <= int(value) - began <= 300, f"{int(value) - began} counted")
 
 
 @case("a connection that broke while nobody looked costs no request")
@@ -305,7 +305,7 @@ def idle():
         time.sleep(0.5)
         wait_until(lambda: all(dev.is_ready(node) for node in dev.all_nodes()), 40, "all serve")
         equal(db.increment("idle")[0], lib.OK, db.error())  # It could not be sent again.
-        equal(db.increment("idle", 0, level=lib.ALL), (lib.OK, 2), db.error())
+        equal(db.get("idle", level=lib.ALL), (lib.OK, b"2"), db.error())
 
 
 @case("a handle never writes to the keyspace that has taken over another one's number")
