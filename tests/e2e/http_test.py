@@ -126,7 +126,7 @@ def scan():
         return found
 
     equal(sorted(keys("prefix=a")), sorted(["a%20b", "a/1", "a%2A", "a%2Ab", "a%25"]))
-    equal(keys("prefix=%C3%A4&level=local"), ["%C3%A4"])
+    wait_until(lambda: keys("prefix=%C3%A4&level=local") == ["%C3%A4"], 10, "the replica has it")
     equal(sorted(keys("prefix=a%2A")), ["a%2A", "a%2Ab"])
     equal(len(set(keys("limit=7&prefix=many:"))), 300)
     for key in keys("prefix=a"):

@@ -111,15 +111,16 @@ def make_leaderless():
 @case("applying is timed, in raft and in leaderless shards")
 def applying():
     make_leaderless()
-    for path in ("/v1/default/applied", "/v1/merging/applied?level=all"):
+    for path, here in (("/v1/default/applied", "local"), ("/v1/merging/applied", "one")):
         before = page(1)[0]
-        for _ in range(30):
-            equal(http_get(dev.http(1), path, method="PUT", body=b"v")[0], 200)
+        for value in (b"%d" % i for i in range(10)):
+            equal(http_get(dev.http(1), path, method="PUT", body=value)[0], 200)
+            wait_until(lambda: http_get(dev.http(1), f"{path}?level={here}")[2] == value, 10,
+                       "node 1 has applied it")
         after = page(1)[0]
         count, seconds = (after[name, None] - before[name, None]
                           for name in ("quorate_apply_seconds_count", "quorate_apply_seconds_sum"))
-        # A follower may apply several in one batch.
-        expect(count >= 5 and seconds > 0, f"{path}: {count} batches in {seconds} s")
+        expect(count >= 10 and seconds > 0, f"{path}: {count} batches in {seconds} s")
 
 
 @case("alarms and dashboard use metrics and labels that there are, and no others")

@@ -97,6 +97,7 @@ def terminal():
     contains(shell.type("getex nothing\n"), "(nil)\n")
     contains(shell.type("get\n"), RED + "ERR wrong number")
     contains(shell.type("level local\n"), f"{shell.address} local> ")
+    wait_until(lambda: '"x' in shell.type("get a\n"), 10, "the replica has it")
     shell.type("timing\n")
     contains(shell.type("get a\n"), " ms)\n")
     contains(shell.type("\x10\n"), '"x \\" y"\n')  # The line before.
