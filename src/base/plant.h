@@ -156,6 +156,8 @@
     X(GATEALL, sim, "one completed save releases the messages that wait for later ones")           \
     X(HBCOMMIT, sim, "a heartbeat tells the commit index beyond what the follower holds")          \
     X(HLC, sim, "entries are stamped by the wall clock alone")                                     \
+    X(IDSTALE, unit_node_machine_machine,                                                          \
+      "an id that is older than those read ahead is passed over")                                  \
     X(IDBATCH, sim, "request ids are forgotten where a batch ends, and batches differ")            \
     X(IDSYNC, sim, "the identity file is renamed before it is synced")                             \
     X(INCARNATION, sim, "a restarted process keeps its incarnation")                               \

@@ -320,6 +320,7 @@ int handover_take(struct machine *machine, const struct request *request, struct
     }
     if (head.id_evicted_ms > machine->meta.id_evicted_ms) {
         machine->meta.id_evicted_ms = head.id_evicted_ms;
+        machine->oldest_ids.is_stale = true;
     }
     if (head.is_last) {
         handover->received[head.giver] = head.end;

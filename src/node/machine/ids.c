@@ -9,9 +9,6 @@
 #include "base/plant.h"
 #include "node/machine/machine_private.h"
 
-/* How many rows one apply may forget, so that no entry pays for a whole backlog. */
-#define EVICTIONS_PER_ENTRY 8
-
 static uint64_t shard_ms(const struct machine *machine)
 {
     return machine->meta.shard_time >> HLC_COUNTER_BITS;
@@ -97,57 +94,6 @@ static int lookup(struct machine *machine,
     return Q_OK;
 }
 
-/* Forgets the oldest rows that are out of the window or over the caps. Once for an entry: it looks
- * at the engine, which does not know yet what the entry has forgotten. */
-static int evict(struct machine *machine)
-{
-    struct shard_meta *meta = &machine->meta;
-    struct storage_key from;
-    struct storage_key to;
-    /* Nothing below the watermark is left: starting there skips what was deleted. The engine holds
-     * every row of earlier entries (machine_apply), so all replicas evict the same rows. */
-    storage_key_space(&from, machine->group, SPACE_ID_ORDER);
-    from.size += 8;
-    for (size_t i = 0; i < 8; i++) {
-        from.data[5 + i] = (uint8_t)(meta->id_evicted_ms >> (56 - 8 * i));
-    }
-    storage_key_space(&to, machine->group, SPACE_EXPIRY);
-    const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
-    const uint64_t now = shard_ms(machine);
-    size_t evicted = 0;
-    while (evicted < EVICTIONS_PER_ENTRY && ops->iterator_next(iterator)) {
-        const struct bytes order = ops->iterator_key(iterator);
-        uint64_t ms = 0;
-        for (size_t i = 0; i < 8; i++) {
-            ms = ms << 8 | order.data[5 + i];
-        }
-        const bool over = meta->id_rows > ID_ROWS_MAX || meta->id_bytes > ID_BYTES_MAX;
-        if (!over && ms + ID_KEEP_MS >= now) {
-            break;
-        }
-        struct reader r = reader_of(ops->iterator_value(iterator));
-        const uint64_t bytes = read_u32(&r);
-        struct storage_key row;
-        storage_key_space(&row, machine->group, SPACE_ID);
-        Q_CHECK(order.size > 13 && order.size - 13 <= sizeof row.data - row.size);
-        memcpy(row.data + row.size, order.data + 13, order.size - 13);
-        row.size += order.size - 13;
-        overlay_delete(&machine->overlay, storage_key_bytes(&row));
-        overlay_delete(&machine->overlay, order);
-        Q_MARK(ID_EVICTED);
-        meta->id_rows--;
-        meta->id_bytes -= bytes;
-        meta->id_evicted_ms = ms > meta->id_evicted_ms ? ms : meta->id_evicted_ms;
-        machine->overlay_has_ids = true;
-        evicted++;
-    }
-    const int err = ops->iterator_error(iterator);
-    ops->iterator_free(iterator);
-    return err;
-}
-
 /* `row_key` has no row yet. */
 static void remember(struct machine *machine, struct bytes row_key, uint64_t ms, struct bytes row)
 {
@@ -159,6 +105,7 @@ static void remember(struct machine *machine, struct bytes row_key, uint64_t ms,
     struct writer w = writer_of(encoded, sizeof encoded);
     write_u32(&w, size);
     overlay_put(&machine->overlay, storage_key_bytes(&order), bytes_of(encoded, sizeof encoded));
+    machine->oldest_ids.is_stale |= ms <= machine->oldest_ids.last_ms;
     machine->meta.id_rows++;
     machine->meta.id_bytes += size;
     machine->overlay_has_ids = true;
@@ -224,7 +171,10 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
     if (ids_are_many(request) || request->op == OP_OUTCOME) {
         const int err = request->op == OP_OUTCOME ? ids_tell_outcome(machine, request, reply)
                                                   : ids_apply_many(machine, request, reply);
-        return err == Q_OK ? evict(machine) : err;
+        if (err == Q_OK) {
+            ids_evict(machine);
+        }
+        return err;
     }
     bool answered = false;
     int err = lookup(machine, request, reply, &answered);
@@ -239,7 +189,8 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
     const struct bytes all = buf_bytes(reply);
     ids_remember(machine, first_key(request), request->request_id,
                  bytes_of(all.data + before, all.size - before));
-    return evict(machine);
+    ids_evict(machine);
+    return Q_OK;
 }
 
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)

@@ -103,6 +103,7 @@ void machine_deinit(struct machine *machine)
 {
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
+    buf_deinit(&machine->oldest_ids.rows);
     heap_free(machine->map);
     heap_free(machine->past);
     handover_deinit(&machine->handover);
@@ -323,6 +324,29 @@ static int apply_request(struct machine *machine, const struct request *request,
                                          : ids_apply(machine, request, reply);
 }
 
+/* Reading old ids, and removing keys whose time has come or that have gone to another shard, walks
+ * the engine, which must therefore hold the rows of every earlier entry; batch boundaries differ
+ * between replicas and must not show in the state. `request`: NULL when the entry has none. */
+static int prepare(struct machine *machine, const struct request *request, bool purges)
+{
+    const size_t pending = machine->overlay.operation_count;
+    const bool reads_ids =
+        request != NULL && request->request_id.size > 0 && ids_must_read_ahead(machine);
+    const bool forgets = reads_ids && machine->overlay_has_ids && !Q_PLANT(IDBATCH);
+    const bool cleans = request != NULL && request->op == OP_HAND_OVER && pending > 0;
+    /* Each looks through all that the batch has done to its set. */
+    const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX;
+    if (forgets || cleans || pops || (purges && machine->overlay_has_expiry)) {
+        Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
+        Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
+        const int err = machine_commit(machine);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    return reads_ids ? ids_read_ahead(machine) : Q_OK;
+}
+
 int machine_apply(struct machine *machine,
                   raft_index index,
                   const struct raft_entry *entry,
@@ -334,23 +358,9 @@ int machine_apply(struct machine *machine,
     const bool understood = entry->kind == RAFT_ENTRY_COMMAND &&
                             request_decode(entry->payload, &request, machine->args) == Q_OK;
     const bool purges = expiry_is_due(machine, entry->hlc) && !Q_PLANT(EXPIRYBATCH);
-    /* Forgetting old ids, and removing keys whose time has come or that have gone to another shard,
-     * walks the engine, which must therefore hold the rows of every earlier entry; batch boundaries
-     * differ between replicas and must not show in the state. */
-    const bool forgets =
-        understood && request.request_id.size > 0 && machine->overlay_has_ids && !Q_PLANT(IDBATCH);
-    const bool cleans =
-        understood && request.op == OP_HAND_OVER && machine->overlay.operation_count > 0;
-    /* Each looks through all that the batch has done to its set. */
-    const bool pops = understood && request.op == OP_SPOP &&
-                      machine->overlay.operation_count > POP_OPERATIONS_MAX;
-    if (forgets || cleans || pops || (purges && machine->overlay_has_expiry)) {
-        Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
-        Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
-        const int err = machine_commit(machine);
-        if (err != Q_OK) {
-            return err;
-        }
+    const int prepared = prepare(machine, understood ? &request : NULL, purges);
+    if (prepared != Q_OK) {
+        return prepared;
     }
     machine->meta.applied_index = index;
     machine->meta.applied_term = entry->term;

@@ -73,10 +73,19 @@ struct machine_shared {
     struct list tables; /* Of reshards: struct handover_tables. */
 };
 
+/* The first rows of ID_ORDER, read ahead (ids_evict.c). */
+struct oldest_ids {
+    struct buf rows; /* Owned: of each its value u32, the size of its key u32, its key. */
+    size_t count;
+    uint64_t last_ms; /* The time of the last one. */
+    bool is_stale;    /* For the next entry: these may not be the first ones any more. */
+};
+
 struct machine {
     struct engine *engine; /* Borrowed. */
     group_id group;
     struct shard_meta meta;
+    struct oldest_ids oldest_ids;
     struct overlay overlay;
     bool overlay_has_ids;     /* Rows of request ids are among what is not committed yet. */
     bool past_has_grown;      /* ... and `past` is not, since it was stored. */

@@ -154,6 +154,11 @@ void past_store(struct machine *machine);
 
 /* Idempotency ids: does a request that has one, unless an earlier try has done it. */
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply);
+/* Before an entry with an id: ids_read_ahead is due, with no row of an id left in the overlay. */
+bool ids_must_read_ahead(const struct machine *machine);
+int ids_read_ahead(struct machine *machine);
+/* Forgets a few ids that are out of the window or over the caps. Once for an entry. */
+void ids_evict(struct machine *machine);
 /* Whether the id's time is in the window in which ids are remembered; a refusal is appended if
  * not. `is_repeat`: something is remembered of an earlier try. */
 bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply);

@@ -279,7 +279,8 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
 bool overlay_tag(const struct overlay *overlay, size_t i, uint8_t *out_tag)
 {
     *out_tag = overlay->notes[i].tag;
-    return overlay->table[slot_of(overlay, overlay->operations[i].key)] == i + 1;
+    return i + 1 == overlay->operation_count ||
+           overlay->table[slot_of(overlay, overlay->operations[i].key)] == i + 1;
 }
 
 static int compare_keys(const void *a, const void *b)

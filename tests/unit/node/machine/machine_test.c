@@ -348,7 +348,35 @@ TEST(batch_boundaries_do_not_show_in_the_state)
     }
 }
 
-TEST_MAIN(CASE(set_conditions_decide_by_the_value_there),
+TEST(replicas_forget_the_same_ids_whenever_they_have_read_ahead)
+{
+    struct bench steady;
+    struct bench restarted; /* Before each entry. */
+    bench_open(&steady);
+    bench_open(&restarted);
+    size_t batched = 0;
+    for (uint64_t i = 0; i < 1500; i++) {
+        /* Now and then a pause that leaves a backlog, or an id that is older than most. */
+        steady.ms += i % 400 == 399 ? ID_KEEP_MS / 2 : 2000;
+        restarted.ms = steady.ms;
+        const uint64_t age_ms = i % 97 == 0 ? ID_KEEP_MS - 10 * i : 0;
+        char id[48];
+        (void)snprintf(id, sizeof id, "%llu-%d", (unsigned long long)(steady.ms - age_ms), (int)i);
+        const struct request request = with_id(id, 1);
+        machine_deinit(&restarted.machine);
+        REQUIRE(machine_init(&restarted.machine, restarted.engine, 1) == Q_OK);
+        REQUIRE(apply(&steady, &request).integer == write_one(&restarted, request).integer);
+        REQUIRE(steady.machine.meta.id_bytes == restarted.machine.meta.id_bytes);
+        REQUIRE(steady.machine.meta.id_evicted_ms == restarted.machine.meta.id_evicted_ms);
+        batched += steady.machine.entry_start > 0;
+    }
+    EXPECT(steady.machine.meta.id_rows < 400 && batched > 1350);
+    bench_close(&steady);
+    bench_close(&restarted);
+}
+
+TEST_MAIN(CASE(replicas_forget_the_same_ids_whenever_they_have_read_ahead),
+          CASE(set_conditions_decide_by_the_value_there),
           CASE(counters_refuse_text_and_overflow_and_change_nothing),
           CASE(append_stops_at_the_value_limit),
           CASE(ranges_of_strings_follow_redis),
