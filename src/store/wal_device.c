@@ -11,9 +11,12 @@
 
 /* A segment that is new on the disk is zero-filled this far ahead of its end, after the sync, so
  * that later batches land in blocks that are there already: their fdatasync then has no journal to
- * write (89 us against 136 us), and no commit waits for 64 MiB of zeros. */
-#define ZERO_AHEAD ((uint64_t)1024 * 1024)
-#define ZERO_CHUNK ((size_t)64 * 1024)
+ * write (89 us against 136 us). The next commit waits for the zeros: 1 MiB doubled the p99. */
+#define ZERO_AHEAD ((uint64_t)128 * 1024)
+/* A page: a larger write makes a larger folio, all of which each small batch has to go through. */
+#define ZERO_CHUNK ((size_t)4096)
+/* To write a batch of this size twice costs more than the journal. */
+#define LARGE_BATCH ((size_t)32 * 1024)
 
 void wal_segment_path(uint64_t number, char out_path[WAL_PATH_SIZE])
 {
@@ -159,7 +162,8 @@ int wal_device_sync(struct wal_device *device, const struct wal_job *job)
             return err;
         }
     }
-    return zero_ahead(device, job->batch.at.offset + buf_size(&job->buffer));
+    const size_t size = buf_size(&job->buffer);
+    return size < LARGE_BATCH ? zero_ahead(device, job->batch.at.offset + size) : Q_OK;
 }
 
 void wal_device_deinit(struct wal_device *device)

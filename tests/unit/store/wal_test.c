@@ -518,7 +518,7 @@ TEST(a_new_segment_is_zero_filled_ahead_and_never_past_its_size)
         const uint64_t file =
             buf_size(&fault_find(&f.cache, "wal/0000000000000001.seg")->inode->cache);
         written += wal_batch_size(SEGMENT + WAL_RECORD_HEADER_SIZE);
-        EXPECT(file <= size && (file == size || file - written >= UINT64_C(512) * 1024));
+        EXPECT(file <= size && (file == size || file - written >= UINT64_C(64) * 1024));
     }
     wal_close(wal);
     fault_files_deinit(&f);
