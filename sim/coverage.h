@@ -11,7 +11,7 @@
 
 /* Of the seeds of a campaign each class of fault must happen in so many, in percent. A disk is
  * damaged once a run, so those that do that take each other's place; silent changes come alone, in
- * one seed of twelve. */
+ * one seed of ten. */
 #define COVERAGE_FAULT_PERCENT  20
 #define COVERAGE_DAMAGE_PERCENT 15
 #define COVERAGE_SILENT_PERCENT 4

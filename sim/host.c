@@ -146,6 +146,12 @@ static void env_log_start(void *context)
     }
 }
 
+/* Nothing waits here; what counts is the order that the node chooses for it. */
+static void env_flush(void *context)
+{
+    (void)context;
+}
+
 void host_env_init(struct host *host)
 {
     host->env = (struct env){.context = host,
@@ -153,7 +159,8 @@ void host_env_init(struct host *host)
                              .wall_ms = env_wall_ms,
                              .peer_begin = env_peer_begin,
                              .peer_end = env_peer_end,
-                             .log_start = env_log_start};
+                             .log_start = env_log_start,
+                             .flush = host->world->options.eager != 0 ? env_flush : NULL};
 }
 
 /* ---- turns ---- */

@@ -129,7 +129,7 @@ static void draw_checksums(struct sim_options *out, uint64_t seed)
         out->checksum_every_ms = (uint32_t)draw_log_uniform(&prng, 20, 600);
         out->checksum_step = (uint32_t)draw_log_uniform(&prng, step_min, step_min * 500);
     }
-    if (out->checksum_every_ms > 0 && prng_chance(&prng, 1, 6)) {
+    if (out->checksum_every_ms > 0 && (prng_chance(&prng, 1, 6) || prng_chance(&prng, 1, 25))) {
         /* A value that changes silently needs a majority of sound machines: they are spared. */
         for (size_t i = FAULT_ROT; i <= FAULT_SWAP; i++) {
             out->fault_interval_us[i] = 0;
@@ -315,6 +315,7 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("hot path"), seed));
+    out->eager = 1;
     if (prng_chance(&prng, 1, 2)) {
         out->linger_ms = (uint32_t)prng_between(&prng, 1, 5);
         out->table_memory = (uint32_t)draw_log_uniform(&prng, 16384, 262144);

@@ -131,6 +131,12 @@ static void env_peer_end(void *context, node_id to)
     post(rig, RIG_SELF, to, buf_bytes(&rig->outgoing));
 }
 
+/* Nothing waits here; what counts is the order that the node chooses for it. */
+static void env_flush(void *context)
+{
+    (void)context;
+}
+
 static void env_log_start(void *context)
 {
     struct rig *rig = context;
@@ -669,7 +675,8 @@ void rig_init(struct rig *rig, const struct rig_options *options, struct crash_m
                             .wall_ms = env_wall_ms,
                             .peer_begin = env_peer_begin,
                             .peer_end = env_peer_end,
-                            .log_start = env_log_start};
+                            .log_start = env_log_start,
+                            .flush = env_flush};
     list_init(&rig->mail);
     list_init(&rig->held_mail);
     for (size_t i = 0; i < options->group_count; i++) {

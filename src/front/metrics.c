@@ -180,6 +180,8 @@ static void print_node(struct buf *out, const struct front *front)
          (double)status.elections},
         {"quorate_checksums_total", "counter", "Comparisons of replicas that this node has begun.",
          (double)status.checksums},
+        {"quorate_checksums_pending", "gauge", "Comparisons that this node is hashing for.",
+         (double)status.checksums_pending},
         {"quorate_divergences_total", "counter", "Replicas that were found to differ.",
          (double)status.divergences},
         {"quorate_fences_total", "counter", "Replicas of this node that were found to be wrong.",

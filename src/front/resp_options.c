@@ -14,15 +14,15 @@ static bool take_level(struct call *call, struct bytes value)
     const bool writes = op_writes(call->command->op);
     const char *what = writes ? "write" : "read";
     enum cluster_level level = CLUSTER_LEVEL_LINEARIZABLE;
-    char possible[REQUEST_LEVELS_SIZE];
     const bool is_known =
         cluster_level_parse(value, &level) && cluster_engine_serves(call->keyspace->engine, level);
-    request_levels_print(call->keyspace, writes, possible);
     if (is_known && request_level_is_possible(call->keyspace, writes, level)) {
         call->request.level = request_level_of(level);
         return true;
     }
     Q_MARK(FRONT_LEVEL_REFUSED);
+    char possible[REQUEST_LEVELS_SIZE];
+    request_levels_print(call->keyspace, writes, possible);
     if (!is_known) {
         resp_print_error_format(call->out, "LEVEL", "'%.*s' is not possible; a %s here can be: %s",
                                 (int)(value.size < 32 ? value.size : 32), (const char *)value.data,

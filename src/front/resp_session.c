@@ -100,6 +100,8 @@ static struct slot *slot_open(struct resp_session *resp)
     Q_CHECK(resp->slot_count < SESSION_PIPELINE_MAX);
     if (resp->slot_count == resp->slot_capacity) {
         grow_slots(resp);
+    } else if (resp->slot_count == 0) {
+        resp->slot_first = 0; /* The slot that was used last time may be in a cache. */
     }
     const size_t index = (resp->slot_first + resp->slot_count) & (resp->slot_capacity - 1);
     if (resp->slots[index] == NULL) {
@@ -133,7 +135,7 @@ size_t resp_session_memory(const struct resp_session *resp)
 /* None is in use. */
 static void release_slots(struct resp_session *resp)
 {
-    for (size_t i = 0; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
+    for (size_t i = SLOTS_KEEP; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
         if (resp->slots[i] != NULL) {
             buf_deinit(&resp->slots[i]->text);
             heap_free(resp->slots[i]);

@@ -49,8 +49,9 @@ static void arm(struct loop *loop)
     Q_CHECK(uv_timer_start(&loop->deadline, wake_up, delay_ms, 0) == 0);
 }
 
-static void flush(struct list *marked)
+void loop_flush(struct loop *loop, enum loop_queue queue)
 {
+    struct list *marked = &loop->marked[queue];
     /* What a flush marks again belongs to the next turn, else two busy ends could pin the loop. */
     struct list now;
     list_init(&now);
@@ -71,9 +72,8 @@ static void end_turn(uv_prepare_t *prepare)
 {
     struct loop *loop = prepare->data;
     loop->owner.turn(loop->owner.context);
-    for (int queue = 0; queue < LOOP_QUEUE_COUNT; queue++) {
-        flush(&loop->marked[queue]);
-    }
+    loop_flush(loop, LOOP_PEERS);
+    loop_flush(loop, LOOP_CLIENTS);
     for (int queue = 0; queue < LOOP_QUEUE_COUNT; queue++) {
         if (!list_is_empty(&loop->marked[queue])) {
             loop_again(loop);

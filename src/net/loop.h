@@ -57,6 +57,8 @@ uv_loop_t *loop_uv(struct loop *loop);
 void loop_work_init(struct loop_work *work, void (*flush)(struct loop_work *work));
 /* Has `flush` called once at the end of this turn, however often it is marked. */
 void loop_mark(struct loop *loop, enum loop_queue queue, struct loop_work *work);
+/* Flushes what is marked now, ahead of the end of the turn. Only from the owner's `turn`. */
+void loop_flush(struct loop *loop, enum loop_queue queue);
 /* The object goes away: it will not be flushed. */
 void loop_unmark(struct loop_work *work);
 /* A flush made new work for `turn`: do not sleep before the next one. */

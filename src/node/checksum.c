@@ -11,6 +11,9 @@
 /* Hashed in one turn, whichever is reached first. */
 #define SLICE_BYTES ((size_t)256 * 1024)
 #define SLICE_ROWS  2000
+/* All replicas hash at the same time, so no majority is undisturbed: a step that holds up no other
+ * takes this part of the background rate. */
+#define LEISURE_PART 4
 /* Steps that may wait for their turn on a node; each holds an iterator, hence what the engine would
  * otherwise throw away. */
 #define CHECKSUMS_MAX 8
@@ -208,13 +211,15 @@ static void hash_slice(struct node *node)
 {
     const struct engine_ops *ops = node->engine->ops;
     struct checksumming *step = LIST_ITEM(node->checksums.next, struct checksumming, link);
-    const uint64_t rate = node->options.background_rate;
+    const uint64_t rate =
+        node->options.background_rate / (node->checksum_count == 1 ? LEISURE_PART : 1);
+    const size_t slice = throttle_slice(node->options.background_rate, SLICE_BYTES);
     size_t bytes = 0;
     if (Q_PLANT(CHECKSUMLATE)) {
         ops->iterator_free(step->iterator);
         step->iterator = iterator_from(step->replica, buf_bytes(&step->last));
     }
-    for (size_t i = 0; i < SLICE_ROWS && bytes < throttle_slice(rate, SLICE_BYTES); i++) {
+    for (size_t i = 0; i < SLICE_ROWS && bytes < slice; i++) {
         if (!ops->iterator_next(step->iterator)) {
             const int err = ops->iterator_error(step->iterator);
             if (err != Q_OK) {

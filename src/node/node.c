@@ -184,6 +184,7 @@ void node_free(struct node *node)
     events_free(node->events);
     conflicts_free(node->conflicts);
     buf_deinit(&node->replies);
+    buf_deinit(&node->spare_reply);
     machine_scratch_deinit(&node->machine_scratch);
     buf_deinit(&node->scratch);
     peers_deinit(node);
@@ -420,6 +421,9 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     }
     for (size_t i = 0; i < node->replica_count; i++) {
         raft_peer_unreachable(&node->replicas[i]->raft, id);
+        if (!connected && node->options.suspects) {
+            raft_suspect(&node->replicas[i]->raft, node->now_ms, id);
+        }
         replica_touch(node->replicas[i]);
     }
     if (connected) {
@@ -464,6 +468,30 @@ void node_log_done(struct node *node, int result)
 
 /* ---- the turn ---- */
 
+static void start_log(struct node *node)
+{
+    if (node->failure == Q_OK && wal_job_begin(node->wal)) {
+        node->env->log_start(node->env->context);
+    }
+}
+
+/* The next commit waits for disks and network, not for the last one to be applied: they get their
+ * work first, and do it during the rest of the turn (decision 0038). */
+static void give_head_start(struct node *node)
+{
+    for (struct list *link = node->dirty.next; link != &node->dirty && node->failure == Q_OK;
+         link = link->next) {
+        struct replica *replica = LIST_ITEM(link, struct replica, dirty_link);
+        replica_tick(replica);
+        replica_collect_output(replica);
+    }
+    if (node->failure == Q_OK) {
+        raft_batches_send(node);
+        start_log(node);
+        node->env->flush(node->env->context);
+    }
+}
+
 /* Does what the touched replicas want, in the order in which they were touched; when the time is
  * up, the others first in the next turn. */
 static void collect(struct node *node)
@@ -490,6 +518,9 @@ void node_turn(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     node->read_bytes = 0;
+    if (node->env->flush != NULL && !list_is_empty(&node->dirty)) {
+        give_head_start(node);
+    }
     if (node->failure != Q_OK) {
         return;
     }
@@ -537,9 +568,7 @@ void node_turn(struct node *node)
     if (node->failure == Q_OK) {
         compaction_tick(node);
     }
-    if (node->failure == Q_OK && wal_job_begin(node->wal)) {
-        node->env->log_start(node->env->context);
-    }
+    start_log(node);
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b)

@@ -163,6 +163,7 @@ struct node {
     struct buf replies; /* Replies of the batch being applied. */
     size_t read_bytes;  /* Replies of reads in this turn. */
     struct buf scratch;
+    struct buf spare_reply; /* Empty; the room of the last read's reply, for the next. */
     size_t parked_count;
     uint64_t parked_retry_at_ms;
     struct list unsettled;     /* Requests whose keys are on their way to another group ... */

@@ -150,6 +150,7 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->elections = node->elections_total;
     out_status->lease_reads = node->lease_reads_total;
     out_status->read_index_reads = node->read_index_reads_total;
+    out_status->checksums_pending = node->checksum_count;
     out_status->checksums = node->checksums_proposed;
     out_status->divergences = node->divergences;
     out_status->splits = node->splits;

@@ -40,6 +40,7 @@ struct node_status {
     /* Reads that it has confirmed as leader since start, either way. */
     uint64_t lease_reads;
     uint64_t read_index_reads;
+    size_t checksums_pending; /* Steps being hashed, or waiting for it. */
     /* Since start, of all groups that it led (docs/internals/checksums.md): */
     uint64_t checksums;   /* Checksum entries proposed. */
     uint64_t divergences; /* Replicas found to differ from a majority. */

@@ -507,6 +507,21 @@ static void do_effect(struct replica *replica, const struct raft_effect *effect)
     }
 }
 
+static void do_effects(struct replica *replica, const struct raft_effect *effects, size_t count)
+{
+    replica_sync_payloads(replica);
+    for (size_t i = 0; i < count && replica->node->failure == Q_OK; i++) {
+        do_effect(replica, &effects[i]);
+    }
+}
+
+void replica_collect_output(struct replica *replica)
+{
+    struct raft_effect effects[EFFECTS_MAX];
+    replica_make_room(replica, 0);
+    do_effects(replica, effects, raft_collect_output(&replica->raft, effects, EFFECTS_MAX));
+}
+
 bool replica_collect(struct replica *replica)
 {
     const struct node *node = replica->node;
@@ -515,10 +530,7 @@ bool replica_collect(struct replica *replica)
     size_t count = raft_collect(&replica->raft, effects, EFFECTS_MAX);
     bool in_time = true;
     while (count > 0 && node->failure == Q_OK) {
-        replica_sync_payloads(replica);
-        for (size_t i = 0; i < count && node->failure == Q_OK; i++) {
-            do_effect(replica, &effects[i]);
-        }
+        do_effects(replica, effects, count);
         replica_make_room(replica, 0);
         in_time = node->env->monotonic_ms(node->env->context) < node->now_ms + COLLECT_MS_MAX;
         if (!in_time) {

@@ -119,6 +119,8 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body);
 void replica_tick(struct replica *replica);
 /* Something was done to raft: it will be asked in this turn what it wants. */
 void replica_touch(struct replica *replica);
+/* Saves and sends, but applies nothing: replica_collect is still to come. */
+void replica_collect_output(struct replica *replica);
 /* Does what raft wants. False when the time of a turn is up. */
 bool replica_collect(struct replica *replica);
 /* Enters raft's next deadline into the agenda. */

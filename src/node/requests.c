@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #define PARKED_RETRY_MS 50
+#define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* As READ_REPLIES_MAX, for what takes long: SCAN looks at thousands of keys. */
 #define READ_MS_MAX 4
 
@@ -68,6 +69,24 @@ static bool is_own_answer(const struct node_request *request)
            (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
 }
 
+/* Taken away, not shared: whoever is answered may read again at once. */
+static struct buf take_reply_room(struct node *node)
+{
+    const struct buf room = node->spare_reply;
+    node->spare_reply = (struct buf){0};
+    return room;
+}
+
+static void return_reply_room(struct node *node, struct buf *room)
+{
+    if (node->spare_reply.data != NULL || room->capacity > SPARE_REPLY_MAX) {
+        buf_deinit(room);
+        return;
+    }
+    buf_clear(room);
+    node->spare_reply = *room;
+}
+
 static void read_now(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
@@ -86,19 +105,19 @@ static void read_now(struct replica *replica, struct node_request *request)
     struct request decoded;
     const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
     Q_CHECK(err == Q_OK);
-    struct buf reply = {0};
     if (decoded.op == OP_CHANGES || decoded.op == OP_ACKNOWLEDGED) {
         const bool is_watch = decoded.op == OP_CHANGES;
         (is_watch ? changes_read : acknowledged_read)(replica, request, &decoded);
         return;
     }
+    struct buf reply = take_reply_room(node);
     if (decoded.op == OP_DBSIZE || decoded.op == OP_SLOT_COUNT) {
         if (machine_admits(&replica->machine, &decoded, &reply)) {
             counting_start(replica, request);
         } else {
             request_finish(node, request, buf_bytes(&reply));
         }
-        buf_deinit(&reply);
+        return_reply_room(node, &reply);
         return;
     }
     uint64_t due_ms = 0;
@@ -109,7 +128,7 @@ static void read_now(struct replica *replica, struct node_request *request)
     if (read_err != Q_OK || !expiring_wait(replica, request, due_ms)) {
         request_finish(node, request, buf_bytes(&reply));
     }
-    buf_deinit(&reply);
+    return_reply_room(node, &reply);
     node_judge_read(node, read_err);
 }
 

@@ -222,8 +222,10 @@ static uint64_t leave_at_ms(const struct replica *replica)
  * start finds it without its replica. */
 static bool may_leave(const struct replica *replica)
 {
-    return replica->is_leaving && replica->raft.role != RAFT_LEADER &&
-           !snapshot_is_installing(replica) && replica->node->now_ms >= leave_at_ms(replica);
+    /* One that has stepped down in this turn has its last words still to say. */
+    const bool leads = replica->raft.role == RAFT_LEADER || replica->role == RAFT_LEADER;
+    return replica->is_leaving && !leads && !snapshot_is_installing(replica) &&
+           replica->node->now_ms >= leave_at_ms(replica);
 }
 
 /* ---- coming ---- */

@@ -370,8 +370,11 @@ static void install_end(struct node *node)
 
 static int install_step(struct node *node, struct snapshot_receiver *receiver)
 {
+    /* As little as one piece a turn, so that other groups are served in between; but every turn:
+     * the leader has to keep its log until this is done. */
+    const size_t slice = throttle_slice(node->options.background_rate, BYTES_PER_TURN);
     bool done = false;
-    int err = install_some(node, receiver, BYTES_PER_TURN, &done);
+    int err = install_some(node, receiver, slice, &done);
     if (err == Q_OK && done) {
         err = write_meta(node, receiver);
         receiver->phase = RECEIVE_PERSIST;

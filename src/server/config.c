@@ -82,7 +82,8 @@ static const struct option_spec specs[] = {
      "a shard idle for so long sends no heartbeats; 0: never", 0, 600000, NULL},
     {"linger-ms", OPTION_NUMBER, false, "3",
      "how long writes may be gathered for a replica that is busy with earlier ones, or that nobody "
-     "waits for; 0: they are sent at once, as always in a profile",
+     "waits for (up to four times that while commits go on); 0: they are sent at once, as always "
+     "in a profile",
      0, 20, NULL},
     {"lease-reads", OPTION_SWITCH, false, "false",
      "leaders answer linearizable reads without asking a majority; only where no node's clock "
@@ -119,7 +120,8 @@ static const struct option_spec specs[] = {
     {"clients-max", OPTION_NUMBER, false, "10000", "connections of Redis clients at a time", 1,
      1 << 20, NULL},
     {"background-rate", OPTION_SIZE, false, "32M",
-     "bytes a second at which each snapshot is sent, and checksums are made: more heals sooner, "
+     "bytes a second at which each snapshot is sent, and checksums are made at most: more heals "
+     "sooner, "
      "less disturbs clients less",
      (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
     {"table-memory", OPTION_SIZE, false, "128M",
@@ -420,6 +422,7 @@ static uint32_t lease_ms_for(uint32_t election_min_ms)
 static void read_numbers(const struct options *options, struct node_options *node)
 {
     node->linger_ms = (uint32_t)options_number(options, "linger-ms");
+    node->suspects = true;
     node->background_rate = options_number(options, "background-rate");
     node->heartbeat_ms = (uint32_t)options_number(options, "heartbeat-ms");
     node->election_min_ms = (uint32_t)options_number(options, "election-min-ms");

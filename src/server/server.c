@@ -36,6 +36,12 @@ static void log_start(void *context)
     log_thread_start(server->log_thread);
 }
 
+static void flush(void *context)
+{
+    const struct server *server = context;
+    loop_flush(server->loop, LOOP_PEERS);
+}
+
 /* In the log thread. */
 static int execute_log_job(void *context)
 {
@@ -231,6 +237,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .peer_begin = server_peer_begin,
         .peer_end = server_peer_end,
         .log_start = log_start,
+        .flush = flush,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);

@@ -502,6 +502,9 @@ uint32_t placement_index_of_key(const struct placement *placement, struct bytes 
 
 group_id placement_of_key(const struct placement *placement, struct bytes key)
 {
+    if (placement->count == 1) {
+        return placement->points[0].group;
+    }
     return placement_of_point(placement, placement_point_of_key(placement, key));
 }
 

@@ -4,6 +4,9 @@
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
+/* Times linger_ms that a spare follower waits at most. */
+#define SPARE_LINGERS 4
+
 struct collector {
     struct raft_effect *effects;
     size_t max;
@@ -165,6 +168,18 @@ static bool has_news(const struct raft *raft, const struct raft_progress *progre
     return sent < raft->log.last_index || progress->append_wanted || progress->commit_sent < commit;
 }
 
+/* When a follower's wait began. That of a spare one begins anew with each commit that did without
+ * it, so it is called upon as soon as commits stall. */
+static uint64_t waits_since_ms(const struct raft *raft, const struct raft_progress *progress)
+{
+    const uint64_t sent_ms = progress->entries_sent_at_ms;
+    const uint64_t latest_ms = sent_ms + (uint64_t)(SPARE_LINGERS - 1) * raft->config.linger_ms;
+    if (!progress->is_spare || raft->committed_at_ms < sent_ms) {
+        return sent_ms;
+    }
+    return raft->committed_at_ms < latest_ms ? raft->committed_at_ms : latest_ms;
+}
+
 /* Nagle's rule: only entries that an idle follower is needed for leave at once. One that owes an
  * acknowledgement is syncing, and could not begin with more; a spare one holds up no commit, and is
  * needed again as soon as it is faster than another; a commit index alone is likely to find entries
@@ -173,7 +188,7 @@ uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_pr
 {
     const bool is_urgent = progress->next_index <= raft->log.last_index &&
                            progress->inflight_count == 0 && !progress->is_spare;
-    const uint64_t until_ms = progress->entries_sent_at_ms + raft->config.linger_ms;
+    const uint64_t until_ms = waits_since_ms(raft, progress) + raft->config.linger_ms;
     const bool lingers = progress->may_linger && raft->now_ms < until_ms &&
                          progress->state == RAFT_REPLICATE && !is_urgent &&
                          has_news(raft, progress) &&
@@ -189,7 +204,8 @@ static void plan_lingering(const struct raft *raft,
 {
     const uint64_t linger_ms = raft->config.linger_ms;
     const bool has_entries = append->message.entry_count > 0;
-    const bool is_busy = has_entries && raft->now_ms < progress->entries_sent_at_ms + 2 * linger_ms;
+    const bool is_busy =
+        has_entries && raft->now_ms < waits_since_ms(raft, progress) + 2 * linger_ms;
     const bool is_cut = append->last < raft->log.last_index;
     progress->may_linger = is_busy && !is_cut;
     if (has_entries) {
@@ -324,7 +340,7 @@ static void collect_read_and_role(struct raft *raft, struct collector *out)
     }
 }
 
-size_t raft_collect(struct raft *raft, struct raft_effect *out_effects, size_t max)
+size_t raft_collect_output(struct raft *raft, struct raft_effect *out_effects, size_t max)
 {
     Q_CHECK(max >= 16);
     struct collector out = {.effects = out_effects, .max = max, .count = 0};
@@ -340,6 +356,13 @@ size_t raft_collect(struct raft *raft, struct raft_effect *out_effects, size_t m
             raft_step_down_if_removed(raft);
         }
     }
+    return out.count;
+}
+
+size_t raft_collect(struct raft *raft, struct raft_effect *out_effects, size_t max)
+{
+    struct collector out = {
+        .effects = out_effects, .max = max, .count = raft_collect_output(raft, out_effects, max)};
     collect_apply(raft, &out);
     collect_read_and_role(raft, &out);
     Q_CHECK(out.count <= max);

@@ -48,6 +48,7 @@ void raft_commit_by_quorum(struct raft *raft)
     if (held > raft->commit_index && (held >= raft->term_start_index || Q_PLANT(B01))) {
         Q_MARK_IF(RAFT_COMMIT_OLD_TERMS, raft->commit_index + 1 < raft->term_start_index);
         raft_commit_to(raft, held);
+        raft->committed_at_ms = raft->now_ms;
         raft_lease_committed(raft);
     }
 }

@@ -2,6 +2,9 @@
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
+/* Of the random share of a timeout. Enough is left to keep candidates apart. */
+#define SUSPECT_PART 3
+
 bool raft_leader_is_alive(const struct raft *raft)
 {
     if (raft->role == RAFT_LEADER) {
@@ -12,6 +15,20 @@ bool raft_leader_is_alive(const struct raft *raft)
     }
     return raft->leader != NODE_NONE &&
            raft->now_ms < raft->leader_heard_at_ms + raft->config.election_min_ms;
+}
+
+void raft_suspect(struct raft *raft, uint64_t now_ms, node_id peer)
+{
+    if (raft->role != RAFT_FOLLOWER || raft->leader != peer || raft->quiet) {
+        return;
+    }
+    const uint64_t least_ms = raft->config.election_min_ms;
+    const uint64_t at_ms =
+        raft->leader_heard_at_ms + least_ms + (raft->election_timeout_ms - least_ms) / SUSPECT_PART;
+    /* A time that has passed would be the same for all: now. */
+    if (at_ms > now_ms && at_ms < raft->election_deadline_ms) {
+        raft->election_deadline_ms = at_ms;
+    }
 }
 
 bool raft_keeps_promise(const struct raft *raft, raft_term term, raft_index index)

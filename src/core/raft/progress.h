@@ -58,7 +58,7 @@ struct raft_progress {
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
-    bool may_linger : 1;  /* The next append, until linger_ms after entries_sent_at_ms. */
+    bool may_linger : 1;  /* The next append: raft_append_lingers_until. */
     bool is_spare : 1;    /* What it acknowledged last had been committed without it. */
     bool recently_active; /* Heard since the last CheckQuorum. */
     bool heartbeat_due;   /* Collect sends it a heartbeat. */

@@ -52,7 +52,7 @@ struct raft_config {
     uint32_t heartbeat_ms;    /* Default 50. */
     uint32_t election_min_ms; /* Timeout drawn from [min, max]; defaults 300 and 600. */
     uint32_t election_max_ms;
-    uint32_t linger_ms;           /* Longest wait of an append for company (collect.c); 0 = none. */
+    uint32_t linger_ms;           /* Wait of an append for company (collect.c); 0 = none. */
     size_t append_bytes_max;      /* Per message, or one entry. */
     struct raft_window window;    /* Of each follower. */
     size_t uncommitted_bytes_max; /* Proposals beyond are refused; always room for one. */
@@ -116,6 +116,7 @@ struct raft {
     uint64_t election_timeout_ms; /* Drawn anew at each change of role or term. */
     uint64_t election_deadline_ms;
     uint64_t heartbeat_deadline_ms;
+    uint64_t committed_at_ms; /* When the leader's commit index moved last. */
     uint64_t check_quorum_deadline_ms;
     uint64_t leader_heard_at_ms;
     uint64_t busy_at_ms; /* Last time there was something to do; for quiet_after_ms. */
@@ -274,12 +275,18 @@ void raft_snapshot_done(struct raft *raft, node_id to, bool ok, raft_index index
 
 /* The connection to a peer was lost or made: a replicating follower goes back to probing. */
 void raft_peer_unreachable(struct raft *raft, node_id peer);
+/* The connection was lost. If to the leader, its process has probably ended: the follower waits for
+ * election_min_ms as ever, but less beyond it. Any message of the leader undoes that. */
+void raft_suspect(struct raft *raft, uint64_t now_ms, node_id peer);
 
 /* ---- effects ---- */
 
 /* Writes up to `max` effects (max >= 16) and returns how many; call again until it returns 0. Order
  * matters: carry them out as they come. A SAVE comes before the messages that wait for it. */
 size_t raft_collect(struct raft *raft, struct raft_effect *out_effects, size_t max);
+/* Only those for disk and network, which can work while the caller applies. raft_collect has the
+ * rest. */
+size_t raft_collect_output(struct raft *raft, struct raft_effect *out_effects, size_t max);
 
 /* Asserts every invariant that can be seen from inside. The simulator calls it after each step. */
 void raft_check(const struct raft *raft);

@@ -101,7 +101,24 @@ TEST(the_commit_of_a_lone_write_is_told_at_once)
     EXPECT(entries_to(&one, 2) == 0 && entries_to(&one, 3) == 0);
 }
 
-TEST_MAIN(CASE(the_commit_of_a_lone_write_is_told_at_once),
+TEST(a_spare_follower_waits_four_times_as_long_while_commits_go_on)
+{
+    static struct one one;
+    const raft_index first = start_busy(&one);
+    one_ack(&one, 2, first);
+    one_ack(&one, 3, first);
+    for (int ms = 1; ms <= 4 * LINGER_MS; ms++) {
+        one_advance(&one, 1);
+        const raft_index index = one_propose(&one, 10);
+        one_collect(&one);
+        EXPECT(entries_to(&one, 3) == (ms < 4 * LINGER_MS ? -1 : ms));
+        one_persist(&one);
+        one_ack(&one, 2, index);
+    }
+}
+
+TEST_MAIN(CASE(a_spare_follower_waits_four_times_as_long_while_commits_go_on),
+          CASE(the_commit_of_a_lone_write_is_told_at_once),
           CASE(entries_gather_until_the_follower_has_answered_or_the_time_is_up),
           CASE(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along),
           CASE(a_spare_follower_waits_and_takes_over_when_the_fast_one_falls_silent),
