@@ -7,6 +7,7 @@ import re
 import statistics
 import subprocess
 import tempfile
+import threading
 import time
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -91,6 +92,33 @@ def fdatasync_us(directory, count=200):
             os.fdatasync(file)
             times.append((now() - began) * 1e6)
     return statistics.median(times)
+
+
+class Standstill(threading.Thread):
+    """The share of time in which not even a real-time thread ran: a host that rations processors
+    stops the whole virtual machine. None without the right to such a thread."""
+    NAP_S, LATE_S = 0.002, 0.003
+    share = None
+    is_over = False
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *ignored):
+        self.is_over = True
+        self.join()
+
+    def run(self):
+        with contextlib.suppress(PermissionError):
+            os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+            began, lost = now(), 0
+            while not self.is_over:
+                due = now() + self.NAP_S
+                time.sleep(self.NAP_S)
+                late = now() - due
+                lost += late if late > self.LATE_S else 0
+            self.share = round(lost / (now() - began), 4)
 
 
 def file_system(directory):

@@ -5,6 +5,7 @@ the intervals in which the work was seen are pooled, and so are those of the qui
 over the whole run would hide short work. Work that was never seen is "not measured".
 """
 import contextlib
+import itertools
 import time
 
 import probes
@@ -75,15 +76,15 @@ def compaction(watch, options):
 
 
 def checksum(watch, options):
-    """A node tells when a step begins, not when it ends: the next interval is counted too."""
-    spans = []
-    looked, count = probes.now(), watch.system.total("quorate_checksums_total")
-    for _ in watch.steps(2 * options.rounds + 1):
-        began, before = looked, count
-        looked, count = probes.now(), watch.system.total("quorate_checksums_total")
-        if count > before:
-            spans.append((began, looked + INTERVAL_S))
-    return spans, f"{len(spans)} steps"
+    """Intervals in which a step began, or at either end of which one was being hashed."""
+    def look():
+        return (probes.now(), watch.system.total("quorate_checksums_total"),
+                watch.system.total("quorate_checksums_pending"))
+
+    looks = [look()] + [look() for _ in watch.steps(3 * options.rounds + 1)]
+    spans = [(began, ended) for (began, before, was_busy), (ended, count, is_busy)
+             in itertools.pairwise(looks) if count > before or was_busy or is_busy]
+    return spans, f"{looks[-1][1] - looks[0][1]:.0f} steps"
 
 
 def join(watch, options):
@@ -93,12 +94,14 @@ def join(watch, options):
     process = system.start(4, cluster=None, join=system.cluster())
     expect(any(is_spread(system) for _ in watch.steps(120)), "no even spread within 120 s")
     snapshots = process.stderr().count("event=snapshot_installed")
-    return [(began, probes.now())], f"one join, {snapshots} snapshots"
+    ended = probes.now()
+    list(watch.steps(1 + options.rounds * options.seconds))
+    return [(began, ended)], f"one join, {snapshots} snapshots"
 
 
 # Title, work, shards, settings.
 ROWS = {"compaction": ("flush and compaction", compaction, 1, NO_CHECKSUMS),
-        "checksum": ("checksum", checksum, 1, ["--checksum-every-ms", 2000]),
+        "checksum": ("checksum", checksum, 1, ["--checksum-every-ms", 3000]),
         "join": ("snapshots and rebalance", join, 16, NO_CHECKSUMS)}
 
 
@@ -141,9 +144,16 @@ def measure_row(name, options):
     at, flags = "leader" if shards == 1 else "all", {"reads": 0, "clients": CLIENTS}
     # A single shard keeps the leader that clients are connected to.
     settings = settings + (["--prefer-leader-ms", 0] if shards == 1 else [])
-    with Quorate(3, KEYS_FACTOR * options.keys, shards=shards, options=settings) as system:
+
+    def cluster(nodes):
+        return Quorate(nodes, KEYS_FACTOR * options.keys, shards=shards, options=settings)
+
+    # A fourth node brings no processor along: half of what three can do would be all it can.
+    with cluster(4 if work is join else 3) as system:
         system.fill()
         rate = turn(system, at, 2 * options.seconds, **flags)["ops_per_s"] // 2 + 1
+    with cluster(3) as system:
+        system.fill()
         with Load(system.ports(at), **system.flags(), **flags, rate=rate, warm_up_ms=0,
                   duration_ms=86400000, every_ms=round(INTERVAL_S * 1000)) as load:
             time.sleep(WARM_UP_S)

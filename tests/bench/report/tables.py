@@ -88,10 +88,12 @@ def of_tail(saved):
     def columns(_name, cell):
         return [number(median(cell, "peak_per_s")), number(median(cell)), *latencies(cell),
                 *(duration(median(cell, figure))
-                  for figure in ("fdatasync_us", "lag_p50_us", "lag_p99_us")), remarks(cell)]
+                  for figure in ("fdatasync_us", "lag_p50_us", "lag_p99_us")),
+                "" if None in values(cell, "standstill") else f"{median(cell, 'standstill'):.1%}",
+                remarks(cell)]
     return of_cells(saved, {name: row.title for name, row in tail.ROWS.items()},
                     ["peak ops/s", "ops/s", "p50", "p99", "p99.9", "one fdatasync",
-                     "generator's lag p50", "p99", "remarks"], columns)
+                     "generator's lag p50", "p99", "machine stood still", "remarks"], columns)
 
 
 def of_background(saved):

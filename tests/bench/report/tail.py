@@ -13,8 +13,10 @@ ROWS = {"tail-set": Row("SET", [quorate, etcd, floor], {**SET, "clients": CLIENT
 
 def at_half_peak(flags, seconds, system, entry):
     peak = turn(system, entry.at, seconds, **flags)["ops_per_s"]
-    return {**turn(system, entry.at, 2 * seconds, **flags, rate=peak // 2 + 1),
-            "peak_per_s": peak, "fdatasync_us": round(probes.fdatasync_us(system.directory))}
+    with probes.Standstill() as standstill:
+        run = turn(system, entry.at, 2 * seconds, **flags, rate=peak // 2 + 1)
+    return {**run, "peak_per_s": peak, "standstill": standstill.share,
+            "fdatasync_us": round(probes.fdatasync_us(system.directory))}
 
 
 def measure(names, options):
