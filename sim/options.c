@@ -129,6 +129,7 @@ static void draw_checksums(struct sim_options *out, uint64_t seed)
         out->checksum_every_ms = (uint32_t)draw_log_uniform(&prng, 20, 600);
         out->checksum_step = (uint32_t)draw_log_uniform(&prng, step_min, step_min * 500);
     }
+    /* One in five, in two draws: the first is the one that kept seeds were found with. */
     if (out->checksum_every_ms > 0 && (prng_chance(&prng, 1, 6) || prng_chance(&prng, 1, 25))) {
         /* A value that changes silently needs a majority of sound machines: they are spared. */
         for (size_t i = FAULT_ROT; i <= FAULT_SWAP; i++) {

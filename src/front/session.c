@@ -103,8 +103,7 @@ void session_free(struct session *session)
 static void borrow_input(struct session *session)
 {
     if (session->input.data == NULL) {
-        session->input = session->front->spare_input;
-        session->front->spare_input = (struct buf){0};
+        session->input = buf_take_spare(&session->front->spare_input);
     }
 }
 
@@ -123,13 +122,7 @@ static void give_input_back(struct session *session)
             resp_session_input_moved(session->resp, buf_bytes(&session->input).data, rest.data);
         }
     }
-    struct buf *spare = &session->front->spare_input;
-    if (spare->data == NULL && session->input.capacity <= SPARE_INPUT_MAX) {
-        *spare = session->input;
-        buf_clear(spare);
-    } else {
-        buf_deinit(&session->input);
-    }
+    buf_leave_spare(&session->input, &session->front->spare_input, SPARE_INPUT_MAX);
     session->input = rest;
 }
 

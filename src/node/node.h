@@ -51,7 +51,7 @@ struct node_options {
     /* Shards led here are read by leases of this length (core/raft/lease.h); 0 = by ReadIndex. */
     uint32_t lease_ms;
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
-    uint32_t linger_ms;          /* Longest wait of what is replicated for company; 0 = none. */
+    uint32_t linger_ms;          /* Wait of what is replicated for company; 0 = none. */
     bool suspects;               /* A leader whose connection is lost: raft_suspect. */
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;

@@ -69,24 +69,6 @@ static bool is_own_answer(const struct node_request *request)
            (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
 }
 
-/* Taken away, not shared: whoever is answered may read again at once. */
-static struct buf take_reply_room(struct node *node)
-{
-    const struct buf room = node->spare_reply;
-    node->spare_reply = (struct buf){0};
-    return room;
-}
-
-static void return_reply_room(struct node *node, struct buf *room)
-{
-    if (node->spare_reply.data != NULL || room->capacity > SPARE_REPLY_MAX) {
-        buf_deinit(room);
-        return;
-    }
-    buf_clear(room);
-    node->spare_reply = *room;
-}
-
 static void read_now(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
@@ -110,14 +92,15 @@ static void read_now(struct replica *replica, struct node_request *request)
         (is_watch ? changes_read : acknowledged_read)(replica, request, &decoded);
         return;
     }
-    struct buf reply = take_reply_room(node);
+    /* Taken away, not shared: whoever is answered may read again at once. */
+    struct buf reply = buf_take_spare(&node->spare_reply);
     if (decoded.op == OP_DBSIZE || decoded.op == OP_SLOT_COUNT) {
         if (machine_admits(&replica->machine, &decoded, &reply)) {
             counting_start(replica, request);
         } else {
             request_finish(node, request, buf_bytes(&reply));
         }
-        return_reply_room(node, &reply);
+        buf_leave_spare(&reply, &node->spare_reply, SPARE_REPLY_MAX);
         return;
     }
     uint64_t due_ms = 0;
@@ -128,7 +111,7 @@ static void read_now(struct replica *replica, struct node_request *request)
     if (read_err != Q_OK || !expiring_wait(replica, request, due_ms)) {
         request_finish(node, request, buf_bytes(&reply));
     }
-    return_reply_room(node, &reply);
+    buf_leave_spare(&reply, &node->spare_reply, SPARE_REPLY_MAX);
     node_judge_read(node, read_err);
 }
 

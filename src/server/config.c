@@ -121,8 +121,7 @@ static const struct option_spec specs[] = {
      1 << 20, NULL},
     {"background-rate", OPTION_SIZE, false, "32M",
      "bytes a second at which each snapshot is sent, and checksums are made at most: more heals "
-     "sooner, "
-     "less disturbs clients less",
+     "sooner, less disturbs clients less",
      (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
     {"table-memory", OPTION_SIZE, false, "128M",
      "memory for the keys that were written or read last; all others are read from the disk",

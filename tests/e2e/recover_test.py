@@ -41,7 +41,8 @@ def locked():
     for i in range(KEYS):
         equal(settled(cluster.resp(1 + i % 3), "SET", f"key{i}", f"value{i}"), "OK")
     wait_until(lambda: all(settled(cluster.resp(1), "GET", f"key{i}", "LEVEL", "local")
-                           for i in range(KEYS)), 10, "node 1, which will survive, has them all")
+                           == f"value{i}".encode() for i in range(KEYS)),
+               10, "node 1, which will survive, has them all")
     code, _, error = plan(1)
     equal(code, 3, error)
     contains(error, "is in use by process")

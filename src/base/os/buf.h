@@ -52,4 +52,24 @@ void buf_trim(struct buf *buf, size_t size);
 /* Drops bytes from the end until `size` are left; size <= buf_size(buf). */
 void buf_chop_to(struct buf *buf, size_t size);
 
+/* A spare is an empty buffer that keeps its room for whoever needs one next. This takes that room
+ * away, if there is any: the caller owns the result. */
+static inline struct buf buf_take_spare(struct buf *spare)
+{
+    const struct buf taken = *spare;
+    *spare = (struct buf){0};
+    return taken;
+}
+
+/* As buf_deinit, but room of up to `capacity_max` bytes goes to a spare that has none. */
+static inline void buf_leave_spare(struct buf *buf, struct buf *spare, size_t capacity_max)
+{
+    if (spare->data != NULL || buf->capacity > capacity_max) {
+        buf_deinit(buf);
+        return;
+    }
+    buf_clear(buf);
+    *spare = buf_take_spare(buf);
+}
+
 #endif

@@ -4,8 +4,6 @@
  * An iterator for each would cost several times what the write does, so they are read ahead. When
  * that happens differs between replicas, and must not show in the state.
  */
-#include "base/check.h"
-#include "base/err.h"
 #include "base/mark.h"
 #include "base/plant.h"
 #include "core/hlc/hlc.h"
@@ -14,19 +12,6 @@
 /* How many rows one apply may forget, so that no entry pays for a whole backlog. */
 #define EVICTIONS_PER_ENTRY 8
 #define READ_AHEAD_ROWS     64
-/* A key of ID_ORDER: group and space, the id's time (big endian), the rest of its row's key. */
-#define TIME_AT 5
-#define NAME_AT (TIME_AT + 8)
-
-static uint64_t time_of(struct bytes order)
-{
-    Q_CHECK(order.size > NAME_AT);
-    uint64_t ms = 0;
-    for (size_t i = TIME_AT; i < NAME_AT; i++) {
-        ms = ms << 8 | order.data[i];
-    }
-    return ms;
-}
 
 bool ids_must_read_ahead(const struct machine *machine)
 {
@@ -39,10 +24,7 @@ int ids_read_ahead(struct machine *machine)
     struct storage_key from;
     struct storage_key to;
     /* Nothing below the watermark is left: starting there skips what was deleted. */
-    storage_key_space(&from, machine->group, SPACE_ID_ORDER);
-    for (size_t i = 0; i < 8; i++) {
-        from.data[from.size++] = (uint8_t)(machine->meta.id_evicted_ms >> (56 - 8 * i));
-    }
+    storage_key_id_order_from(&from, machine->group, machine->meta.id_evicted_ms);
     storage_key_space(&to, machine->group, SPACE_EXPIRY);
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
@@ -57,7 +39,7 @@ int ids_read_ahead(struct machine *machine)
         buf_append_uint(&oldest->rows, read_u32(&value), 4);
         buf_append_uint(&oldest->rows, order.size, 4);
         buf_append(&oldest->rows, order);
-        oldest->last_ms = time_of(order);
+        oldest->last_ms = storage_key_id_order_ms(order);
     }
     const int err = ops->iterator_error(iterator);
     ops->iterator_free(iterator);
@@ -67,10 +49,7 @@ int ids_read_ahead(struct machine *machine)
 static void forget(struct machine *machine, struct bytes order, uint64_t size)
 {
     struct storage_key row;
-    storage_key_space(&row, machine->group, SPACE_ID);
-    Q_CHECK(order.size - NAME_AT <= sizeof row.data - row.size);
-    memcpy(row.data + row.size, order.data + NAME_AT, order.size - NAME_AT);
-    row.size += order.size - NAME_AT;
+    storage_key_id_of_order(&row, machine->group, order);
     overlay_delete(&machine->overlay, storage_key_bytes(&row));
     overlay_delete(&machine->overlay, order);
     Q_MARK(ID_EVICTED);
@@ -86,8 +65,8 @@ void ids_evict(struct machine *machine)
     for (size_t i = 0; i < EVICTIONS_PER_ENTRY && oldest->count > 0; i++) {
         struct reader r = reader_of(buf_bytes(&oldest->rows));
         const uint64_t size = read_u32(&r);
-        const struct bytes order = read_bytes(&r, read_u32(&r));
-        const uint64_t ms = time_of(order);
+        const struct bytes order = read_sized(&r);
+        const uint64_t ms = storage_key_id_order_ms(order);
         const bool is_over = meta->id_rows > ID_ROWS_MAX || meta->id_bytes > ID_BYTES_MAX;
         if (!is_over && ms + ID_KEEP_MS >= hlc_to_ms(meta->shard_time)) {
             return;

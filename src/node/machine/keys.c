@@ -103,14 +103,19 @@ void storage_key_id(struct storage_key *out,
     add(out, id);
 }
 
+void storage_key_id_order_from(struct storage_key *out, group_id group, uint64_t unix_ms)
+{
+    storage_key_space(out, group, SPACE_ID_ORDER);
+    add_uint(out, unix_ms, 8);
+}
+
 void storage_key_id_order(struct storage_key *out,
                           group_id group,
                           uint64_t unix_ms,
                           struct bytes id_key)
 {
     Q_CHECK(id_key.size > 5);
-    storage_key_space(out, group, SPACE_ID_ORDER);
-    add_uint(out, unix_ms, 8);
+    storage_key_id_order_from(out, group, unix_ms);
     add(out, bytes_of(id_key.data + 5, id_key.size - 5));
 }
 
@@ -162,6 +167,20 @@ uint64_t storage_key_element_number(struct bytes storage_key)
 {
     Q_CHECK(storage_key.size > 8);
     return uint_at(storage_key.data + storage_key.size - 8);
+}
+
+uint64_t storage_key_id_order_ms(struct bytes order)
+{
+    Q_CHECK(order.size > 4 + 1 + 8);
+    return uint_at(order.data + 5);
+}
+
+void storage_key_id_of_order(struct storage_key *out, group_id group, struct bytes order)
+{
+    const size_t prefix = 4 + 1 + 8;
+    Q_CHECK(order.size > prefix);
+    storage_key_space(out, group, SPACE_ID);
+    add(out, bytes_of(order.data + prefix, order.size - prefix));
 }
 
 bool storage_key_expiry_split(struct bytes storage_key,

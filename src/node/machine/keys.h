@@ -74,6 +74,11 @@ void storage_key_id_order(struct storage_key *out,
                           group_id group,
                           uint64_t unix_ms,
                           struct bytes id_key);
+/* The first possible ID_ORDER row of a time. */
+void storage_key_id_order_from(struct storage_key *out, group_id group, uint64_t unix_ms);
+/* Of an ID_ORDER row: the id's time, and the key of its ID row. */
+uint64_t storage_key_id_order_ms(struct bytes order);
+void storage_key_id_of_order(struct storage_key *out, group_id group, struct bytes order);
 /* The row of a key in the order of times; a key that expires has exactly one. */
 void storage_key_expiry(struct storage_key *out,
                         group_id group,
