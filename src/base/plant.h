@@ -255,6 +255,16 @@
     X(WATCHLATE, unit_front_resp_transaction,                                                      \
       "a read behind WATCH is not held until its version is known")                                \
     X(WATCHLOCAL, sim, "WATCH takes the version that this replica has applied")                    \
+    X(READLATEACK, sim, "a late answer to an old ReadIndex round confirms the newest one")         \
+    X(SCATTERPARTIAL, sim,                                                                         \
+      "a write to several shards is reported as refused though a part was done")                   \
+    X(REFUSEDINDOUBT, sim,                                                                         \
+      "the leader's refusal is passed on though an earlier attempt is in doubt")                   \
+    X(TAKECLOCK, sim, "a shard that takes keys over does not advance its clock to their time")     \
+    X(FORWARDREPLAY, sim, "a request forwarded to an earlier process of this node is taken")       \
+    X(WATCHDELETE, sim, "WATCH overlooks that a key was deleted")                                  \
+    X(ORDER_OVERTAKE, sim, "a request overtakes an earlier one of its connection")                 \
+    X(ORDER_GAP, sim, "a forwarded write is taken although its predecessor was not")               \
     X(VOTELOG, sim, "a vote is granted to a candidate with a shorter log")
 
 enum plant {

@@ -106,7 +106,7 @@ void request_refuse(struct node *node,
 
 void request_refused_elsewhere(struct node *node, struct node_request *request, struct bytes reply)
 {
-    if (request->maybe_executed) {
+    if (request->maybe_executed && !Q_PLANT(REFUSEDINDOUBT)) {
         request_say_unknown(node, request);
     } else {
         Q_MARK(FORWARD_REFUSED);

@@ -357,7 +357,8 @@ void forward_receive(struct node *node,
     const uint32_t timeout_ms = read_u32(r);
     const group_id group = read_u32(r);
     const struct bytes body = read_bytes(r, reader_left(r));
-    if (r->failed || header->to_incarnation != node->identity.incarnation ||
+    if (r->failed ||
+        (header->to_incarnation != node->identity.incarnation && !Q_PLANT(FORWARDREPLAY)) ||
         !forward_is_new(node_peer(node, from), id)) {
         return;
     }

@@ -163,7 +163,7 @@ static void propose(struct replica *replica, struct node_request *request)
     replica_make_room(replica, 1);
     replica_wake(replica);
     raft_index index = 0;
-    if (request->request.op == OP_TAKE) {
+    if (request->request.op == OP_TAKE && !Q_PLANT(TAKECLOCK)) {
         /* Keys that have expired where they come from must not come back here. */
         hlc_observe(&replica->clock, (hlc_time)request->request.a);
     }

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "base/plant.h"
 #include "node/node_private.h"
 #include "node/reply.h"
 
@@ -240,7 +241,7 @@ static void gather(struct scatter *scatter)
     struct node_request *whole = scatter->whole;
     const struct part *refused = find_outcome(scatter, OUTCOME_REFUSED);
     const struct part *unknown = find_outcome(scatter, OUTCOME_UNKNOWN);
-    const bool some_done = find_outcome(scatter, OUTCOME_DONE) != NULL;
+    const bool some_done = find_outcome(scatter, OUTCOME_DONE) != NULL && !Q_PLANT(SCATTERPARTIAL);
     struct buf reply = {0};
     if (scatter->op == OP_INSPECT) {
         gather_replicas(scatter, &reply);

@@ -97,7 +97,7 @@ void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_
     if (context > raft->read_round_context || context <= progress->read_acked) {
         return;
     }
-    progress->read_acked = context;
+    progress->read_acked = Q_PLANT(READLATEACK) ? raft->read_round_context : context;
     evaluate(raft);
 }
 

@@ -28,7 +28,8 @@ static int find_changed(struct machine *machine,
             return err;
         }
         *out_version = value.hlc;
-        holds = version_fits(value.hlc, (int64_t)watched.version);
+        holds = version_fits(value.hlc, (int64_t)watched.version) ||
+                (Q_PLANT(WATCHDELETE) && value.hlc == 0);
         value_release(machine, &value);
         place += holds ? 1 : 0;
     }
