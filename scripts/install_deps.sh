@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that a set of targets needs; does nothing when they are all there.
 #
-# usage: scripts/install_deps.sh run|runtime|test|bench|cover [--list]
+# usage: scripts/install_deps.sh run|runtime|test|test-long|bench|cover [--list]
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -15,12 +15,15 @@ run_packages=(
 # What the built program needs, and no more: the image of containers has these.
 runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3)
 test_packages=(
-    libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils
+    libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils lld
+    flake8 mypy shellcheck git
     python3 python3-redis python3-thrift thrift-compiler
     redis-server redis-tools libhiredis-dev nodejs npm curl
     ruby-redis libredis-perl php-cli php-redis
-    strace iproute2 e2fsprogs util-linux mount procps
-    podman runc netavark aardvark-dns iptables mmdebstrap python3-yaml
+    strace iproute2 e2fsprogs util-linux mount procps python3-yaml
+)
+test_long_packages=(
+    podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
 )
 bench_packages=(
     redis-server redis-tools etcd-server etcd-client python3 python3-matplotlib procps libcmocka-dev
@@ -37,6 +40,7 @@ case ${1:-} in
     run) ;;
     runtime) packages=("${runtime_packages[@]}") ;;
     test) packages+=("${test_packages[@]}") ;;
+    test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
     *) usage ;;

@@ -3,8 +3,8 @@
 
 usage: scripts/lint.py format [--fix]   what clang-format would change; --fix changes it
        scripts/lint.py tidy [FILE...]   clang-tidy on every file whose stamp is out of date
-       scripts/lint.py tidy --rotate    likewise, but only what was changed lately, and of the rest
-                                        a fifth, another one each day
+       scripts/lint.py tidy --changed   only files that differ from lint-data/baseline.txt
+       scripts/lint.py tidy --record    the same; if they are clean, they become the baseline
        scripts/lint.py --self-test      plants a violation of each; TAP output
 
 clang-tidy takes about a second a file, so a clean result leaves a stamp in build/lint: the hash of
@@ -12,7 +12,7 @@ the file, of every header of ours that it reaches, of .clang-tidy and of its com
 needs the compilation database of the release preset (scripts/build.sh release).
 """
 import concurrent.futures
-import datetime
+import functools
 import hashlib
 import json
 import pathlib
@@ -21,9 +21,15 @@ import subprocess
 import sys
 import tempfile
 
+import lint_baseline
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 STAMPS = ROOT / "build" / "lint"
 JOBS = 2
+# Bounds the time of `make test`; past it the baseline has to be advanced.
+CHANGED_MAX = 300
+# For a file that the compilation database does not know yet.
+DEFAULT_FLAGS = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Iinclude", "-I.", "-Itests"]
 
 
 def c_files(*suffixes):
@@ -57,21 +63,30 @@ def commands():
     return found
 
 
-def reached(path, seen):
-    """The file and every header of ours that it includes, directly or not."""
-    if path in seen:
-        return
-    seen.add(path)
+@functools.cache
+def included_by(path):
+    found = []
     for name in re.findall(r'^\s*#\s*include\s*"([^"]+)"', path.read_text(errors="replace"), re.M):
         for base in (ROOT / "src", ROOT / "include", ROOT, ROOT / "tests", path.parent):
             if (base / name).is_file():
-                reached((base / name).resolve(), seen)
+                found.append((base / name).resolve())
                 break
+    return found
+
+
+def reached(path):
+    """The file and every header of ours that it includes, directly or not."""
+    seen, left = set(), [path]
+    while left:
+        file = left.pop()
+        if file not in seen:
+            seen.add(file)
+            left += included_by(file)
+    return seen
 
 
 def stamp_of(path, command):
-    files = set()
-    reached(path, files)
+    files = reached(path)
     digest = hashlib.sha256(command.encode())
     for part in [ROOT / ".clang-tidy", *sorted(files)]:
         digest.update(str(part).encode() + b"\0" + part.read_bytes() + b"\0")
@@ -83,34 +98,20 @@ def tidy_one(path, database, command):
     wanted = stamp_of(path, command)
     if stamp.exists() and stamp.read_text() == wanted:
         return path, None, ""
-    done = run("clang-tidy", "-quiet", "-p", database, path)
+    how = ["-p", database, path] if database else [path, "--", *DEFAULT_FLAGS]
+    done = run("clang-tidy", "-quiet", *how)
     if done.returncode == 0:
         stamp.write_text(wanted)
     return path, done.returncode, done.stdout
 
 
-def changed_lately():
-    """What commits of the last hours have touched; nothing where there is no history."""
-    done = run("git", "log", "--since=6.hours", "--name-only", "--format=")
-    return {ROOT / line for line in done.stdout.split("\n") if line} if not done.returncode else {}
-
-
-def of_today(path, changed):
-    """A fresh clone has no stamps, and all files take ten minutes: `make tidy` sees them all."""
-    share = hashlib.sha256(path.relative_to(ROOT).as_posix().encode()).digest()[0] % 5
-    return path in changed or share == datetime.date.today().toordinal() % 5
-
-
-def tidy_files(names, rotates=False):
+def tidy_files(files):
     known = commands()
     if not known:
         print("no compilation database: run scripts/build.sh release first")
         return 1
     STAMPS.mkdir(parents=True, exist_ok=True)
-    files = [pathlib.Path(name).resolve() for name in names] or list(c_files(".c"))
-    changed = changed_lately() if rotates else {}
-    files = [path for path in files if not rotates or of_today(path, changed)]
-    work = [(path, *known[path]) for path in files if path in known]
+    work = [(path, *known.get(path, (None, ""))) for path in files if path.suffix == ".c"]
     looked = failed = 0
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
         for path, code, output in pool.map(lambda job: tidy_one(*job), work):
@@ -125,6 +126,49 @@ def tidy_files(names, rotates=False):
     print(f"clang-tidy: {looked} files looked at, {len(work) - looked} unchanged, {failed} failed")
     return 1 if failed else 0
 
+
+def linted_files():
+    return [*c_files(".c", ".h"), *sorted((ROOT / "examples").glob("**/*.[ch]"))]
+
+
+def tidy_changed(records):
+    files = linted_files()
+    changed = lint_baseline.select(ROOT, files, reached)
+    if len(changed) > CHANGED_MAX and not records:
+        print(f"{len(changed)} files differ from {lint_baseline.BASELINE}, more than "
+              f"{CHANGED_MAX}: run `make lint-baseline` and commit the result")
+        return 1
+    code = tidy_files(changed)
+    if records and code == 0:
+        lint_baseline.record(ROOT, files)
+    return code
+
+
+def selected_after(edits):
+    """The files selected in a small tree once `edits` follow its baseline."""
+    with tempfile.TemporaryDirectory() as directory:
+        root = pathlib.Path(directory).resolve()
+        (root / lint_baseline.BASELINE).parent.mkdir(parents=True)
+        both = '#include "b.h"\n#include "c.h"\n'
+        for name, text in {".clang-tidy": "", "a.c": both, "b.c": both, "b.h": "",
+                           "c.h": ""}.items():
+            (root / name).write_text(text)
+        lint_baseline.record(root, root.glob("*.[ch]"))
+        for name in edits:
+            with open(root / name, "a") as file:
+                file.write("\n")
+        chosen = lint_baseline.select(root, sorted(root.glob("*.[ch]")), reached)
+        return [path.name for path in chosen]
+
+
+SELECTIONS = [
+    ("nothing is selected when nothing changed", [], []),
+    ("new and changed sources are selected", ["b.c", "new.c"], ["b.c", "new.c"]),
+    ("a changed header selects its own source", ["b.h"], ["b.c"]),
+    ("a changed header without a source selects one that includes it", ["c.h"], ["a.c"]),
+    ("a header that a changed source includes selects no more", ["b.c", "c.h"], ["b.c"]),
+    ("a changed .clang-tidy selects everything", [".clang-tidy"], ["a.c", "b.c"]),
+]
 
 SELF_TEST = [
     ("clang-format accepts a formatted file", "format", 0, "int f(int a)\n{\n    return a;\n}\n"),
@@ -142,7 +186,7 @@ SELF_TEST = [
 
 def self_test():
     failed = 0
-    print(f"1..{len(SELF_TEST)}")
+    print(f"1..{len(SELF_TEST) + len(SELECTIONS)}")
     for number, (name, tool, wanted, code) in enumerate(SELF_TEST, 1):
         with tempfile.TemporaryDirectory() as directory:
             path = pathlib.Path(directory) / "plant.c"
@@ -158,6 +202,10 @@ def self_test():
             failed += 1
             print("# " + done.stdout.strip().replace("\n", "\n# "))
         print(f"{'ok' if good else 'not ok'} {number} - {name}")
+    for number, (name, edits, wanted) in enumerate(SELECTIONS, len(SELF_TEST) + 1):
+        good = selected_after(edits) == wanted
+        failed += not good
+        print(f"{'ok' if good else 'not ok'} {number} - {name}")
     return 1 if failed else 0
 
 
@@ -166,10 +214,11 @@ def main(arguments):
         return self_test()
     if arguments[:1] == ["format"]:
         return format_files(list(c_files(".c", ".h")), arguments[1:] == ["--fix"])
-    if arguments == ["tidy", "--rotate"]:
-        return tidy_files([], rotates=True)
+    if arguments in (["tidy", "--changed"], ["tidy", "--record"]):
+        return tidy_changed(records=arguments[1] == "--record")
     if arguments[:1] == ["tidy"]:
-        return tidy_files(arguments[1:])
+        return tidy_files([pathlib.Path(name).resolve() for name in arguments[1:]]
+                          or linted_files())
     print(__doc__, file=sys.stderr)
     return 2
 

@@ -269,8 +269,9 @@ def tidy_suites(everything, rotates):
     yield Suite("tidy", "house rules", ["scripts/tidy.py"], judge_exit())
     yield Suite("tidy", "clang-format", ["scripts/lint.py", "format"], judge_exit())
     yield Suite("tidy", "clang-tidy",
-                ["scripts/lint.py", "tidy", *(["--rotate"] if rotates else [])], judge_exit(),
+                ["scripts/lint.py", "tidy", *(["--changed"] if rotates else [])], judge_exit(),
                 LONG_LIMIT_S)
+    yield Suite("tidy", "flake8, mypy, shellcheck", ["scripts/lint_scripts.py"], judge_exit())
     yield Suite("tidy", "purity of core, wire and base",
                 ["bash", "-c", f"scripts/build.sh release {' '.join(rooms)} && scripts/purity.sh"],
                 judge_exit())
