@@ -381,33 +381,19 @@ static void peer_hears(struct rig *rig, const struct letter *letter)
     if (peer->is_mute) {
         return;
     }
-    switch (header.type) {
-    case PEER_HELLO:
+    if (header.type == PEER_HELLO) {
         if (boot_receive(&peer->boot, rig->now_ms, read_bytes(&r, reader_left(&r)), &effects) ==
             Q_OK) {
             do_boot_effects(rig, letter->to, letter->from, &effects);
         }
-        return;
-    case PEER_RAFT:
-    case PEER_RAFT_BATCH: peer_hears_parts(rig, letter->to, &header, &r); return;
-    case PEER_RESUME: peer_testifies(rig, letter->to, header.from_incarnation); return;
-    case PEER_SNAPSHOT_CHUNK: peer_hears_chunk(rig, letter->to, &r); return;
-    case PEER_SNAPSHOT_ACK: snapshot_ack_read(&r, &rig->last_ack); return;
-    case PEER_ABOUT:
-    case PEER_ALIVE:
-    case PEER_MAP_ASK:
-    case PEER_JOIN:
-    case PEER_INVITE:
-    case PEER_JOIN_ANSWER:
-    case PEER_WHO:
-    case PEER_MAP:
-    case PEER_FORWARD:
-    case PEER_FORWARD_REPLY:
-    case PEER_CHECKSUM:
-    case PEER_CHECKSUM_VERDICT:
-    case PEER_REBUILD:
-    case PEER_LEADERLESS:
-    case PEER_RESUME_ANSWER: return;
+    } else if (header.type == PEER_RAFT || header.type == PEER_RAFT_BATCH) {
+        peer_hears_parts(rig, letter->to, &header, &r);
+    } else if (header.type == PEER_RESUME) {
+        peer_testifies(rig, letter->to, header.from_incarnation);
+    } else if (header.type == PEER_SNAPSHOT_CHUNK) {
+        peer_hears_chunk(rig, letter->to, &r);
+    } else if (header.type == PEER_SNAPSHOT_ACK) {
+        snapshot_ack_read(&r, &rig->last_ack);
     }
 }
 

@@ -254,6 +254,7 @@
     X(VERSIONBLIND, sim, "a write is done though its key has another version than it asks for")    \
     X(WATCHLATE, unit_front_resp_transaction,                                                      \
       "a read behind WATCH is not held until its version is known")                                \
+    X(FINALIZEEARLY, sim, "an upgrade is finalized though a member has announced no version")      \
     X(WATCHLOCAL, sim, "WATCH takes the version that this replica has applied")                    \
     X(READLATEACK, sim, "a late answer to an old ReadIndex round confirms the newest one")         \
     X(SCATTERPARTIAL, sim,                                                                         \

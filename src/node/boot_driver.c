@@ -39,10 +39,8 @@ static int load_identity(struct node *node, char *error, size_t error_size)
     int err = identity_load(node->files, identity);
     if (err == Q_ENOTFOUND) {
         Q_MARK(IDENTITY_FIRST);
-        *identity = (struct identity){0};
-        do {
-            identity->nonce = prng_next(&node->prng);
-        } while (identity->nonce == 0);
+        *identity = (struct identity){
+            .nonce = cluster_nonce_new(prng_next(&node->prng), node->options.version_max)};
         err = Q_OK;
     }
     if (err == Q_OK && identity->cluster_id == 0) {

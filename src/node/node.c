@@ -99,6 +99,9 @@ static struct node *node_new(const struct node_options *options, const struct en
     if (node->options.shard_count == 0) {
         node->options.shard_count = 1;
     }
+    if (node->options.version_max == 0) {
+        node->options.version_max = CLUSTER_VERSION_MAX;
+    }
     node->env = env;
     node->files = env->files;
     node->engine = env->engine;
@@ -316,6 +319,7 @@ static void receive_by_type(struct node *node,
     case PEER_JOIN:
     case PEER_INVITE:
     case PEER_JOIN_ANSWER:
+    case PEER_VERSION:
     case PEER_WHO: return; /* receive_from_anybody. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node, from, header->type, r); return;

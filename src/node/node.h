@@ -125,7 +125,10 @@ struct node_options {
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
     bool is_in_jar;                   /* It is looked at, and will not run: node/rescue_jar.h. */
     struct own_keyspace own;          /* That the cluster is to have besides the first one. */
-    uint64_t seed;                    /* Randomness comes from here alone. */
+    /* For tests: the node behaves like a program that supports no newer cluster version than this;
+     * 0 = CLUSTER_VERSION_MAX. */
+    uint16_t version_max;
+    uint64_t seed; /* Randomness comes from here alone. */
 };
 
 #define RESUME_SILENCE_MS 500
@@ -214,6 +217,10 @@ uint32_t node_request_timeout_ms(const struct node *node);
 /* The newest cluster map this node knows; NULL before it knows its cluster. Borrowed until the next
  * event or turn. */
 const struct cluster_map *node_map(const struct node *node);
+/* The version gate: true once this node's map says that the cluster is finalized at that version or
+ * a later one. Ask it before producing a newer entry, message or stored format. Never ask it before
+ * accepting one (other nodes may learn of the finalization first) or in the state machine. */
+bool node_has_version(const struct node *node, uint16_t cluster_version);
 /* A cluster has formed that does not know this directory, and has not let it in so far. */
 bool node_is_outside(const struct node *node);
 /* How long nothing was heard of a node: 0 of this one, and of any other at most how long this

@@ -33,6 +33,7 @@
  *   root.c              group 0: the first map, and the newer ones that its entries make
  *   map_buf.c           encoded maps for files, messages and entries
  *   map_exchange.c      newer maps from other nodes
+ *   upgrade.c           cluster versions: the gate, announcements, finalizing
  *   peers.c             the other nodes by id, and the connections this node wants
  *   strangers.c         links to addresses that are not those of peers
  *   joining.c           how this node becomes a member, and stays one
@@ -186,6 +187,7 @@ struct node {
     struct root *root;           /* Owned; NULL = there was nothing to do yet. */
     struct events *events;       /* Owned; NULL = there was no map yet. */
     struct conflicts *conflicts; /* Owned; NULL = there was none. */
+    struct upgrade *upgrade;     /* Owned. */
     struct map_exchange exchange;
     struct placings placing;
     struct reshardings resharding;

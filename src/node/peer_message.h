@@ -52,7 +52,8 @@ enum peer_message_type {
     PEER_CHECKSUM = 20,
     PEER_CHECKSUM_VERDICT = 21,
     PEER_REBUILD = 22,
-    PEER_LEADERLESS = 23
+    PEER_LEADERLESS = 23,
+    PEER_VERSION = 34
 };
 
 #define PEER_HEADER_SIZE 25
@@ -62,6 +63,8 @@ struct peer_header {
     uint64_t from_incarnation;
     uint64_t to_incarnation;
     uint64_t map_version;
+    /* The version at which the sender knows the cluster to be finalized; 0 = not stated. */
+    uint16_t cluster_version;
 };
 
 void peer_header_write(struct writer *w, const struct peer_header *header);

@@ -43,6 +43,11 @@ struct peer {
     uint64_t stream_after_ms; /* No snapshot is sent to it before: the last came to nothing. */
     struct buf resume_rows;   /* Questions to it that leave together (node/resume_driver). */
     struct about_peer about;
+    /* The newest cluster version that it supports (node/upgrade.h); 0 = it has announced none. */
+    uint16_t version_max;
+    uint64_t version_incarnation; /* The process that announced it. */
+    uint64_t version_asked_at_ms; /* When it was last asked; 0 = never. */
+    uint64_t refusal_logged_for;  /* The process whose refusal has been logged. */
     /* The time of copies there is so much ahead of this node's monotonic clock. */
     int64_t wall_ahead_ms;
     uint64_t wall_heard_at_ms;

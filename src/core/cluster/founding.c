@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "core/cluster/version.h"
 
 /* Room for an id below a ballot's number. */
 #define OWNER_BITS 3
@@ -43,8 +44,9 @@ const struct founding_vote *founding_own(const struct founding *founding)
 static uint64_t nonce_of_nobody(uint64_t ballot, uint64_t own_nonce, size_t place)
 {
     const uint64_t parts[3] = {ballot, own_nonce, place};
-    const uint64_t hash = hash_bytes(bytes_of(parts, sizeof parts));
-    return hash != 0 ? hash : 1;
+    /* It must not hold back the cluster version: that node can only join as a new member. */
+    return cluster_nonce_new(hash_bytes(bytes_of(parts, sizeof parts)),
+                             cluster_nonce_version(own_nonce));
 }
 
 /* The owner of the promised ballot accepts a value in it when a majority has promised it. */

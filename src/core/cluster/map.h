@@ -28,6 +28,7 @@
 #include "core/cluster/choices.h"
 #include "core/cluster/genesis.h"
 #include "core/cluster/user.h"
+#include "core/cluster/version.h"
 
 /* Limits, with their reasons; docs/reference/limits.md. A node is about 1.5 KiB, a shard 230. */
 #define CLUSTER_KEYSPACES_MAX 64
@@ -177,6 +178,7 @@ struct cluster_map {
     uint64_t cluster_id;
     uint64_t version;
     uint64_t forgotten;
+    uint16_t cluster_version; /* At which the cluster is finalized (version.h); never decreases. */
     node_id next_node;
     keyspace_id next_keyspace;
     group_id next_group;

@@ -10,6 +10,8 @@
 #define DELTA_FORMAT 3
 /* The same with all users at its end: written only when one of them has changed. */
 #define DELTA_FORMAT_USERS 4
+/* Added to either from cluster version 2 on: that version follows. */
+#define HAS_CLUSTER_VERSION 0x100
 /* Added to the number of a node's listeners: the nonce of its first cell follows. */
 #define HAS_FIRST_CELL 0x80
 
@@ -22,6 +24,7 @@ struct head {
     node_id next_node;
     keyspace_id next_keyspace;
     group_id next_group;
+    uint16_t cluster_version;
     bool has_users;
 };
 
@@ -141,7 +144,13 @@ static void write_users(struct writer *w, const struct cluster_map *map)
 
 static void write_head(struct writer *w, const struct cluster_map *map, uint64_t since)
 {
-    write_u16(w, tells_users(map, since) ? DELTA_FORMAT_USERS : DELTA_FORMAT);
+    const uint16_t format = tells_users(map, since) ? DELTA_FORMAT_USERS : DELTA_FORMAT;
+    if (map->cluster_version > CLUSTER_VERSION_1) {
+        write_u16(w, format | HAS_CLUSTER_VERSION);
+        write_u16(w, map->cluster_version);
+    } else {
+        write_u16(w, format);
+    }
     write_u64(w, map->cluster_id);
     write_u64(w, since);
     write_u64(w, map->version);
@@ -350,7 +359,13 @@ static void read_gone(struct reader *r, struct cluster_gone *out_gone)
 
 static void read_head(struct reader *r, struct head *out_head)
 {
-    const uint16_t format = read_u16(r);
+    const uint16_t flagged = read_u16(r);
+    const uint16_t format = flagged & (uint16_t)~HAS_CLUSTER_VERSION;
+    out_head->cluster_version = flagged != format ? read_u16(r) : CLUSTER_VERSION_1;
+    if (flagged != format && (out_head->cluster_version <= CLUSTER_VERSION_1 ||
+                              out_head->cluster_version > CLUSTER_VERSION_MAX)) {
+        r->failed = true;
+    }
     out_head->has_users = format == DELTA_FORMAT_USERS;
     if (format != DELTA_FORMAT && !out_head->has_users) {
         r->failed = true;
@@ -471,6 +486,7 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
     map->cluster_id = head->cluster_id;
     map->version = head->version;
     map->forgotten = head->forgotten;
+    map->cluster_version = head->cluster_version;
     map->next_node = head->next_node;
     map->next_keyspace = head->next_keyspace;
     map->next_group = head->next_group;
@@ -502,7 +518,8 @@ int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluste
     /* Ids are never given twice, so what is given next never goes back. */
     if (!merge_items(scratch, &head, &r) || scratch->next_node < map->next_node ||
         scratch->next_keyspace < map->next_keyspace || scratch->next_group < map->next_group ||
-        scratch->forgotten < map->forgotten || !cluster_map_is_valid(scratch)) {
+        scratch->forgotten < map->forgotten || scratch->cluster_version < map->cluster_version ||
+        !cluster_map_is_valid(scratch)) {
         return Q_EPROTO;
     }
     cluster_map_copy(map, scratch);

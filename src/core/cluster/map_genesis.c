@@ -23,6 +23,17 @@ static void add_nodes(struct cluster_map *map, const struct cluster_genesis *gen
     }
 }
 
+/* The newest version that all founders support. */
+static uint16_t founding_version(const struct cluster_genesis *genesis)
+{
+    uint16_t version = CLUSTER_VERSION_MAX;
+    for (size_t i = 0; i < genesis->list.count; i++) {
+        const uint16_t supported = cluster_nonce_version(genesis->nonces[i]);
+        version = supported < version ? supported : version;
+    }
+    return version;
+}
+
 static void add_root(struct cluster_map *map)
 {
     struct cluster_shard *root = &map->root;
@@ -49,6 +60,7 @@ void cluster_map_from_genesis(struct cluster_map *map,
     memset(map, 0, offsetof(struct cluster_map, keyspaces));
     map->cluster_id = genesis->cluster_id;
     map->version = genesis->version;
+    map->cluster_version = founding_version(genesis);
     map->next_node = 1;
     map->next_group = CLUSTER_GROUP_FIRST;
     add_nodes(map, genesis);

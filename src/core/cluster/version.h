@@ -1,0 +1,27 @@
+/* Cluster versions: which log entries, peer messages and stored formats a cluster may use.
+ *
+ * The cluster map holds the version at which the cluster is finalized. It only grows, and only when
+ * every member supports the new one (docs/decisions/0039-cluster-versions.md).
+ *
+ * A new cluster starts at the newest version that all its founders support. They agree on nothing
+ * but each other's nonces, so a nonce carries a tag for the version of the program that drew it.
+ * Release 0.1.0 treats a nonce as opaque and draws it at random, which reads as version 1.
+ *
+ * Pure.
+ */
+#ifndef Q_CORE_CLUSTER_VERSION_H
+#define Q_CORE_CLUSTER_VERSION_H
+
+#include <stdint.h>
+
+#define CLUSTER_VERSION_1 ((uint16_t)1) /* Release 0.1.0. */
+#define CLUSTER_VERSION_2 ((uint16_t)2) /* Release 0.2.0. */
+/* The newest version that this program supports. */
+#define CLUSTER_VERSION_MAX CLUSTER_VERSION_2
+
+/* A nonce made from `random` and tagged with `version`, in 1..CLUSTER_VERSION_MAX. Never 0. */
+uint64_t cluster_nonce_new(uint64_t random, uint16_t version);
+/* The version that a nonce is tagged with, at most CLUSTER_VERSION_MAX. */
+uint16_t cluster_nonce_version(uint64_t nonce);
+
+#endif
