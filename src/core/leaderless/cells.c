@@ -163,11 +163,30 @@ static int64_t add_up_to_limit(int64_t a, int64_t b)
     return !__builtin_add_overflow(a, b, &sum) ? sum : b > 0 ? INT64_MAX : INT64_MIN;
 }
 
-/* Something of the count is left. What was added to a text goes when that expires. */
-static bool is_counted(const struct cell *count, const struct cell *text, hlc_time now)
+/* When a count expires; 0 = never. It expires with the string that it was added to: the text, or
+ * the newest sibling, that had not expired when the count began. */
+static hlc_time count_expiry(const struct cells *cells, const struct cell *count)
 {
-    return count->replaced < count->dot.hlc &&
-           !(has_expired(text, now) && count->since <= text->expires);
+    struct reader r = reader_of(cells->bytes);
+    struct cell cell;
+    hlc_time expires = 0;
+    while (cells_next(&r, &cell)) {
+        const bool is_string = cell.kind == CELL_TEXT || cell.kind == CELL_SIBLING;
+        if (is_string && !cell.is_gone && (cell.expires == 0 || count->since <= cell.expires)) {
+            expires = cell.expires;
+        }
+    }
+    return expires;
+}
+
+/* Something of the count is left at `now`. */
+static bool is_counted(const struct cells *cells, const struct cell *count, hlc_time now)
+{
+    if (count->replaced >= count->dot.hlc) {
+        return false;
+    }
+    const hlc_time expires = count_expiry(cells, count);
+    return expires == 0 || now < expires;
 }
 
 static int64_t counted(const struct cell *count)
@@ -225,7 +244,7 @@ void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_
     size_t members = 0;
     size_t fields = 0;
     while (cells_next(&r, &cell)) {
-        if (cell.kind == CELL_COUNT && is_counted(&cell, &text, now)) {
+        if (cell.kind == CELL_COUNT && is_counted(cells, &cell, now)) {
             has_counts = true;
             sum = add_up_to_limit(sum, counted(&cell));
         }
@@ -298,6 +317,18 @@ bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part)
     return false;
 }
 
+/* Of the text and all siblings: an older sibling may outlive the newest one. */
+static hlc_time latest_expiry(const struct cells *cells)
+{
+    struct reader r = reader_of(cells->bytes);
+    struct cell cell;
+    hlc_time latest = 0;
+    while (cells_next(&r, &cell)) {
+        latest = !cell.is_gone && cell.expires > latest ? cell.expires : latest;
+    }
+    return latest;
+}
+
 void cells_describe(const struct cells *cells, struct version *version)
 {
     struct cells_view view;
@@ -305,7 +336,7 @@ void cells_describe(const struct cells *cells, struct version *version)
     const bool lasts = view.kind != CELLS_NOTHING;
     cells_view(cells, 0, &view);
     version->is_tombstone = view.kind == CELLS_NOTHING;
-    version->expires = lasts ? 0 : view.expires;
+    version->expires = lasts ? 0 : latest_expiry(cells);
 }
 
 /* ---- merging ---- */
@@ -565,9 +596,8 @@ static struct cell own_count(const struct cells *held, origin_id origin)
 
 bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writer *w)
 {
-    const struct cell text = text_of(held);
     struct cell cell = own_count(held, dot.origin);
-    if (!is_counted(&cell, &text, dot.hlc)) {
+    if (!is_counted(held, &cell, dot.hlc)) {
         cell.since = dot.hlc;
         cell.sum = 0;
     }

@@ -150,6 +150,70 @@ TEST(what_was_added_to_a_text_that_expires_goes_with_it)
     EXPECT(view_of(&a, 121).number == 7);
 }
 
+/* A sibling that replaces none. */
+static void put_sibling(struct value *held, struct dot dot, const char *text, hlc_time expires)
+{
+    static struct value delta;
+    static const struct cells_context empty = {0};
+    const struct cells cells = cells_in(held);
+    const struct version version = {.dot = dot, .expires = expires};
+    struct writer w = writer_of(delta.memory, SIZE);
+    cells_replace_siblings(&cells, &version, bytes_of_text(text), &empty, &w);
+    REQUIRE(!w.failed);
+    delta.size = writer_size(&w);
+    take(held, &delta, &nothing, 0);
+}
+
+static void count(struct value *held, struct dot dot, int64_t by)
+{
+    const struct value delta = add(held, dot, by);
+    take(held, &delta, &nothing, 0);
+}
+
+static hlc_time expiry_of(const struct value *value)
+{
+    struct version version = {0};
+    const struct cells cells = cells_in(value);
+    cells_describe(&cells, &version);
+    return version.expires;
+}
+
+TEST(a_count_expires_with_its_sibling)
+{
+    static struct value a;
+    a.size = 0;
+    put_sibling(&a, (struct dot){10, 1}, "100", 100);
+    count(&a, (struct dot){20, 1}, -1);
+    count(&a, (struct dot){21, 2}, -1);
+    EXPECT(view_of(&a, 99).number == 98 && view_of(&a, 99).expires == 100);
+    EXPECT(view_of(&a, 100).kind == CELLS_NOTHING && expiry_of(&a) == 100);
+    count(&a, (struct dot){120, 1}, 7);
+    EXPECT(view_of(&a, 121).number == 7 && expiry_of(&a) == 0);
+}
+
+TEST(a_count_does_not_pass_to_an_older_sibling)
+{
+    static struct value a;
+    a.size = 0;
+    put_sibling(&a, (struct dot){10, 1}, "10", 200);
+    put_sibling(&a, (struct dot){11, 1}, "20", 100);
+    count(&a, (struct dot){20, 1}, 5);
+    EXPECT(view_of(&a, 99).number == 25);
+    EXPECT(view_of(&a, 100).number == 10 && view_of(&a, 100).expires == 200);
+    count(&a, (struct dot){120, 1}, 1);
+    EXPECT(view_of(&a, 199).number == 11);
+    EXPECT(view_of(&a, 200).kind == CELLS_NOTHING);
+}
+
+TEST(a_key_lasts_as_long_as_its_longest_lived_sibling)
+{
+    static struct value a;
+    a.size = 0;
+    put_sibling(&a, (struct dot){10, 1}, "old", 200);
+    put_sibling(&a, (struct dot){11, 1}, "new", 100);
+    EXPECT(expiry_of(&a) == 200);
+}
+
 TEST(a_text_that_is_no_number_hides_what_others_have_counted_meanwhile)
 {
     static struct value a;
@@ -445,6 +509,9 @@ TEST_MAIN(CASE(what_two_sides_count_is_added_up),
           CASE(a_context_is_a_text_that_cannot_be_mangled_unnoticed_into_none),
           CASE(a_set_replaces_what_its_replica_had_seen_and_no_more),
           CASE(what_was_added_to_a_text_that_expires_goes_with_it),
+          CASE(a_count_expires_with_its_sibling),
+          CASE(a_count_does_not_pass_to_an_older_sibling),
+          CASE(a_key_lasts_as_long_as_its_longest_lived_sibling),
           CASE(a_text_that_is_no_number_hides_what_others_have_counted_meanwhile),
           CASE(an_origin_whose_sum_is_full_is_told_so),
           CASE(malformed_cells_are_refused),
