@@ -36,6 +36,7 @@ struct resp_connection {
     struct resp_item *items; /* Owned. */
     size_t item_count;
     size_t item_room;
+    bool has_option_prefix; /* Set by resp_connection_negotiate_options. */
 };
 
 /* Connects to `address` (host:port), logs in (cli/credentials) and chooses the keyspace of that
@@ -70,6 +71,19 @@ int resp_connection_ask(struct resp_connection *connection,
 int resp_connection_send(struct resp_connection *connection, struct bytes commands, int timeout_ms);
 /* As resp_connection_ask, for the next reply. */
 int resp_connection_next(struct resp_connection *connection, int timeout_ms);
+
+/* Turns trailing options off if the node can, and sets connection->has_option_prefix accordingly.
+ * From then on options must be written by resp_command_with_options. Results as for
+ * resp_connection_ask. */
+int resp_connection_negotiate_options(struct resp_connection *connection, int timeout_ms);
+/* Appends a command that takes options, and the words of its options: as a Q.WITH prefix, or
+ * trailing for nodes of 0.1.0, which may also take the end of `words` for options. */
+void resp_command_with_options(struct buf *out,
+                               bool has_option_prefix,
+                               const struct bytes *options,
+                               size_t option_count,
+                               const struct bytes *words,
+                               size_t count);
 
 /* Whether the last reply is an error that begins with `prefix`. */
 bool resp_connection_failed(const struct resp_connection *connection, const char *prefix);

@@ -20,7 +20,8 @@ struct request {
     const struct verb *verb;
     struct bytes words[WORDS_MAX];
     size_t count;
-    size_t plain_count;                 /* Without the id. */
+    bool has_id;                        /* Leaderless keyspaces refuse one. */
+    bool lacks_prefix;                  /* The connection is to a node of 0.1.0. */
     char id[64];                        /* Of a write. */
     bool is_write;                      /* It may have happened when its answer is lost. */
     struct resp_connection *connection; /* Owned; NULL = none. */
@@ -53,6 +54,7 @@ static void hang_up(struct request *request)
 {
     resp_connection_free(request->connection);
     request->connection = NULL;
+    request->lacks_prefix = false;
 }
 
 /* ---- asking ---- */
@@ -75,10 +77,30 @@ static enum cli_exit judge(const struct request *request)
     return CLI_ERROR;
 }
 
-/* Has `count` of the words answered, over a new connection if there is none. Q_OK: by whatever.
+/* Sends the words with their options, and takes the reply. */
+static int exchange(struct request *request, int timeout_ms)
+{
+    struct bytes options[4];
+    size_t count = 0;
+    if (request->verb->level[0] != '\0') {
+        options[count++] = bytes_of_text("LEVEL");
+        options[count++] = bytes_of_text(request->verb->level);
+    }
+    if (request->has_id) {
+        options[count++] = bytes_of_text("REQID");
+        options[count++] = bytes_of_text(request->id);
+    }
+    struct buf command = {0};
+    resp_command_with_options(&command, !request->lacks_prefix, options, count, request->words,
+                              request->count);
+    const int result = resp_connection_send(request->connection, buf_bytes(&command), timeout_ms);
+    buf_deinit(&command);
+    return result == Q_OK ? resp_connection_next(request->connection, timeout_ms) : result;
+}
+
+/* Has the words answered, over a new connection if there is none. Q_OK: by whatever.
  * Q_EUNKNOWN: the answer is lost. Else nothing was done, and `error` says why. */
-static int try_once(
-    struct request *request, size_t count, uint64_t until_ms, char *error, size_t error_size)
+static int try_once(struct request *request, uint64_t until_ms, char *error, size_t error_size)
 {
     const struct verb *verb = request->verb;
     const uint64_t now_ms = clock_monotonic_ms();
@@ -91,7 +113,12 @@ static int try_once(
     if (result != Q_OK) {
         return result;
     }
-    result = resp_connection_ask(request->connection, request->words, count, left_ms);
+    result = exchange(request, left_ms);
+    if (result == Q_OK &&
+        resp_connection_failed(request->connection, "ERR unknown command 'Q.WITH'")) {
+        request->lacks_prefix = true;
+        result = exchange(request, left_ms);
+    }
     if (result != Q_OK) {
         (void)snprintf(error, error_size, "%s has not answered: %s", verb->address,
                        err_text(result));
@@ -122,19 +149,13 @@ static enum outcome outcome_of(const struct request *request, int result)
                                                                          : OUTCOME_ANSWERED;
 }
 
-static void add_options(struct request *request)
+static void make_id(struct request *request)
 {
-    if (request->verb->level[0] != '\0') {
-        add(request, "LEVEL");
-        add(request, request->verb->level);
-    }
-    request->plain_count = request->count;
+    request->has_id = request->is_write;
     if (request->is_write) { /* Nobody else has this one in the same microsecond. */
         (void)snprintf(request->id, sizeof request->id, "%llu-cli%ld_%llx",
                        (unsigned long long)clock_wall_ms(), (long)getpid(),
                        (unsigned long long)clock_monotonic_us());
-        add(request, "REQID");
-        add(request, request->id);
     }
 }
 
@@ -143,14 +164,13 @@ static enum cli_exit ask(struct request *request)
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)request->verb->timeout_ms;
     char error[400] = "";
-    add_options(request);
-    size_t count = request->count;
+    make_id(request);
     bool is_in_doubt = false; /* Until an answer settles it: a later try knows nothing of it. */
     bool may_repeat = true;
     while (may_repeat) {
-        const int result = try_once(request, count, until_ms, error, sizeof error);
+        const int result = try_once(request, until_ms, error, sizeof error);
         if (result == Q_OK && resp_connection_failed(request->connection, "ERR REQID needs")) {
-            count = request->plain_count; /* A leaderless keyspace; nothing was done. */
+            request->has_id = false; /* A leaderless keyspace; nothing was done. */
             continue;
         }
         const enum outcome outcome = outcome_of(request, result);
@@ -158,7 +178,7 @@ static enum cli_exit ask(struct request *request)
             return judge(request);
         }
         is_in_doubt = is_in_doubt || (outcome == OUTCOME_LOST && request->is_write);
-        const bool is_harmless = !is_in_doubt || count > request->plain_count;
+        const bool is_harmless = !is_in_doubt || request->has_id;
         may_repeat = is_harmless && (outcome != OUTCOME_UNREACHABLE || is_in_doubt) &&
                      clock_monotonic_ms() < until_ms;
         (void)usleep(may_repeat ? RETRY_US : 0);

@@ -117,7 +117,7 @@ static bool is_turned_away(struct quorate *db,
                            enum ticket_kind kind,
                            const struct quorate_reply *reply)
 {
-    const bool is_needed = kind != TICKET_NOTE && kind != TICKET_TIME;
+    const bool is_needed = kind != TICKET_NOTE && kind != TICKET_OPTIONS && kind != TICKET_TIME;
     const bool is_denied =
         is_needed && (reply_has_prefix(reply, "WRONGPASS") || reply_has_prefix(reply, "NOAUTH") ||
                       reply_has_prefix(reply, "NOPERM"));
@@ -130,6 +130,14 @@ static bool is_turned_away(struct quorate *db,
         requests_refuse_waiting(db, db->trouble);
     }
     return true;
+}
+
+static enum option_support option_support_of(const struct quorate_reply *reply)
+{
+    if (quorate_reply_type(reply) != QUORATE_BYTES) {
+        return SUPPORT_TRAILING_ONLY;
+    }
+    return bytes_equal_word(reply_text(reply), "ON") ? SUPPORT_BOTH : SUPPORT_PREFIX_ONLY;
 }
 
 /* False: the connection is of no more use, and *out_why says why. */
@@ -161,6 +169,7 @@ static bool take(struct quorate *db,
         }
         break;
     case TICKET_NOTE: break;
+    case TICKET_OPTIONS: connection->option_support = option_support_of(reply); break;
     case TICKET_LOGIN:
     case TICKET_SETUP:
         if (quorate_reply_type(reply) == QUORATE_ERROR) {

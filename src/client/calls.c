@@ -19,9 +19,8 @@ int request_await(struct quorate *db, struct answer *answer, struct quorate_repl
     return answer->result;
 }
 
-int quorate_command(struct quorate *db,
-                    const struct quorate_bytes *words,
-                    size_t count,
+static int run_line(struct quorate *db,
+                    const struct command_line *line,
                     const struct quorate_options *options,
                     struct quorate_reply **out_reply)
 {
@@ -30,8 +29,18 @@ int quorate_command(struct quorate *db,
     if (db->is_calling) {
         return handle_fail(db, QUORATE_MISUSE, "%s", REQUEST_NO_WAITING);
     }
-    const int result = request_begin(db, words, count, options, &caller);
+    const int result = request_begin(db, line, options, &caller);
     return result == QUORATE_OK ? request_await(db, &answer, out_reply) : result;
+}
+
+int quorate_command(struct quorate *db,
+                    const struct quorate_bytes *words,
+                    size_t count,
+                    const struct quorate_options *options,
+                    struct quorate_reply **out_reply)
+{
+    const struct command_line line = {.words = words, .count = count, .is_raw = true};
+    return run_line(db, &line, options, out_reply);
 }
 
 int quorate_send(struct quorate *db,
@@ -42,7 +51,8 @@ int quorate_send(struct quorate *db,
                  void *context)
 {
     const struct caller caller = {.callback = callback, .context = context};
-    return request_begin(db, words, count, options, &caller);
+    const struct command_line line = {.words = words, .count = count, .is_raw = true};
+    return request_begin(db, &line, options, &caller);
 }
 
 /* ---- words ---- */
@@ -73,9 +83,13 @@ int calls_run(struct quorate *db,
               struct quorate_reply **out_reply)
 {
     struct quorate_reply *reply = NULL;
+    const struct command_line line = {.words = words->list,
+                                      .count = words->count,
+                                      .padding_count = words->padding_count,
+                                      .needs_prefix = words->needs_prefix};
     int result = words->has_failed
                      ? handle_fail(db, QUORATE_NO_MEMORY, "out of memory; nothing was sent")
-                     : quorate_command(db, words->list, words->count, options, &reply);
+                     : run_line(db, &line, options, &reply);
     heap_try_free(words->list);
     *words = (struct words){0};
     if (result == QUORATE_OK && type != QUORATE_NIL && quorate_reply_type(reply) != type) {

@@ -10,6 +10,8 @@ struct words {
     struct quorate_bytes *list; /* Owned once `room` > 0. */
     size_t count;
     size_t room;
+    size_t padding_count; /* These two as in struct command_line. */
+    bool needs_prefix;
     bool has_failed; /* No memory; calls_run says so. */
 };
 

@@ -8,6 +8,7 @@
 #define Q_CLIENT_CONNECTION_H
 
 #include "base/list.h"
+#include "client/encode.h"
 #include "client/routes.h"
 #include "client/stream.h"
 #include "wire/resp_reply.h"
@@ -21,6 +22,7 @@
 enum ticket_kind {
     TICKET_REQUEST,
     TICKET_NOTE,      /* Whatever the answer is. */
+    TICKET_OPTIONS,   /* CLIENT TRAILING-OPTIONS; nodes of 0.1.0 refuse it. */
     TICKET_SETUP,     /* Must succeed before anything else is sent. */
     TICKET_LOGIN,     /* Likewise, and may take long: the node hashes the password. */
     TICKET_QUEUED,    /* Part of a transaction, whose end has the next ticket of a request. */
@@ -55,6 +57,7 @@ struct connection {
     bool is_silent;   /* The node answers nobody; until something comes. */
     bool is_outdated; /* It is in a keyspace that is no more. */
     bool is_dead;     /* To be freed when nobody looks at it. */
+    enum option_support option_support;
     uint32_t watched;
     uint64_t quiet_since_ms; /* Nothing has moved since, though something is awaited. */
 

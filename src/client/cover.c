@@ -31,7 +31,8 @@ static void read_run(struct quorate *db, const char *key)
     const struct caller caller = {.callback = on_read};
     struct quorate_options options = QUORATE_OPTIONS_INIT;
     options.level = QUORATE_LINEARIZABLE;
-    if (request_begin(db, words, 2, &options, &caller) == QUORATE_OK) {
+    const struct command_line line = {.words = words, .count = 2};
+    if (request_begin(db, &line, &options, &caller) == QUORATE_OK) {
         db->cover_left++;
     } else {
         db->cover_failed = true;

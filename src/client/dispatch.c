@@ -26,6 +26,10 @@ static void introduce(const struct quorate *db, struct connection *connection)
     stream_word_text(out, "LIB-NAME");
     stream_word_text(out, "libquorate");
     connection_expect(connection, TICKET_NOTE, NULL);
+    stream_command(out, 2);
+    stream_word_text(out, "CLIENT");
+    stream_word_text(out, "TRAILING-OPTIONS");
+    connection_expect(connection, TICKET_OPTIONS, NULL);
     if (connection->route == ROUTE_DIRECT) {
         /* Has no other effect than that MOVED is answered. */
         stream_command(out, 1);
@@ -159,41 +163,37 @@ static int level_of(const struct quorate *db, const struct request *request)
                : level;
 }
 
+static bool is_level_served(const struct quorate *db, const struct request *request, int level)
+{
+    const bool is_of_raft = level == QUORATE_LINEARIZABLE || level == QUORATE_LOCAL;
+    return level == QUORATE_CAUSAL || (is_of_raft != db->keyspace.is_leaderless &&
+                                       !(level == QUORATE_LOCAL && request->tries.writes));
+}
+
 static void write_request(struct quorate *db,
                           struct connection *connection,
                           struct request *request)
 {
+    const struct encoded_command *command = &request->command;
     const bool has_options = request->name != NULL && (request->name->flags & NAME_OPTIONS) != 0;
-    const int level = has_options ? level_of(db, request) : QUORATE_LEVEL_DEFAULT;
-    const bool has_age = level == QUORATE_LOCAL && request->max_stale_ms > 0;
-    if (has_options && request->tries.writes && !db->keyspace.is_leaderless &&
+    const int level =
+        has_options && !command->has_level ? level_of(db, request) : QUORATE_LEVEL_DEFAULT;
+    if (has_options && request->tries.writes && !db->keyspace.is_leaderless && !command->has_id &&
         request->id[0] == '\0') {
         make_id(db, request);
     }
-    const bool has_id = request->id[0] != '\0';
+    const struct added_options added = {
+        .level = level != QUORATE_LEVEL_DEFAULT ? level_text(level) : NULL,
+        .is_level_served = is_level_served(db, request, level),
+        .max_stale_ms = level == QUORATE_LOCAL ? request->max_stale_ms : 0,
+        .id = request->id[0] != '\0' ? request->id : NULL};
     struct stream *out = &connection->out;
     stream_append(out, stream_bytes(&request->before));
     for (size_t i = 0; i < request->before_count; i++) {
         connection_expect(connection, TICKET_QUEUED, NULL);
     }
-    stream_command(out, request->word_count + (level != QUORATE_LEVEL_DEFAULT ? 2 : 0) +
-                            (has_age ? 2 : 0) + (has_id ? 2 : 0));
-    stream_append(out, stream_bytes(&request->words));
-    if (level != QUORATE_LEVEL_DEFAULT) {
-        stream_word_text(out, "LEVEL");
-        stream_word_text(out, level_text(level));
-    }
-    if (has_age) {
-        char age[16];
-        (void)snprintf(age, sizeof age, "%u", request->max_stale_ms);
-        stream_word_text(out, "MAXSTALE");
-        stream_word_text(out, age);
-    }
-    if (has_id) {
-        stream_word_text(out, "REQID");
-        stream_word_text(out, request->id);
-    }
-    request->tries.is_repeatable = !request->tries.writes || has_id;
+    encode_append(command, &added, connection->option_support, out);
+    request->tries.is_repeatable = !request->tries.writes || added.id != NULL || command->has_id;
 }
 
 /* ---- causality ---- */
@@ -250,7 +250,7 @@ static bool has_all_tokens(const struct quorate *db)
 static bool may_have_token(struct quorate *db, struct request *request)
 {
     const bool is_token = request->name != NULL && (request->name->flags & NAME_TOKEN) != 0 &&
-                          request->word_count == 1;
+                          request->command.word_count == 1;
     if (!is_token || !db->lost_token) {
         return true;
     }

@@ -16,6 +16,7 @@
  * poll.c     a turn: descriptors and time              watch.c     time-outs, nodes that are silent
  * cover.c    tokens that were lost                    names.c, routes.c, verdict.c  what is known
  * handle.c   open, close, settings                     calls.c, many.c, transaction.c
+ * encode.c   a command with its options, as bytes
  *
  * Connections end in one place (answer_connection_failed) and are freed in another, between turns:
  * until then pointers to them stay good.
@@ -51,9 +52,8 @@ struct caller {
 };
 
 struct request {
-    struct list link;    /* In one of the handle's, or a connection's `held`. */
-    struct stream words; /* As they are sent. */
-    size_t word_count;
+    struct list link; /* In one of the handle's, or a connection's `held`. */
+    struct encoded_command command;
     struct stream before;    /* Of a transaction: what comes before EXEC, whole commands, */
     size_t before_count;     /* ... and how many. */
     const struct name *name; /* NULL: not known to the library. */
@@ -162,8 +162,7 @@ struct request *request_new(struct quorate *db,
 int request_start(struct quorate *db, struct request *request, const struct caller *caller);
 /* Begins a request; as quorate_send. */
 int request_begin(struct quorate *db,
-                  const struct quorate_bytes *words,
-                  size_t count,
+                  const struct command_line *line,
                   const struct quorate_options *given,
                   const struct caller *caller);
 #define REQUEST_NO_WAITING "a callback cannot wait for an answer: use quorate_send there"

@@ -1,8 +1,7 @@
 /* Calls that wait and are about many keys, and lists of keys.
  *
- * A server looks for options (LEVEL, AFTER ...) at the end of a command, also where keys stand. A
- * key that is called like one of them must not be there: the last words are chosen so that it is
- * not. */
+ * A node of 0.1.0 looks for options (LEVEL, AFTER ...) at the end of a command, also where keys
+ * stand. For such a node a command is padded with words that change nothing and name no option. */
 #include "base/glob.h"
 #include "base/os/heap_try.h"
 #include "client/calls.h"
@@ -12,8 +11,7 @@
 
 static bool is_option(struct quorate_bytes key)
 {
-    const struct bytes name = bytes_of(key.data, key.size);
-    return names_end_as_option(name, name);
+    return names_option_width(bytes_of(key.data, key.size)) > 0;
 }
 
 /* The last of `count` keys, each `step` apart, that is called like no option; `count` when there is
@@ -33,12 +31,16 @@ static bool ends_as_option(const struct quorate_bytes *keys, size_t count)
     return count > 1 && (is_option(keys[count - 2]) || is_option(keys[count - 1]));
 }
 
-static int fail_names(struct quorate *db)
+static int fail_empty(struct quorate *db)
 {
-    return handle_fail(
-        db, QUORATE_MISUSE,
-        "there are no keys, or all are called like options of a command (LEVEL, AFTER "
-        "...): do it one by one");
+    return handle_fail(db, QUORATE_MISUSE, "there are no keys");
+}
+
+static void pad(struct words *words, struct quorate_bytes first, struct quorate_bytes second)
+{
+    words_add(words, first);
+    words_add(words, second);
+    words->padding_count = 2;
 }
 
 int quorate_delete(struct quorate *db,
@@ -50,15 +52,16 @@ int quorate_delete(struct quorate *db,
     struct words words = {0};
     struct quorate_reply *reply = NULL;
     const size_t plain = last_plain(keys, count, 1);
-    if (count == 0 || (count > 1 && plain == count)) {
-        return fail_names(db);
+    if (count == 0) {
+        return fail_empty(db);
     }
     words_add_text(&words, "DEL");
     for (size_t i = 0; i < count; i++) {
         words_add(&words, keys[i]);
     }
-    for (int i = 0; i < 2 && ends_as_option(keys, count); i++) {
-        words_add(&words, keys[plain]); /* Once more is no other than once. */
+    words.needs_prefix = count > 1 && plain == count;
+    if (plain < count && ends_as_option(keys, count)) {
+        pad(&words, keys[plain], keys[plain]); /* Once more is no other than once. */
     }
     const int result = calls_run(db, &words, options, QUORATE_INTEGER, &reply);
     if (result == QUORATE_OK && out_deleted != NULL) {
@@ -77,21 +80,21 @@ int quorate_get_many(struct quorate *db,
     struct words words = {0};
     struct quorate_reply *reply = NULL;
     if (count == 0) {
-        return fail_names(db);
+        return fail_empty(db);
     }
     words_add_text(&words, "MGET");
     for (size_t i = 0; i < count; i++) {
         words_add(&words, keys[i]);
     }
     const bool is_padded = ends_as_option(keys, count);
-    for (int i = 0; i < 2 && is_padded; i++) {
-        words_add_text(&words, "-");
+    if (is_padded) {
+        pad(&words, quorate_text("-"), quorate_text("-"));
     }
     const int result = calls_run(db, &words, options, QUORATE_ARRAY, &reply);
     if (result != QUORATE_OK) {
         return result;
     }
-    if (reply->count != count + (is_padded ? 2 : 0)) {
+    if (reply->count != count && !(is_padded && reply->count == count + 2)) {
         quorate_reply_free(reply);
         return handle_fail(db, QUORATE_REFUSED,
                            "the answer has another number of values than keys");
@@ -109,16 +112,16 @@ int quorate_set_many(struct quorate *db,
     struct words words = {0};
     struct quorate_reply *reply = NULL;
     const size_t plain = last_plain(pairs, count, 2);
-    if (count == 0 || (count > 1 && plain == count)) {
-        return fail_names(db);
+    if (count == 0) {
+        return fail_empty(db);
     }
     words_add_text(&words, "MSET");
     for (size_t i = 0; i < 2 * count; i++) {
         words_add(&words, pairs[i]);
     }
-    if (count > 1 && plain != count - 1) { /* The last value of that key, so it stays what it is. */
-        words_add(&words, pairs[2 * plain]);
-        words_add(&words, pairs[2 * plain + 1]);
+    words.needs_prefix = count > 1 && plain == count;
+    if (plain + 1 < count) { /* The last value of that key, so it stays what it is. */
+        pad(&words, pairs[2 * plain], pairs[2 * plain + 1]);
     }
     const int result = calls_run(db, &words, options, QUORATE_STATUS, &reply);
     quorate_reply_free(reply);

@@ -93,6 +93,7 @@ static const struct name names[] = {
     {"Q.SIBLINGS", 2, READ | OPTIONS, ONE_KEY},
     {"Q.TOKEN", 1, READ | TOKEN, NO_KEYS},
     {"Q.WATCH", -2, READ, NO_KEYS},
+    {"Q.WITH", -2, READ, NO_KEYS},
     {"QUIT", -1, SESSION, NO_KEYS},
     {"RANDOMKEY", 1, READ, NO_KEYS},
     {"READONLY", 1, SESSION, NO_KEYS},
@@ -151,9 +152,11 @@ const struct name *names_find(struct bytes text)
     return NULL;
 }
 
-bool names_end_as_option(struct bytes last_but_one, struct bytes last)
+size_t names_option_width(struct bytes word)
 {
-    return bytes_equal_word(last_but_one, "LEVEL") || bytes_equal_word(last_but_one, "MAXSTALE") ||
-           bytes_equal_word(last_but_one, "REQID") || bytes_equal_word(last_but_one, "AFTER") ||
-           bytes_equal_word(last, "WITHMETA");
+    if (bytes_equal_word(word, "LEVEL") || bytes_equal_word(word, "MAXSTALE") ||
+        bytes_equal_word(word, "REQID") || bytes_equal_word(word, "AFTER")) {
+        return 2;
+    }
+    return bytes_equal_word(word, "WITHMETA") ? 1 : 0;
 }

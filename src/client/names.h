@@ -33,7 +33,7 @@ const struct name *names_all(size_t *out_count);
 /* Ignores case. NULL: none that is known. */
 const struct name *names_find(struct bytes text);
 
-/* Would a server take what stands at the end of a list of keys for an option of the command? */
-bool names_end_as_option(struct bytes last_but_one, struct bytes last);
+/* The words of the option with this name, itself included; 0: it names none. Ignores case. */
+size_t names_option_width(struct bytes word);
 
 #endif

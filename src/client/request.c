@@ -22,6 +22,13 @@ bool request_options(const struct quorate_options *given, struct quorate_options
     return out->level >= QUORATE_LEVEL_DEFAULT && out->level <= QUORATE_LOCAL;
 }
 
+/* Of the command, also behind a Q.WITH prefix. */
+static const struct name *name_of(const struct quorate_bytes *words, size_t count)
+{
+    const struct quorate_bytes word = words[encode_name_position(words, count)];
+    return names_find(bytes_of(word.data, word.size));
+}
+
 const char *request_words_mistake(const struct quorate_bytes *words, size_t count)
 {
     size_t size = 0;
@@ -34,7 +41,7 @@ const char *request_words_mistake(const struct quorate_bytes *words, size_t coun
     if (count == 0 || count > REQUEST_ARGS_MAX - 8 || size > REQUEST_SIZE_MAX) {
         return "a command has 1 to 65528 words and at most 33554432 bytes; split it";
     }
-    const struct name *name = names_find(bytes_of(words[0].data, words[0].size));
+    const struct name *name = name_of(words, count);
     if (name != NULL && (name->flags & NAME_SESSION) != 0) {
         return "this command changes one connection, and a handle has several; there are calls and "
                "settings for what most of them do (docs/reference/c-client.md)";
@@ -63,11 +70,14 @@ static const char *find_mistake(const struct quorate_options *options)
 
 int32_t request_slot(const struct quorate_bytes *words, size_t count)
 {
-    const struct name *name = names_find(bytes_of(words[0].data, words[0].size));
+    const struct name *name = name_of(words, count);
     int32_t slot = SLOT_NONE;
     if (name == NULL || name->first_key == 0) {
         return SLOT_NONE;
     }
+    const size_t first = encode_name_position(words, count);
+    words += first;
+    count -= first;
     const size_t last = name->last_key < 0 ? count - 1 : (size_t)name->last_key;
     for (size_t i = (size_t)name->first_key; i <= last && i < count; i += (size_t)name->key_step) {
         const int32_t next = routes_slot(bytes_of(words[i].data, words[i].size));
@@ -81,7 +91,7 @@ int32_t request_slot(const struct quorate_bytes *words, size_t count)
 
 static void request_free(struct request *request)
 {
-    stream_deinit(&request->words);
+    encode_deinit(&request->command);
     stream_deinit(&request->before);
     quorate_reply_free(request->reply);
     heap_try_free(request->why);
@@ -126,12 +136,13 @@ struct request *request_new(struct quorate *db,
 
 static size_t size_of(const struct request *request)
 {
-    return stream_bytes(&request->words).size + stream_bytes(&request->before).size;
+    return stream_bytes(&request->command.words).size + stream_bytes(&request->before).size;
 }
 
 int request_start(struct quorate *db, struct request *request, const struct caller *caller)
 {
-    if (request->words.has_failed || request->before.has_failed) {
+    if (request->command.words.has_failed || request->command.options.has_failed ||
+        request->before.has_failed) {
         request_free(request);
         return handle_fail(db, QUORATE_NO_MEMORY, "out of memory; nothing was sent");
     }
@@ -157,26 +168,24 @@ int request_start(struct quorate *db, struct request *request, const struct call
 }
 
 int request_begin(struct quorate *db,
-                  const struct quorate_bytes *words,
-                  size_t count,
+                  const struct command_line *line,
                   const struct quorate_options *given,
                   const struct caller *caller)
 {
+    const struct quorate_bytes *words = line->words;
+    const size_t count = line->count;
     int result = QUORATE_OK;
     const char *mistake = request_words_mistake(words, count);
     if (mistake != NULL) {
         return handle_fail(db, QUORATE_MISUSE, "%s", mistake);
     }
-    const struct name *name = names_find(bytes_of(words[0].data, words[0].size));
+    const struct name *name = name_of(words, count);
     struct request *request = request_new(db, given, name, &result);
     if (request == NULL) {
         return result;
     }
     request->slot = request_slot(words, count);
-    request->word_count = count;
-    for (size_t i = 0; i < count; i++) {
-        stream_word(&request->words, bytes_of(words[i].data, words[i].size));
-    }
+    encode_prepare(&request->command, line);
     return request_start(db, request, caller);
 }
 

@@ -65,8 +65,8 @@ static int begin(struct quorate *db,
             stream_word(&request->before, bytes_of(word.data, word.size));
         }
     }
-    request->word_count = 1;
-    stream_word_text(&request->words, "EXEC");
+    const struct quorate_bytes exec = quorate_text("EXEC");
+    encode_prepare(&request->command, &(struct command_line){.words = &exec, .count = 1});
     return request_start(db, request, caller);
 }
 

@@ -17,9 +17,11 @@
 #define ADMIN      COMMAND_ADMIN
 #define NOW        COMMAND_NOT_QUEUED
 #define LATE       COMMAND_LATE
-#define MANY       COMMAND_MANY
 #define SUBSCRIBED COMMAND_SUBSCRIBED
 #define NO_AUTH    COMMAND_NO_AUTH
+/* Not for new commands. */
+#define TRAILING COMMAND_TRAILING
+#define GUESSES  (COMMAND_TRAILING | COMMAND_GUESSES)
 
 static const struct command client_commands[] = {
     {"getname", 2, 0, NO_KEYS, "connection", "Returns the name of the connection.", "",
@@ -47,6 +49,10 @@ static const struct command client_commands[] = {
      ANSWER(answer_client_setname)},
     {"tracking", -3, 0, NO_KEYS, "connection", "Only OFF: keys are not tracked.", "OFF",
      ANSWER(answer_client_tracking)},
+    {"trailing-options", -2, COMMAND_SINCE_0_2, NO_KEYS, "connection",
+     "OFF: the arguments of this connection's commands are never read as options; use Q.WITH. "
+     "Without an argument, returns `on` or `off`.",
+     "[ON | OFF]", ANSWER(answer_client_trailing_options)},
 };
 
 static const struct command cluster_commands[] = {
@@ -140,7 +146,7 @@ static const struct command acl_commands[] = {
 };
 
 static const struct command memory_commands[] = {
-    {"usage", -3, READ, 2, 2, 1, OP_MEMORY, "server",
+    {"usage", -3, READ | TRAILING, 2, 2, 1, OP_MEMORY, "server",
      "Returns about how many bytes a key and its value take; of lists and hashes `count` elements "
      "are looked at (5; 0 = all).",
      "key [SAMPLES count]", PREPARE(prepare_memory_usage)},
@@ -181,9 +187,9 @@ const struct command command_rows[] = {
     {"decrby", 3, WRITE | FAST, ONE_KEY, OP_INCRBY, "string",
      "Subtracts from the integer at a key (0 if there is none). Returns the new value.",
      "key decrement", PREPARE(prepare_decrby)},
-    {"del", -2, WRITE | MANY, ALL_KEYS, OP_DEL, "generic",
+    {"del", -2, WRITE | GUESSES, ALL_KEYS, OP_DEL, "generic",
      "Removes keys. Returns how many there were.", "key [key ...]", PREPARE(prepare_plain)},
-    {"delex", -2, WRITE | FAST, ONE_KEY, OP_DEL, "string",
+    {"delex", -2, WRITE | FAST | TRAILING, ONE_KEY, OP_DEL, "string",
      "Removes a key: always, or only if its string equals `value` (IFEQ), or does not (IFNE). "
      "Returns 1, or 0 when nothing was removed.",
      "key [IFEQ value | IFNE value]", PREPARE(prepare_delex)},
@@ -197,15 +203,15 @@ const struct command command_rows[] = {
      "Does what was queued since MULTI, as one. Returns the replies of the commands, or nil when a "
      "watched key has changed: then nothing was done.",
      "", PREPARE(prepare_exec)},
-    {"exists", -2, READ | FAST | MANY, ALL_KEYS, OP_EXISTS, "generic",
+    {"exists", -2, READ | FAST | GUESSES, ALL_KEYS, OP_EXISTS, "generic",
      "Returns how many of the keys exist; a key named twice counts twice.", "key [key ...]",
      PREPARE(prepare_plain)},
-    {"expire", -3, WRITE | FAST, ONE_KEY, OP_EXPIRE, "generic",
+    {"expire", -3, WRITE | FAST | TRAILING, ONE_KEY, OP_EXPIRE, "generic",
      "Lets a key expire after so many seconds; none or fewer remove it. NX: only if it does not "
      "expire; XX: only if it does; GT, LT: only to a later, an earlier time. Returns 1, or 0 when "
      "nothing was done.",
      "key seconds [NX | XX | GT | LT]", PREPARE(prepare_expire)},
-    {"expireat", -3, WRITE | FAST, ONE_KEY, OP_EXPIRE, "generic",
+    {"expireat", -3, WRITE | FAST | TRAILING, ONE_KEY, OP_EXPIRE, "generic",
      "As EXPIRE, with a time in seconds since 1970.", "key unix-seconds [NX | XX | GT | LT]",
      PREPARE(prepare_expireat)},
     {"expiretime", 2, READ | FAST, ONE_KEY, OP_TTL, "generic",
@@ -216,7 +222,7 @@ const struct command command_rows[] = {
     {"getdel", 2, WRITE | FAST, ONE_KEY, OP_GETDEL, "string",
      "Returns the string at a key, nil if there is none, and removes it.", "key",
      PREPARE(prepare_plain)},
-    {"getex", -2, WRITE | FAST, ONE_KEY, OP_GETEX, "string",
+    {"getex", -2, WRITE | FAST | TRAILING, ONE_KEY, OP_GETEX, "string",
      "Returns the string at a key, nil if there is none, and sets when it expires: EX, PX: after "
      "seconds, milliseconds; EXAT, PXAT: at a time since 1970; PERSIST: never.",
      "key [EX seconds | PX milliseconds | EXAT unix-seconds | PXAT unix-milliseconds | PERSIST]",
@@ -227,7 +233,7 @@ const struct command command_rows[] = {
     {"getset", 3, WRITE | FAST, ONE_KEY, OP_SET, "string",
      "Sets a key and returns the string that was there; same as SET ... GET.", "key value",
      PREPARE(prepare_getset)},
-    {"hdel", -3, WRITE | FAST | MANY, ONE_KEY, OP_HDEL, "hash",
+    {"hdel", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_HDEL, "hash",
      "Removes fields of a hash. Returns how many there were.", "key field [field ...]",
      PREPARE(prepare_plain)},
     {"hello", -1, FAST | NO_AUTH, NO_KEYS, "connection",
@@ -249,16 +255,16 @@ const struct command command_rows[] = {
      PREPARE(prepare_hkeys)},
     {"hlen", 2, READ | FAST, ONE_KEY, OP_HLEN, "hash", "Returns the number of fields of a hash.",
      "key", PREPARE(prepare_plain)},
-    {"hmget", -3, READ | FAST | MANY, ONE_KEY, OP_HMGET, "hash",
+    {"hmget", -3, READ | FAST | GUESSES, ONE_KEY, OP_HMGET, "hash",
      "Returns the values of fields, nil where there is none.", "key field [field ...]",
      PREPARE(prepare_plain)},
-    {"hmset", -4, WRITE | FAST | MANY, ONE_KEY, OP_HSET, "hash", "Same as HSET, and returns OK.",
+    {"hmset", -4, WRITE | FAST | GUESSES, ONE_KEY, OP_HSET, "hash", "Same as HSET, and returns OK.",
      "key field value [field value ...]", PREPARE(prepare_hmset)},
-    {"hscan", -3, READ, ONE_KEY, OP_HSCAN, "hash",
+    {"hscan", -3, READ | TRAILING, ONE_KEY, OP_HSCAN, "hash",
      "Returns some fields with their values, and a cursor to go on with; the cursor is 0 when all "
      "were seen.",
      "key cursor [MATCH pattern] [COUNT count]", PREPARE(prepare_scan_fields)},
-    {"hset", -4, WRITE | FAST | MANY, ONE_KEY, OP_HSET, "hash",
+    {"hset", -4, WRITE | FAST | GUESSES, ONE_KEY, OP_HSET, "hash",
      "Sets fields of a hash, making it if there is none. Returns how many were not in it.",
      "key field value [field value ...]", PREPARE(prepare_hset)},
     {"hsetnx", 4, WRITE | FAST, ONE_KEY, OP_HSET, "hash",
@@ -290,13 +296,13 @@ const struct command command_rows[] = {
      "key index", PREPARE(prepare_lindex)},
     {"llen", 2, READ | FAST, ONE_KEY, OP_LLEN, "list", "Returns the length of the list at a key.",
      "key", PREPARE(prepare_plain)},
-    {"lpop", -2, WRITE | FAST, ONE_KEY, OP_LPOP, "list",
+    {"lpop", -2, WRITE | FAST | TRAILING, ONE_KEY, OP_LPOP, "list",
      "Removes and returns the first element of a list, or the first `count`.", "key [count]",
      PREPARE(prepare_pop)},
-    {"lpush", -3, WRITE | FAST | MANY, ONE_KEY, OP_LPUSH, "list",
+    {"lpush", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_LPUSH, "list",
      "Puts elements at the front of a list, one after the other. Returns the new length.",
      "key element [element ...]", PREPARE(prepare_plain)},
-    {"lpushx", -3, WRITE | FAST | MANY, ONE_KEY, OP_LPUSH, "list",
+    {"lpushx", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_LPUSH, "list",
      "Same as LPUSH, but only if there is a list; else returns 0.", "key element [element ...]",
      PREPARE(prepare_push_there)},
     {"lrange", 4, READ, ONE_KEY, OP_LRANGE, "list",
@@ -310,12 +316,12 @@ const struct command command_rows[] = {
      "key start stop", PREPARE(prepare_lrange)},
     {"memory", -2, 0, NO_KEYS, "server", "Commands about what keys take.", "",
      SUB(memory_commands)},
-    {"mget", -2, READ | FAST | MANY, ALL_KEYS, OP_MGET, "string",
+    {"mget", -2, READ | FAST | GUESSES, ALL_KEYS, OP_MGET, "string",
      "Returns the strings at keys, nil where there is none.", "key [key ...]",
      PREPARE(prepare_plain)},
-    {"mset", -3, WRITE | MANY, PAIRS, OP_MSET, "string", "Sets keys, all at once.",
+    {"mset", -3, WRITE | GUESSES, PAIRS, OP_MSET, "string", "Sets keys, all at once.",
      "key value [key value ...]", PREPARE(prepare_mset)},
-    {"msetnx", -3, WRITE | MANY, PAIRS, OP_MSET, "string",
+    {"msetnx", -3, WRITE | GUESSES, PAIRS, OP_MSET, "string",
      "Sets keys of one hash slot, all at once, if there is none of them. Returns 1, or 0 when "
      "there "
      "was one.",
@@ -328,10 +334,12 @@ const struct command command_rows[] = {
     {"persist", 2, WRITE | FAST, ONE_KEY, OP_PERSIST, "generic",
      "Lets a key not expire any more. Returns 1, or 0 when it did not, or is not there.", "key",
      PREPARE(prepare_plain)},
-    {"pexpire", -3, WRITE | FAST, ONE_KEY, OP_EXPIRE, "generic", "As EXPIRE, in milliseconds.",
-     "key milliseconds [NX | XX | GT | LT]", PREPARE(prepare_pexpire)},
-    {"pexpireat", -3, WRITE | FAST, ONE_KEY, OP_EXPIRE, "generic", "As EXPIREAT, in milliseconds.",
-     "key unix-milliseconds [NX | XX | GT | LT]", PREPARE(prepare_pexpireat)},
+    {"pexpire", -3, WRITE | FAST | TRAILING, ONE_KEY, OP_EXPIRE, "generic",
+     "As EXPIRE, in milliseconds.", "key milliseconds [NX | XX | GT | LT]",
+     PREPARE(prepare_pexpire)},
+    {"pexpireat", -3, WRITE | FAST | TRAILING, ONE_KEY, OP_EXPIRE, "generic",
+     "As EXPIREAT, in milliseconds.", "key unix-milliseconds [NX | XX | GT | LT]",
+     PREPARE(prepare_pexpireat)},
     {"pexpiretime", 2, READ | FAST, ONE_KEY, OP_TTL, "generic", "As EXPIRETIME, in milliseconds.",
      "key", PREPARE(prepare_pexpiretime)},
     {"ping", -1, FAST | SUBSCRIBED, NO_KEYS, "connection", "Returns PONG, or its argument.",
@@ -381,6 +389,10 @@ const struct command command_rows[] = {
      "and 1 if changes before these are forgotten, else 0. A change is the key, what was done, and "
      "the key's version. Without FROM the position is now; WAIT: until something changes.",
      "prefix [FROM position] [COUNT count] [WAIT ms]", START(start_q_watch)},
+    {"q.with", -2, COMMAND_SINCE_0_2, NO_KEYS, "causality",
+     "Runs a command with options. Every argument of the command is data.",
+     "[LEVEL level] [MAXSTALE ms] [REQID id] [AFTER token] [WITHMETA] command [argument ...]",
+     ANSWER(answer_q_with)},
     {"quit", -1, FAST | NO_AUTH | NOW | SUBSCRIBED, NO_KEYS, "connection",
      "Answers OK and closes the connection.", "", ANSWER(answer_quit)},
     {"randomkey", 1, READ, NO_KEYS, "generic", "Returns some key, nil if there is none.", "",
@@ -402,19 +414,19 @@ const struct command command_rows[] = {
     {"role", 1, FAST, NO_KEYS, "server",
      "Returns `master`, 0 and no replicas: every node takes every command.", "",
      ANSWER(answer_role)},
-    {"rpop", -2, WRITE | FAST, ONE_KEY, OP_RPOP, "list",
+    {"rpop", -2, WRITE | FAST | TRAILING, ONE_KEY, OP_RPOP, "list",
      "Removes and returns the last element of a list, or the last `count`.", "key [count]",
      PREPARE(prepare_pop)},
-    {"rpush", -3, WRITE | FAST | MANY, ONE_KEY, OP_RPUSH, "list",
+    {"rpush", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_RPUSH, "list",
      "Puts elements at the end of a list. Returns the new length.", "key element [element ...]",
      PREPARE(prepare_plain)},
-    {"rpushx", -3, WRITE | FAST | MANY, ONE_KEY, OP_RPUSH, "list",
+    {"rpushx", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_RPUSH, "list",
      "Same as RPUSH, but only if there is a list; else returns 0.", "key element [element ...]",
      PREPARE(prepare_push_there)},
-    {"sadd", -3, WRITE | FAST | MANY, ONE_KEY, OP_SADD, "set",
+    {"sadd", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_SADD, "set",
      "Puts members into a set, making it if there is none. Returns how many were not in it.",
      "key member [member ...]", PREPARE(prepare_plain)},
-    {"scan", -2, READ, 0, 0, 0, OP_SCAN, "generic",
+    {"scan", -2, READ | TRAILING, 0, 0, 0, OP_SCAN, "generic",
      "Returns some keys and a cursor to go on with; the cursor is 0 when all were seen.",
      "cursor [MATCH pattern] [COUNT count] [TYPE string|list|hash|set]", PREPARE(prepare_scan)},
     {"scard", 2, READ | FAST, ONE_KEY, OP_SCARD, "set", "Returns the number of members of a set.",
@@ -422,7 +434,7 @@ const struct command command_rows[] = {
     {"select", 2, FAST, NO_KEYS, "connection",
      "Chooses the keyspace by its number; a connection begins in 0.", "number",
      ANSWER(answer_select)},
-    {"set", -3, WRITE, ONE_KEY, OP_SET, "string",
+    {"set", -3, WRITE | TRAILING, ONE_KEY, OP_SET, "string",
      "Sets a key to a string. NX: only if there is none; XX: only if there is one; IFEQ: only if "
      "the string equals `value`, IFNE: unless it does; IFVERSION: only if nobody has written the "
      "key since WITHMETA returned that version. Returns OK, or nil when the condition failed; with "
@@ -447,20 +459,20 @@ const struct command command_rows[] = {
      SUB(slowlog_commands)},
     {"smembers", 2, READ, ONE_KEY, OP_SMEMBERS, "set", "Returns all members of a set.", "key",
      PREPARE(prepare_smembers)},
-    {"smismember", -3, READ | FAST | MANY, ONE_KEY, OP_SMISMEMBER, "set",
+    {"smismember", -3, READ | FAST | GUESSES, ONE_KEY, OP_SMISMEMBER, "set",
      "Returns 1 for each that is a member of a set, else 0.", "key member [member ...]",
      PREPARE(prepare_plain)},
-    {"spop", -2, WRITE | FAST, ONE_KEY, OP_SPOP, "set",
+    {"spop", -2, WRITE | FAST | TRAILING, ONE_KEY, OP_SPOP, "set",
      "Removes and returns a random member of a set, or `count` of them.", "key [count]",
      PREPARE(prepare_spop)},
-    {"srandmember", -2, READ, ONE_KEY, OP_SRANDMEMBER, "set",
+    {"srandmember", -2, READ | TRAILING, ONE_KEY, OP_SRANDMEMBER, "set",
      "Returns a random member of a set, or `count` different ones; with a negative count so many "
      "that may repeat.",
      "key [count]", PREPARE(prepare_srandmember)},
-    {"srem", -3, WRITE | FAST | MANY, ONE_KEY, OP_SREM, "set",
+    {"srem", -3, WRITE | FAST | GUESSES, ONE_KEY, OP_SREM, "set",
      "Takes members out of a set. Returns how many were in it.", "key member [member ...]",
      PREPARE(prepare_plain)},
-    {"sscan", -3, READ, ONE_KEY, OP_SSCAN, "set",
+    {"sscan", -3, READ | TRAILING, ONE_KEY, OP_SSCAN, "set",
      "Returns some members of a set and a cursor to go on with; the cursor is 0 when all were "
      "seen.",
      "key cursor [MATCH pattern] [COUNT count]", PREPARE(prepare_scan_fields)},
@@ -475,7 +487,7 @@ const struct command command_rows[] = {
      PREPARE(prepare_getrange)},
     {"time", 1, FAST, NO_KEYS, "server", "Returns the node's clock: seconds and microseconds.", "",
      ANSWER(answer_time)},
-    {"touch", -2, READ | FAST | MANY, ALL_KEYS, OP_EXISTS, "generic",
+    {"touch", -2, READ | FAST | GUESSES, ALL_KEYS, OP_EXISTS, "generic",
      "Returns how many of the keys exist; nothing else, as reads leave no trace.", "key [key ...]",
      PREPARE(prepare_plain)},
     {"ttl", 2, READ | FAST, ONE_KEY, OP_TTL, "generic",
@@ -484,7 +496,7 @@ const struct command command_rows[] = {
     {"type", 2, READ | FAST, ONE_KEY, OP_TYPE, "generic",
      "Returns the type of the value at a key: string, list, hash, set or none.", "key",
      PREPARE(prepare_plain)},
-    {"unlink", -2, WRITE | FAST | MANY, ALL_KEYS, OP_DEL, "generic", "Same as DEL.",
+    {"unlink", -2, WRITE | FAST | GUESSES, ALL_KEYS, OP_DEL, "generic", "Same as DEL.",
      "key [key ...]", PREPARE(prepare_plain)},
     {"unsubscribe", -1, SUBSCRIBED, NO_KEYS, "pubsub", "Ends messages of channels, or of all.",
      "[channel ...]", ANSWER(answer_unsubscribe)},
@@ -498,7 +510,7 @@ const struct command command_rows[] = {
     {"waitaof", 4, READ, NO_KEYS, "generic",
      "As WAIT; returns 1 for the leader's disk, and the number of the others.",
      "local replicas timeout", START(start_waitaof)},
-    {"watch", -2, READ | FAST | NOW, ALL_KEYS, OP_VERSIONS, "transactions",
+    {"watch", -2, READ | FAST | NOW | TRAILING, ALL_KEYS, OP_VERSIONS, "transactions",
      "The next EXEC does nothing if one of the keys is written before it.", "key [key ...]",
      PREPARE(prepare_watch)},
 };

@@ -62,10 +62,16 @@ bool command_takes_options(const struct command *command)
     return command->prepare != NULL;
 }
 
+bool command_takes_trailing_options(const struct command *command)
+{
+    return command_takes_options(command) &&
+           (command->arity > 0 || (command->flags & COMMAND_TRAILING) != 0);
+}
+
 void command_print_syntax(const struct command *command, struct buf *out)
 {
     buf_append_text(out, command->arguments);
-    if (!command_takes_options(command)) {
+    if (!command_takes_trailing_options(command)) {
         return;
     }
     const char *space = command->arguments[0] == '\0' ? "" : " ";

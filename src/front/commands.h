@@ -14,7 +14,7 @@
 #include "front/resp_print.h"
 #include "node/request.h"
 
-#define COMMAND_NAME_MAX 16
+#define COMMAND_NAME_MAX 24
 
 enum command_flag {
     COMMAND_WRITE = 1 << 0,
@@ -23,10 +23,15 @@ enum command_flag {
     COMMAND_ADMIN = 1 << 3,      /* About the server, not about data. */
     COMMAND_NOT_QUEUED = 1 << 4, /* Served at once even between MULTI and EXEC. */
     COMMAND_LATE = 1 << 5,       /* Answered when everything before it is. */
-    /* Takes any number of keys, elements or pairs, which may look like options: resp_options.c. */
-    COMMAND_MANY = 1 << 6,
+    /* With COMMAND_TRAILING: takes any number of keys, elements or pairs, and guesses whether the
+     * last ones are options (resp_options.c). */
+    COMMAND_GUESSES = 1 << 6,
     COMMAND_SUBSCRIBED = 1 << 7, /* Possible in RESP2 while messages are subscribed to. */
-    COMMAND_NO_AUTH = 1 << 8     /* For anybody, also before a login. */
+    COMMAND_NO_AUTH = 1 << 8,    /* For anybody, also before a login. */
+    /* Accepts trailing options although its arity is variable. Only for commands of 0.1.0: newer
+     * ones take options through Q.WITH. */
+    COMMAND_TRAILING = 1 << 9,
+    COMMAND_SINCE_0_2 = 1 << 10 /* Not in 0.1.0. */
 };
 
 struct call;
@@ -63,8 +68,10 @@ struct call {
     const struct command *parent; /* Of a subcommand; else NULL. */
     struct bytes *args; /* args[0] is the name (for subcommands: args[1] theirs). Borrowed. */
     size_t arg_count;   /* Without trailing options. */
-    struct buf *out;    /* Where `answer`, or an error, is printed. */
-    int protocol;       /* RESP2 or RESP3. */
+    const struct bytes *prefix; /* The options of Q.WITH; NULL without Q.WITH. Borrowed. */
+    size_t prefix_count;
+    struct buf *out; /* Where `answer`, or an error, is printed. */
+    int protocol;    /* RESP2 or RESP3. */
     /* For `prepare`: the selected keyspace, which is there. Borrowed. */
     const struct cluster_keyspace *keyspace;
     /* For `prepare` to fill; op, keyspace and what options say are already there. */
@@ -73,7 +80,7 @@ struct call {
     enum reply_shape shape;
 };
 
-/* The version of Quorate every command of today's table came with. */
+/* The version of Quorate that a command came with, unless a flag names a later one. */
 #define COMMANDS_SINCE "0.1.0"
 
 /* The table itself (command_rows.c). */
@@ -87,8 +94,10 @@ const struct command *commands_find(struct bytes name);
 const struct command *commands_find_sub(const struct command *command, struct bytes name);
 /* True when an argument count (with the name, without trailing options) fits. */
 bool command_arity_fits(const struct command *command, size_t arg_count);
-/* True for commands that read or write keys by way of the node and take trailing options. */
+/* True for commands that read or write keys by way of the node and take options. */
 bool command_takes_options(const struct command *command);
+/* True when the options may also follow the arguments, instead of a Q.WITH prefix. */
+bool command_takes_trailing_options(const struct command *command);
 /* The arguments with the trailing options the command takes; the caller owns `out`. */
 void command_print_syntax(const struct command *command, struct buf *out);
 

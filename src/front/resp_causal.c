@@ -29,13 +29,18 @@ bool resp_causal_after(struct call *call, struct bytes text)
     return take(call, text);
 }
 
-bool resp_causal_may_have_meta(struct call *call)
+bool resp_causal_has_meta(const struct call *call)
 {
     const enum op op = call->command->op;
     const bool has_more = call->keyspace->engine == CLUSTER_ENGINE_LEADERLESS &&
                           (op == OP_INCRBY || request_merges_as_set(op) ||
                            request_merges_as_hash(op) || request_is_about_siblings(op));
-    if ((op == OP_GET || op == OP_SET || op == OP_DEL || has_more) && call->arg_count >= 2) {
+    return op == OP_GET || op == OP_SET || op == OP_DEL || has_more;
+}
+
+bool resp_causal_may_have_meta(struct call *call)
+{
+    if (resp_causal_has_meta(call) && call->arg_count >= 2) {
         return true;
     }
     resp_print_error_format(call->out, "ERR",

@@ -12,7 +12,9 @@ struct token *resp_causal_token(struct resp_session *resp);
 
 /* AFTER token, behind a command. False after printing an error. */
 bool resp_causal_after(struct call *call, struct bytes text);
-/* WITHMETA. Likewise. */
+/* Does the command support WITHMETA in its keyspace? */
+bool resp_causal_has_meta(const struct call *call);
+/* WITHMETA. False after printing an error. */
 bool resp_causal_may_have_meta(struct call *call);
 /* What WITHMETA returns behind the value: version, token, level, age in ms. */
 void resp_causal_print_meta(const struct slot *slot, struct buf *out);

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "front/resp_handlers.h"
+#include "front/resp_options.h"
 #include "front/resp_session.h"
 
 #include <stdio.h>
@@ -19,8 +20,15 @@ static void print_name(struct buf *out, const struct command *parent, const stru
     resp_print_text(out, name);
 }
 
-static void print_flags(struct buf *out, int protocol, unsigned flags)
+/* Cluster clients then find the keys with COMMAND GETKEYS. */
+static bool has_movable_keys(const struct command *command)
 {
+    return command->answer == answer_q_with;
+}
+
+static void print_flags(struct buf *out, int protocol, const struct command *command)
+{
+    const unsigned flags = command->flags;
     static const struct {
         unsigned flag;
         const char *name;
@@ -30,7 +38,7 @@ static void print_flags(struct buf *out, int protocol, unsigned flags)
         {COMMAND_FAST, "fast"},
         {COMMAND_ADMIN, "admin"},
     };
-    size_t count = 0;
+    size_t count = has_movable_keys(command) ? 1 : 0;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         count += (flags & names[i].flag) != 0 ? 1 : 0;
     }
@@ -39,6 +47,9 @@ static void print_flags(struct buf *out, int protocol, unsigned flags)
         if ((flags & names[i].flag) != 0) {
             resp_print_status(out, bytes_of_text(names[i].name));
         }
+    }
+    if (has_movable_keys(command)) {
+        resp_print_status(out, bytes_of_text("movablekeys"));
     }
 }
 
@@ -91,7 +102,7 @@ static void print_info(struct call *call, const struct command *parent, const st
     resp_print_array(out, 10);
     print_name(out, parent, c);
     resp_print_integer(out, arity_of(c));
-    print_flags(out, call->protocol, c->flags);
+    print_flags(out, call->protocol, c);
     resp_print_integer(out, c->first_key);
     resp_print_integer(out, c->last_key);
     resp_print_integer(out, c->key_step);
@@ -191,7 +202,7 @@ static void print_docs(struct call *call, const struct command *parent, const st
     resp_print_text(out, "summary");
     resp_print_text(out, c->summary);
     resp_print_text(out, "since");
-    resp_print_text(out, COMMANDS_SINCE);
+    resp_print_text(out, (c->flags & COMMAND_SINCE_0_2) != 0 ? "0.2.0" : COMMANDS_SINCE);
     resp_print_text(out, "group");
     resp_print_text(out, c->group);
     if (has_arguments) {
@@ -288,9 +299,13 @@ static void print_key(void *context, size_t position)
 
 void answer_command_getkeys(struct call *call)
 {
-    const struct bytes *args = call->args + 2;
-    const size_t count = call->arg_count - 2;
-    const struct command *command = commands_find(args[0]);
+    struct call asked = {.resp = call->resp,
+                         .args = call->args + 2,
+                         .arg_count = call->arg_count - 2,
+                         .keyspace =
+                             node_keyspace(call->resp->session->front->node, call->resp->keyspace)};
+    resp_options_resolve(&asked);
+    const struct command *command = asked.command;
     if (command == NULL) {
         resp_print_error_format(call->out, "ERR", "Invalid command specified");
         return;
@@ -300,13 +315,13 @@ void answer_command_getkeys(struct call *call)
         return;
     }
     const size_t needed = (size_t)(command->arity < 0 ? -command->arity : command->arity);
-    if (count < needed) {
+    if (asked.arg_count < needed) {
         resp_print_error_format(call->out, "ERR",
                                 "Invalid number of arguments specified for command");
         return;
     }
-    struct key_printer printer = {.out = call->out, .args = args};
-    const size_t own = resp_options_begin(command, args, count);
+    struct key_printer printer = {.out = call->out, .args = asked.args};
+    const size_t own = resp_options_begin(&asked);
     command_each_key(command, own, count_key, &printer);
     resp_print_array(call->out, printer.count);
     command_each_key(command, own, print_key, &printer);

@@ -3,6 +3,7 @@
 #include "front/request_level.h"
 #include "front/resp_causal.h"
 #include "front/resp_handlers.h"
+#include "front/resp_options.h"
 #include "front/resp_session.h"
 #include "node/sight.h"
 
@@ -101,11 +102,11 @@ static bool prepare(struct call *asked)
 void answer_q_explain(struct call *call)
 {
     struct call asked = {.resp = call->resp,
-                         .command = commands_find(call->args[1]),
                          .args = call->args + 1,
                          .arg_count = call->arg_count - 1,
                          .out = call->out,
                          .protocol = call->protocol};
+    resp_options_resolve(&asked);
     const struct command *command = asked.command;
     if (command == NULL || !command_takes_options(command) || command->first_key == 0 ||
         command->op == OP_VERSIONS) {

@@ -42,6 +42,10 @@ void answer_client_setinfo(struct call *call);
 void answer_client_setname(struct call *call);
 void answer_client_tracking(struct call *call);
 
+/* resp_options.c */
+void answer_client_trailing_options(struct call *call);
+void answer_q_with(struct call *call);
+
 /* resp_server.c */
 void answer_config_get(struct call *call);
 void answer_config_resetstat(struct call *call);

@@ -1,11 +1,13 @@
-/* Options behind a command: which level, how old, what it follows. */
+#include "front/resp_options.h"
+
 #include "base/mark.h"
-#include "base/os/heap.h"
 #include "front/acl/directory.h"
 #include "front/request_id.h"
 #include "front/request_level.h"
 #include "front/resp_causal.h"
+#include "front/resp_handlers.h"
 #include "front/resp_session.h"
+#include "node/causal.h"
 
 /* ---- levels ---- */
 
@@ -38,16 +40,22 @@ static bool take_level(struct call *call, struct bytes value)
     return false;
 }
 
+/* The connection's level, or else its user's; 0 = neither has one. */
+static enum cluster_level preferred_level(const struct call *call)
+{
+    const enum cluster_level own = resp_session_level(call->resp);
+    return own == 0 && call->resp->session->front->checks_access
+               ? session_user_level(call->resp->session)
+               : own;
+}
+
 /* Of a request that names none: the connection's or else its user's, where the keyspace has it, or
  * the keyspace's. What is queued for EXEC, and what WATCH reads, is as strict as a write, and those
  * are linearizable wherever they are. */
 static void take_default_level(struct call *call)
 {
     const enum op op = call->command->op;
-    enum cluster_level own = resp_session_level(call->resp);
-    if (own == 0 && call->resp->session->front->checks_access) {
-        own = session_user_level(call->resp->session);
-    }
+    const enum cluster_level own = preferred_level(call);
     enum cluster_level level = call->keyspace->level;
     if (own != 0 && cluster_engine_serves(call->keyspace->engine, own)) {
         level = cluster_level_is_below(own, call->keyspace->floor) ? call->keyspace->floor : own;
@@ -92,125 +100,316 @@ static bool take_request_id(struct call *call, struct bytes value)
     return true;
 }
 
-static bool is_level(struct bytes value)
+static bool take_meta(struct call *call, struct bytes value)
 {
-    enum cluster_level level = 0;
-    return cluster_level_parse(value, &level);
-}
-
-/* By its length: a token has a checksum of 8 bytes in it. */
-static bool is_long(struct bytes value)
-{
-    return value.size >= 12;
-}
-
-static bool is_age(struct bytes value)
-{
-    int64_t ms = 0;
-    return bytes_to_int64(value, &ms) && ms > 0;
-}
-
-/* One of them, a name and a value; each may come once. */
-static const struct option {
-    const char *name;
-    bool (*take)(struct call *call, struct bytes value);
-    bool (*is_sound)(struct bytes value);
-    bool is_for_reads;
-    bool is_for_writes;
-} options[] = {
-    {"LEVEL", take_level, is_level, true, true},
-    {"MAXSTALE", take_max_stale, is_age, true, false},
-    {"REQID", take_request_id, request_id_is_sound, false, true},
-    {"AFTER", resp_causal_after, is_long, true, true},
-};
-
-#define OPTION_COUNT (sizeof options / sizeof options[0])
-
-/* The option that the last two arguments are; OPTION_COUNT: they are none.
- *
- * A command of many arguments may end in data that looks like an option: HSET user LEVEL 5. There
- * it is one only in capital letters, where it makes sense, and with a value that it can have. */
-static size_t find_option(const struct command *command, const struct bytes *args, size_t count)
-{
-    const bool is_strict = (command->flags & COMMAND_MANY) != 0;
-    const struct bytes name = args[count - 2];
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const bool is_named = is_strict ? bytes_equal(name, bytes_of_text(options[i].name))
-                                        : bytes_equal_word(name, options[i].name);
-        if (is_named) {
-            const bool fits =
-                (op_writes(command->op) ? options[i].is_for_writes : options[i].is_for_reads) &&
-                options[i].is_sound(args[count - 1]);
-            return is_strict && !fits ? OPTION_COUNT : i;
-        }
-    }
-    return OPTION_COUNT;
-}
-
-/* What a command has of its own, at least. */
-static size_t needed_by(const struct command *command)
-{
-    return (size_t)(command->arity < 0 ? -command->arity : command->arity);
-}
-
-/* Elsewhere the word is an element or a member. */
-static bool ends_with_meta(const struct command *command, const struct bytes *args, size_t count)
-{
-    const enum op op = command->op;
-    const bool may_have_meta = op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_INCRBY ||
-                               (request_merges_as_set(op) && op != OP_SSCAN) || op == OP_HGETALL ||
-                               op == OP_HDEL || request_is_about_siblings(op);
-    /* Pairs and options leave an even count: only behind them is it no value. */
-    const bool is_behind_pairs = op == OP_HSET && count % 2 == 1;
-    if (!(may_have_meta || is_behind_pairs) || count <= needed_by(command)) {
+    (void)value;
+    call->wants_meta = true;
+    if (call->prefix != NULL && call->resp->transaction.is_open) {
+        resp_print_error_format(call->out, "ERR", "WITHMETA is not possible in a transaction");
         return false;
     }
-    return (command->flags & COMMAND_MANY) != 0
-               ? bytes_equal(args[count - 1], bytes_of_text("WITHMETA"))
-               : bytes_equal_word(args[count - 1], "WITHMETA");
+    return resp_causal_may_have_meta(call);
+}
+
+/* ---- valid values: they tell trailing options of variadic commands from data ---- */
+
+/* A level below the floor counts, and is refused later. Raising the floor must not turn the options
+ * of a running program into data. */
+static bool is_valid_level(const struct call *call, struct bytes value)
+{
+    enum cluster_level level = 0;
+    return cluster_level_parse(value, &level) &&
+           !(level == CLUSTER_LEVEL_LOCAL && op_writes(call->command->op)) &&
+           (call->keyspace == NULL || cluster_engine_serves(call->keyspace->engine, level));
+}
+
+static bool is_valid_max_stale(const struct call *call, struct bytes value)
+{
+    int64_t ms = 0;
+    return !op_writes(call->command->op) && bytes_to_int64(value, &ms) && ms > 0;
+}
+
+/* Also in leaderless keyspaces, which refuse it: `quorate del` of 0.1.0 relies on that error. */
+static bool is_valid_request_id(const struct call *call, struct bytes value)
+{
+    return op_writes(call->command->op) && request_id_is_sound(value);
+}
+
+static bool is_valid_token(const struct call *call, struct bytes value)
+{
+    struct token token = {0};
+    return value.size > 0 && causal_take(session_cluster(call->resp->session), value, &token);
+}
+
+static bool is_valid_meta(const struct call *call, struct bytes value)
+{
+    (void)value;
+    return call->keyspace == NULL || resp_causal_has_meta(call);
+}
+
+/* ---- the table ---- */
+
+enum option_id {
+    OPTION_LEVEL,
+    OPTION_MAX_STALE,
+    OPTION_REQUEST_ID,
+    OPTION_AFTER,
+    OPTION_META,
+    OPTION_COUNT /* Also: no option. */
+};
+
+static const struct option {
+    const char *name;
+    size_t width; /* Words, including the name. */
+    bool (*take)(struct call *call, struct bytes value);
+    bool (*is_valid)(const struct call *call, struct bytes value);
+} options[OPTION_COUNT] = {
+    [OPTION_LEVEL] = {"LEVEL", 2, take_level, is_valid_level},
+    [OPTION_MAX_STALE] = {"MAXSTALE", 2, take_max_stale, is_valid_max_stale},
+    [OPTION_REQUEST_ID] = {"REQID", 2, take_request_id, is_valid_request_id},
+    [OPTION_AFTER] = {"AFTER", 2, resp_causal_after, is_valid_token},
+    [OPTION_META] = {"WITHMETA", 1, take_meta, is_valid_meta},
+};
+
+/* The options of one command line. */
+struct found {
+    const struct bytes *values[OPTION_COUNT]; /* The last word of each; NULL = not given. */
+    size_t own_count;                         /* Arguments that are left for the command. */
+};
+
+static enum option_id option_named(struct bytes word)
+{
+    size_t id = 0;
+    while (id < OPTION_COUNT && !bytes_equal_word(word, options[id].name)) {
+        id++;
+    }
+    return (enum option_id)id;
+}
+
+/* ---- the prefix form ---- */
+
+/* The position of the command name in a Q.WITH line; `count` or more when there is none. */
+static size_t skip_prefix(const struct bytes *args, size_t count)
+{
+    size_t at = 1;
+    while (at < count && option_named(args[at]) != OPTION_COUNT) {
+        at += options[option_named(args[at])].width;
+    }
+    return at;
+}
+
+/* False after printing an error. */
+static bool find_in_prefix(const struct call *call, struct found *found)
+{
+    for (size_t at = 0; at < call->prefix_count;) {
+        const enum option_id id = option_named(call->prefix[at]);
+        if (found->values[id] != NULL) {
+            resp_print_error_format(call->out, "ERR", "Q.WITH: %s is given twice",
+                                    options[id].name);
+            return false;
+        }
+        at += options[id].width;
+        found->values[id] = &call->prefix[at - 1];
+    }
+    return true;
+}
+
+/* ---- the trailing form ---- */
+
+static bool allows_trailing(const struct resp_session *resp)
+{
+    return resp->trailing == TRAILING_AS_LISTENER ? !resp->session->listener->ignores_trailing
+                                                  : resp->trailing == TRAILING_ON;
+}
+
+static bool reads_trailing(const struct call *call)
+{
+    return call->prefix == NULL && command_takes_trailing_options(call->command) &&
+           allows_trailing(call->resp);
+}
+
+/* Takes a list of arbitrary words, which may end like an option. */
+static bool is_variadic(const struct command *command)
+{
+    return (command->flags & COMMAND_GUESSES) != 0 || command->last_key < 0;
+}
+
+/* How many arguments cannot be options: those the command needs, and the free text after IFEQ,
+ * IFNE and MATCH. */
+static size_t count_reserved(const struct call *call)
+{
+    const int arity = call->command->arity;
+    size_t reserved = (size_t)(arity < 0 ? -arity : arity);
+    if (arity > 0 || is_variadic(call->command)) {
+        return reserved;
+    }
+    for (size_t at = reserved; at + 1 < call->arg_count; at++) {
+        const struct bytes word = call->args[at];
+        if (bytes_equal_word(word, "IFEQ") || bytes_equal_word(word, "IFNE") ||
+            bytes_equal_word(word, "MATCH")) {
+            at++;
+            reserved = at + 1;
+        }
+    }
+    return reserved;
+}
+
+/* For other commands a trailing WITHMETA is a key or a member. */
+static bool may_end_with_meta(enum op op, size_t count)
+{
+    /* Pairs and options leave an even count, so only an odd word is not a value. */
+    const bool follows_pairs = op == OP_HSET && count % 2 == 1;
+    return op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_INCRBY ||
+           (request_merges_as_set(op) && op != OP_SSCAN) || op == OP_HGETALL || op == OP_HDEL ||
+           request_is_about_siblings(op) || follows_pairs;
+}
+
+/* Do the first `count` arguments end with this option? They have room for it. */
+static bool ends_with(const struct call *call, size_t count, enum option_id id)
+{
+    const struct option *option = &options[id];
+    const struct bytes name = call->args[count - option->width];
+    const bool is_named = (call->command->flags & COMMAND_GUESSES) != 0
+                              ? bytes_equal(name, bytes_of_text(option->name))
+                              : bytes_equal_word(name, option->name);
+    return is_named && (id != OPTION_META || may_end_with_meta(call->command->op, count)) &&
+           (!is_variadic(call->command) || option->is_valid(call, call->args[count - 1]));
+}
+
+/* Reads options from the end, until a word is none, repeats one or is `excluded`. */
+static struct found scan_trailing(const struct call *call, enum option_id excluded)
+{
+    const size_t reserved = count_reserved(call);
+    struct found found = {.own_count = call->arg_count};
+    /* WITHMETA is tried first: it may also be the value of what precedes it. */
+    size_t untried = found.own_count > reserved ? OPTION_COUNT : 0;
+    while (untried > 0) {
+        const enum option_id id = (enum option_id)(untried - 1);
+        untried--;
+        if (id != excluded && found.values[id] == NULL &&
+            found.own_count >= reserved + options[id].width &&
+            ends_with(call, found.own_count, id)) {
+            found.values[id] = &call->args[found.own_count - 1];
+            found.own_count -= options[id].width;
+            untried = OPTION_COUNT;
+        }
+    }
+    return found;
+}
+
+static bool reads_locally(const struct call *call, const struct found *found)
+{
+    const struct bytes *level = found->values[OPTION_LEVEL];
+    if (level != NULL) {
+        return bytes_equal_word(*level, "LOCAL");
+    }
+    return call->keyspace == NULL || call->keyspace->level == CLUSTER_LEVEL_LOCAL ||
+           preferred_level(call) == CLUSTER_LEVEL_LOCAL;
+}
+
+static struct found find_trailing(const struct call *call)
+{
+    const struct found found = scan_trailing(call, OPTION_COUNT);
+    const bool has_useless_age = found.values[OPTION_MAX_STALE] != NULL &&
+                                 is_variadic(call->command) && !reads_locally(call, &found);
+    return has_useless_age ? scan_trailing(call, OPTION_MAX_STALE) : found;
+}
+
+/* ---- both ---- */
+
+/* Most subcommands are answered by their parent; one for the node takes the command's place. */
+static void look_up(struct call *call)
+{
+    const struct command *command = commands_find(call->args[0]);
+    call->command = command;
+    if (command == NULL || command->subcommands == NULL || call->arg_count < 2) {
+        return;
+    }
+    const struct command *sub = commands_find_sub(command, call->args[1]);
+    if (sub != NULL && sub->answer == NULL) {
+        call->parent = command;
+        call->command = sub;
+    }
+}
+
+void resp_options_resolve(struct call *call)
+{
+    look_up(call);
+    if (call->command == NULL || call->command->answer != answer_q_with) {
+        return;
+    }
+    const size_t at = skip_prefix(call->args, call->arg_count);
+    if (at >= call->arg_count) {
+        return;
+    }
+    struct call inner = *call;
+    inner.prefix = call->args + 1;
+    inner.prefix_count = at - 1;
+    inner.args += at;
+    inner.arg_count -= at;
+    look_up(&inner);
+    if (inner.command == NULL || command_takes_options(inner.command)) {
+        *call = inner;
+    }
 }
 
 bool resp_options_take(struct call *call)
 {
-    const size_t needed = needed_by(call->command);
-    bool has[OPTION_COUNT + 1] = {false};
-    for (;;) {
-        if (!call->wants_meta && ends_with_meta(call->command, call->args, call->arg_count)) {
-            call->wants_meta = true;
-            call->arg_count--;
-            continue;
-        }
-        const size_t at = call->arg_count >= needed + 2
-                              ? find_option(call->command, call->args, call->arg_count)
-                              : OPTION_COUNT;
-        if (at == OPTION_COUNT || has[at]) {
-            break;
-        }
-        has[at] = true;
-        if (!options[at].take(call, call->args[call->arg_count - 1])) {
+    struct found found = {.own_count = call->arg_count};
+    if (reads_trailing(call)) {
+        found = find_trailing(call);
+    } else if (!find_in_prefix(call, &found)) {
+        return false;
+    }
+    call->arg_count = found.own_count;
+    for (size_t id = 0; id < OPTION_COUNT; id++) {
+        if (found.values[id] != NULL && !options[id].take(call, *found.values[id])) {
             return false;
         }
-        call->arg_count -= 2;
     }
-    if (!has[0]) {
+    if (found.values[OPTION_LEVEL] == NULL) {
         take_default_level(call);
     }
-    if (has[1] && call->request.level != LEVEL_LOCAL) {
+    if (found.values[OPTION_MAX_STALE] != NULL && call->request.level != LEVEL_LOCAL) {
         resp_print_error_format(call->out, "ERR", "MAXSTALE needs LEVEL local");
         return false;
     }
-    return !call->wants_meta || resp_causal_may_have_meta(call);
+    return true;
 }
 
-size_t resp_options_begin(const struct command *command, const struct bytes *args, size_t count)
+size_t resp_options_begin(const struct call *call)
 {
-    const size_t needed = needed_by(command);
-    bool is_option = command_takes_options(command);
-    while (is_option) {
-        const bool is_meta = ends_with_meta(command, args, count);
-        is_option =
-            is_meta || (count >= needed + 2 && find_option(command, args, count) < OPTION_COUNT);
-        count -= is_meta ? 1 : is_option ? 2 : 0;
+    return reads_trailing(call) ? find_trailing(call).own_count : call->arg_count;
+}
+
+/* ---- commands ---- */
+
+/* Only reached when resp_options_resolve found nothing to unwrap. */
+void answer_q_with(struct call *call)
+{
+    const size_t at = skip_prefix(call->args, call->arg_count);
+    if (at >= call->arg_count) {
+        resp_print_error_format(call->out, "ERR",
+                                "Q.WITH needs a command after its options, as in Q.WITH LEVEL "
+                                "local GET key");
+        return;
     }
-    return count;
+    const struct bytes name = call->args[at];
+    resp_print_error_format(call->out, "ERR", "Q.WITH: '%.*s' takes no options", (int)name.size,
+                            (const char *)name.data);
+}
+
+void answer_client_trailing_options(struct call *call)
+{
+    if (call->arg_count == 2) {
+        resp_print_text(call->out, allows_trailing(call->resp) ? "on" : "off");
+        return;
+    }
+    const bool is_on = bytes_equal_word(call->args[2], "ON");
+    if (call->arg_count > 3 || !(is_on || bytes_equal_word(call->args[2], "OFF"))) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    call->resp->trailing = is_on ? TRAILING_ON : TRAILING_OFF;
+    resp_print_status(call->out, bytes_of_text("OK"));
 }

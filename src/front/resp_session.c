@@ -12,6 +12,7 @@
 #include "front/resp_causal.h"
 #include "front/resp_cluster.h"
 #include "front/resp_handlers.h"
+#include "front/resp_options.h"
 #include "node/reply.h"
 
 #include <stdio.h>
@@ -54,6 +55,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->keyspace_number = 0;
     resp->name[0] = '\0';
     resp->level = 0;
+    resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
     if (resp->token != NULL) {
         *resp->token = (struct token){0};
@@ -493,6 +495,8 @@ static void serve_queued(struct call *call)
     bool is_queued = false;
     if (call->command == NULL) {
         print_unknown_command(call->out, call->args, call->arg_count);
+    } else if (call->command->answer == answer_q_with) {
+        answer_q_with(call);
     } else if (!command_takes_options(call->command) || call->command->first_key == 0) {
         resp_print_error_format(call->out, "ERR",
                                 "'%s' is not possible inside MULTI: it names no key",
@@ -595,29 +599,12 @@ static void serve_by_errand(struct call *call)
     errand->run(errand);
 }
 
-/* Most subcommands are answered here, by answer_sub; one for the node takes the command's place. */
-static void look_for_sub(struct call *call)
-{
-    const struct command *command = call->command;
-    if (command == NULL || command->subcommands == NULL || call->arg_count < 2) {
-        return;
-    }
-    const struct command *sub = commands_find_sub(command, call->args[1]);
-    if (sub != NULL && sub->answer == NULL) {
-        call->parent = command;
-        call->command = sub;
-    }
-}
-
 /* Serves the command in resp->args. False when it has to wait for the run before it. */
 static bool serve(struct resp_session *resp)
 {
-    struct call call = {.resp = resp,
-                        .command = commands_find(resp->args[0]),
-                        .args = resp->args,
-                        .arg_count = resp->arg_count,
-                        .protocol = resp->protocol};
-    look_for_sub(&call);
+    struct call call = {
+        .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
+    resp_options_resolve(&call);
     const bool is_refused = is_only_listening(&call);
     const bool is_queued =
         !is_refused && resp->transaction.is_open &&

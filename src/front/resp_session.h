@@ -39,6 +39,9 @@
 /* What may be in flight together. */
 enum run { RUN_READS, RUN_WRITES, RUN_WATCHES, RUN_COUNT };
 
+/* CLIENT TRAILING-OPTIONS. */
+enum trailing_setting { TRAILING_AS_LISTENER, TRAILING_ON, TRAILING_OFF };
+
 struct slot {
     struct resp_session *resp;
     struct node_request node_request;
@@ -75,8 +78,9 @@ struct resp_session {
     keyspace_id keyspace; /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
     uint16_t keyspace_number;
     enum cluster_level level; /* By CLIENT LEVEL; 0 = none. */
-    size_t arg_count;         /* Of the command being served or held. */
-    size_t command_size;      /* Its bytes at the front of the input. */
+    enum trailing_setting trailing;
+    size_t arg_count;    /* Of the command being served or held. */
+    size_t command_size; /* Its bytes at the front of the input. */
     char name[CLIENT_NAME_SIZE];
     char library_name[CLIENT_NAME_SIZE];
     char library_version[CLIENT_NAME_SIZE];
@@ -124,11 +128,5 @@ bool resp_session_prepare(struct call *call);
 uint64_t resp_session_random(const struct resp_session *resp);
 /* What this connection wants where a command does not say; 0 = nothing. */
 enum cluster_level resp_session_level(const struct resp_session *resp);
-
-/* Reads LEVEL, MAXSTALE, REQID, AFTER and WITHMETA off the end of call->args into call->request
- * (resp_options.c). False after printing an error to call->out. */
-bool resp_options_take(struct call *call);
-/* Where the trailing options of a command line begin; `count` when it has none. */
-size_t resp_options_begin(const struct command *command, const struct bytes *args, size_t count);
 
 #endif

@@ -44,6 +44,7 @@ struct front_listener {
     char name[LISTENER_NAME_SIZE];
     uint16_t port;
     enum moved_rule moved;
+    bool ignores_trailing; /* trailing-options=off. */
     /* Since start. */
     uint64_t requests;  /* Handed to the node. */
     uint64_t forwarded; /* Of them, answered by way of another node. */

@@ -256,6 +256,7 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         door->connections_max = server->config.connections_max;
         door->front = &front->listeners[i];
         door->front->moved = config->moved;
+        door->front->ignores_trailing = config->ignores_trailing;
         (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
         int result = open_shared(server, i, error, error_size);
         if (result == Q_OK) {

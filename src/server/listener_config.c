@@ -64,6 +64,7 @@ struct entry {
     bool has_listen;
     bool has_advertise;
     bool has_moved;
+    bool has_trailing;
 };
 
 static bool take_part(const struct reading *reading,
@@ -104,8 +105,16 @@ static bool take_part(const struct reading *reading,
         entry->has_moved = true;
         return true;
     }
-    return fail(reading,
-                "its parts are name=, listen=, advertise= and moved=, with commas between");
+    if (strcmp(key, "trailing-options") == 0) {
+        config->ignores_trailing = strcmp(value, "off") == 0;
+        if (entry->has_trailing || !(config->ignores_trailing || strcmp(value, "on") == 0)) {
+            return fail(reading, "trailing-options: once, one of on|off");
+        }
+        entry->has_trailing = true;
+        return true;
+    }
+    return fail(reading, "its parts are name=, listen=, advertise=, moved= and trailing-options=, "
+                         "with commas between");
 }
 
 /* "key=value,key=value": `text` is cut in place. */
@@ -159,6 +168,7 @@ static bool add_entry(const struct reading *reading,
         }
         list->named_default = true;
         list->items[0].moved = entry->config.moved;
+        list->items[0].ignores_trailing = entry->config.ignores_trailing;
         list->items[0].advertise = entry->config.advertise;
         list->told[0] = entry->has_advertise;
         return true;

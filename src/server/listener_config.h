@@ -25,6 +25,7 @@ struct listener_config {
     struct address listen;
     struct address advertise; /* Never a wildcard. Port 0: the one that was bound. */
     enum moved_rule moved;
+    bool ignores_trailing; /* trailing-options=off. */
 };
 
 /* Fills the list: the default listener first. `own` is the host by which other nodes reach this

@@ -160,13 +160,13 @@ static struct resp_connection *ask_with_level(struct replicas *replicas,
                                               const struct command *command,
                                               enum reach reach)
 {
-    struct bytes words[5] = {bytes_of_text(command->name), command->key};
-    size_t count = 2;
+    struct bytes words[6] = {bytes_of_text("Q.WITH"), bytes_of_text("LEVEL"),
+                             bytes_of_text(LEVELS[reach]), bytes_of_text(command->name),
+                             command->key};
+    size_t count = 5;
     if (command->value.size > 0) {
         words[count++] = command->value;
     }
-    words[count++] = bytes_of_text("LEVEL");
-    words[count++] = bytes_of_text(LEVELS[reach]);
     return ask(replicas, place, words, count);
 }
 

@@ -82,7 +82,9 @@ def many():
             equal(db.set_many([(name, name) for name in names]), lib.OK, db.error())
             equal(db.get_many(*names), (lib.OK, [name.encode() for name in names]))
             equal(db.delete(*names), (lib.OK, len(names)), db.error())
-        equal(db.delete("level", "after")[0], lib.MISUSE)
+        equal(db.set_many([("LEVEL", "a"), ("WITHMETA", "b")]), lib.OK, db.error())
+        equal(db.delete("LEVEL", "WITHMETA"), (lib.OK, 2))
+        equal(db.delete()[0], lib.MISUSE)
         equal(db.get_many()[0], lib.MISUSE)
 
 

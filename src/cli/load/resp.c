@@ -6,6 +6,8 @@
 #include "cli/resp_connection.h"
 #include "wire/resp_reply.h"
 
+#include <stdio.h>
+
 struct state {
     struct buf before_get_key;
     struct buf before_set_key;
@@ -14,20 +16,27 @@ struct state {
     struct buf due; /* A queue of times: replies come in the order of requests. */
 };
 
-static struct state *new_state(const struct load_plan *plan)
+static struct state *new_state(const struct load_plan *plan, bool has_option_prefix)
 {
     struct state *state = heap_alloc(sizeof *state);
-    const int more = plan->level[0] != '\0' ? 2 : 0;
-    buf_append_format(&state->before_get_key, "*%d\r\n$3\r\nGET\r\n$%d\r\n", 2 + more,
-                      LOAD_KEY_SIZE);
-    buf_append_format(&state->before_set_key, "*%d\r\n$3\r\nSET\r\n$%d\r\n", 3 + more,
-                      LOAD_KEY_SIZE);
-    buf_append_format(&state->before_value, "\r\n$%zu\r\n", plan->value_size);
+    struct buf prefix = {0};
+    int more = 0;
     buf_append_text(&state->end, "\r\n");
-    if (more > 0) {
-        buf_append_format(&state->end, "$5\r\nLEVEL\r\n$%zu\r\n%s\r\n", strlen(plan->level),
+    if (plan->level[0] != '\0') {
+        struct buf *options = has_option_prefix ? &prefix : &state->end;
+        more = has_option_prefix ? 3 : 2;
+        buf_append_format(options, "%s$5\r\nLEVEL\r\n$%zu\r\n%s\r\n",
+                          has_option_prefix ? "$6\r\nQ.WITH\r\n" : "", strlen(plan->level),
                           plan->level);
     }
+    buf_append_format(&state->before_get_key, "*%d\r\n", 2 + more);
+    buf_append(&state->before_get_key, buf_bytes(&prefix));
+    buf_append_format(&state->before_get_key, "$3\r\nGET\r\n$%d\r\n", LOAD_KEY_SIZE);
+    buf_append_format(&state->before_set_key, "*%d\r\n", 3 + more);
+    buf_append(&state->before_set_key, buf_bytes(&prefix));
+    buf_append_format(&state->before_set_key, "$3\r\nSET\r\n$%d\r\n", LOAD_KEY_SIZE);
+    buf_append_format(&state->before_value, "\r\n$%zu\r\n", plan->value_size);
+    buf_deinit(&prefix);
     return state;
 }
 
@@ -56,8 +65,14 @@ static bool open_link(struct load_link *link,
     if (err != Q_OK) {
         return false;
     }
+    if (plan->level[0] != '\0' &&
+        resp_connection_negotiate_options(connection, plan->timeout_ms) != Q_OK) {
+        (void)snprintf(error, LOAD_ERROR_SIZE, "%s does not answer", link->address);
+        resp_connection_free(connection);
+        return false;
+    }
     link->fd = connection->fd;
-    link->state = new_state(plan);
+    link->state = new_state(plan, connection->has_option_prefix);
     connection->fd = -1;
     resp_connection_free(connection);
     return true;

@@ -17,8 +17,9 @@ static bool is(const char *a, const char *b)
 /* What a command is about: its group, but where Redis says otherwise. */
 static const char *subject_of(const struct command *row, const struct command *command)
 {
-    static const char *const of_connection[] = {"asking",   "command",   "q.after", "q.token",
-                                                "readonly", "readwrite", "wait",    "waitaof"};
+    static const char *const of_connection[] = {"asking",    "command", "q.after",
+                                                "q.token",   "q.with",  "readonly",
+                                                "readwrite", "wait",    "waitaof"};
     for (size_t i = 0; i < sizeof of_connection / sizeof of_connection[0]; i++) {
         if (is(row->name, of_connection[i])) {
             return "connection";

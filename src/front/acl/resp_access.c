@@ -82,9 +82,10 @@ static bool may_run(const struct call *call, const struct user *user)
         parent = command;
         command = sub;
     }
-    /* Tokens are a part of the reads and writes that they are about. */
+    /* Tokens are a part of the reads and writes that they are about, and so are options. */
     if (command_set_has(&user->commands, parent, command) || command->answer == answer_q_token ||
-        command->answer == answer_q_after) {
+        command->answer == answer_q_after || command->answer == answer_q_with ||
+        command->answer == answer_client_trailing_options) {
         return true;
     }
     resp_print_error_format(

@@ -138,9 +138,14 @@ TEST(no_command_but_four_is_served_without_login_or_permission)
         for (size_t j = 0; !is_open && j <= row->subcommand_count; j++) {
             char line[64];
             (void)snprintf(line, sizeof line, "%s %s", row->name,
-                           j < row->subcommand_count ? row->subcommands[j].name : "a:1");
+                           j < row->subcommand_count          ? row->subcommands[j].name
+                           : strcmp(row->name, "q.with") == 0 ? "GET a:1"
+                                                              : "a:1");
             EXPECT(says(line, "Authentication required."));
-            EXPECT(says("AUTH app pw", "+OK") && (is_token || says(line, "no permissions to run")));
+            /* This setting needs only a login. */
+            const char *reply =
+                strcmp(line, "client trailing-options") == 0 ? "$2\r\non" : "no permissions to run";
+            EXPECT(says("AUTH app pw", "+OK") && (is_token || says(line, reply)));
             EXPECT(says("RESET", "+RESET"));
         }
     }

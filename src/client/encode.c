@@ -1,0 +1,126 @@
+#include "client/encode.h"
+
+#include "client/names.h"
+
+#include <stdio.h>
+
+static struct bytes word_at(const struct quorate_bytes *words, size_t position)
+{
+    return bytes_of(words[position].data, words[position].size);
+}
+
+size_t encode_name_position(const struct quorate_bytes *words, size_t count)
+{
+    if (!bytes_equal_word(word_at(words, 0), "Q.WITH")) {
+        return 0;
+    }
+    size_t at = 1;
+    while (at < count && names_option_width(word_at(words, at)) > 0) {
+        at += names_option_width(word_at(words, at));
+    }
+    return at < count ? at : 0; /* The node says what is wrong with it. */
+}
+
+/* Could a node read the last words as an option? Never those that the command needs. */
+static bool ends_like_option(const struct quorate_bytes *words, size_t count)
+{
+    const struct name *name = names_find(word_at(words, 0));
+    const int arity = name != NULL ? name->arity : 1;
+    const size_t needed = (size_t)(arity < 0 ? -arity : arity);
+    return (count >= needed + 1 && names_option_width(word_at(words, count - 1)) == 1) ||
+           (count >= needed + 2 && names_option_width(word_at(words, count - 2)) == 2);
+}
+
+void encode_prepare(struct encoded_command *command, const struct command_line *line)
+{
+    const size_t first = encode_name_position(line->words, line->count);
+    const size_t own_end = line->count - line->padding_count;
+    for (size_t i = 1; i < first; i += names_option_width(word_at(line->words, i))) {
+        command->has_level |= bytes_equal_word(word_at(line->words, i), "LEVEL");
+        command->has_id |= bytes_equal_word(word_at(line->words, i), "REQID");
+    }
+    for (size_t i = 1; i < first; i++) {
+        stream_word(&command->options, word_at(line->words, i));
+        command->option_count++;
+    }
+    size_t own_size = 0;
+    for (size_t i = first; i < line->count; i++) {
+        stream_word(&command->words, word_at(line->words, i));
+        own_size = i < own_end ? stream_bytes(&command->words).size : own_size;
+    }
+    command->word_count = line->count - first;
+    command->padding_count = line->padding_count;
+    command->padding_size = stream_bytes(&command->words).size - own_size;
+    command->ends_like_option = ends_like_option(line->words + first, own_end - first);
+    command->may_have_trailing = line->is_raw && first == 0 && command->ends_like_option;
+    /* In the trailing form the program's options would not be checked, but might be stored. */
+    command->needs_prefix =
+        line->needs_prefix || command->option_count > 0 || (first > 0 && command->ends_like_option);
+}
+
+void encode_deinit(struct encoded_command *command)
+{
+    stream_deinit(&command->words);
+    stream_deinit(&command->options);
+}
+
+static size_t count_added(const struct added_options *added)
+{
+    return (added->level != NULL ? 2U : 0U) + (added->max_stale_ms > 0 ? 2U : 0U) +
+           (added->id != NULL ? 2U : 0U);
+}
+
+static void append_added(const struct added_options *added, struct stream *out)
+{
+    if (added->level != NULL) {
+        stream_word_text(out, "LEVEL");
+        stream_word_text(out, added->level);
+    }
+    if (added->max_stale_ms > 0) {
+        char age[16];
+        (void)snprintf(age, sizeof age, "%u", added->max_stale_ms);
+        stream_word_text(out, "MAXSTALE");
+        stream_word_text(out, age);
+    }
+    if (added->id != NULL) {
+        stream_word_text(out, "REQID");
+        stream_word_text(out, added->id);
+    }
+}
+
+static bool uses_trailing_form(const struct encoded_command *command,
+                               const struct added_options *added,
+                               enum option_support support)
+{
+    /* A trailing level that the engine lacks would be data; in the prefix it is refused. */
+    const bool is_level_safe = added->level == NULL || added->is_level_served;
+    return !command->needs_prefix &&
+           (support == SUPPORT_TRAILING_ONLY ||
+            (support == SUPPORT_BOTH && command->may_have_trailing && is_level_safe));
+}
+
+void encode_append(const struct encoded_command *command,
+                   const struct added_options *added,
+                   enum option_support support,
+                   struct stream *out)
+{
+    const struct bytes words = stream_bytes(&command->words);
+    if (uses_trailing_form(command, added, support)) {
+        stream_command(out, command->word_count + count_added(added));
+        stream_append(out, words);
+        append_added(added, out);
+        return;
+    }
+    const size_t option_count = command->option_count + count_added(added);
+    const size_t own_count = command->word_count - command->padding_count;
+    const bool is_data_at_risk = command->ends_like_option && support != SUPPORT_PREFIX_ONLY;
+    if (option_count > 0 || is_data_at_risk) {
+        stream_command(out, 1 + option_count + own_count);
+        stream_word_text(out, "Q.WITH");
+        stream_append(out, stream_bytes(&command->options));
+        append_added(added, out);
+    } else {
+        stream_command(out, own_count);
+    }
+    stream_append(out, bytes_of(words.data, words.size - command->padding_size));
+}

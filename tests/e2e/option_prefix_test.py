@@ -1,0 +1,180 @@
+#!/usr/bin/python3
+"""Q.WITH and the settings for trailing options, on real nodes and through the tools."""
+import socket
+import socketserver
+import threading
+import time
+
+import client_library as lib
+import redis.cluster
+from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, main, run,
+                     wait_until)
+
+NODES = 4
+cluster = Serve(NODES, options=["--shards", "4"])
+library = lib.load(lib.install())
+
+
+def strict_port(node):
+    """Of the listener on which trailing options are off."""
+    return cluster.resp(node) + 3
+
+
+def started():
+    if not cluster.processes:
+        for node in cluster.all_nodes():
+            cluster.start(node, listener=f"name=strict,listen=127.0.0.1:{strict_port(node)},"
+                                         "trailing-options=off")
+        cluster.wait_ready()
+        tool("keyspace", "create", "carts", "--engine", "leaderless", "--rf", 3, "--shards", 2,
+             "--number", 1, "--http", f"127.0.0.1:{cluster.http(1)}")
+    return cluster
+
+
+def tool(*words, stdin=b""):
+    code, out, err = run([QUORATE, *words], stdin=stdin)
+    equal(code, 0, f"{words}: {out} {err}")
+    return out
+
+
+def new_id(name):
+    return f"{int(time.time() * 1000)}-{name}"
+
+
+class OldNode(socketserver.ThreadingTCPServer):
+    """A proxy for a node that refuses Q.WITH and CLIENT TRAILING-OPTIONS, as 0.1.0 does."""
+    daemon_threads = True
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            client = Resp.__new__(Resp)
+            client.file = self.request.makefile("rb")
+            with socket.create_connection(("127.0.0.1", cluster.resp(1))) as node:
+                threading.Thread(target=self.copy_replies, args=(node,), daemon=True).start()
+                try:
+                    while True:
+                        node.sendall(encode(*self.downgrade(client.read())))
+                except (EOFError, OSError):
+                    node.shutdown(socket.SHUT_RDWR)
+
+        def downgrade(self, words):
+            self.server.seen.append(words)
+            if words[0] == b"Q.WITH":
+                return [b"Q.NONE"]
+            return [b"CLIENT", b"NONE"] if words[1:2] == [b"TRAILING-OPTIONS"] else words
+
+        def copy_replies(self, node):
+            try:
+                while data := node.recv(65536):
+                    self.request.sendall(data.replace(b"'Q.NONE'", b"'Q.WITH'"))
+            except OSError:
+                pass  # The client has hung up.
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.port = self.server_address[1]
+        self.seen = []
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def __exit__(self, *ignored):
+        self.shutdown()
+        self.server_close()
+
+
+@case("data that is no valid option is stored, and the prefix stores any data")
+def data():
+    with Resp(started().resp(1)) as client:
+        equal(client.ok("HSET", "h", "BEFORE", "2026-01-01T10:00", "AFTER", "2026-01-02T10:00"), 2)
+        equal(client.ok("RPUSH", "l", "a", "LEVEL", "local"), 3)
+        equal(client.ok("SADD", "s", "a", "WITHMETA"), 2)
+        token = client.ok("SET", "k", "v", "WITHMETA")[2]
+        own = new_id("once")
+        for _ in range(2):
+            equal(client.ok("Q.WITH", "REQID", own, "AFTER", token,
+                            "RPUSH", "l2", "a", "AFTER", token, "REQID", own), 5)
+        equal(client.ok("LLEN", "l2"), 5)
+        wait_until(lambda: client.command("SELECT", 1) == "OK", 10, "the keyspace is known")
+        equal(client.ok("SADD", "s", "a", "LEVEL", "linearizable", "LEVEL", "all"), 3)
+        equal(client.ok("Q.WITH", "LEVEL", "all", "SADD", "s2", "a", "LEVEL", "one"), 3)
+        equal(client.ok("Q.WITH", "LEVEL", "all", "WITHMETA", "SCARD", "s2")[::3], [3, b"all"])
+
+
+@case("a listener turns trailing options off, and the tools work on it")
+def listener():
+    port = strict_port(started().nodes)
+    with Resp(port) as client:
+        equal(client.ok("MGET", "a", "LEVEL", "local"), [None] * 3)
+        equal(client.ok("MSET", "x", 1, "LEVEL", "linearizable", "REQID", "kept"), "OK")
+        tool("put", "y", "2", "--port", port, "--level", "linearizable")
+        equal(tool("delete", "x", "y", "--port", port), "2\n")
+        equal(client.ok("EXISTS", "LEVEL", "REQID"), 2)
+        equal(tool("delete", "z", "LEVEL", "linearizable", "--port", cluster.resp(1)), "1\n")
+        with lib.Handle(library, f"127.0.0.1:{port}") as db:
+            equal(db.command("RPUSH", "strict", "a", "LEVEL", "linearizable"), (lib.OK, 3))
+    code, _, err = run(cluster.command(1, listener="name=client,trailing-options=no"))
+    equal(code, 2, err)
+    contains(err, "trailing-options: once, one of on|off")
+
+
+@case("permissions, redirects and the slow log go by the command inside the prefix")
+def inner_command():
+    with Resp(started().resp(1)) as admin, Resp(cluster.resp(1)) as reader:
+        admin.ok("ACL", "SETUSER", "reader", "on", "nopass", "~mine:*", "+get")
+        wait_until(lambda: reader.command("AUTH", "reader", "x") == "OK", 10, "the user is known")
+        equal(reader.ok("CLIENT", "TRAILING-OPTIONS", "OFF"), "OK")
+        equal(reader.ok("Q.WITH", "LEVEL", "local", "GET", "mine:1"), None)
+        contains(str(reader.command("Q.WITH", "GET", "other")), "NOPERM")
+        contains(str(reader.command("Q.WITH", "SET", "mine:1", 1)), "run the 'set' command")
+        admin.ok("ACL", "DELUSER", "reader")
+        admin.ok("CONFIG", "SET", "slowlog-log-slower-than", 1)
+        admin.ok("Q.WITH", "LEVEL", "linearizable", "SET", "slow", 1)
+        equal(admin.ok("SLOWLOG", "GET", 1)[0][3][:2], [b"set", b"slow"])
+        admin.ok("ASKING")
+
+        def redirected():
+            replies = {f"key{i}": admin.command("Q.WITH", "GET", f"key{i}") for i in range(40)}
+            return {key: reply for key, reply in replies.items() if isinstance(reply, Error)}
+        for key, reply in wait_until(redirected, 30, "another node leads a shard").items():
+            equal(str(reply).split()[:2], ["MOVED", str(admin.ok("CLUSTER", "KEYSLOT", key))])
+    client = redis.cluster.RedisCluster("127.0.0.1", cluster.resp(1))
+    for i in range(8):
+        equal(client.execute_command("Q.WITH", "RPUSH", f"c{i}", "a", "LEVEL", "linearizable"), 3)
+    client.close()
+
+
+@case("libquorate's raw calls and the shell take both forms")
+def raw_calls():
+    with lib.Handle(library, lib.addresses(started(), 4)) as db:
+        equal(db.command("SET", "raw", 1, "WITHMETA")[1][0], b"OK")
+        equal(db.command("GET", "raw", "LEVEL", "local")[0], lib.OK)
+        equal(db.command("RPUSH", "raw1", "a", "LEVEL", "linearizable"), (lib.OK, 1))
+        equal(db.command("RPUSH", "raw1", "a", "WITHMETA", level=lib.ALL)[0], lib.REFUSED)
+        equal(db.command("Q.WITH", "RPUSH", "raw2", "a", "LEVEL", "linearizable"), (lib.OK, 3))
+        own = new_id("raw")
+        for _ in range(2):
+            equal(db.command("Q.WITH", "REQID", own, "INCR", "raw3"), (lib.OK, 1))
+        equal(db.command("Q.WITH", "SELECT", 1)[0], lib.MISUSE)
+        equal(db.transaction(("Q.WITH", "RPUSH", "raw4", "a", "REQID", own)), (lib.OK, [3]))
+        equal(db.set("raw5", "WITHMETA"), lib.OK)
+        equal(db.set("raw5", "x", condition=lib.IF_EQUAL, expected="WITHMETA"), lib.OK)
+    lines = b"RPUSH sh a LEVEL linearizable\nQ.WITH RPUSH sh a LEVEL linearizable\n"
+    equal(tool("shell", f"127.0.0.1:{cluster.resp(2)}", stdin=lines), "1\n4\n")
+
+
+@case("tools and libquorate fall back to trailing options for a node without the prefix")
+def fallback():
+    started()
+    with OldNode() as old:
+        tool("put", "old", "1", "--port", old.port, "--level", "linearizable")
+        equal(old.seen[-1][:6], [b"SET", b"old", b"1", b"LEVEL", b"linearizable", b"REQID"])
+        names = ["a", "LEVEL", "linearizable"]  # Of several slots, so they go through the proxy.
+        with lib.Handle(library, f"127.0.0.1:{old.port}") as db:
+            equal(db.set_many([(name, name) for name in names]), lib.OK, db.error())
+            equal(db.get_many(*names), (lib.OK, [name.encode() for name in names]))
+            equal(db.delete(*names), (lib.OK, 3))
+            expect(any(words[0] == b"DEL" and words[-2] == b"REQID" for words in old.seen))
+            equal(db.delete("LEVEL", "WITHMETA")[0], lib.REFUSED)
+
+
+if __name__ == "__main__":
+    main()
