@@ -5,6 +5,7 @@
 
 #include <editline/readline.h>
 #include <locale.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -52,6 +53,18 @@ static char *next_name(const char *text, int state)
     return found;
 }
 
+/* Runs before each prompt. libedit leaves the terminal in canonical mode between lines, where the
+ * kernel queues Ctrl-D as a NUL byte; libedit would insert that byte, which hides the rest of the
+ * line. So enter raw mode before the prompt appears, and treat NUL as Ctrl-D if input was typed
+ * ahead. libedit resets this binding for every line. */
+static int prepare_input(void)
+{
+    rl_prep_terminal(1);
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    const bool has_typed_ahead = poll(&input, 1, 0) > 0;
+    return rl_parse_and_bind(has_typed_ahead ? "bind ^@ em-delete-or-list" : "bind ^@ ed-ignore");
+}
+
 void shell_line_begin(shell_choices_fn choices, void *context)
 {
     const char *home = getenv("HOME");
@@ -60,6 +73,7 @@ void shell_line_begin(shell_choices_fn choices, void *context)
     (void)setlocale(LC_CTYPE, ""); /* Else libedit drops all that is not ASCII. */
     (void)rl_initialize();
     rl_completion_entry_function = next_name;
+    rl_pre_input_hook = prepare_input;
     stifle_history(HISTORY_LINES);
     if (home != NULL) {
         (void)snprintf(history_path, sizeof history_path, "%s/.quorate_history", home);

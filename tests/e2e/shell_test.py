@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """`quorate shell`: through a pipe, and at a terminal with editing, completion and history."""
-import contextlib
 import os
 import pty
 import select
@@ -25,14 +24,19 @@ def piped(text, *words, code=0):
 class Terminal:
     """Types, and reads what appears until a prompt does."""
 
-    def __init__(self, home):
+    def __init__(self, home, typed_ahead=b""):
         self.address = f"127.0.0.1:{dev.resp(1)}"
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
+            if typed_ahead:
+                select.select([0], [], [], 20)
             os.execve(QUORATE, [QUORATE, "shell", self.address],
                       {"HOME": str(home), "TERM": "xterm", "PATH": "/usr/bin:/bin",
                        "LC_ALL": "C.UTF-8"})
-        self.until("> ")
+        if typed_ahead:
+            os.write(self.fd, typed_ahead)
+        else:
+            self.until("> ")
 
     def until(self, end):
         shown = ""
@@ -48,10 +52,11 @@ class Terminal:
         return self.until(end)
 
     def close(self):
+        os.write(self.fd, b"\x04")
+        return self.exit_code()
+
+    def exit_code(self):
         def has_ended():
-            # Ctrl-D is lost when it comes between the prompt and the editor's taking the terminal.
-            with contextlib.suppress(OSError):
-                os.write(self.fd, b"\x04")
             pid, status = os.waitpid(self.pid, os.WNOHANG)
             return pid and [os.waitstatus_to_exitcode(status)]
         return wait_until(has_ended, 20, "the shell ends")[0]
@@ -109,6 +114,16 @@ def terminal():
     again = Terminal(home)
     again.type("\x10\x10\x10\x10\n")
     equal(again.close(), 0)
+
+
+@case("Ctrl-D ends the shell also when it is typed before the prompt, and NUL is ignored")
+def early_end():
+    equal(Terminal(new_directory(), b"\x04").exit_code(), 0)
+    equal(Terminal(new_directory(), b"set early yes\n\x04").exit_code(), 0)
+    shell = Terminal(new_directory())
+    contains(shell.type("\x00get\x00 early\n"), '"yes"\n')
+    os.write(shell.fd, b"\x00")
+    equal(shell.close(), 0)
 
 
 @case("levels and the names of keyspaces are completed")
