@@ -24,9 +24,14 @@ run: ## set up, build, and run three durable nodes on loopback until Ctrl-C (NOD
 	@scripts/run.sh $(NODES) $(BASE_PORT)
 
 .PHONY: test
-test: ## set up, then every test; the last line is "N passed, N failed"
+test: ## set up, then the tests of every feature; the last line is "N passed, N failed"
 	@scripts/install_deps.sh test
 	@$(PYTHON) scripts/run_tests.py --all
+
+.PHONY: test-long
+test-long: ## the same at full length, plus planted bugs, fuzzing, TSan and the image (hours)
+	@scripts/install_deps.sh test-long
+	@$(PYTHON) scripts/run_tests.py --long
 
 .PHONY: release
 release: ## set up with the build packages only, then build the programs and libquorate
@@ -34,7 +39,7 @@ release: ## set up with the build packages only, then build the programs and lib
 	@scripts/build.sh release quorate quorate-sim libquorate
 
 .PHONY: check
-check: ## before each commit: tidy on what changed, unit tests, short simulation (< 3 min)
+check: ## before each commit: tidy on what changed, unit tests, short simulation
 	@scripts/install_deps.sh test
 	@$(PYTHON) scripts/run_tests.py --quick
 
@@ -93,7 +98,7 @@ dialects: ## nodes that answer as older systems did, held against their contract
 .PHONY: chaos
 chaos: ## real processes under kill -9, power cuts and disk errors, at full length
 	@scripts/install_deps.sh test
-	@QUORATE_CHAOS=full $(PYTHON) scripts/run_tests.py --suite chaos
+	@$(PYTHON) scripts/run_tests.py --suite chaos --long
 
 .PHONY: bench
 bench: ## the report beside etcd, redis-server and the floor, into build/bench (ARGS=--help)
@@ -155,9 +160,15 @@ tsan: ## data races: the rooms with threads and a cluster under load, with TSan
 	@scripts/tsan.sh
 
 .PHONY: tidy
-tidy: ## house rules, formatting, clang-tidy, purity
+tidy: ## house rules, formatting, clang-tidy on the whole tree, script linters, purity
 	@scripts/install_deps.sh test
-	@$(PYTHON) scripts/run_tests.py --suite tidy
+	@$(PYTHON) scripts/run_tests.py --suite tidy --long
+
+.PHONY: lint-baseline
+lint-baseline: ## clang-tidy on what changed; if it is clean, later runs skip it
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) scripts/lint.py tidy --record
 
 .PHONY: format
 format: ## let clang-format rewrite what it would complain about

@@ -2,7 +2,7 @@
 # Runs parsers under libFuzzer with ASan and UBSan.
 #
 # usage: scripts/fuzz.sh TARGET SECONDS       TARGET as in tests/fuzz/TARGET_fuzz.c
-#        scripts/fuzz.sh --rotation SECONDS   the two targets whose turn it is today; TAP output
+#        scripts/fuzz.sh --all SECONDS        every target for that long; TAP output
 #
 # tests/fuzz/corpus/TARGET is read only; new inputs go to build/fuzz/corpus/TARGET, findings to
 # build/fuzz/findings. To keep new inputs: build/fuzz/fuzz/TARGET_fuzz -merge=1 (see the manual).
@@ -28,17 +28,13 @@ fuzz() { # TARGET SECONDS
         "${inputs[@]}"
 }
 
-rotation() { # SECONDS
-    local all day number failed=0 target
+fuzz_all() { # SECONDS
+    local all number failed=0 target
     mapfile -t all < <(targets)
-    day=$(($(date +%s) / 86400))
-    local chosen=("${all[day % ${#all[@]}]}")
-    [ ${#all[@]} -lt 2 ] || chosen+=("${all[(day + 1) % ${#all[@]}]}")
-    # All are built: one that does not compile must not wait for its turn to be noticed.
     scripts/build.sh fuzz "${all[@]/%/_fuzz}" || return 1
-    echo "1..${#chosen[@]}"
+    echo "1..${#all[@]}"
     number=0
-    for target in "${chosen[@]}"; do
+    for target in "${all[@]}"; do
         number=$((number + 1))
         if fuzz "$target" "$1" 2>&1; then
             echo "ok $number - fuzz: $target, $1 s"
@@ -50,8 +46,8 @@ rotation() { # SECONDS
     return $failed
 }
 
-if [ "${1:-}" = --rotation ] && [ $# -eq 2 ]; then
-    rotation "$2"
+if [ "${1:-}" = --all ] && [ $# -eq 2 ]; then
+    fuzz_all "$2"
 elif [ $# -eq 2 ] && [ -f "tests/fuzz/$1_fuzz.c" ]; then
     scripts/build.sh fuzz "$1_fuzz"
     fuzz "$1" "$2"

@@ -1,32 +1,39 @@
 #!/usr/bin/python3
 """Builds and runs the tests, counts cases, and ends with one line: N passed, N failed[, N skipped].
 
-usage: scripts/run_tests.py --all | --quick | --suite NAME ... [--only REGEX] [--list]
+usage: scripts/run_tests.py --quick | --all | --suite NAME ... [--long] [--only REGEX] [--list]
 
---quick   what `make check` runs: house rules, clang-tidy on changed files, unit tests, short
-          simulation
---all     everything: also end-to-end, chaos and fuzzing
---suite   one of: tidy unit sim e2e dialects chaos fuzz
+--quick   `make check`: lint of what changed, unit tests, a short simulation
+--all     `make test`: also end-to-end tests, dialects and short chaos; the same work for the same
+          commit
+--long    `make test-long` (or QUORATE_LONG=1): everything at full length, with a fresh seed; also
+          planted bugs, fuzzing, TSan and the container image
+--suite   one of: tidy unit sim e2e dialects chaos fuzz tsan
 
 What is a test:
 - an executable of build/debug/tests (cmocka; one case per TEST, under ASan and UBSan; also each
   fuzz target over its kept inputs),
 - a file *_test.{py,sh} below tests/e2e, tests/dialects or tests/chaos that prints TAP
-  ("ok N - name", "not ok N - name", "ok N - name # SKIP why"); a line "# time limit: 600 s" among
-  its first 20 changes its time limit; where it may, it has a network of its own and runs beside
-  another one, but for tests/chaos and for those with a line "# runs alone: why",
+  ("ok N - name", "not ok N - name", "ok N - name # SKIP why"); CONTRIBUTING.md lists the header
+  lines that say how to run it,
 - the steps written down in this file: house rules, their self-tests, simulator, fuzzers.
+
+Suites that only compute run at the lowest priority, in the time that the others spend waiting.
 
 A case that is missing after an abort, a time limit or an exit code without a reason has failed.
 Each test runs in its own session without stdin; whatever it leaves running is ended with it. Logs
 are in build/test-logs. QUORATE_TEST_DEADLINE (seconds since 1970): what has not begun then fails.
+QUORATE_TEST_SEED replays the random choices of an earlier run.
 """
 import argparse
 import concurrent.futures
+import contextlib
 import dataclasses
+import enum
 import functools
 import os
 import pathlib
+import random
 import re
 import select
 import shutil
@@ -40,11 +47,12 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build" / "test-logs"
 PYTHON = "/usr/bin/python3"
 JOBS = 2
-# QUORATE_FAULTS=full: `make storage-faults`.
-UNIT_LIMIT_S = 3600 if os.environ.get("QUORATE_FAULTS") == "full" else 300
 SCRIPT_LIMIT_S = 300
-# Against hangs, not slowness: a day of many changes has half of all files linted.
-LONG_LIMIT_S = 1800
+# Against hangs, not slowness: background suites get only the CPU time that is left over.
+BACKGROUND_LIMIT_S = 1200
+LONG_LIMIT_S = 7200
+# Unit tests below these folders use sockets or timers, so they must not be starved.
+REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
 
@@ -53,11 +61,20 @@ ENVIRONMENT = {
     "ASAN_OPTIONS": "handle_segv=2:handle_sigbus=2:handle_sigfpe=2:detect_stack_use_after_return=1"
                     ":strict_string_checks=1",
     "UBSAN_OPTIONS": "print_stacktrace=1",
-    # Which sample of the storage faults is today's; each test prints it.
-    "QUORATE_FAULTS_TURN": os.environ.get("QUORATE_FAULTS_TURN", str(int(time.time()) // 86400)),
+    "CCACHE_DEPEND": "1",  # A cache miss then costs no extra run of the preprocessor.
     "PYTHONUNBUFFERED": "1",
     "PYTHONDONTWRITEBYTECODE": "1",
 }
+# Randomised unit tests run their own default number of seeds unless a variable says otherwise.
+SHORT_ENVIRONMENT = {"RAFT_RUNS": "300", "LEADERLESS_RUNS": "100"}
+LONG_ENVIRONMENT = {"QUORATE_LONG": "1", "QUORATE_CHAOS": "full", "QUORATE_FAULTS": "full"}
+
+
+class Lane(enum.Enum):
+    FIRST = enum.auto()  # Before all others, one at a time; if one fails, the run ends.
+    BACKGROUND = enum.auto()  # Only computes: runs at the lowest priority.
+    FOREGROUND = enum.auto()  # Depends on real time, and mostly waits.
+    ALONE = enum.auto()  # Last, with nothing beside it: it compares speeds, or shares ports.
 
 
 @dataclasses.dataclass
@@ -74,10 +91,18 @@ class Suite:
     name: str
     command: list
     judge: object  # function (output, exit code or None, suite) -> list of Case
-    limit_s: float = SCRIPT_LIMIT_S
-    alone: bool = False  # Nothing else may run beside it: it needs ports, or measures time.
+    limit_s: float = BACKGROUND_LIMIT_S
+    lane: Lane = Lane.BACKGROUND
+    takes_s: float = 0  # A rough estimate: the longest suites of a lane start first.
+    needs: "Suite" = None  # A build that has to pass before; it is earlier in its lane.
     cases: list = dataclasses.field(default_factory=list)
     seconds: float = 0.0
+    cpu_seconds: float = 0.0
+    ended: threading.Event = dataclasses.field(default_factory=threading.Event)
+
+    @property
+    def has_failed(self):
+        return any(case.status == "failed" for case in self.cases)
 
     @property
     def log(self):
@@ -167,6 +192,17 @@ def judge_same_hash(output, code, suite):
                     f"hashes {hashes}, {reason_of(code)}")
 
 
+def lower_session_priority(pid):
+    """Linux shares the CPU between sessions first, where `nice` alone has no effect."""
+    for _ in range(10):
+        # Without root the kernel allows ten changes a second.
+        with contextlib.suppress(BlockingIOError):
+            with contextlib.suppress(FileNotFoundError, PermissionError, ProcessLookupError):
+                pathlib.Path(f"/proc/{pid}/autogroup").write_text("19")
+            return
+        time.sleep(0.05)
+
+
 class Runner:
     def __init__(self, deadline):
         self.deadline = deadline
@@ -175,11 +211,21 @@ class Runner:
         self.stopped = False
 
     def run(self, suite):
+        try:
+            self.run_and_judge(suite)
+        finally:
+            suite.ended.set()
+
+    def run_and_judge(self, suite):
+        if suite.needs is not None:
+            suite.needs.ended.wait()
         limit_s = suite.limit_s
         if self.deadline is not None:
             limit_s = min(limit_s, self.deadline - time.time())
         if limit_s <= 0 or self.stopped:
             suite.cases = one_case(suite, False, "not run: out of time")
+        elif suite.needs is not None and suite.needs.has_failed:
+            suite.cases = one_case(suite, False, f"not run: build {suite.needs.name} failed")
         else:
             began = time.monotonic()
             code = self.run_command(suite, limit_s)
@@ -191,11 +237,15 @@ class Runner:
 
     def run_command(self, suite, limit_s):
         """Returns the exit code, negative for a signal, None when the time limit struck."""
+        is_background = suite.lane is Lane.BACKGROUND
+        command = ["nice", "-n", 19, *suite.command] if is_background else suite.command
         with open(suite.log, "wb") as log:
             process = subprocess.Popen(
-                [str(word) for word in suite.command], cwd=ROOT, env={**os.environ, **ENVIRONMENT},
+                [str(word) for word in command], cwd=ROOT, env={**os.environ, **ENVIRONMENT},
                 stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
                 start_new_session=True)
+            if is_background:
+                lower_session_priority(process.pid)
             with self.lock:
                 self.running.add(process.pid)
             ended = self.wait(process, limit_s)
@@ -206,8 +256,10 @@ class Runner:
             os.killpg(process.pid, signal.SIGKILL)
             with self.lock:
                 self.running.discard(process.pid)
-            code = process.wait()
-            return code if ended else None
+            _, status, usage = os.wait4(process.pid, 0)
+            process.returncode = os.waitstatus_to_exitcode(status)
+            suite.cpu_seconds = usage.ru_utime + usage.ru_stime
+            return process.returncode if ended else None
 
     @staticmethod
     def wait(process, seconds):
@@ -232,13 +284,14 @@ class Runner:
         word = "FAIL" if failed else "ok  "
         note = f", {len(skipped)} skipped" if skipped else ""
         print(f"{word} {suite.group}: {suite.name} "
-              f"({len(suite.cases)} cases{note}, {suite.seconds:.1f} s)", flush=True)
+              f"({len(suite.cases)} cases{note}, {suite.seconds:.1f} s, "
+              f"{suite.cpu_seconds:.1f} s CPU)", flush=True)
         for case in skipped:
             print(f"     skipped: {case.name}: {case.why}")
         if failed:
             for case in failed:
                 print(f"     failed: {case.name}{': ' + case.why if case.why else ''}")
-            lines = suite.log.read_text(errors="replace").split("\n") if suite.log.exists() else []
+            lines = suite.log.read_text(errors="replace").split("\n") if suite.seconds else []
             if len(lines) > LOG_LINES_SHOWN:
                 print(f"     | ... the end of {suite.log.relative_to(ROOT)}:")
             for line in lines[-LOG_LINES_SHOWN:]:
@@ -246,96 +299,93 @@ class Runner:
         sys.stdout.flush()
 
 
-def is_there(path):
-    return (ROOT / path).exists()
+def build(preset, *targets, lane=Lane.BACKGROUND):
+    return Suite("build", preset, ["scripts/build.sh", preset, *targets], judge_exit(),
+                 LONG_LIMIT_S, lane, takes_s=1000)
 
 
-def build_suites(groups):
-    """What has to be compiled, in order. A program whose sources are not there yet is left out."""
-    programs = [name for name, source in (("quorate", "src/server/main.c"),
-                                          ("quorate-sim", "sim/main.c")) if is_there(source)]
-    # clang-tidy and purity want the objects and the compilation database of every room.
-    release = ["all"] if groups == {"tidy"} else [*programs, "libquorate", "tools"]
-    if groups - {"unit", "fuzz"}:
-        yield Suite("build", "release", ["scripts/build.sh", "release", *release], judge_exit(),
-                    LONG_LIMIT_S)
-    if "unit" in groups:
-        yield Suite("build", "debug", ["scripts/build.sh", "debug", "unit_tests"], judge_exit(),
-                    LONG_LIMIT_S)
+def setup_suites(groups, is_long):
+    """What the suites of these groups need before any of them starts."""
+    if groups - {"unit", "fuzz", "tsan"}:
+        yield build("release", "quorate", "quorate-sim", "libquorate", "tools", lane=Lane.FIRST)
+    if "e2e" in groups and is_long:
+        yield build("plants", "quorate-sim", lane=Lane.FIRST)
+    if "e2e" in groups:
+        # The tests themselves are in networks that lead nowhere.
+        yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],
+                    judge_exit(), lane=Lane.FIRST)
 
 
-def tidy_suites(everything, rotates):
-    rooms = [f"q_{room}" for room in ("base", "core", "wire")]
+def tidy_suites(is_quick, is_long):
     yield Suite("tidy", "house rules", ["scripts/tidy.py"], judge_exit())
     yield Suite("tidy", "clang-format", ["scripts/lint.py", "format"], judge_exit())
     yield Suite("tidy", "clang-tidy",
-                ["scripts/lint.py", "tidy", *(["--changed"] if rotates else [])], judge_exit(),
-                LONG_LIMIT_S)
+                ["scripts/lint.py", "tidy", *([] if is_long else ["--changed"])], judge_exit(),
+                LONG_LIMIT_S, takes_s=200)
     yield Suite("tidy", "flake8, mypy, shellcheck", ["scripts/lint_scripts.py"], judge_exit())
-    yield Suite("tidy", "purity of core, wire and base",
-                ["bash", "-c", f"scripts/build.sh release {' '.join(rooms)} && scripts/purity.sh"],
-                judge_exit())
-    if everything:
-        for name in ("tidy.py", "lint.py", "purity.sh", "determinism.sh",
-                     "run_tests_self_test.py"):
+    yield Suite("tidy", "purity of core, wire and base", ["scripts/purity.sh"], judge_exit())
+    if not is_quick:
+        for name in ("tidy.py", "lint.py", "lint_scripts.py", "purity.sh", "determinism.sh"):
             yield Suite("tidy", f"planted violations, {name}", [f"scripts/{name}", "--self-test"],
                         judge_tap)
+        yield Suite("tidy", "planted violations, run_tests_self_test.py",
+                    ["scripts/run_tests_self_test.py"], judge_tap, lane=Lane.FOREGROUND)
 
 
-def unit_suites():
-    for path in sorted((ROOT / "build" / "debug" / "tests").glob("test_*")):
-        if os.access(path, os.X_OK) and source_exists(path.name):
-            yield Suite("unit", path.name.removeprefix("test_"), [path], judge_tap, UNIT_LIMIT_S)
+def unit_suites(debug):
+    """One for each executable that CMakeLists.txt makes of a test or a fuzz target."""
+    tests = ROOT / "tests"
+    sources = [path for place in ("unit", "wire", "scenario")
+               for path in (tests / place).rglob("*_test.c")] + [*tests.glob("fuzz/*_fuzz.c")]
+    is_full = ENVIRONMENT.get("QUORATE_FAULTS", os.environ.get("QUORATE_FAULTS")) == "full"
+    for source in sorted(sources):
+        name = re.sub(r"[/.]", "_", re.sub(r"_(test|fuzz)\.c$", "", str(source.relative_to(tests))))
+        is_real_time = name.startswith(REAL_TIME_UNITS)
+        limit_s = SCRIPT_LIMIT_S if is_real_time else BACKGROUND_LIMIT_S
+        yield Suite("unit", name, [f"build/debug/tests/test_{name}"], judge_tap,
+                    LONG_LIMIT_S if is_full else limit_s,
+                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=debug)
 
 
-def source_exists(executable):
-    """An executable whose source was deleted or renamed may still lie about."""
-    names = {"test_" + re.sub(r"[/.]", "_", source.relative_to(ROOT / "tests").as_posix())
-             for source in (ROOT / "tests").rglob("*.c")}
-    return bool({executable + "_test_c", executable + "_fuzz_c"} & names)
-
-
-def sim_suites(everything):
-    if not is_there("sim/main.c"):
-        return
+def sim_suites(is_quick, is_long, debug):
     sim = "build/release/quorate-sim"
-    seeds = 1000 if everything else 100
+    seeds = 1000 if is_long else 100
     # A hundred seeds do not get everywhere; a thousand must.
-    required = ["--require-marks"] if everything else []
+    required = ["--require-marks"] if is_long else []
     yield Suite("sim", f"{seeds} seeds", [sim, "--seeds", seeds, "--jobs", JOBS, *required],
-                judge_sim(0), LONG_LIMIT_S, alone=True)
+                judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
     yield Suite("sim", "marks that one seed does not reach are named",
                 [sim, "--seeds", 1, "--require-marks"], judge_unreached)
     yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
-                judge_sim(0), 600)
+                judge_sim(0), takes_s=60)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
-                [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0))
+                [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
+                takes_s=30)
     yield Suite("sim", f"{CRASH_STATES_WANTED} crash states of a node, and more",
-                [sim, "--crash-states", "--jobs", JOBS, "--limit",
-                 3000 if everything else 700],
-                judge_crash_states)
+                [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 700],
+                judge_crash_states, takes_s=30)
     yield Suite("sim", "a dropped acknowledged write is noticed", [sim, "--plant-selftest"],
                 judge_sim(1))
     yield Suite("sim", "what a run is made of cannot see the machine", ["scripts/determinism.sh"],
                 judge_exit())
-    # One seed in a hundred, and how many workers there are must not matter either.
-    same = f"{sim} --start 400 --seeds {max(1, seeds // 100)} --jobs"
+    # How many workers there are must not matter either.
+    same = f"{sim} --start 400 --seeds {10 if is_long else 3} --jobs"
     yield Suite("sim", "the same seeds twice give the same hash",
                 ["bash", "-c", f"{same} 1 | tail -n 1; {same} 2 | tail -n 1"], judge_same_hash)
-    if everything:
-        yield Suite("sim", "what must not matter leaves the hashes alone",
-                    ["scripts/sim_determinism.py", "--seeds", seeds // 100], judge_tap, 600,
-                    alone=True)
-        yield Suite("sim", "30 seeds under ASan and UBSan",
-                    ["bash", "-c", "scripts/build.sh debug quorate-sim >/dev/null && "
-                     f"build/debug/quorate-sim --start 2000 --seeds 30 --jobs {JOBS}"],
-                    judge_sim(0), 600, alone=True)
-        yield Suite("sim", "planted bugs, a third",
-                    ["scripts/sim_plants.py", "--tap", "--rotate", "--seeds", 1000, "--jobs", JOBS],
-                    judge_tap, LONG_LIMIT_S, alone=True)
-        yield Suite("sim", "planted bugs that crash states must show, a third",
-                    ["scripts/sim_plants.py", "--tap", "--crash", "--rotate", "--jobs", JOBS],
-                    judge_tap, 600, alone=True)
+    if not is_quick:
+        count = 30 if is_long else 5
+        yield Suite("sim", f"{count} seeds under ASan and UBSan",
+                    ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
+                    judge_sim(0), needs=debug)
+    if is_long:
+        # One at a time, because they all build in build/plants.
+        for name, command in (
+                ("what must not matter leaves the hashes alone",
+                 ["scripts/sim_determinism.py", "--seeds", 10]),
+                ("planted bugs", ["scripts/sim_plants.py", "--tap", "--seeds", 1000]),
+                ("planted bugs that crash states must show",
+                 ["scripts/sim_plants.py", "--tap", "--crash"])):
+            yield Suite("sim", name, command, judge_tap, LONG_LIMIT_S, Lane.ALONE)
 
 
 @functools.cache
@@ -351,53 +401,86 @@ def in_own_network(command):
     return ["unshare", "--net", "sh", "-c", up, "sh", *command]
 
 
-def script_suites(group):
-    for path in sorted((ROOT / "tests" / group).rglob("*_test.*")):
-        if path.suffix not in (".py", ".sh"):
-            continue
-        head = "\n".join(path.read_text(errors="replace").split("\n")[:20])
-        limit = re.search(r"time limit: (\d+) s", head)
-        command = [PYTHON if path.suffix == ".py" else "bash", path]
-        # Chaos measures what faults cost, and fills the machine.
-        alone = group == "chaos" or "# runs alone: " in head or not has_own_networks()
-        yield Suite(group, path.relative_to(ROOT / "tests" / group).as_posix(),
-                    command if alone else in_own_network(command), judge_tap,
-                    int(limit.group(1)) if limit else SCRIPT_LIMIT_S, alone=alone)
+def script_suite(group, path, is_long):
+    """None for a script that is left to the long run."""
+    head = "\n".join(path.read_text(errors="replace").split("\n")[:20])
+    if "# long only: " in head and not is_long:
+        return None
+    limit = re.search(r"time limit: (\d+) s", head)
+    takes = re.search(r"# takes: (\d+) s", head)
+    command = [PYTHON if path.suffix == ".py" else "bash", path]
+    # At full length, chaos fills the machine.
+    alone = "# runs alone: " in head or group == "chaos" and is_long or not has_own_networks()
+    limit_s = int(limit.group(1)) if limit else SCRIPT_LIMIT_S
+    return Suite(group, path.relative_to(ROOT / "tests" / group).as_posix(),
+                 ["scripts/count_orphans.py", *(command if alone else in_own_network(command))],
+                 judge_tap, 3 * limit_s if is_long else limit_s,
+                 Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10)
 
 
-def fuzz_suites():
-    if list((ROOT / "tests" / "fuzz").glob("*_fuzz.c")):
-        yield Suite("fuzz", "two targets, 20 s each", ["scripts/fuzz.sh", "--rotation", "20"],
-                    judge_tap, 600, alone=True)
+def script_suites(group, is_long):
+    paths = [path for path in sorted((ROOT / "tests" / group).rglob("*_test.*"))
+             if path.suffix in (".py", ".sh")]
+    return filter(None, (script_suite(group, path, is_long) for path in paths))
 
 
-def suites_of(groups, everything):
-    """Cheap ones first. Called after the build, because unit tests are found in build/."""
+def suites_of(groups, options):
+    """The chosen suites, behind the builds that they need."""
+    debug = build("debug")
     makers = {
-        "tidy": lambda: tidy_suites(everything, rotates=everything and "unit" in groups),
-        "unit": unit_suites,
-        "sim": lambda: sim_suites(everything),
-        "e2e": lambda: script_suites("e2e"),
-        "dialects": lambda: script_suites("dialects"),
-        "chaos": lambda: script_suites("chaos"),
-        "fuzz": fuzz_suites,
+        "tidy": lambda: tidy_suites(options.quick, options.long),
+        "unit": lambda: unit_suites(debug),
+        "sim": lambda: sim_suites(options.quick, options.long, debug),
+        "e2e": lambda: script_suites("e2e", options.long),
+        "dialects": lambda: script_suites("dialects", options.long),
+        "chaos": lambda: script_suites("chaos", options.long),
+        "fuzz": lambda: [Suite("fuzz", "every target, 20 s each", ["scripts/fuzz.sh", "--all", 20],
+                               judge_tap, LONG_LIMIT_S, Lane.ALONE)],
+        "tsan": lambda: [Suite("tsan", "data races", ["scripts/tsan.sh"], judge_exit(),
+                               LONG_LIMIT_S, Lane.ALONE)],
     }
-    return [suite for group, maker in makers.items() if group in groups for suite in maker()]
+    suites = [suite for group, maker in makers.items() if group in groups for suite in maker()
+              if re.search(options.only, f"{suite.group}: {suite.name}")]
+    targets = [pathlib.Path(suite.command[0]).name for suite in suites if suite.needs is debug]
+    debug.command += targets
+    return [*setup_suites({suite.group for suite in suites}, options.long),
+            *([debug] if targets else []), *suites]
 
 
 def run_all(runner, suites):
-    with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
-        list(pool.map(runner.run, [suite for suite in suites if not suite.alone]))
-    for suite in suites:
-        if suite.alone:
-            runner.run(suite)
+    lanes = {lane: [suite for suite in suites if suite.lane is lane] for lane in Lane}
+    for suite in lanes[Lane.FIRST]:
+        runner.run(suite)
+        if suite.has_failed:
+            return
+    with (concurrent.futures.ThreadPoolExecutor(JOBS) as background,
+          concurrent.futures.ThreadPoolExecutor(JOBS) as foreground):
+        pools = {Lane.BACKGROUND: background, Lane.FOREGROUND: foreground}
+        try:
+            for job in [pool.submit(runner.run, suite) for lane, pool in pools.items()
+                        for suite in sorted(lanes[lane], key=lambda suite: -suite.takes_s)]:
+                job.result()
+        except KeyboardInterrupt:
+            runner.stop()  # Here, because leaving the pools waits for their suites.
+            raise
+    for suite in lanes[Lane.ALONE]:
+        runner.run(suite)
 
 
-def summary(suites):
-    print("\nseconds  cases  suite")
+def summary(suites, seconds):
+    print("\nseconds      CPU  cases  suite")
     for suite in sorted(suites, key=lambda suite: -suite.seconds):
         if suite.seconds >= 1:
-            print(f"{suite.seconds:7.1f}  {len(suite.cases):5}  {suite.group}: {suite.name}")
+            print(f"{suite.seconds:7.1f}  {suite.cpu_seconds:7.1f}  {len(suite.cases):5}  "
+                  f"{suite.group}: {suite.name}")
+    print("\nseconds      CPU  cases  group (suites overlap, so seconds do not add up)")
+    for group in dict.fromkeys(suite.group for suite in suites):
+        own = [suite for suite in suites if suite.group == group]
+        print(f"{sum(suite.seconds for suite in own):7.1f}  "
+              f"{sum(suite.cpu_seconds for suite in own):7.1f}  "
+              f"{sum(len(suite.cases) for suite in own):5}  {group}")
+    print(f"{seconds:7.1f}  {sum(suite.cpu_seconds for suite in suites):7.1f}  "
+          f"{sum(len(suite.cases) for suite in suites):5}  the whole run")
     # Once more and last, where it is seen when only the end of the output is.
     for suite in suites:
         for case in suite.cases:
@@ -417,8 +500,10 @@ def parse(arguments):
     parser = argparse.ArgumentParser(add_help=True, usage=__doc__)
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--suite", action="append", default=[],
-                        choices=["tidy", "unit", "sim", "e2e", "dialects", "chaos", "fuzz"])
+    parser.add_argument("--long", action="store_true",
+                        default=os.environ.get("QUORATE_LONG") == "1")
+    short = ["tidy", "unit", "sim", "e2e", "dialects", "chaos"]
+    parser.add_argument("--suite", action="append", default=[], choices=[*short, "fuzz", "tsan"])
     parser.add_argument("--only", default="")
     parser.add_argument("--list", action="store_true")
     options = parser.parse_args(arguments)
@@ -426,37 +511,43 @@ def parse(arguments):
         groups = set(options.suite)
     elif options.quick:
         groups = {"tidy", "unit", "sim"}
+    elif options.long:
+        groups = {*short, "fuzz", "tsan"}
     elif options.all:
-        groups = {"tidy", "unit", "sim", "e2e", "dialects", "chaos", "fuzz"}
+        groups = set(short)
     else:
-        parser.error("one of --all, --quick, --suite")
+        parser.error("one of --quick, --all, --long, --suite")
     return options, groups
+
+
+def choose_environment(is_long):
+    """How much the tests do, and the seed of their random choices. The caller's variables win."""
+    seed = os.environ.get("QUORATE_TEST_SEED", str(random.randrange(1 << 31) if is_long else 0))
+    chosen = {"QUORATE_TEST_SEED": seed, "QUORATE_FAULTS_TURN": seed, "PYTHONHASHSEED": seed,
+              **(LONG_ENVIRONMENT if is_long else SHORT_ENVIRONMENT)}
+    ENVIRONMENT.update({name: os.environ.get(name, value) for name, value in chosen.items()})
 
 
 def main(arguments):
     options, groups = parse(arguments)
+    choose_environment(options.long)
+    suites = suites_of(groups, options)
+    if options.list:
+        for suite in suites:
+            print(f"{suite.group}: {suite.name} ({suite.lane.name.lower()})")
+        return 0
     LOGS.mkdir(parents=True, exist_ok=True)
     deadline = os.environ.get("QUORATE_TEST_DEADLINE")
     runner = Runner(float(deadline) if deadline else None)
-    if options.list:
-        for suite in suites_of(groups, not options.quick):
-            print(f"{suite.group}: {suite.name}")
-        return 0
-    done = []
+    print(f"QUORATE_TEST_SEED={ENVIRONMENT['QUORATE_TEST_SEED']}", flush=True)
+    began = time.monotonic()
     try:
-        for suite in build_suites(groups):
-            done.append(suite)
-            runner.run(suite)
-        if all(case.status == "passed" for suite in done for case in suite.cases):
-            suites = [suite for suite in suites_of(groups, not options.quick)
-                      if re.search(options.only, f"{suite.group}: {suite.name}")]
-            done += suites
-            run_all(runner, suites)
+        run_all(runner, suites)
     except KeyboardInterrupt:
         runner.stop()
         print("interrupted")
-        done.append(Suite("run", "interrupted", [], None, cases=[Case("interrupted", "failed")]))
-    return summary(done)
+        suites.append(Suite("run", "interrupted", [], None, cases=[Case("interrupted", "failed")]))
+    return summary(suites, time.monotonic() - began)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ import tempfile
 import time
 
 import run_tests
-from run_tests import (Runner, Suite, judge_exit, judge_same_hash, judge_sim, judge_tap,
+from run_tests import (Lane, Runner, Suite, judge_exit, judge_same_hash, judge_sim, judge_tap,
                        judge_unreached)
 
 SIM_LINE = "seeds=2 hours=0.1 ops=9 faults=3 violations=%d undecided=%d hash=ab"
@@ -18,7 +18,8 @@ def counts(script, judge=judge_tap, limit_s=20.0, deadline=None):
     """Runs a shell script as a suite and returns (passed, failed, skipped)."""
     runner = Runner(deadline)
     runner.show = lambda suite: None
-    suite = Suite("self", f"test-{os.getpid()}", ["bash", "-c", script], judge, limit_s)
+    suite = Suite("self", f"test-{os.getpid()}", ["scripts/count_orphans.py", "bash", "-c", script],
+                  judge, limit_s, Lane.FOREGROUND)
     runner.run(suite)
     return tuple(sum(case.status == status for case in suite.cases)
                  for status in ("passed", "failed", "skipped"))
@@ -45,7 +46,51 @@ def leftovers_are_ended(script, limit_s):
     return "still running"
 
 
+def shell_suite(name, script, **how):
+    return Suite("self", name, ["bash", "-c", script], judge_exit(), **how)
+
+
+def outcomes(*suites):
+    """Runs them as a whole run would: the status of each, "" for one that was left out."""
+    runner = Runner(None)
+    runner.show = lambda suite: None
+    run_tests.run_all(runner, suites)
+    return [suite.cases[0].status if suite.cases else "" for suite in suites]
+
+
+def after_build(script):
+    marker = run_tests.LOGS / "built"
+    marker.unlink(missing_ok=True)
+    build = shell_suite("build", f"sleep 0.2; touch {marker}; {script}")
+    return outcomes(build, shell_suite("user", f"test -e {marker}", needs=build,
+                                       lane=Lane.FOREGROUND))
+
+
+def cpu_of_orphan_counts():
+    """The orphan computes for 0.3 s; `cat` ends when it does."""
+    burn = f"{sys.executable} -c 'import time\nwhile time.process_time() < 0.3: pass'"
+    suite = Suite("self", "orphan", ["scripts/count_orphans.py", "bash", "-c", f"({burn} &) | cat"],
+                  judge_exit(), lane=Lane.FOREGROUND)
+    outcomes(suite)
+    return suite.cpu_seconds >= 0.3
+
+
+def is_listed(is_long):
+    path = run_tests.ROOT / "tests" / "dialects" / "image_test.py"
+    return run_tests.script_suite("dialects", path, is_long) is not None
+
+
 CASES = [
+    ("a suite waits for the build that it needs", lambda: after_build("true"), ["passed"] * 2),
+    ("a suite whose build failed has failed", lambda: after_build("false"), ["failed"] * 2),
+    ("nothing runs after a failed set-up",
+     lambda: outcomes(shell_suite("a", "false", lane=Lane.FIRST), shell_suite("b", "true")),
+     ["failed", ""]),
+    ("background suites run at the lowest priority",
+     lambda: outcomes(shell_suite("a", "test $(nice) = 19")), ["passed"]),
+    ("the CPU time of an orphan counts", cpu_of_orphan_counts, True),
+    ("a long-only script is in the long run alone",
+     lambda: (is_listed(False), is_listed(True)), (False, True)),
     ("cases of a clean run are counted",
      lambda: counts("echo 1..2; echo ok 1 - a; echo ok 2 - b"), (2, 0, 0)),
     ("a failed case is counted",

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """Builds the planted bugs and runs each until what ought to catch it does.
 
-usage: scripts/sim_plants.py [--seeds 2000] [--jobs 2] [--no-build] [--tap] [--crash] [--rotate]
-                             [NAME...]
+usage: scripts/sim_plants.py [--seeds 2000] [--jobs 2] [--no-build] [--tap] [--crash] [NAME...]
 
 src/base/plant.h says what catches a plant: the simulator, running the same seeds twice and
 comparing their hashes, or a test program. Prints a table: plant, seeds needed (or how else),
@@ -11,12 +10,10 @@ and half of those of the simulator within MEDIAN_MAX seeds; else 1. docs/interna
 holds the table of record.
 
 --tap prints a test case for each plant instead, and one for the median. --crash asks instead which
-of the plants that a crash can show (CRASH) the enumeration of crash states catches. --rotate takes
-a third of them, other ones each day.
+of the plants that a crash can show (CRASH) the enumeration of crash states catches.
 """
 import argparse
 import concurrent.futures
-import datetime
 import os
 import pathlib
 import re
@@ -194,7 +191,6 @@ def main():
     parser.add_argument("--no-build", action="store_true")
     parser.add_argument("--tap", action="store_true")
     parser.add_argument("--crash", action="store_true")
-    parser.add_argument("--rotate", action="store_true")
     parser.add_argument("names", nargs="*")
     arguments = parser.parse_args()
     chosen = [plant for plant in plants() if not arguments.names or plant.name in arguments.names]
@@ -203,8 +199,6 @@ def main():
         chosen = [plant for plant in chosen if arguments.names or plant.name in CRASH]
         for plant in chosen:
             plant.tool = "crash"
-    if arguments.rotate:
-        chosen = chosen[datetime.date.today().toordinal() % 3::3]
     unknown = set(arguments.names) - {plant.name for plant in chosen}
     if unknown:
         parser.error("no such plant: " + " ".join(sorted(unknown)))

@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 45 s
 """Two dialects whose nodes have networks of their own, as the older systems' containers had: a node
 is taken off the network, with its address, and put back; or it is killed. All the while clients
 ask the others, and no answer may take longer than their limit."""

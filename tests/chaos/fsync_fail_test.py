@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 30 s
 """Disks that fail: a node that cannot keep its promise stops, and the others go on without it."""
 # time limit: 300 s
 import contextlib

@@ -11,7 +11,7 @@ import time
 
 from chaos import (Error, Process, Resp, case, enter_own_network, equal, expect, ip, main, note,
                    wait_until)
-from harness import QUORATE, new_directory, run
+from harness import QUORATE, SEED, new_directory, run
 
 NODES = range(1, 6)
 PAIRS = list(itertools.combinations(NODES, 2))
@@ -167,8 +167,8 @@ def partitions():
                20, "all nodes know the keyspace")
     shapes = patterns()
     equal(len(shapes), 34)
-    first = int(time.time() / 86400) * 3
-    chosen = shapes if FULL else [shapes[(first + i) % len(shapes)] for i in range(3)]
+    # Few links, some, and many.
+    chosen = shapes if FULL else [shapes[(SEED + at) % len(shapes)] for at in (4, 15, 26)]
     seen = [cut_for_a_while(cluster, links, number) for number, links in enumerate(chosen)]
     gap_s, equal_s, missing = (max(each[i] for each in seen) for i in range(3))
     note(f"{len(seen)} patterns of {LASTS_S} s: longest time without an answer {gap_s:.2f} s, "

@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 30 s
 """A leader that sleeps through its own replacement must not answer from its old state."""
 # time limit: 300 s
 import signal

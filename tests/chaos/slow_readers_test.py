@@ -7,6 +7,7 @@ own work included. Compared are medians of ratios. SLOW_READERS=10000 (`make ben
 the full crowd, against the memory that a server allows by default.
 """
 # time limit: 1200 s
+# runs alone: it compares the speed of two servers
 import os
 import re
 import statistics

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 # time limit: 900 s
+# long only: it builds a Debian base image and the program in it
 # runs alone: it fetches the packages of the image
 """The image of containers: built from packaging/Dockerfile, run as packaging/compose*.yaml say.
 

@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 60 s
 """The dialect partitioned against real nodes, from its contract (docs/reference/dialects.md).
 
 Nodes have addresses of their own, 127.0.0.2 and up, and are started by their environment. Every

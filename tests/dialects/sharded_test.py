@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 40 s
 """The dialect sharded against real nodes, from its contract (docs/reference/dialects.md).
 
 Six nodes in two shards, each on an address of its own, as the older system's containers were; more

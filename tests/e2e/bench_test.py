@@ -126,7 +126,8 @@ def mistakes():
     refused(1, ["--value-size", "16M", "--clients", 65], 2, "in flight")
 
 
-@case("etcd gets values larger than the window of HTTP/2, and a key that it lacks is told")
+@case("etcd gets values larger than the window of HTTP/2, and a key that it lacks is told",
+      long_only=True)
 def etcd():
     need("etcd")
     with systems.Etcd(1, 20, 100000) as node:

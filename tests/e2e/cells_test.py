@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 40 s
 """Several cells in a process: shards and clients are spread, and a process fails as one node."""
 import collections
 import contextlib

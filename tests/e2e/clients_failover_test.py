@@ -6,7 +6,6 @@ cluster, with RESP2 and RESP3 where it knows both, all of them at a time. What t
 what that means, is in docs/reference/clients.md; this suite holds the table there against itself.
 """
 # time limit: 600 s
-# runs alone: packages may have to be fetched, and a dozen of programs run at a time
 import re
 import signal
 import time

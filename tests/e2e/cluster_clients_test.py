@@ -6,7 +6,6 @@ answers MOVED to everybody; there are eight shards. At the end nodes 4 and 5 joi
 is in docs/reference/clients.md.
 """
 # time limit: 600 s
-# runs alone: packages may have to be fetched, and it compares how requests are shared
 import contextlib
 import json
 import logging

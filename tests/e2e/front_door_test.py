@@ -8,11 +8,12 @@ import re
 import signal
 import time
 
-from harness import (QUORATE, Dev, Resp, answers_ping, case, contains, encode, equal, expect,
+from harness import (LONG, QUORATE, Dev, Resp, answers_ping, case, contains, encode, equal, expect,
                      fastest, http_get, leader_of, main, need, note, run, settled, wait_until)
 
 
 dev = Dev(3)
+REQUESTS = 100000 if LONG else 10000
 
 
 def cli(node, *words):
@@ -46,12 +47,12 @@ def writes_everywhere():
     equal(cli(2, "lrange", "list", "0", "-1"), "from 1\nfrom 2\nfrom 3")
 
 
-@case("redis-benchmark -t set,get -n 100000 -q ends well at a leader and at a follower")
+@case(f"redis-benchmark -t set,get -n {REQUESTS} -q ends well at a leader and at a follower")
 def benchmark():
     leader = leader_of(dev.status(1))
     for node in (leader, leader % 3 + 1):
         code, out, err = run([need("redis-benchmark"), "-p", dev.resp(node), "-t", "set,get",
-                              "-n", "100000", "-q"], limit_s=120)
+                              "-n", REQUESTS, "-q"], limit_s=120)
         out = out.replace("\r", "\n")
         equal(code, 0, f"redis-benchmark: {out[-500:]} {err[-500:]}")
         for command in ("SET", "GET"):

@@ -2,7 +2,8 @@
 
 A suite is a file <name>_test.py whose functions are decorated with @case("a sentence") and which
 ends with `harness.main()`. Cases run in the order of the file. A case fails by any exception, is
-skipped by `raise Skip("why")`.
+skipped by `raise Skip("why")`. With `long_only=True` it runs under QUORATE_LONG=1, or when it is
+named on the command line. `random` starts from SEED ($QUORATE_TEST_SEED) in every case.
 
 The program under test is build/release/quorate or $QUORATE_BIN. Every process started here dies
 with the test (PR_SET_PDEATHSIG, and a group kill at the end); nothing else is ever killed.
@@ -27,6 +28,10 @@ import traceback
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 QUORATE = os.path.abspath(os.environ.get("QUORATE_BIN", ROOT / "build" / "release" / "quorate"))
 
+LONG = os.environ.get("QUORATE_LONG") == "1"
+SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))
+random.seed(SEED)
+
 READY_LIMIT_S = 30
 STOP_LIMIT_S = 15
 IO_LIMIT_S = 10
@@ -46,9 +51,10 @@ class Skip(Exception):
 # --- TAP ----------------------------------------------------------------------------------------
 
 
-def case(sentence):
+def case(sentence, long_only=False):
     def register(function):
-        _cases.append((sentence, function))
+        if LONG or not long_only or any(word in sentence for word in sys.argv[1:]):
+            _cases.append((sentence, function))
         return function
     return register
 
@@ -68,6 +74,7 @@ def main():
     print(f"1..{len(chosen)}", flush=True)
     for number, (sentence, function) in enumerate(chosen, 1):
         began = time.monotonic()
+        random.seed(f"{SEED} {sentence}")
         try:
             function()
             _expect_no_crash()
@@ -268,7 +275,8 @@ def is_free(port, host="127.0.0.1"):
 def free_base_port(nodes=3):
     """A port P such that P + 10 i + {0, 1, 2} are free: below the ephemeral range."""
     for _ in range(200):
-        base = random.randrange(12000, 30000, 10)
+        # Not from the seed: tests that run at the same time would pick the same ports.
+        base = random.SystemRandom().randrange(12000, 30000, 10)
         if all(is_free(base + 10 * node + k) for node in range(nodes) for k in range(3)):
             return base
     raise AssertionError("no free ports")

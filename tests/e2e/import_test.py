@@ -297,7 +297,7 @@ def sick_target():
         expect(question in node.asked and b"SET" not in node.asked, str(node.asked))
 
 
-@case("what a real etcd prints is understood")
+@case("what a real etcd prints is understood", long_only=True)
 def real_etcd():
     need("etcdctl")
     port = free_base_port()

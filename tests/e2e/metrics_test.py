@@ -123,11 +123,17 @@ def applying():
         expect(count >= 10 and seconds > 0, f"{path}: {count} batches in {seconds} s")
 
 
+def samples_of_cluster():
+    """Of all nodes, as Prometheus sees them: only a node that leads a shard reports lag."""
+    samples = [sample for node in dev.all_nodes() for sample in page(node)[0]]
+    return samples if any(name == "quorate_peer_lag_entries" for name, _ in samples) else None
+
+
 @case("alarms and dashboard use metrics and labels that there are, and no others")
 def used():
     make_leaderless()
     labels = {}
-    for name, text in page(1)[0]:
+    for name, text in wait_until(samples_of_cluster, 20, "a leader reports its followers' lag"):
         labels.setdefault(name, set()).update(re.findall(r"(\w+)=", text or ""))
     expressions = alarms() + panels()
     expect(len(expressions) > 40, "all of them were found")
@@ -153,7 +159,7 @@ def is_up(port):
     return False
 
 
-@case("Prometheus takes all of that, and finds data for every panel")
+@case("Prometheus takes all of that, and finds data for every panel", long_only=True)
 def prometheus():
     need("prometheus")
     make_leaderless()

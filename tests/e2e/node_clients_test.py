@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """ioredis and node-redis unchanged. Installs them into build/node when they are not there."""
 # time limit: 300 s
-# runs alone: the packages may have to be fetched
 import node_packages
 from harness import Dev, case, equal, expect, main, note, run
 

@@ -35,7 +35,15 @@ def install():
                               "--ignore-scripts", "--no-package-lock", "--fetch-retries", "1"],
                              limit_s=120)
         if code != 0:
-            offline = re.search(r"EAI_AGAIN|ENOTFOUND|ECONNREFUSED|ETIMEDOUT|network|E40[34]", err)
+            offline = re.search(
+                r"EAI_AGAIN|ENOTFOUND|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|network|E40[34]", err)
             expect(offline, f"npm install: {err[-1000:]}")
             raise Skip(f"npm cannot reach its registry ({offline.group(0)})")
     note(", ".join(f"{name} {installed_version(name)}" for name in wanted))
+
+
+if __name__ == "__main__":
+    try:
+        install()
+    except Skip as why:
+        note(why)  # The tests that need the packages report the skip.

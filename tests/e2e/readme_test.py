@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 50 s
 """The shell snippets of the README and of docs/guide are run, so that they cannot rot.
 
 Every ```sh block of a page runs in order against a fresh cluster, with the documents' ports and

@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 # time limit: 600 s
-# runs alone: shrinking has a time limit
 """A failing seed: its report replays it, and the shrinker makes it small."""
 import os
 import pathlib
@@ -151,10 +150,9 @@ def shrink_calm():
     expect("does not fail" in text, text)
 
 
-@case("a planted bug shrinks to a tenth and fails in the same way")
+@case("a planted bug shrinks to a tenth and fails in the same way", long_only=True)
 def shrink_plant():
-    run("scripts/build.sh", "plants", "quorate-sim")
-    expect(os.access(ROOT / PLANTS, os.X_OK), "the build with planted bugs failed")
+    expect(os.access(ROOT / PLANTS, os.X_OK), "run scripts/build.sh plants quorate-sim first")
     _, text, _ = run(PLANTS, "--plant", "B13", "--start", 1, "--seeds", 100, "--jobs", 2)
     seed = found(r"^VIOLATION seed=(\d+) checker=lists", text)
     code, text, _ = run(PLANTS, "--plant", "B13", "--seed", seed, "--shrink", "--jobs", 2,

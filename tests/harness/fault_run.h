@@ -1,4 +1,4 @@
-/* How long the storage fault tests take: a sample that moves on each day, or everything.
+/* How long the storage fault tests take: a sample, or everything.
  *
  * QUORATE_FAULTS=full runs everything; QUORATE_FAULTS_TURN (a number, 0 when not set) chooses the
  * sample, and is printed so that a failure can be had again.
