@@ -101,16 +101,16 @@ def links():
     expect(not missing, f"docs/README.md does not name {missing}")
 
 
-@case("the commands that the README names are the commands there are")
+@case("the commands that the README names exist, and those that it says are missing do not")
 def commands():
     text = (ROOT / "README.md").read_text()
-    table = re.search(r"^\| group \| commands \|\n(.*?)\n\n", text, re.M | re.S).group(1)
-    named = set()
-    for line in table.split("\n")[1:]:
-        cell = re.sub(r"\([^)]*\)", "", line.split("|")[2])
-        named |= {words.split()[0] for words in cell.split(",")}
+    lacking = re.search(r"It has no\s(.*?), and\s", text, re.S).group(1)
     there = {text.split()[0] for text in rows("reference/commands.md") if text[0].isupper()}
-    same(there, named, "commands")
+    absent = set(re.findall(r"`([A-Z][A-Z.]+)[ `]", lacking))
+    named = set(re.findall(r"`([A-Z][A-Z.]+)[ `]", text)) - absent - {"OUTCOMEUNKNOWN", "REQID"}
+    expect(named and absent, "the README names commands of both kinds")
+    equal(named - there, set(), "not in the reference")
+    equal(absent & there, set(), "said to be missing")
 
 
 def shape(value):

@@ -1,21 +1,21 @@
 /* Where a shard's state lives in the storage engine: the layout of storage keys and values.
  *
- *   [group u32 BE][space u8] ...
- *     space 0  META     "applied" -> applied index, term, shard time and counters (struct
- * shard_meta) space 1  KEY      [slot u16 BE][hash u48 BE][key]                -> value header,
- * contents space 2  ELEMENT  [slot][hash][key size u16 BE][key][seq u64 BE] -> element of a list
- *     space 3  ID       [slot][request id]                             -> first reply
- *     space 4  ID ORDER [unix ms u64 BE][slot][request id]             -> size of the row (u32)
- *     space 5  EXPIRY   [unix ms u64 BE][slot][hash][key]              -> nothing
+ * Every storage key starts with [group u32 BE][space u8]:
+ *   - META: the applied index, shard time and counters.
+ *   - KEY: one row for each key, with its value header and contents.
+ *   - ELEMENT: the elements of lists, and the fields of hashes and sets.
+ *   - ID and ID_ORDER: the first reply to each request id, and the ids in order of age.
+ *   - EXPIRY: the keys that expire, in order of time.
  *
  * Keys are ordered by hash slot and then by a 48-bit hash, so that a slot can be moved as one range
  * and SCAN needs no state: its cursor is made of the place it stopped at, 14 + 37 bits of it. Keys
  * that share those are always returned together. The applied index lives in the same column family
  * and batch as the data it describes (docs/decisions).
  *
- *   value header: type u8 ('S' string, 'L' list), flags u8, hlc u64 of the entry that wrote it,
- *                 with VALUE_EXPIRES: unix ms u64 at which the key is gone
- *   string: header, bytes        list: header, count u64, head u64, tail u64 (seq in [head, tail))
+ * Each value starts with a header: its type (string, list, hash, set, or one of the leaderless
+ * types), flags, the hlc of the entry that wrote it, and its expiry time if it has one.
+ *
+ * docs/formats/storage.md specifies the bytes of every row.
  */
 #ifndef Q_NODE_MACHINE_KEYS_H
 #define Q_NODE_MACHINE_KEYS_H
