@@ -199,7 +199,7 @@ void trace_describe(struct bytes body, bool names_groups, struct buf *out)
         buf_append_format(out, "malformed message, %zu bytes", body.size);
     } else if (header.type == PEER_RAFT || header.type == PEER_RAFT_BATCH) {
         describe_raft(&r, header.type, names_groups, out);
-    } else if (header.type == PEER_FORWARD) {
+    } else if (header.type == PEER_FORWARD || header.type == PEER_FORWARD_ORDERED) {
         describe_forward(&r, out);
     } else if (header.type == PEER_FORWARD_REPLY) {
         describe_forward_reply(&r, out);

@@ -55,10 +55,14 @@ void request_finish(struct node *node, struct node_request *request, struct byte
         request_say_unknown(node, request);
         return;
     }
+    if (!lanes_accept_reply(node, request, reply)) {
+        return;
+    }
     if (request->token != NULL && request->state != REQUEST_FORWARDED) {
         causality_show(node, request);
     }
     request_unlink(node, request);
+    lanes_leave(node, request);
     request->done(request, reply);
 }
 
@@ -152,4 +156,5 @@ void node_cancel(struct node *node, struct node_request *request)
     } else if (request->state != REQUEST_DONE && request->state != REQUEST_NEW) {
         request_unlink(node, request);
     }
+    lanes_leave(node, request);
 }

@@ -107,6 +107,9 @@ static void part(struct node *node, struct node_request *request, struct request
 
 void request_regroup(struct node *node, struct node_request *request)
 {
+    if (lanes_take_back(node, request)) {
+        return;
+    }
     struct finder finder = {.node = node, .keyspace = request->request.keyspace};
     struct request decoded;
     const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
@@ -150,8 +153,11 @@ void request_elsewhere(struct node *node,
 bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
 {
     struct machine *machine = &replica->machine;
-    if (handover_is_settled(&machine->handover)) {
-        return false; /* Nothing is on its way; what has gone is rarely asked for. */
+    /* When nothing is on its way, what has gone is rarely asked for. But a write must be known to
+     * be in place before another one may follow it into the log. */
+    if (machine->handover.tables == NULL ||
+        (!request_is_write(request) && handover_is_settled(&machine->handover))) {
+        return false;
     }
     /* The log would say the same, with an entry for each try. */
     struct request decoded;

@@ -4,6 +4,11 @@
  * let the receiver refuse copies that the network made. A forwarded request is never forwarded
  * again: a node that is not the leader answers RETRY, and the node the client talks to looks for
  * the leader.
+ *
+ * A request of a pipeline (node/pipeline.h) goes as FORWARD_ORDERED. The leader takes it only if no
+ * later one of its stream has arrived. It takes a write only in the term that the write names, and
+ * only if it has appended the predecessor that the write names. So a write that is delayed cannot
+ * enter the log behind a later one of its connection, under this leader or any other.
  */
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -44,6 +49,26 @@ static struct remote_request *remote_of(struct node_request *request)
 
 /* ---- the asking side ---- */
 
+raft_term forward_term(const struct node *node, group_id group)
+{
+    const struct route *route = node_route(node, group);
+    const struct raft *raft = route->replica != NULL ? &route->replica->raft : NULL;
+    /* Only a term that has a leader: no earlier leader can commit anything new then. */
+    const raft_term here = raft != NULL && raft->leader != NODE_NONE ? raft->hard.term : 0;
+    return here > route->leader_term ? here : route->leader_term;
+}
+
+static void append_order(struct node *node, struct node_request *request, struct buf *out)
+{
+    const struct node_request *previous = request->order.previous;
+    const bool is_write = request_is_write(request);
+    request->order.term = is_write ? forward_term(node, request->group) : 0;
+    request->order.is_chainable = request->order.term != 0;
+    buf_append_uint(out, request->order.term, 8);
+    buf_append_uint(out, is_write && previous != NULL ? previous->id : 0, 8);
+    buf_append_uint(out, (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS, 1);
+}
+
 bool forward_send(struct node *node, struct node_request *request, node_id to)
 {
     struct peer *peer = node_peer(node, to);
@@ -52,7 +77,11 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
         Q_MARK_IF(FORWARD_NOT_SENT, peer != NULL && peer->may_have_restarted);
         return false;
     }
-    struct buf *out = node_send_begin(node, to, PEER_FORWARD);
+    const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
+                            !group_is_leaderless(node, request->group) &&
+                            (request->order.is_queued || request_is_write(request)) &&
+                            node_has_version(node, CLUSTER_VERSION_2);
+    struct buf *out = node_send_begin(node, to, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
     if (out == NULL) {
         return false;
     }
@@ -62,6 +91,9 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     buf_append_uint(out, request->id, 8);
     buf_append_uint(out, left * FORWARD_MARGIN_PERCENT / 100, 4);
     buf_append_uint(out, request->group, 4);
+    if (is_ordered) {
+        append_order(node, request, out);
+    }
     buf_append(out, payload_bytes(request->payload));
     node_send_end(node, to);
     request->state = REQUEST_FORWARDED;
@@ -91,11 +123,12 @@ static void forward_retried(struct node *node, struct node_request *request, nod
 {
     Q_MARK(FORWARD_RETRIED);
     struct route *route = node_route(node, request->group);
-    const bool is_useful = node_peer(node, hint) != NULL && hint != request->forwarded_to;
+    const bool is_useful = node_peer(node, hint) != NULL;
     route->hint = is_useful ? hint : NODE_NONE;
-    list_remove(&request->id_link);
-    list_remove(&request->link);
-    request->state = REQUEST_SUBMITTED;
+    request_unlink_state(node, request);
+    if (lanes_take_back(node, request)) {
+        return;
+    }
     if (route->is_gone) {
         request_regroup(node, request); /* Its keyspace has other shards now. */
         return;
@@ -110,6 +143,19 @@ static void forward_retried(struct node *node, struct node_request *request, nod
     }
     request->hops = 0;
     request_park(node, request);
+}
+
+/* The leader did not take it, and told its term. It is asked again at once unless it is deposed. */
+static void take_term(struct node *node, struct node_request *request, raft_term term)
+{
+    const bool is_current = term >= forward_term(node, request->group);
+    if (is_current) {
+        node_route(node, request->group)->leader_term = term;
+    }
+    if (is_current && request_is_write(request) && term > request->order.term) {
+        request->hops = 0; /* Terms only grow: this cannot loop. */
+    }
+    forward_retried(node, request, is_current ? request->forwarded_to : NODE_NONE);
 }
 
 /* What the client depends on from now on stands before the answer. False: it is malformed. */
@@ -160,7 +206,7 @@ void forward_reply_receive(struct node *node, node_id from, struct reader *r)
     const uint8_t status = read_u8(r);
     const struct bytes reply = read_bytes(r, reader_left(r));
     struct node_request *request = find_forwarded(node, id);
-    if (r->failed || request == NULL || status > FORWARD_DONE_TIME) {
+    if (r->failed || request == NULL || status > FORWARD_OUT_OF_ORDER) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* Malformed, a copy, or given up meanwhile. */
     }
@@ -173,8 +219,12 @@ void forward_reply_receive(struct node *node, node_id from, struct reader *r)
         return;
     }
     struct reader rest = reader_of(reply);
+    if (status == FORWARD_OUT_OF_ORDER) {
+        take_term(node, request, read_u64(&rest));
+        return;
+    }
     const node_id hint = read_u32(&rest);
-    forward_retried(node, request, rest.failed ? NODE_NONE : hint);
+    forward_retried(node, request, rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
 }
 
 /* Moves out what was forwarded of the group to `peer`, or to all but `peer`. Gathered before
@@ -323,29 +373,110 @@ void forward_reply_retry(struct node *node, struct node_request *request)
     heap_free(remote);
 }
 
-/* True the first time an id of the peer's current incarnation is seen. */
-static bool forward_is_new(struct peer *peer, uint64_t id)
+static bool bit_is_set(const uint64_t *window, uint64_t id)
 {
+    return (window[id % FORWARD_WINDOW / 64] >> id % 64 & 1) != 0;
+}
+
+static void bit_set(uint64_t *window, uint64_t id, bool value)
+{
+    uint64_t *word = &window[id % FORWARD_WINDOW / 64];
+    *word = (*word & ~(UINT64_C(1) << id % 64)) | (uint64_t)value << id % 64;
+}
+
+static bool is_in_window(const struct forwards_taken *taken, uint64_t id)
+{
+    return id <= taken->id_max && taken->id_max - id < FORWARD_WINDOW;
+}
+
+/* True the first time an id of the peer's current incarnation is seen. */
+static bool forward_is_new(struct forwards_taken *taken, uint64_t id)
+{
+    if (id > taken->id_max && id - taken->id_max >= FORWARD_WINDOW) {
+        memset(taken->seen, 0, sizeof taken->seen);
+        memset(taken->chainable, 0, sizeof taken->chainable);
+        taken->id_max = id;
+    }
+    while (taken->id_max < id) {
+        taken->id_max++;
+        bit_set(taken->seen, taken->id_max, false);
+        bit_set(taken->chainable, taken->id_max, false);
+    }
     if (Q_PLANT(B13)) {
         return true;
     }
-    if (id + FORWARD_WINDOW <= peer->forward_max) {
+    if (!is_in_window(taken, id)) {
         return false; /* Too old to tell: the asker will say "outcome unknown". */
     }
-    if (id > peer->forward_max && id - peer->forward_max >= FORWARD_WINDOW) {
-        memset(peer->forward_seen, 0, sizeof peer->forward_seen);
-        peer->forward_max = id;
-    }
-    while (peer->forward_max < id) {
-        peer->forward_max++;
-        const uint64_t next = peer->forward_max % FORWARD_WINDOW;
-        peer->forward_seen[next / 64] &= ~((uint64_t)1 << next % 64);
-    }
-    const uint64_t bit = id % FORWARD_WINDOW;
-    const bool seen = (peer->forward_seen[bit / 64] >> bit % 64 & 1) != 0;
+    const bool seen = bit_is_set(taken->seen, id);
     Q_MARK_IF(FORWARD_COPY, seen);
-    peer->forward_seen[bit / 64] |= (uint64_t)1 << bit % 64;
+    bit_set(taken->seen, id, true);
     return !seen;
+}
+
+bool forward_is_ordered(const struct node_request *request)
+{
+    return request_is_remote(request) && ((const struct remote_request *)request)->is_ordered;
+}
+
+void forward_note_chainable(struct node *node, const struct node_request *request)
+{
+    if (forward_is_ordered(request)) {
+        const struct remote_request *remote = (const struct remote_request *)request;
+        bit_set(node_peer(node, remote->origin)->forwards.chainable, remote->origin_id, true);
+    }
+}
+
+/* What FORWARD_ORDERED says of its place. */
+struct forward_order {
+    raft_term term;       /* 0 for a read. */
+    uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
+    uint8_t stream;
+};
+
+static bool is_in_order(const struct replica *replica,
+                        const struct remote_request *remote,
+                        const struct forward_order *order,
+                        uint64_t sender_map_version)
+{
+    const struct node *node = replica->node;
+    struct forwards_taken *taken = &node_peer(node, remote->origin)->forwards;
+    uint64_t *id_max = &taken->stream_id_max[order->stream % FORWARD_STREAMS];
+    if (remote->origin_id < *id_max) {
+        return false;
+    }
+    *id_max = remote->origin_id;
+    if (!op_writes(remote->base.request.op)) {
+        return true;
+    }
+    /* Sent before a reshard: its key may have left, been written elsewhere, and come back. */
+    const bool predates_reshard = sender_map_version < handover_job(&replica->machine.handover) &&
+                                  sender_map_version < node->view.map->version;
+    const bool has_predecessor = order->predecessor == 0 || Q_PLANT(ORDER_GAP) ||
+                                 (is_in_window(taken, order->predecessor) &&
+                                  bit_is_set(taken->chainable, order->predecessor));
+    return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
+}
+
+/* False after answering: it cannot be taken now, or not here. */
+static bool admit_ordered(struct node *node,
+                          const struct remote_request *remote,
+                          const struct forward_order *order,
+                          uint64_t sender_map_version)
+{
+    const struct replica *replica = node_replica(node, remote->base.group);
+    if (replica == NULL ||
+        (replica->raft.role != RAFT_LEADER && op_writes(remote->base.request.op))) {
+        return true; /* Routing sends it back, with the leader's name. */
+    }
+    if (is_in_order(replica, remote, order, sender_map_version)) {
+        return true;
+    }
+    uint8_t term[8];
+    struct writer w = writer_of(term, sizeof term);
+    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
+    send_reply(node, remote, FORWARD_OUT_OF_ORDER, bytes_of(term, sizeof term));
+    return false;
 }
 
 void forward_receive(struct node *node,
@@ -356,10 +487,16 @@ void forward_receive(struct node *node,
     const uint64_t id = read_u64(r);
     const uint32_t timeout_ms = read_u32(r);
     const group_id group = read_u32(r);
+    struct forward_order order = {0};
+    if (header->type == PEER_FORWARD_ORDERED) {
+        order.term = read_u64(r);
+        order.predecessor = read_u64(r);
+        order.stream = read_u8(r);
+    }
     const struct bytes body = read_bytes(r, reader_left(r));
     if (r->failed ||
         (header->to_incarnation != node->identity.incarnation && !Q_PLANT(FORWARDREPLAY)) ||
-        !forward_is_new(node_peer(node, from), id)) {
+        !forward_is_new(&node_peer(node, from)->forwards, id)) {
         return;
     }
     struct remote_request *remote = heap_alloc(sizeof *remote);
@@ -367,12 +504,17 @@ void forward_receive(struct node *node,
     remote->origin = from;
     remote->origin_incarnation = header->from_incarnation;
     remote->origin_id = id;
+    remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
     remote->base.done = remote_done;
     remote->base.owner = node;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
     if (node_route(node, group) == NULL ||
         request_decode(body, &remote->base.request, node->args) != Q_OK) {
         send_retry(node, remote);
+        heap_free(remote);
+        return;
+    }
+    if (remote->is_ordered && !admit_ordered(node, remote, &order, header->map_version)) {
         heap_free(remote);
         return;
     }

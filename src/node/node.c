@@ -234,8 +234,7 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
         peer->resumes_at_ms = 0;
         resume_driver_meet(node, from, header->from_incarnation);
         peer->asked_at_ms = 0;
-        peer->forward_max = 0;
-        memset(peer->forward_seen, 0, sizeof peer->forward_seen);
+        peer->forwards = (struct forwards_taken){0};
         if (known_before) {
             Q_MARK(NODE_PEER_RESTARTED);
             forward_peer_lost(node, from);
@@ -325,7 +324,8 @@ static void receive_by_type(struct node *node,
     case PEER_RAFT_BATCH: receive_raft(node, from, header->type, r); return;
     case PEER_RESUME: resume_driver_question(node, from, header, r); return;
     case PEER_RESUME_ANSWER: resume_driver_answer(node, from, r); return;
-    case PEER_FORWARD: forward_receive(node, from, header, r); return;
+    case PEER_FORWARD:
+    case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
     case PEER_ABOUT: about_receive(node, from, r); return;
     case PEER_ALIVE: liveness_heard(node, from, r); return;
     case PEER_MAP_ASK: map_asked(node, from, r); return;
@@ -522,6 +522,7 @@ void node_turn(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     node->read_bytes = 0;
+    lanes_turn(node);
     if (node->env->flush != NULL && !list_is_empty(&node->dirty)) {
         give_head_start(node);
     }
@@ -599,7 +600,7 @@ uint64_t node_next_deadline(const struct node *node)
     at = earlier(at, map_change_deadline(node));
     at = earlier(at, seating_deadline(node));
     at = earlier(at, elsewhere_deadline(node));
-    if (!list_is_empty(&node->counting) || !list_is_empty(&node->dirty)) {
+    if (!list_is_empty(&node->counting) || !list_is_empty(&node->dirty) || lanes_have_work(node)) {
         return node->now_ms;
     }
     if (!node->booted) {

@@ -23,6 +23,7 @@
 #include "node/keyspaces.h"
 #include "node/node_status.h"
 #include "node/own_keyspace.h"
+#include "node/pipeline.h"
 #include "node/request.h"
 #include "node/routing.h"
 #include "store/engine.h"
@@ -155,11 +156,15 @@ struct node_request {
     /* Of a read in a leaderless keyspace: gets what all replicas that answered had together. NULL =
      * nobody asks. */
     struct vector *seen;
+    /* In: it takes effect after the earlier requests of this pipeline; borrowed until the end. NULL
+     * = in any order. */
+    struct pipeline *pipeline;
 
     /* Private to the node from here. */
     struct list link;          /* In the list of its state. */
     struct list deadline_link; /* In the list of all, by deadline. */
     struct list id_link;       /* FORWARDED: in the table by id. */
+    struct pipeline_place order;
     int state;
     uint64_t id;
     uint64_t deadline_ms;

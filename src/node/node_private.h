@@ -12,6 +12,8 @@
  *   compaction.c        how far logs are cut off
  *   raft_batch.c        messages of many groups in one frame
  *   requests.c          a request from submit to its one reply; answering.c: how it ends
+ *   request_timeouts.c  requests whose time is up
+ *   pipeline.c          the order of one connection's requests
  *   acknowledged.c      on how many replicas writes are, for WAIT; changes.c: what Q.WATCH tells
  *   forwarding.c        requests sent to, or taken from, another node
  *   keyspaces.c         which keyspaces there are, and which group has a key
@@ -77,6 +79,7 @@
 #include "node/payload.h"
 #include "node/peer_message.h"
 #include "node/peers.h"
+#include "node/pipeline_lanes.h"
 #include "node/placing.h"
 #include "node/planning.h"
 #include "node/replica.h"
@@ -90,6 +93,7 @@
 enum request_state {
     REQUEST_NEW,         /* Not submitted: all zero. */
     REQUEST_SUBMITTED,   /* Counted and with a deadline; on its way into another state. */
+    REQUEST_HELD,        /* Waits for earlier requests of its pipeline. */
     REQUEST_PARKED,      /* Waits for a leader; nothing was done. */
     REQUEST_PROPOSED,    /* In the log at (term, index). */
     REQUEST_READING,     /* Waits for a ReadIndex round. */
@@ -157,6 +161,7 @@ struct node {
     uint64_t last_request_id;
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
+    struct lanes lanes;
     struct list *forwarded;       /* Owned: ID_BUCKETS lists by id. */
     struct machine_shared shared; /* `args` above, and tables of reshards. */
     struct machine_scratch machine_scratch;

@@ -6,8 +6,8 @@
  *     RAFT             group u32, raft message (core/raft/message)
  *     RAFT_BATCH       many of: size u32, group u32, raft message without entries
  *     FORWARD          request id u64, time left ms u32, group u32, encoded request
- *     FORWARD_REPLY    request id u64, status u8, reply
- *     SNAPSHOT_CHUNK   struct snapshot_chunk
+ *     FORWARD_ORDERED  as FORWARD; before the request: term u64, id of its predecessor u64, stream
+ * u8 FORWARD_REPLY    request id u64, status u8, reply SNAPSHOT_CHUNK   struct snapshot_chunk
  *     SNAPSHOT_ACK     struct snapshot_ack
  *     RESUME           rows (struct resume_row), one for each group asked about
  *     RESUME_ANSWER    struct resume_answer, rows
@@ -53,6 +53,7 @@ enum peer_message_type {
     PEER_CHECKSUM_VERDICT = 21,
     PEER_REBUILD = 22,
     PEER_LEADERLESS = 23,
+    PEER_FORWARD_ORDERED = 30,
     PEER_VERSION = 34
 };
 
@@ -89,7 +90,10 @@ enum forward_status {
     FORWARD_DONE_TOKEN = 3,
     /* Likewise, of a raft shard whose time is all that the token would say: hlc u64 of the version,
      * and that time u64. */
-    FORWARD_DONE_TIME = 4
+    FORWARD_DONE_TIME = 4,
+    /* As RETRY, from the leader: an ordered forward is of another term, was overtaken, or lacks its
+     * predecessor. `reply` is the leader's term, u64. */
+    FORWARD_OUT_OF_ORDER = 5
 };
 
 /* One piece of a snapshot stream; data follows it to the end of the body. */

@@ -17,6 +17,17 @@
 struct node;
 
 #define FORWARD_WINDOW 16384 /* Ids remembered per peer, to tell repeated FORWARDs. */
+#define FORWARD_STREAMS                                                                            \
+    64 /* Ordered forwards of one stream must arrive in the order of their ids. */
+
+/* The forwards taken from one incarnation of a peer. */
+struct forwards_taken {
+    uint64_t id_max;
+    /* A bit for each id up to the largest: it has arrived; it is a write that others may follow. */
+    uint64_t seen[FORWARD_WINDOW / 64];
+    uint64_t chainable[FORWARD_WINDOW / 64];
+    uint64_t stream_id_max[FORWARD_STREAMS];
+};
 
 struct peer {
     node_id id;
@@ -55,9 +66,7 @@ struct peer {
     struct list said_link;      /* In node->copies.talking. */
     uint64_t stale_incarnation; /* One that asked and was found to be an old copy. */
     uint64_t asked_at_ms;       /* First FORWARD since it last answered one; 0 = it owes nothing. */
-    /* FORWARD ids taken from this incarnation: the largest, and a bit for each below it. */
-    uint64_t forward_max;
-    uint64_t forward_seen[FORWARD_WINDOW / 64];
+    struct forwards_taken forwards;
 };
 
 /* NULL when there is no such peer; this node is none. Good until the peers change. O(log n). */

@@ -98,6 +98,7 @@ struct replica {
     uint64_t stream_asked_ms; /* When it asked last ... */
     node_id stream_to;        /* ... and for whom. */
 
+    raft_index handover_index; /* Of the last entry proposed here that moves keys. */
     struct list proposed; /* Requests, sorted by index; several of one after a change of leader. */
     struct list reading;  /* Sorted by context. */
     struct list ready;
@@ -113,6 +114,7 @@ struct route {
     bool is_gone;            /* From the map: it waits for answers, and that is all. */
     struct copy *copy;       /* Owned; NULL = none here. */
     node_id hint;          /* Leads it, as another node said; of use where no replica here knows. */
+    raft_term leader_term; /* The newest term in which a leader has said that it leads. */
     uint64_t requests;     /* That came to this node for its keys. */
     struct list parked;    /* Requests that wait for a leader. */
     struct list forwarded; /* Requests sent to another node. */

@@ -108,11 +108,18 @@ bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewher
     return true;
 }
 
+struct bytes reply_error_text(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    const bool is_error = reply.size > 0 && reply.data[0] == REPLY_ERROR && reply_read(&r, &item);
+    return is_error ? item.bytes : bytes_of(NULL, 0);
+}
+
 bool reply_is_error(struct bytes reply, const char *prefix)
 {
     const struct bytes word = bytes_of_text(prefix);
-    struct reader r = reader_of(reply);
-    struct reply_item item;
-    return reply_read(&r, &item) && item.kind == REPLY_ERROR && item.bytes.size > word.size &&
-           memcmp(item.bytes.data, word.data, word.size) == 0 && item.bytes.data[word.size] == ' ';
+    const struct bytes text = reply_error_text(reply);
+    return text.size > word.size && memcmp(text.data, word.data, word.size) == 0 &&
+           text.data[word.size] == ' ';
 }

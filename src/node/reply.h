@@ -37,6 +37,8 @@ void reply_error(struct buf *out, const char *prefix, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Is it an error with that prefix? */
 bool reply_is_error(struct bytes reply, const char *prefix);
+/* Of an error, its prefix and text; else empty. Borrowed from `reply`. */
+struct bytes reply_error_text(struct bytes reply);
 void reply_array(struct buf *out, size_t count);
 /* Not for clients: the shard does not have the keys, or they are on their way to another one, and
  * nothing was done. In the reshard `job`, the newest that it knows, it has handed over what is

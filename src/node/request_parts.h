@@ -17,6 +17,12 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
 void requests_group_gone(struct node *node, group_id group);
 /* Ends it: nothing was done, unless an earlier attempt is in doubt; the keyspace is gone. */
 void request_refuse_gone(struct node *node, struct node_request *request);
+/* The first attempt of a request that was submitted. */
+void request_start(struct node *node, struct node_request *request);
+/* Encodes it anew, with its token as that is now. */
+void request_encode_token(struct node *node, struct node_request *request);
+/* Routes the requests of a list again. */
+void requests_route_all(struct node *node, struct list *from);
 /* Sends a request on its way again; it must be in no list but `deadlines`. */
 void request_route(struct node *node, struct node_request *request);
 /* Answers from what the replica has applied, if that is fresh enough. */
@@ -50,6 +56,10 @@ void requests_fenced(struct replica *replica);
 void requests_jumped(struct replica *replica, raft_index index);
 /* The replica goes: what waits in it is answered, or goes elsewhere. */
 void requests_leave(struct replica *replica);
+
+/* request_timeouts.c */
+/* Answers everything that is in flight. */
+void requests_stop(struct node *node);
 /* All that wait are told so; nothing may be in flight but what is parked. */
 void requests_turn_away(struct node *node, const char *text);
 void requests_tick(struct node *node);
@@ -131,9 +141,16 @@ struct remote_request {
     node_id origin;
     uint64_t origin_incarnation;
     uint64_t origin_id;
+    bool is_ordered;    /* It may be proposed when it arrives, and never later. */
     struct token token; /* base.token, where the request brought one. */
 };
 bool request_is_remote(const struct node_request *request);
+/* The term that a write forwarded now would be bound to; 0 = none is known. */
+raft_term forward_term(const struct node *node, group_id group);
+/* A remote write that cannot be proposed now must not wait here. */
+bool forward_is_ordered(const struct node_request *request);
+/* A remote write is in the log, and the next one of its lane may follow it. */
+void forward_note_chainable(struct node *node, const struct node_request *request);
 bool forward_send(struct node *node, struct node_request *request, node_id to);
 void forward_receive(struct node *node, node_id from, const struct peer_header *, struct reader *r);
 void forward_reply_receive(struct node *node, node_id from, struct reader *r);

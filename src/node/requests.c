@@ -8,9 +8,6 @@
 #include "node/node_private.h"
 #include "node/reply.h"
 
-#include <stdio.h>
-
-#define PARKED_RETRY_MS 50
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* As READ_REPLIES_MAX, for what takes long: SCAN looks at thousands of keys. */
 #define READ_MS_MAX 4
@@ -24,6 +21,15 @@ void requests_init(struct node *node)
     for (size_t i = 0; i < ID_BUCKETS; i++) {
         list_init(&node->forwarded[i]);
     }
+    lanes_init(node);
+}
+
+void requests_deinit(struct node *node)
+{
+    requests_stop(node);
+    lanes_deinit(node);
+    heap_free(node->forwarded);
+    node->forwarded = NULL;
 }
 
 static struct node_request *item(struct list *link)
@@ -40,6 +46,9 @@ bool request_is_write(const struct node_request *request)
 
 void request_park(struct node *node, struct node_request *request)
 {
+    if (lanes_take_back(node, request)) {
+        return;
+    }
     request->state = REQUEST_PARKED;
     node->parked_count++;
     list_append(&node_route(node, request->group)->parked, &request->link);
@@ -157,6 +166,26 @@ static void insert_proposed(struct replica *replica, struct node_request *reques
     list_append(before, &request->link);
 }
 
+/* Whether an entry proposed now finds its keys where they are in the applied state. If not, it may
+ * be sent on to another shard when it is applied, and a write that followed it would come first. */
+static bool keys_stay(const struct replica *replica)
+{
+    return replica->machine.meta.applied_term == replica->raft.hard.term &&
+           replica->machine.meta.applied_index >= replica->handover_index;
+}
+
+static void note_proposed(struct replica *replica, struct node_request *request)
+{
+    if (request->request.op == OP_TAKE || request->request.op == OP_HAND_OVER) {
+        replica->handover_index = request->index;
+    }
+    request->order.term = request->term;
+    request->order.is_chainable = keys_stay(replica);
+    if (request->order.is_chainable && request_is_remote(request)) {
+        forward_note_chainable(replica->node, request);
+    }
+}
+
 static void propose(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
@@ -171,7 +200,7 @@ static void propose(struct replica *replica, struct node_request *request)
     const int err = raft_propose(&replica->raft, hlc, payload_bytes(request->payload), &index);
     if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
         Q_MARK(REQUEST_PARKED_IN_TRANSFER);
-        request_park(node, request);
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
         return;
     }
     if (err != Q_OK) {
@@ -185,6 +214,7 @@ static void propose(struct replica *replica, struct node_request *request)
     request->index = index;
     request->term = replica->raft.hard.term;
     insert_proposed(replica, request);
+    note_proposed(replica, request);
 }
 
 static void start_read(struct replica *replica, struct node_request *request)
@@ -230,7 +260,20 @@ static node_id hint_of(const struct node *node, const struct route *route)
     return peer != NULL && !peer_answers(node, peer) ? NODE_NONE : route->hint;
 }
 
-void request_route(struct node *node, struct node_request *request)
+static void take_as_leader(struct replica *replica, struct node_request *request)
+{
+    if (!lanes_may_send(request, NODE_NONE, replica->raft.hard.term)) {
+        request_park(replica->node, request);
+    } else if (elsewhere_turns_away(replica, request)) {
+        return;
+    } else if (request_is_write(request)) {
+        propose(replica, request);
+    } else {
+        start_read(replica, request);
+    }
+}
+
+static void dispatch(struct node *node, struct node_request *request)
 {
     Q_CHECK(request->link.next == &request->link);
     if (request->request.op == OP_INSPECT) {
@@ -258,14 +301,7 @@ void request_route(struct node *node, struct node_request *request)
     causality_ask_leader(node, request);
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
     if (leads && !snapshot_is_installing(replica) && !replica->fence.is_up) {
-        if (elsewhere_turns_away(replica, request)) {
-            return;
-        }
-        if (request_is_write(request)) {
-            propose(replica, request);
-        } else {
-            start_read(replica, request);
-        }
+        take_as_leader(replica, request);
         return;
     }
     if (request_is_remote(request) && !Q_PLANT(FORWARDLOOP)) {
@@ -280,7 +316,12 @@ void request_route(struct node *node, struct node_request *request)
         /* Whoever has a replica may know more; each attempt asks another one. */
         leader = groups_guess_leader(node, request->group, request->id + request->attempts++);
     }
-    if (leader != NODE_NONE && leader != node->self && forward_send(node, request, leader)) {
+    const bool is_other = leader != NODE_NONE && leader != node->self;
+    if (is_other && !lanes_may_send(request, leader, forward_term(node, request->group))) {
+        request_park(node, request);
+        return;
+    }
+    if (is_other && forward_send(node, request, leader)) {
         return;
     }
     if (!knows) {
@@ -290,6 +331,26 @@ void request_route(struct node *node, struct node_request *request)
     }
     Q_MARK_IF(REQUEST_PARKED, node->booted && leader == NODE_NONE);
     request_park(node, request);
+}
+
+void request_route(struct node *node, struct node_request *request)
+{
+    if (!lanes_take_back(node, request)) {
+        dispatch(node, request);
+    }
+}
+
+void request_start(struct node *node, struct node_request *request)
+{
+    struct replica *replica = node_replica(node, request->group);
+    if (request->request.op == OP_INSPECT) {
+        request_inspect(node, request);
+    } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
+               !request_is_write(request)) {
+        request_read_local(replica, request);
+    } else {
+        dispatch(node, request);
+    }
 }
 
 /* ---- submit ---- */
@@ -314,22 +375,43 @@ static bool is_full(const struct node *node)
            (node->request_bytes > bytes_max && node->request_count > 1);
 }
 
+static struct payload *encoding_of(const struct request *request)
+{
+    const size_t size = request_encoded_size(request);
+    struct payload *payload = payload_new(size);
+    struct writer w = writer_of(payload->data, size);
+    request_encode(request, &w);
+    Q_CHECK(!w.failed && writer_size(&w) == size);
+    return payload;
+}
+
+void request_encode_token(struct node *node, struct node_request *request)
+{
+    uint8_t token[TOKEN_SIZE_MAX];
+    struct writer w = writer_of(token, sizeof token);
+    token_encode(request->token, &w);
+    struct payload *old = request->payload;
+    struct request decoded;
+    const int err = request_decode(payload_bytes(old), &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    decoded.token = bytes_of(token, writer_size(&w));
+    request->payload = encoding_of(&decoded);
+    node->request_bytes = node->request_bytes - old->size + request->payload->size;
+    payload_unref(old);
+}
+
 /* Takes the caller's bytes, which are borrowed only now: from here on the encoding speaks. */
 static void encode(struct node *node, struct node_request *request)
 {
     uint8_t token[TOKEN_SIZE_MAX];
     request->request.token = causality_to_send(node, request, token);
-    const size_t size = request_encoded_size(&request->request);
-    request->payload = payload_new(size);
-    struct writer w = writer_of(request->payload->data, size);
-    request_encode(&request->request, &w);
-    Q_CHECK(!w.failed && writer_size(&w) == size);
+    request->payload = encoding_of(&request->request);
     /* The flag that an idempotency id is there must outlive the arguments. */
     request->request.args = NULL;
     request->request.arg_count = 0;
     request->request.token = bytes_of(NULL, 0);
     node->request_count++;
-    node->request_bytes += size;
+    node->request_bytes += request->payload->size;
 }
 
 void request_submit(struct node *node, struct node_request *request, group_id group)
@@ -363,7 +445,6 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     request->state = REQUEST_SUBMITTED;
     encode(node, request);
     request_link_deadline(node, request);
-    struct replica *replica = node_replica(node, group);
     struct route *route = node_route(node, group);
     if (route != NULL && !request_is_remote(request)) {
         route->requests++;
@@ -373,13 +454,8 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     } else if (!request->is_part && is_full(node)) {
         Q_MARK(REQUEST_QUEUE_FULL);
         request_refuse(node, request, "BUSY", "too many requests are in flight on this node");
-    } else if (request->request.op == OP_INSPECT) {
-        request_inspect(node, request);
-    } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
-               !request_is_write(request)) {
-        request_read_local(replica, request);
-    } else {
-        request_route(node, request);
+    } else if (lanes_enter(node, request)) {
+        request_start(node, request);
     }
 }
 
@@ -390,6 +466,9 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
     request->state = REQUEST_DONE;
     request->refused = true;
     request->forwarded_to = NODE_NONE;
+    if (request->pipeline != NULL) {
+        pipeline_note_error(request->pipeline, reply_error_text(buf_bytes(&reply)));
+    }
     request->done(request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
@@ -518,7 +597,7 @@ void requests_go_on_reading(struct replica *replica)
     }
 }
 
-static void route_all(struct node *node, struct list *from)
+void requests_route_all(struct node *node, struct list *from)
 {
     /* Moved aside first: a request that must wait again goes to the end of the same list. */
     struct list moved;
@@ -549,9 +628,9 @@ void requests_role_changed(struct replica *replica)
         }
     }
     Q_MARK_IF(REQUEST_READ_REROUTED, !list_is_empty(&replica->reading));
-    route_all(node, &replica->reading);
-    route_all(node, &replica->due_reads);
-    route_all(node, &route->parked);
+    requests_route_all(node, &replica->reading);
+    requests_route_all(node, &replica->due_reads);
+    requests_route_all(node, &route->parked);
     if (replica->raft.leader != NODE_NONE) {
         forward_leader_changed(node, route, replica->raft.leader);
     }
@@ -563,9 +642,9 @@ void requests_fenced(struct replica *replica)
     if (Q_PLANT(FENCEOPEN)) {
         return;
     }
-    route_all(node, &replica->reading);
-    route_all(node, &replica->ready);
-    route_all(node, &replica->due_reads);
+    requests_route_all(node, &replica->reading);
+    requests_route_all(node, &replica->ready);
+    requests_route_all(node, &replica->due_reads);
     struct list counts;
     list_init(&counts);
     struct list *link = node->counting.next;
@@ -607,9 +686,9 @@ void requests_leave(struct replica *replica)
         request_unknown(node, item(link));
         link = list_first(&replica->proposed);
     }
-    route_all(node, &replica->reading);
-    route_all(node, &replica->ready);
-    route_all(node, &replica->due_reads);
+    requests_route_all(node, &replica->reading);
+    requests_route_all(node, &replica->ready);
+    requests_route_all(node, &replica->due_reads);
 }
 
 void requests_group_gone(struct node *node, group_id group)
@@ -636,108 +715,4 @@ void requests_group_gone(struct node *node, group_id group)
         }
         link = list_first(&route->forwarded);
     }
-}
-
-/* A node without a replica of the group hears of its leader from those it asks only: one that does
- * not answer may be paused, and must not be asked for ever. */
-static void doubt_hint(struct node *node, const struct node_request *request)
-{
-    struct route *route = node_route(node, request->group);
-    if (request->state == REQUEST_FORWARDED && route->hint == request->forwarded_to) {
-        route->hint = NODE_NONE;
-    }
-}
-
-static void expire(struct node *node, struct node_request *request)
-{
-    if (request->state == REQUEST_COORDINATED) {
-        round_expire(node, request);
-        return;
-    }
-    doubt_hint(node, request);
-    const bool in_doubt = request->state == REQUEST_PROPOSED || request->state == REQUEST_FORWARDED;
-    char text[128];
-    const uint32_t timeout_ms =
-        request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
-    (void)snprintf(text, sizeof text,
-                   "no leader confirmed by a majority within %u ms; nothing was done", timeout_ms);
-    if (request->request.op == OP_CHANGES && request->request.b == CHANGES_WAIT) {
-        changes_answer_nothing(node, request);
-    } else if (request->request.op == OP_ACKNOWLEDGED && request->state == REQUEST_DUE) {
-        acknowledged_time_is_up(node, request);
-    } else if (request_is_write(request) && in_doubt && !Q_PLANT(FAILTIMEOUT)) {
-        Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
-        request_say_unknown(node, request);
-    } else if (request->request.op == OP_INSPECT) {
-        request_refuse(node, request, "CLUSTERDOWN", "the node did not answer in time");
-    } else if (request->state == REQUEST_COUNTING) {
-        request_refuse(node, request, "TRYAGAIN",
-                       "counting the keys took longer than the request may");
-    } else if (request->state == REQUEST_UNSETTLED) {
-        request_refuse(
-            node, request, "TRYAGAIN",
-            "the keys are on their way to another shard, which does not answer; nothing was "
-            "done");
-    } else if (request->request.level == LEVEL_CAUSAL &&
-               node_replica(node, request->group) != NULL) {
-        Q_MARK(CAUSALITY_UNSATISFIED);
-        request_refuse(node, request, "CAUSAL",
-                       "this client has seen more of the shard than the replica here has, and no "
-                       "leader can be reached; ask again later, another node, or with LEVEL local");
-    } else if (!node->booted) {
-        Q_MARK(REQUEST_EXPIRED_UNBOOTED);
-        request_refuse(node, request, "CLUSTERDOWN", "the cluster has not formed yet; see /status");
-    } else {
-        Q_MARK(REQUEST_EXPIRED_WAITING);
-        request_refuse(node, request, "CLUSTERDOWN", text);
-    }
-}
-
-void requests_tick(struct node *node)
-{
-    struct list *link = list_first(&node->deadlines);
-    while (link != NULL) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
-        if (request->deadline_ms > node->now_ms) {
-            break;
-        }
-        expire(node, request);
-        link = list_first(&node->deadlines);
-    }
-    if (node->parked_count > 0 && node->now_ms >= node->parked_retry_at_ms) {
-        node->parked_retry_at_ms =
-            node->now_ms + PARKED_RETRY_MS + (Q_PLANT(NONDETCLOCK) ? plant_clock_ns() % 7 : 0);
-        for (size_t i = 0; i < node->route_count; i++) {
-            route_all(node, &node->routes[i]->parked);
-        }
-    }
-}
-
-void requests_turn_away(struct node *node, const char *text)
-{
-    struct list *link = list_first(&node->deadlines);
-    while (link != NULL) {
-        request_refuse(node, LIST_ITEM(link, struct node_request, deadline_link), "TRYAGAIN", text);
-        link = list_first(&node->deadlines);
-    }
-}
-
-void requests_deinit(struct node *node)
-{
-    struct list *link = list_first(&node->deadlines);
-    while (link != NULL) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
-        /* COMPLETING here: committed, and then storage failed. */
-        if (request_is_write(request) &&
-            (request->state == REQUEST_PROPOSED || request->state == REQUEST_FORWARDED ||
-             request->state == REQUEST_COMPLETING)) {
-            Q_MARK(REQUEST_STOPPED_IN_DOUBT);
-            request_say_unknown(node, request);
-        } else {
-            request_refuse(node, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
-        }
-        link = list_first(&node->deadlines);
-    }
-    heap_free(node->forwarded);
-    node->forwarded = NULL;
 }

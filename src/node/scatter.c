@@ -256,6 +256,7 @@ static void gather(struct scatter *scatter)
     }
     whole->scatter = NULL;
     whole->state = REQUEST_DONE;
+    lanes_leave(scatter->node, whole);
     scatter_free(scatter);
     whole->done(whole, buf_bytes(&reply));
     buf_deinit(&reply);
@@ -277,6 +278,10 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         part->base.timeout_ms = (uint32_t)left_ms;
         part->base.is_part = true;
         part->base.token = scatter->whole->token;
+        part->base.pipeline = scatter->whole->pipeline;
+        /* A request that was split on its way keeps its own place in the pipeline. */
+        part->base.order.is_exempt =
+            scatter->whole->order.is_queued || scatter->whole->order.is_exempt;
         part->base.done = part_done;
         scatter->open_count++;
         request_submit(scatter->node, &part->base, part->group);
@@ -517,6 +522,7 @@ bool scatter_submit(struct node *node, struct node_request *whole)
     if (!has_room(scatter)) {
         scatter_free(scatter);
         Q_MARK(SCATTER_TOO_MANY);
+        lanes_leave(node, whole);
         request_refuse_unsubmitted(whole, "BUSY", "too many requests are in flight on this node");
         return true;
     }

@@ -252,6 +252,14 @@ group_id view_group_of_slot(const struct view *view, keyspace_id id, uint16_t sl
                                      : group_between(keyspace->reshard, slot, slot, slot);
 }
 
+group_id view_old_group_of_key(const struct view *view, keyspace_id id, struct bytes key)
+{
+    const struct view_keyspace *keyspace = find_keyspace(view, id);
+    Q_CHECK(keyspace != NULL);
+    return placement_of_key(
+        keyspace->reshard != NULL ? &keyspace->reshard->before : &keyspace->placement, key);
+}
+
 void view_learn(struct view *view, group_id group, uint64_t job, uint16_t passed)
 {
     const struct cluster_shard *shard = cluster_map_shard(view->map, group);

@@ -58,6 +58,8 @@ const struct placement *view_placement(const struct view *view, keyspace_id id);
  * says, and what shards have said since (view_learn). The keyspace is there. */
 group_id view_group_of_key(const struct view *view, keyspace_id id, struct bytes key);
 group_id view_group_of_slot(const struct view *view, keyspace_id id, uint16_t slot);
+/* The group that had the key when the reshard began; without a reshard, the one that has it. */
+group_id view_old_group_of_key(const struct view *view, keyspace_id id, struct bytes key);
 /* A shard says that it has handed over its keys of slots below `passed`, in the reshard that began
  * in version `job`. What it says of another one means nothing for this one. */
 void view_learn(struct view *view, group_id group, uint64_t job, uint16_t passed);

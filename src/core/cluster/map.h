@@ -105,6 +105,7 @@ struct cluster_keyspace {
     enum cluster_level level; /* Of requests that name none; not below floor. */
     enum cluster_level floor; /* The weakest level a request may ask for. */
     bool keeps_siblings;      /* Leaderless: of two writes at the same time both stay. */
+    bool is_fully_ordered;    /* A connection's commands keep their order across shards and keys. */
     uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
