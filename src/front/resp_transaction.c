@@ -307,6 +307,11 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
                                 "takes REQID");
         return false;
     }
+    if (!transaction_takes(request->op)) {
+        resp_print_error_format(call->out, "ERR", "'%s' is not possible inside MULTI",
+                                call->command->name);
+        return false;
+    }
     if (!joins_slot(transaction, call)) {
         return false;
     }

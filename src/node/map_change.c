@@ -180,6 +180,12 @@ void node_change_map(struct node *node,
     cluster_command_write(&w, command);
     Q_CHECK(!w.failed);
     buf_added(&change->command, writer_size(&w));
+    /* Once committed, a command that cannot be decoded would stop every replica of the map. */
+    struct cluster_command decoded;
+    if (cluster_command_read(buf_bytes(&change->command), &decoded) != Q_OK) {
+        refuse(change, Q_EINVAL, bytes_of_text("this is no command for the cluster map"));
+        return;
+    }
     submit(change);
 }
 

@@ -410,6 +410,16 @@ static bool finish_batch(struct replica *replica, raft_index last, uint64_t bega
     return true;
 }
 
+static void fail_undecodable(struct replica *replica, raft_index index, struct bytes payload)
+{
+    node_fail(replica->node, Q_EPROTO,
+              "committed log entry %llu of shard %u (operation %u, %zu bytes) cannot be decoded by "
+              "this program, which supports cluster versions up to %u; it was not applied: start "
+              "this node with the release that the other nodes run",
+              (unsigned long long)index, replica->group, payload.size > 0 ? payload.data[0] : 0U,
+              payload.size, (unsigned)CLUSTER_VERSION_MAX);
+}
+
 /* False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
@@ -425,6 +435,10 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             other.kind = RAFT_ENTRY_NOOP;
         }
         const int err = machine_apply(&replica->machine, i, &other, &node->replies);
+        if (err == Q_EPROTO) {
+            fail_undecodable(replica, i, entry.payload);
+            return false;
+        }
         if (err != Q_OK) {
             node_fail_storage(node, err, "reading db/ to apply an entry failed");
             return false;

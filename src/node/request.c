@@ -282,6 +282,22 @@ int request_decode_inner(struct bytes in,
     return may_be_inside ? Q_OK : Q_EPROTO;
 }
 
+bool request_is_void_transaction(struct bytes in, struct bytes *args)
+{
+    struct request exec;
+    if (decode(in, &exec, args, REQUEST_ARGS_MAX) != Q_OK || exec.op != OP_EXEC) {
+        return false;
+    }
+    for (size_t i = 0; i < transaction_command_count(&exec); i++) {
+        struct reader command = reader_of(transaction_command(&exec, i));
+        const uint8_t op = read_u8(&command);
+        if (op == OP_INSPECT || op == OP_OUTCOME || op == OP_SIBLINGS || op == OP_REPLACE) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool request_merges_as_set(enum op op)
 {
     return op == OP_SADD || op == OP_SREM || op == OP_SMEMBERS || op == OP_SISMEMBER ||

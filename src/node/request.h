@@ -198,5 +198,9 @@ int request_decode_inner(struct bytes in,
                          struct request *out_request,
                          struct bytes *args,
                          size_t args_max);
+/* True for a transaction that holds Q.INSPECT, Q.OUTCOME, Q.SIBLINGS, Q.REPLACE or Q.REMOVE.
+ * request_decode refuses it, but release 0.1.0 committed it and applied it as an entry without
+ * effect. `args` is scratch, as for request_decode. */
+bool request_is_void_transaction(struct bytes in, struct bytes *args);
 
 #endif

@@ -229,6 +229,25 @@ int change_placed(struct change *change)
     return Q_OK;
 }
 
+/* --- The cluster version ---------------------------------------------------------------------- */
+
+static int change_finalize(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    const struct cluster_command *command = change->command;
+    if (map->cluster_version >= command->cluster_version) {
+        return change_none(change, map->cluster_version);
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].changed > command->made_for) {
+            return change_stale(change, "node", map->nodes[i].id, map->nodes[i].changed);
+        }
+    }
+    (void)change_begin(change, command->cluster_version); /* No item carries the new version. */
+    map->cluster_version = command->cluster_version;
+    return Q_OK;
+}
+
 /* --- All -------------------------------------------------------------------------------------- */
 
 static int apply(struct change *change)
@@ -249,6 +268,7 @@ static int apply(struct change *change)
     case CLUSTER_COMMAND_UNSEAL: return change_unseal(change);
     case CLUSTER_COMMAND_SET_USER: return change_set_user(change);
     case CLUSTER_COMMAND_DELETE_USER: return change_delete_user(change);
+    case CLUSTER_COMMAND_FINALIZE: return change_finalize(change);
     }
     Q_CHECK(false);
     return Q_EINVAL;

@@ -52,7 +52,10 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_UNSEAL,
     /* A user is to be so, whether there is one of that name or not; or is to be no more. */
     CLUSTER_COMMAND_SET_USER,
-    CLUSTER_COMMAND_DELETE_USER
+    CLUSTER_COMMAND_DELETE_USER,
+    /* The cluster is to use a newer cluster version. The sender has checked that every member of
+     * map version `made_for` supports it; a member that came or changed since makes it stale. */
+    CLUSTER_COMMAND_FINALIZE
 };
 
 /* Only the fields of its kind count; the rest is zero. */
@@ -80,7 +83,8 @@ struct cluster_command {
     struct cluster_members members; /* Target, placed. */
     /* Create, reshard: nodes that are not alive and get no replica at first. */
     node_id dead[CLUSTER_NODES_MAX];
-    uint16_t passed; /* Passed: the hash slots below it. */
+    uint16_t passed;          /* Passed: the hash slots below it. */
+    uint16_t cluster_version; /* Finalize. */
     uint8_t dead_count;
     bool is_forced;           /* Drop: whatever there is in it. */
     struct cluster_user user; /* Set user; delete user: its name. */
@@ -114,6 +118,9 @@ int cluster_map_apply(struct cluster_map *map,
 void cluster_command_write(struct writer *w, const struct cluster_command *command);
 /* Q_OK, or Q_EPROTO; the splits are borrowed from `bytes`. */
 int cluster_command_read(struct bytes bytes, struct cluster_command *out_command);
+/* True when its format and kind exist in cluster version 1, whether or not the rest is well formed.
+ */
+bool cluster_command_is_of_version_1(struct bytes bytes);
 
 /* Appends a split point to those of a create command: the first keys of the second shard and of all
  * after it, ascending. False when the key is empty or above CLUSTER_SPLIT_SIZE_MAX bytes. */

@@ -82,6 +82,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
     case CLUSTER_COMMAND_UNSEAL: write_u32(w, command->keyspace.id); break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_write(w, &command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_write_name(w, &command->user); break;
+    case CLUSTER_COMMAND_FINALIZE: write_u16(w, command->cluster_version); break;
     }
 }
 
@@ -158,7 +159,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     if (read_u8(&r) != COMMAND_FORMAT) {
         return Q_EPROTO;
     }
-    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_DELETE_USER);
+    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_FINALIZE);
     out_command->made_for = read_u64(&r);
     switch (out_command->kind) {
     case CLUSTER_COMMAND_JOIN:
@@ -190,6 +191,19 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     case CLUSTER_COMMAND_UNSEAL: out_command->keyspace.id = read_u32(&r); break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;
+    case CLUSTER_COMMAND_FINALIZE:
+        out_command->cluster_version = read_u16(&r);
+        r.failed = r.failed || out_command->cluster_version < CLUSTER_VERSION_2 ||
+                   out_command->cluster_version > CLUSTER_VERSION_MAX;
+        break;
     }
     return reader_is_done(&r) ? Q_OK : Q_EPROTO;
+}
+
+bool cluster_command_is_of_version_1(struct bytes bytes)
+{
+    struct reader r = reader_of(bytes);
+    const uint8_t format = read_u8(&r);
+    (void)map_read_choice(&r, CLUSTER_COMMAND_DELETE_USER); /* Only its range matters. */
+    return format == COMMAND_FORMAT && !r.failed;
 }

@@ -347,6 +347,20 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     return reads_ids ? ids_read_ahead(machine) : Q_OK;
 }
 
+/* Skipping an entry that other replicas apply would make this one diverge. The exceptions are the
+ * entries that release 0.1.0 committed and skipped on every replica. `request` is NULL when the
+ * entry could not be decoded. */
+static bool can_apply(struct machine *machine,
+                      const struct raft_entry *entry,
+                      const struct request *request)
+{
+    if (entry->kind != RAFT_ENTRY_COMMAND) {
+        return true;
+    }
+    return request != NULL ? map_can_apply(machine, request)
+                           : request_is_void_transaction(entry->payload, machine->args);
+}
+
 int machine_apply(struct machine *machine,
                   raft_index index,
                   const struct raft_entry *entry,
@@ -357,6 +371,9 @@ int machine_apply(struct machine *machine,
     struct request request = {0};
     const bool understood = entry->kind == RAFT_ENTRY_COMMAND &&
                             request_decode(entry->payload, &request, machine->args) == Q_OK;
+    if (!can_apply(machine, entry, understood ? &request : NULL)) {
+        return Q_EPROTO;
+    }
     const bool purges = expiry_is_due(machine, entry->hlc) && !Q_PLANT(EXPIRYBATCH);
     const int prepared = prepare(machine, understood ? &request : NULL, purges);
     if (prepared != Q_OK) {
@@ -382,7 +399,6 @@ int machine_apply(struct machine *machine,
         return Q_OK;
     }
     if (!understood) {
-        /* Every replica decides alike, so this is safe; it means a newer version proposed it. */
         reply_error(reply, "ERR", "a log entry could not be understood by this version");
         return Q_OK;
     }

@@ -138,8 +138,9 @@ void machine_borrow(struct machine *machine, struct machine_scratch *scratch);
 void machine_give_back(struct machine *machine, struct machine_scratch *scratch);
 void machine_scratch_deinit(struct machine_scratch *scratch);
 
-/* Applies one entry into the overlay; the reply is appended to `reply`. Returns Q_OK, or the
- * engine's error, after which the node must stop: the state is not to be trusted. */
+/* Applies one entry into the overlay; the reply is appended to `reply`. Returns Q_OK;
+ * Q_EPROTO when this program cannot decode the entry: nothing has changed, and no later entry may
+ * be applied; or the engine's error, after which the state is not to be trusted. */
 int machine_apply(struct machine *machine,
                   raft_index index,
                   const struct raft_entry *entry,

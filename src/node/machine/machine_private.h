@@ -174,6 +174,8 @@ void ids_reply_withdrawn(struct buf *reply);
 bool ids_is_withdrawn(struct bytes row);
 /* A row of ID that comes from another shard; one that is there is kept. */
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply);
+/* False for a first map or a map command that this program cannot decode. */
+bool map_can_apply(const struct machine *machine, const struct request *request);
 int map_found(struct machine *machine, const struct request *request, struct buf *reply);
 int map_version(struct machine *machine, const struct request *request, struct buf *reply);
 int map_change(struct machine *machine, const struct request *request, struct buf *reply);

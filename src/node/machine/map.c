@@ -36,6 +36,26 @@ static void store(struct machine *machine)
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(&machine->value));
 }
 
+bool map_can_apply(const struct machine *machine, const struct request *request)
+{
+    if (machine->map == NULL) {
+        return true;
+    }
+    if (request->op == OP_MAP_FOUND && machine->map->version == 0) {
+        struct cluster_map *maps = heap_alloc(2 * sizeof *maps);
+        const int err = cluster_map_merge(&maps[0], request->args[0], &maps[1]);
+        heap_free(maps);
+        return err == Q_OK;
+    }
+    struct cluster_command command;
+    if (request->op != OP_MAP_CHANGE || cluster_command_read(request->args[0], &command) == Q_OK) {
+        return true;
+    }
+    /* Release 0.1.0 proposed its commands unchecked, and refused malformed ones when applying. */
+    return machine->map->cluster_version <= CLUSTER_VERSION_1 &&
+           cluster_command_is_of_version_1(request->args[0]);
+}
+
 int map_found(struct machine *machine, const struct request *request, struct buf *reply)
 {
     if (machine->map == NULL || request->arg_count != 1) {
@@ -46,10 +66,7 @@ int map_found(struct machine *machine, const struct request *request, struct buf
         struct cluster_map *scratch = heap_alloc(sizeof *scratch);
         const int err = cluster_map_merge(machine->map, request->args[0], scratch);
         heap_free(scratch);
-        if (err != Q_OK) {
-            reply_error(reply, "ERR", "the first map is malformed");
-            return Q_OK;
-        }
+        Q_CHECK(err == Q_OK); /* map_can_apply has decoded it. */
         store(machine);
     }
     reply_status(reply, "OK");

@@ -144,6 +144,8 @@ TEST(a_command_refused_while_queueing_aborts_the_transaction)
         {"scan 0\r\n", "-ERR 'scan' is not possible inside MULTI: it names no key\r\n"},
         {"unwatch\r\n", "-ERR 'unwatch' is not possible inside MULTI: it names no key\r\n"},
         {"client reply off\r\n", "-ERR 'client' is not possible inside MULTI: it names no key\r\n"},
+        {"q.inspect k\r\n", "-ERR 'q.inspect' is not possible inside MULTI\r\n"},
+        {"q.siblings k\r\n", "-ERR 'q.siblings' is not possible inside MULTI\r\n"},
         {"discard x\r\n", "-ERR wrong number of arguments for 'discard' command\r\n"},
         {"watch\r\n", "-ERR wrong number of arguments for 'watch' command\r\n"},
         {"get other\r\n", "-CROSSSLOT Keys in request don't hash to the same slot\r\n"},

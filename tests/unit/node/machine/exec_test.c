@@ -407,8 +407,8 @@ TEST(msetnx_sets_all_or_none)
     bench_close(&b);
 }
 
-/* An entry that a later version wrote: nothing of it may happen. */
-TEST(a_transaction_with_one_command_not_understood_does_nothing)
+/* An entry that a later version wrote: nothing of it may happen, and it may not be skipped. */
+TEST(a_transaction_with_one_command_not_understood_is_not_applied)
 {
     struct bench b;
     bench_open(&b);
@@ -416,8 +416,30 @@ TEST(a_transaction_with_one_command_not_understood_does_nothing)
     queue(&b, (struct request){.op = OP_SET, ARGS(T("k"), T("1"))});
     queue(&b, (struct request){.op = OP_GET, ARGS(T("k"))});
     b.blocks[1][0] = 200;
-    EXPECT(write_one(&b, exec_of(&b)).kind == REPLY_ERROR);
-    EXPECT(version(&b, "k") == 0);
+    uint8_t *block = NULL;
+    const struct request exec = exec_of(&b);
+    const struct raft_entry entry = {.term = 1,
+                                     .hlc = MS0 << HLC_COUNTER_BITS,
+                                     .kind = RAFT_ENTRY_COMMAND,
+                                     .payload = encode(&exec, &block)};
+    EXPECT(machine_apply(&b.machine, 1, &entry, &b.reply) == Q_EPROTO);
+    EXPECT(b.machine.meta.applied_index == 0 && version(&b, "k") == 0);
+    heap_free(block);
+    bench_close(&b);
+}
+
+TEST(a_transaction_that_release_0_1_0_committed_without_effect_replays_without_effect)
+{
+    const enum op ops[] = {OP_INSPECT, OP_OUTCOME, OP_SIBLINGS, OP_REPLACE};
+    struct bench b;
+    bench_open(&b);
+    for (size_t i = 0; i < sizeof ops / sizeof ops[0]; i++) {
+        begin(&b);
+        queue(&b, (struct request){.op = OP_SET, ARGS(T("k"), T("1"))});
+        queue(&b, (struct request){.op = ops[i], ARGS(T("k"))});
+        EXPECT(write_one(&b, exec_of(&b)).kind == REPLY_ERROR);
+        EXPECT(b.machine.meta.applied_index == i + 1 && version(&b, "k") == 0);
+    }
     bench_close(&b);
 }
 
@@ -433,4 +455,5 @@ TEST_MAIN(CASE(commands_see_what_those_before_them_wrote_in_the_same_entry),
           CASE(replies_too_large_in_sum_undo_the_whole_entry_and_only_it),
           CASE(a_transaction_that_writes_too_much_does_nothing),
           CASE(msetnx_sets_all_or_none),
-          CASE(a_transaction_with_one_command_not_understood_does_nothing))
+          CASE(a_transaction_with_one_command_not_understood_is_not_applied),
+          CASE(a_transaction_that_release_0_1_0_committed_without_effect_replays_without_effect))

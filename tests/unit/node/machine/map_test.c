@@ -33,8 +33,7 @@ static void close_bench(struct bench *b)
     b->engine->ops->close(b->engine);
 }
 
-/* Applies one operation and returns the first item of the reply. */
-static struct reply_item apply(struct bench *b, enum op op, struct bytes argument)
+static int try_apply(struct bench *b, enum op op, struct bytes argument)
 {
     const struct request request = {.op = op, .args = &argument, .arg_count = 1};
     struct buf payload = {0};
@@ -43,13 +42,22 @@ static struct reply_item apply(struct bench *b, enum op op, struct bytes argumen
     request_encode(&request, &w);
     buf_added(&payload, size);
     const struct raft_entry entry = {.term = 1,
-                                     .hlc = (++b->index) << HLC_COUNTER_BITS,
+                                     .hlc = (b->index + 1) << HLC_COUNTER_BITS,
                                      .kind = RAFT_ENTRY_COMMAND,
                                      .payload = buf_bytes(&payload)};
     buf_clear(&b->reply);
-    REQUIRE(machine_apply(&b->machine, b->index, &entry, &b->reply) == Q_OK);
+    const int err = machine_apply(&b->machine, b->index + 1, &entry, &b->reply);
+    b->index += err == Q_OK ? 1 : 0;
+    REQUIRE(b->machine.meta.applied_index == b->index);
     REQUIRE(machine_commit(&b->machine) == Q_OK);
     buf_deinit(&payload);
+    return err;
+}
+
+/* Applies one operation and returns the first item of the reply. */
+static struct reply_item apply(struct bench *b, enum op op, struct bytes argument)
+{
+    REQUIRE(try_apply(b, op, argument) == Q_OK);
     struct reader r = reader_of(buf_bytes(&b->reply));
     struct reply_item item = {0};
     REQUIRE(reply_read(&r, &item));
@@ -108,7 +116,7 @@ TEST(before_the_first_map_a_command_is_told_to_come_back)
     struct bench b;
     open_bench(&b);
     EXPECT(drain(&b, 1).kind == REPLY_ERROR);
-    EXPECT(apply(&b, OP_MAP_FOUND, bytes_of_text("nonsense")).kind == REPLY_ERROR);
+    EXPECT(try_apply(&b, OP_MAP_FOUND, bytes_of_text("nonsense")) == Q_EPROTO);
     EXPECT(b.machine.map->version == 0);
     close_bench(&b);
 }
@@ -122,8 +130,24 @@ TEST(a_command_changes_the_map_once_and_a_stale_one_says_so)
     EXPECT(first.kind == REPLY_ARRAY || first.kind == REPLY_ERROR);
     const uint64_t version = b.machine.map->version;
     EXPECT((first.kind == REPLY_ARRAY) == (version == 2));
-    EXPECT(apply(&b, OP_MAP_CHANGE, bytes_of_text("nonsense")).kind == REPLY_ERROR);
+    EXPECT(try_apply(&b, OP_MAP_CHANGE, bytes_of_text("nonsense")) == Q_EPROTO);
     EXPECT(b.machine.map->version == version);
+    close_bench(&b);
+}
+
+TEST(a_malformed_command_of_version_1_is_only_refused_until_the_cluster_is_finalized)
+{
+    static const uint8_t cut_off[] = {3, CLUSTER_COMMAND_STATE};
+    static const uint8_t unknown_kind[] = {3, 0x7f, 1, 0, 0, 0, 0, 0, 0, 0};
+    static const uint8_t finalize[] = {3, CLUSTER_COMMAND_FINALIZE, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0};
+    struct bench b;
+    open_bench(&b);
+    found(&b);
+    EXPECT(apply(&b, OP_MAP_CHANGE, bytes_of(cut_off, sizeof cut_off)).kind == REPLY_ERROR);
+    EXPECT(try_apply(&b, OP_MAP_CHANGE, bytes_of(unknown_kind, sizeof unknown_kind)) == Q_EPROTO);
+    EXPECT(apply(&b, OP_MAP_CHANGE, bytes_of(finalize, sizeof finalize)).kind == REPLY_ARRAY);
+    EXPECT(b.machine.map->cluster_version == CLUSTER_VERSION_2);
+    EXPECT(try_apply(&b, OP_MAP_CHANGE, bytes_of(cut_off, sizeof cut_off)) == Q_EPROTO);
     close_bench(&b);
 }
 
@@ -171,6 +195,7 @@ TEST(other_groups_take_no_commands_for_the_map)
 TEST_MAIN(CASE(the_first_map_counts_and_later_ones_change_nothing),
           CASE(before_the_first_map_a_command_is_told_to_come_back),
           CASE(a_command_changes_the_map_once_and_a_stale_one_says_so),
+          CASE(a_malformed_command_of_version_1_is_only_refused_until_the_cluster_is_finalized),
           CASE(a_restart_finds_the_map_as_it_was),
           CASE(a_damaged_map_is_not_taken),
           CASE(other_groups_take_no_commands_for_the_map))

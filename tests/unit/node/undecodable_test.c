@@ -1,0 +1,64 @@
+/* A committed entry that a replica cannot decode stops its node instead of being skipped. */
+#include "harness/node_world.h"
+#include "harness/test.h"
+#include "node/node_private.h"
+
+#include <string.h>
+
+static struct world world;
+
+/* Appends an entry at the leader, as a newer program would. */
+static void propose_bytes(node_id leader, struct bytes bytes)
+{
+    struct replica *replica = node_replica(world.places[leader].node, GROUP_FIRST);
+    struct payload *payload = payload_new(bytes.size);
+    memcpy(payload->data, bytes.data, bytes.size);
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_index index = 0;
+    const hlc_time hlc = hlc_now(&replica->clock, world_wall(&world.places[leader]));
+    REQUIRE(raft_propose(&replica->raft, hlc, payload_bytes(payload), &index) == Q_OK);
+    replica_touch(replica);
+    replica_sync_payloads(replica);
+    replica_set_payload(replica, index, payload);
+}
+
+static bool stops_at(struct bytes entry)
+{
+    world_open(&world, 1);
+    const node_id id = world_settle(&world);
+    const struct replica *replica = node_replica(world.places[id].node, GROUP_FIRST);
+    const raft_index applied = replica->machine.meta.applied_index;
+    world.places[id].may_fail = true;
+    propose_bytes(id, entry);
+    world_run_for(&world, 100);
+    const char *text = NULL;
+    const bool has_stopped = node_health(world.places[id].node, &text) == Q_EPROTO &&
+                             strstr(text, "of shard 1") != NULL &&
+                             strstr(text, "cannot be decoded") != NULL &&
+                             replica->machine.meta.applied_index == applied;
+    world_close(&world);
+    return has_stopped;
+}
+
+TEST(an_unknown_operation_stops_the_node)
+{
+    static const uint8_t entry[] = {200, 0, 0, 0, 0, 0, 0, 0};
+    EXPECT(stops_at(bytes_of(entry, sizeof entry)));
+}
+
+TEST(an_unknown_field_stops_the_node)
+{
+    static const uint8_t entry[] = {OP_TICK, 0, 0, 0xff, 0, 0, 0, 0};
+    EXPECT(stops_at(bytes_of(entry, sizeof entry)));
+}
+
+TEST(trailing_bytes_stop_the_node)
+{
+    static const uint8_t entry[] = {OP_TICK, 0, 0, 0, 0, 0, 0, 0, 1};
+    EXPECT(stops_at(bytes_of(entry, sizeof entry)));
+}
+
+TEST_MAIN(CASE(an_unknown_operation_stops_the_node),
+          CASE(an_unknown_field_stops_the_node),
+          CASE(trailing_bytes_stop_the_node))
