@@ -215,6 +215,7 @@ void http_cluster_print(struct buf *out, const struct front *front)
     json_t *root = json_object();
     (void)json_object_set_new(root, "cluster", json_string(id));
     (void)json_object_set_new(root, "version", http_json_of_count(map->version));
+    (void)json_object_set_new(root, "cluster_version", http_json_of_count(map->cluster_version));
     (void)json_object_set_new(root, "self", http_json_of_count(node_self(front->node)));
     (void)json_object_set_new(root, "nodes", nodes);
     (void)json_object_set_new(root, "keyspaces", keyspaces);

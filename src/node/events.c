@@ -169,6 +169,9 @@ void events_follow_map(struct node *node)
         events->seen = heap_alloc(sizeof *events->seen);
         node->events = events;
     } else {
+        if (node->view.map->cluster_version != events->seen->cluster_version) {
+            say(node, "the cluster is finalized at version %u", node->view.map->cluster_version);
+        }
         compare_nodes(node, events->seen);
         compare_keyspaces(node, events->seen);
         compare_shards(node, events->seen);

@@ -70,16 +70,16 @@ int whole_file_load(const struct whole_file *kind,
 }
 
 /* Creates the new file with its whole content, synced. */
-static int write_new(const struct whole_file *kind, struct files *files, struct bytes contents)
+static int write_new(struct files *files, const char *path_new, struct bytes contents)
 {
     struct file *file = NULL;
     /* Left behind by a crash between creation and rename. */
-    int result = files->remove(files->context, kind->path_new);
+    int result = files->remove(files->context, path_new);
     Q_MARK_IF(IDENTITY_LEFTOVER, result == Q_OK);
     if (result != Q_OK && result != Q_ENOTFOUND) {
         return result;
     }
-    result = files->open(files->context, kind->path_new, true, &file);
+    result = files->open(files->context, path_new, true, &file);
     if (result != Q_OK) {
         return result;
     }
@@ -89,6 +89,18 @@ static int write_new(const struct whole_file *kind, struct files *files, struct 
     }
     files->close(files->context, file);
     return result;
+}
+
+int whole_file_replace(struct files *files,
+                       const char *path,
+                       const char *path_new,
+                       struct bytes contents)
+{
+    int result = write_new(files, path_new, contents);
+    if (result == Q_OK) {
+        result = files->rename(files->context, path_new, path);
+    }
+    return result == Q_OK ? files->sync_directory(files->context, "") : result;
 }
 
 int whole_file_store(const struct whole_file *kind, struct files *files, struct bytes body)
@@ -104,12 +116,9 @@ int whole_file_store(const struct whole_file *kind, struct files *files, struct 
     write_u64(&w, hash_bytes(bytes_of(room, writer_size(&w))));
     Q_CHECK(!w.failed && writer_size(&w) == size);
     buf_added(&contents, size);
-    int result = write_new(kind, files, buf_bytes(&contents));
+    const int result = whole_file_replace(files, kind->path, kind->path_new, buf_bytes(&contents));
     buf_deinit(&contents);
-    if (result == Q_OK) {
-        result = files->rename(files->context, kind->path_new, kind->path);
-    }
-    return result == Q_OK ? files->sync_directory(files->context, "") : result;
+    return result;
 }
 
 int whole_file_remove(struct files *files, const char *path)

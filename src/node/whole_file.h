@@ -26,6 +26,12 @@ int whole_file_load(const struct whole_file *kind,
                     struct buf *body,
                     uint16_t *out_version);
 
+/* As whole_file_store, but with exactly these contents: no header and no checksum. */
+int whole_file_replace(struct files *files,
+                       const char *path,
+                       const char *path_new,
+                       struct bytes contents);
+
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
 int whole_file_store(const struct whole_file *kind, struct files *files, struct bytes body);
 

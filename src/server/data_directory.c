@@ -1,6 +1,7 @@
 #include "server/data_directory.h"
 
 #include "base/err.h"
+#include "node/data_version.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,10 +17,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LOCK_NAME      "LOCK"
-#define VERSION_NAME   "VERSION"
-#define VERSION_NEW    "VERSION.new" /* Until it is whole. */
-#define VERSION_FORMAT "quorate-data %d\n"
+#define LOCK_NAME "LOCK"
 
 static int error_of_errno(int number)
 {
@@ -106,7 +104,7 @@ static int take_lock(int directory_fd, const char *path, int *out_fd, char *erro
 /* The next name besides what a fresh file system or we ourselves put there; NULL at the end. */
 static const char *next_name(DIR *directory)
 {
-    const char *harmless[] = {".", "..", LOCK_NAME, VERSION_NEW, "lost+found"};
+    const char *harmless[] = {".", "..", LOCK_NAME, DATA_VERSION_PATH_NEW, "lost+found"};
     for (const struct dirent *entry = readdir(directory); entry != NULL;
          entry = readdir(directory)) {
         bool found = true;
@@ -153,9 +151,9 @@ static bool has_data(const char *path)
 static int write_version(int directory_fd, const char *path, char *error, size_t size)
 {
     char text[32];
-    const int length = snprintf(text, sizeof text, VERSION_FORMAT, DATA_DIRECTORY_VERSION);
+    const int length = snprintf(text, sizeof text, DATA_VERSION_FORMAT, CLUSTER_VERSION_1);
     const int fd =
-        openat(directory_fd, VERSION_NEW, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        openat(directory_fd, DATA_VERSION_PATH_NEW, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0) {
         return fail("write into data directory", path, error, size);
     }
@@ -163,7 +161,8 @@ static int write_version(int directory_fd, const char *path, char *error, size_t
     const int number = errno;
     (void)close(fd);
     errno = number;
-    if (!is_written || renameat(directory_fd, VERSION_NEW, directory_fd, VERSION_NAME) != 0 ||
+    if (!is_written ||
+        renameat(directory_fd, DATA_VERSION_PATH_NEW, directory_fd, DATA_VERSION_PATH) != 0 ||
         fsync(directory_fd) != 0) {
         return fail("write into data directory", path, error, size);
     }
@@ -172,7 +171,7 @@ static int write_version(int directory_fd, const char *path, char *error, size_t
 
 static int check_version(int directory_fd, const char *path, char *error, size_t size)
 {
-    const int fd = openat(directory_fd, VERSION_NAME, O_RDONLY | O_CLOEXEC);
+    const int fd = openat(directory_fd, DATA_VERSION_PATH, O_RDONLY | O_CLOEXEC);
     if (fd < 0 && errno != ENOENT) {
         return fail("read VERSION in data directory", path, error, size);
     }
@@ -187,18 +186,16 @@ static int check_version(int directory_fd, const char *path, char *error, size_t
         return write_version(directory_fd, path, error, size);
     }
     char text[32] = "";
-    char expected[32];
     const ssize_t length = read(fd, text, sizeof text - 1);
     (void)close(fd);
-    (void)snprintf(expected, sizeof expected, VERSION_FORMAT, DATA_DIRECTORY_VERSION);
-    if (length > 0 && strcmp(text, expected) == 0) {
+    if (length > 0 && data_version_parse(bytes_of(text, (size_t)length)) != 0) {
         return Q_OK;
     }
     text[strcspn(text, "\n")] = '\0';
-    (void)snprintf(
-        error, size,
-        "data directory %s has format version '%s', this program reads 'quorate-data %d'", path,
-        text, DATA_DIRECTORY_VERSION);
+    (void)snprintf(error, size,
+                   "data directory %s has format version '%s', this program reads 'quorate-data 1' "
+                   "to 'quorate-data %d'",
+                   path, text, CLUSTER_VERSION_MAX);
     return Q_EINVAL;
 }
 
@@ -262,7 +259,7 @@ int data_directory_look(const char *path,
         return Q_EINVAL;
     }
     int result = Q_EINVAL;
-    if (faccessat(directory_fd, VERSION_NAME, F_OK, 0) != 0) {
+    if (faccessat(directory_fd, DATA_VERSION_PATH, F_OK, 0) != 0) {
         (void)snprintf(error, error_size,
                        "%s is not a data directory of Quorate: it has no VERSION", path);
     } else {

@@ -2,7 +2,8 @@
  *
  * Mode 0700. LOCK is held with flock and names its holder, so a second process fails at once and
  * says who is there. VERSION is the first file ever written: a directory with data but without it
- * is not one of ours, or not whole, and is refused rather than taken for empty.
+ * is not one of ours, or not whole, and is refused rather than taken for empty. A new directory
+ * has version 1; the node raises it (node/data_version.h).
  */
 #ifndef Q_SERVER_DATA_DIRECTORY_H
 #define Q_SERVER_DATA_DIRECTORY_H
@@ -12,7 +13,6 @@
 #include <stdint.h>
 
 #define DATA_DIRECTORY_SPACE_MIN ((uint64_t)16 * 1024 * 1024)
-#define DATA_DIRECTORY_VERSION   1
 
 struct data_directory {
     int lock_fd; /* Owned; the lock goes with the process. */
