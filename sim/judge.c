@@ -2,6 +2,7 @@
 #include "core/hlc/hlc.h"
 #include "node/copy_status.h"
 #include "sim/atlas.h"
+#include "sim/split_brain.h"
 #include "sim/world.h"
 
 #define STEPS_MAX           500000 /* Of the search per key: about half a second. */
@@ -297,5 +298,8 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         rescue_judge(world);
+    }
+    if (!world->violation.found) {
+        split_brain_judge(world->options.seed, &world->violation);
     }
 }

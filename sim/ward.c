@@ -116,6 +116,23 @@ void ward_deinit(struct ward *ward)
     }
 }
 
+/* Every node is told at its next turn which of its links are up. */
+static void renew_links(struct ward *ward)
+{
+    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
+        ward->places[id].links_version = 0;
+    }
+}
+
+void ward_stop(struct ward *ward, node_id place_id)
+{
+    struct ward_place *place = &ward->places[place_id];
+    struct node *node = place->node;
+    place->node = NULL; /* Nothing it says now is heard. */
+    node_free(node);
+    renew_links(ward);
+}
+
 int ward_start(struct ward *ward,
                node_id place_id,
                struct files *files,
@@ -128,6 +145,7 @@ int ward_start(struct ward *ward,
     struct node_options options = ward->options;
     set_address(options.self, place_id);
     options.seed = ward->options.seed + place_id;
+    renew_links(ward);
     place->files = files;
     place->engine = engine;
     place->env = (struct env){.context = place,
@@ -141,13 +159,22 @@ int ward_start(struct ward *ward,
     return node_start(&options, &place->env, &place->node, error, error_size);
 }
 
+static bool is_paused(const struct ward_place *place)
+{
+    return place->ward->now_ms < place->paused_until_ms;
+}
+
 static void deliver(struct ward *ward)
 {
-    struct list *link = list_first(&ward->mail);
-    while (link != NULL && LIST_ITEM(link, struct letter, link)->at_ms <= ward->now_ms) {
+    struct list *link = ward->mail.next;
+    while (link != &ward->mail && LIST_ITEM(link, struct letter, link)->at_ms <= ward->now_ms) {
         struct letter *letter = LIST_ITEM(link, struct letter, link);
         struct node *to = ward->places[letter->to].node;
-        list_remove(link);
+        link = link->next;
+        if (is_paused(&ward->places[letter->to])) {
+            continue;
+        }
+        list_remove(&letter->link);
         const node_id self = to != NULL ? number_of(to) : NODE_NONE;
         if (to != NULL &&
             (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE)) {
@@ -155,7 +182,6 @@ static void deliver(struct ward *ward)
                          bytes_of(letter->body, letter->size));
         }
         heap_free(letter);
-        link = list_first(&ward->mail);
     }
 }
 
@@ -191,7 +217,7 @@ void ward_step(struct ward *ward)
     ward->now_ms++;
     deliver(ward);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        if (ward->places[id].node != NULL) {
+        if (ward->places[id].node != NULL && !is_paused(&ward->places[id])) {
             take_turn(&ward->places[id]);
         }
     }

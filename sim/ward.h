@@ -22,6 +22,7 @@ struct ward_place {
     struct buf out;
     bool has_job;
     uint64_t links_version;
+    uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
 };
 
 struct ward {
@@ -41,6 +42,8 @@ int ward_start(struct ward *ward,
                struct engine *engine,
                char *error,
                size_t error_size);
+/* Kills the node there, if there is one. */
+void ward_stop(struct ward *ward, node_id place_id);
 /* One millisecond. */
 void ward_step(struct ward *ward);
 

@@ -141,6 +141,10 @@
     X(DIVERGE, sim, "a node applies an operation otherwise than the others")                       \
     X(DROPSLEARNER, unit_node_placing, "a move takes a voter out that the target keeps")           \
     X(EMPTYDISK, sim, "an empty disk resumes the identity of the lost one")                        \
+    X(FOUNDEARLY, sim, "empty nodes found a cluster before a reachable survivor has answered")     \
+    X(REFOUND, sim, "nodes that have heard of an existing cluster found another")                  \
+    X(FILLINGREAD, unit_node_readiness, "a replica that is still filling answers local reads")     \
+    X(READYEARLY, unit_node_readiness, "a replacement is ready before it holds its replicas")      \
     X(EXECBLIND, sim, "a transaction is applied though a watched key has changed")                 \
     X(EXECSPLIT, sim, "the commands of a transaction reach the engine in two batches")             \
     X(EXPIRYBATCH, sim, "keys are removed at their time where a batch ends, and batches differ")   \

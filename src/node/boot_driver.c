@@ -100,6 +100,16 @@ static int start_boot(struct node *node, char *error, size_t error_size)
             return err;
         }
     }
+    if (config.map.version == 0) {
+        err = founding_file_load_known(node->files, &config.list, &config.existing);
+        if (err != Q_OK) {
+            (void)snprintf(error, error_size,
+                           "the file %s of the data directory cannot be used: %s; the directory "
+                           "holds no data yet: empty it and start this node with --join",
+                           KNOWN_CLUSTER_PATH, err_text(err));
+            return err;
+        }
+    }
     const int address_err = cluster_address_set(&self, bytes_of_text(node->options.self));
     Q_CHECK(address_err == Q_OK); /* check_options has looked at it. */
     config.self = founding_address(node, &self);
@@ -172,8 +182,24 @@ static void write_hello(const struct node *node, bool asks, struct buf *out)
     buf_added(out, writer_size(&w));
 }
 
+static void send_notice(struct node *node, node_id to)
+{
+    struct buf *out = node_send_begin(node, to, PEER_HELLO);
+    if (out != NULL) {
+        struct writer w =
+            writer_of(buf_reserve(out, CLUSTER_NOTICE_SIZE_MAX), CLUSTER_NOTICE_SIZE_MAX);
+        boot_write_notice(&node->boot, &w);
+        Q_CHECK(!w.failed);
+        buf_added(out, writer_size(&w));
+        node_send_end(node, to);
+    }
+}
+
 static void send_hello(struct node *node, node_id to, bool asks)
 {
+    if (boot_knows_existing(&node->boot)) {
+        send_notice(node, to);
+    }
     struct buf *out = node_send_begin(node, to, PEER_HELLO);
     if (out != NULL) {
         write_hello(node, asks, out);
@@ -221,9 +247,17 @@ static void store_map(struct node *node)
         peers_follow_list(node);
     }
     boot_map_stored(&node->boot);
-    if (node->boot.config.by_majority) {
-        /* Whether it goes or stays: nobody asks for it any more. */
-        (void)node->files->remove(node->files->context, FOUNDING_PATH);
+    if (node->boot.config.by_majority || node->boot.existing.cluster_id != 0) {
+        founding_file_remove_all(node->files);
+    }
+}
+
+static void store_existing(struct node *node)
+{
+    const struct boot *boot = &node->boot;
+    const int err = founding_file_store_known(node->files, &boot->config.list, &boot->existing);
+    if (err != Q_OK) {
+        node_fail(node, err, "storing the file %s failed", KNOWN_CLUSTER_PATH);
     }
 }
 
@@ -239,6 +273,9 @@ static void store_vote(struct node *node)
 
 static void do_effects(struct node *node, const struct boot_effects *effects)
 {
+    if (effects->store_existing) {
+        store_existing(node);
+    }
     if (effects->store_vote) {
         store_vote(node);
     }
@@ -265,12 +302,50 @@ static void do_effects(struct node *node, const struct boot_effects *effects)
     }
 }
 
+static void tell_connections(struct node *node)
+{
+    for (size_t i = 0; i < node->peer_count && node->boot.state == BOOT_WAITING; i++) {
+        const struct peer *peer = node->peers[i];
+        boot_set_connected(&node->boot, node->now_ms, peer->id, peer->connected);
+    }
+}
+
+/* A member that joined has no genesis to show, but may be the only survivor that an empty node can
+ * reach. */
+static void answer_as_member(struct node *node, struct bytes hello)
+{
+    struct cluster_address sender;
+    if (!boot_hello_seeks_cluster(hello, &sender)) {
+        return;
+    }
+    const bool is_listed =
+        cluster_map_node_by_peer(node->view.map, cluster_address_bytes(&sender)) != NULL;
+    const struct cluster_notice notice = {
+        .standing = is_listed ? NOTICE_LISTED : NOTICE_UNLISTED,
+        .sender = node->identity.address,
+        .cluster = {.cluster_id = node_cluster_id(node), .member = node->identity.address},
+    };
+    uint8_t body[CLUSTER_NOTICE_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    cluster_notice_write(&w, &notice);
+    Q_CHECK(!w.failed);
+    const node_id to = peers_id_at(node, &sender);
+    struct buf *out = node_send_begin(node, to, PEER_HELLO);
+    if (out != NULL) {
+        buf_append(out, bytes_of(body, writer_size(&w)));
+        node_send_end(node, to);
+    } else if (to == NODE_NONE) {
+        strangers_tell(node, &sender, PEER_HELLO, bytes_of(body, writer_size(&w)));
+    }
+}
+
 void boot_driver_tick(struct node *node)
 {
     struct boot_effects effects;
     if (!node->has_boot) {
         return;
     }
+    tell_connections(node);
     boot_tick(&node->boot, node->now_ms, &effects);
     do_effects(node, &effects);
 }
@@ -278,7 +353,14 @@ void boot_driver_tick(struct node *node)
 void boot_driver_receive(struct node *node, struct bytes body)
 {
     struct boot_effects effects;
-    if (node->has_boot && boot_receive(&node->boot, node->now_ms, body, &effects) == Q_OK) {
+    if (!node->has_boot) {
+        if (node->booted) {
+            answer_as_member(node, body);
+        }
+        return;
+    }
+    tell_connections(node);
+    if (boot_receive(&node->boot, node->now_ms, body, &effects) == Q_OK) {
         do_effects(node, &effects);
     }
 }

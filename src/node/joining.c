@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "node/founding_file.h"
 #include "node/node_private.h"
 
 #include <stdio.h>
@@ -113,13 +114,9 @@ static void ask(struct node *node)
     }
 }
 
-void joining_text(const struct node *node, char *out, size_t size)
+static void write_state(const struct node *node, char *out, size_t size)
 {
     const struct joining *joining = &node->joining;
-    out[0] = '\0';
-    if (!joining->is_wanted) {
-        return;
-    }
     if (joining->answered_at_ms != 0 &&
         node->now_ms < joining->answered_at_ms + JOIN_ANSWER_KEEP_MS) {
         (void)snprintf(out, size, "not let into the cluster yet: %s", joining->answer.text);
@@ -139,6 +136,21 @@ void joining_text(const struct node *node, char *out, size_t size)
     if (used < size) {
         (void)snprintf(out + used, size - used,
                        ": its members must be able to reach this node at %s", node->options.self);
+    }
+}
+
+void joining_text(const struct node *node, char *out, size_t size)
+{
+    out[0] = '\0';
+    if (!node->joining.is_wanted) {
+        return;
+    }
+    write_state(node, out, size);
+    if (node->has_boot && boot_knows_existing(&node->boot)) {
+        const size_t used = strlen(out);
+        struct text text = text_of(out + used, size - used);
+        text_word(&text, "; ");
+        known_cluster_explain(&node->boot.existing, &text);
     }
 }
 
@@ -230,6 +242,7 @@ static void adopt(struct node *node, node_id id, const struct cluster_map *map)
         node_fail(node, err, "storing the invitation into the cluster failed");
         return;
     }
+    founding_file_remove_all(node->files);
     node->joining.is_wanted = false;
     node->joining.is_invited = true;
     strangers_forget(node);

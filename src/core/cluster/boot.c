@@ -173,6 +173,25 @@ static void complain_not_listed(struct boot *boot,
     complain(boot, now_ms, &text, effects);
 }
 
+/* A member without a genesis has answered. */
+static void complain_noticed(struct boot *boot,
+                             uint64_t now_ms,
+                             const struct cluster_notice *notice,
+                             struct boot_effects *effects)
+{
+    char memory[BOOT_TEXT_SIZE_MAX];
+    struct text text = text_of(memory, sizeof memory);
+    if (notice->standing == NOTICE_LISTED) {
+        TEXT(&text, "this node's disk was lost or replaced: the cluster knows its address by "
+                    "another data directory");
+    } else {
+        TEXT(&text, "this node is not a member of the cluster of ");
+        text_address(&text, &notice->sender);
+        TEXT(&text, ": correct the list of this node, or start it with --join to add it");
+    }
+    complain(boot, now_ms, &text, effects);
+}
+
 /* This node has a map; the sender has an empty disk that the map does not know. */
 static void complain_stranger(struct boot *boot,
                               uint64_t now_ms,
@@ -245,6 +264,11 @@ static void complain_twin(struct boot *boot, uint64_t now_ms, struct boot_effect
 
 /* --- Messages --------------------------------------------------------------------------------- */
 
+static bool may_found(const struct boot *boot)
+{
+    return boot->existing.cluster_id == 0;
+}
+
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
 {
     /* A map that is not durable here is not spoken of yet: this node might forget it. */
@@ -269,8 +293,21 @@ void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
         write_u64(w, boot->rounds[i]);
     }
     if (has_vote) {
-        founding_vote_write(w, founding_own(&boot->founding), boot->config.list.count);
+        /* A vote cast before it knew of the existing cluster is not to complete a majority. */
+        const struct founding_vote none = {0};
+        founding_vote_write(w, may_found(boot) ? founding_own(&boot->founding) : &none,
+                            boot->config.list.count);
     }
+}
+
+void boot_write_notice(const struct boot *boot, struct writer *w)
+{
+    Q_CHECK(boot_knows_existing(boot));
+    const struct cluster_notice notice = {.standing = NOTICE_RELAYED,
+                                          .sender = boot->config.self,
+                                          .list_hash = cluster_list_hash(&boot->config.list),
+                                          .cluster = boot->existing};
+    cluster_notice_write(w, &notice);
 }
 
 /* Says what it does: the sender is in its own list, under its own nonce. */
@@ -312,6 +349,16 @@ static int hello_read(struct bytes body, struct hello *out_hello)
         founding_vote_read(&r, out_hello->map.list.count, &out_hello->vote);
     }
     return reader_is_done(&r) && hello_is_consistent(out_hello) ? Q_OK : Q_EPROTO;
+}
+
+bool boot_hello_seeks_cluster(struct bytes body, struct cluster_address *out_sender)
+{
+    struct hello hello = {0};
+    if (hello_read(body, &hello) != Q_OK || hello.has_map || !hello.asks) {
+        return false;
+    }
+    *out_sender = hello.self;
+    return true;
 }
 
 /* --- Protocol --------------------------------------------------------------------------------- */
@@ -378,8 +425,51 @@ int boot_init(struct boot *boot,
     } else if (config->by_majority) {
         founding_init(&boot->founding, list->count, id, &config->vote);
     }
+    if (!has_map) {
+        boot->existing = config->existing;
+    }
     boot_check(boot);
     return Q_OK;
+}
+
+void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool connected)
+{
+    Q_CHECK(id >= 1 && id <= boot->config.list.count);
+    if (connected && id != boot->self) {
+        boot->awaited_until_ms[id - 1] = now_ms + FOUNDING_GRACE_MS;
+    }
+}
+
+/* A listed node that is reachable and has not said yet whether it has a cluster, or NODE_NONE. */
+static node_id awaited_node(const struct boot *boot, uint64_t now_ms)
+{
+    for (size_t i = 0; i < boot->config.list.count && !Q_PLANT(FOUNDEARLY); i++) {
+        if (!boot->has_spoken[i] && now_ms < boot->awaited_until_ms[i]) {
+            return (node_id)(i + 1);
+        }
+    }
+    return NODE_NONE;
+}
+
+static bool may_vote(const struct boot *boot, uint64_t now_ms)
+{
+    return boot->state == BOOT_WAITING && boot->config.by_majority && may_found(boot) &&
+           awaited_node(boot, now_ms) == NODE_NONE;
+}
+
+/* From now on this node founds nothing, and its hellos agree with nobody. */
+static void note_existing(struct boot *boot,
+                          const struct known_cluster *cluster,
+                          struct boot_effects *effects)
+{
+    if (!may_found(boot) || Q_PLANT(REFOUND)) {
+        return;
+    }
+    boot->existing = *cluster;
+    memset(boot->agrees, 0, sizeof boot->agrees);
+    memset(boot->known, 0, sizeof boot->known);
+    boot->known[boot->self - 1] = boot->config.nonce;
+    effects->store_existing = true;
 }
 
 static bool knows_all(const struct boot *boot)
@@ -427,7 +517,7 @@ static bool find_nonces(const struct boot *boot, uint64_t out_nonces[NODES_MAX])
 static void try_to_form(struct boot *boot, struct boot_effects *effects)
 {
     uint64_t nonces[NODES_MAX];
-    if (boot->state != BOOT_WAITING || !find_nonces(boot, nonces)) {
+    if (boot->state != BOOT_WAITING || !may_found(boot) || !find_nonces(boot, nonces)) {
         return;
     }
     Q_MARK(BOOT_FORMED);
@@ -447,16 +537,22 @@ static void hear_waiting(struct boot *boot,
                          const struct hello *hello,
                          struct boot_effects *effects)
 {
+    const node_id from = cluster_list_find(&boot->config.list, cluster_address_bytes(&hello->self));
+    if (from != NODE_NONE) {
+        boot->has_spoken[from - 1] = true;
+    }
     if (!cluster_list_equal(&boot->config.list, &hello->map.list)) {
         complain_lists_differ(boot, now_ms, hello, effects);
         return;
     }
-    const node_id from = cluster_list_find(&boot->config.list, cluster_address_bytes(&hello->self));
     Q_CHECK(from != NODE_NONE);
     if (from == boot->self) {
         if (hello->nonce != boot->config.nonce) {
             complain_twin(boot, now_ms, effects);
         }
+        return;
+    }
+    if (!may_found(boot)) {
         return;
     }
     if (hello->has_vote != boot->config.by_majority) {
@@ -481,19 +577,18 @@ static void hear_waiting(struct boot *boot,
                       memcmp(boot->known, hello->map.nonces,
                              boot->config.list.count * sizeof boot->known[0]) == 0;
     Q_MARK_IF(BOOT_NOT_YET_AGREED, knows_all(boot) && !boot->agrees[i]);
-    if (boot->config.by_majority &&
-        founding_hear(&boot->founding, from, &hello->vote, boot->known)) {
+    if (may_vote(boot, now_ms) && founding_hear(&boot->founding, from, &hello->vote, boot->known)) {
         effects->store_vote = true;
         send_to_all(boot, effects);
     }
     try_to_form(boot, effects);
 }
 
-/* The sender has a map and this node has none. */
-static void hear_map(struct boot *boot,
-                     uint64_t now_ms,
-                     const struct hello *hello,
-                     struct boot_effects *effects)
+/* The sender has a map and this node has none. Adopts it, or says why not. */
+static void judge_map(struct boot *boot,
+                      uint64_t now_ms,
+                      const struct hello *hello,
+                      struct boot_effects *effects)
 {
     const struct cluster_genesis *map = &hello->map;
     const node_id self = cluster_list_find(&map->list, cluster_address_bytes(&boot->config.self));
@@ -526,6 +621,38 @@ static void hear_map(struct boot *boot,
     effects->log = true;
 }
 
+static void hear_map(struct boot *boot,
+                     uint64_t now_ms,
+                     const struct hello *hello,
+                     struct boot_effects *effects)
+{
+    judge_map(boot, now_ms, hello, effects);
+    if (boot->state == BOOT_WAITING) {
+        const struct known_cluster cluster = {hello->map.cluster_id, hello->self};
+        note_existing(boot, &cluster, effects);
+    }
+}
+
+/* From a member without a genesis, or from a node that waits like this one. */
+static void hear_notice(struct boot *boot,
+                        uint64_t now_ms,
+                        const struct cluster_notice *notice,
+                        struct boot_effects *effects)
+{
+    const bool is_relayed = notice->standing == NOTICE_RELAYED;
+    if (boot->state != BOOT_WAITING ||
+        (is_relayed && notice->list_hash != cluster_list_hash(&boot->config.list))) {
+        return;
+    }
+    note_existing(boot, &notice->cluster, effects);
+    if (is_relayed) {
+        return;
+    }
+    effects->reply_to = notice->sender;
+    effects->lost_disk = notice->standing == NOTICE_LISTED || boot->config.joins_formed;
+    complain_noticed(boot, now_ms, notice, effects);
+}
+
 /* This node has a map. */
 static void hear_done(struct boot *boot,
                       uint64_t now_ms,
@@ -556,7 +683,7 @@ void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
     memset(effects, 0, sizeof *effects);
     boot_check(boot);
-    if (boot->state == BOOT_WAITING && boot->config.by_majority) {
+    if (may_vote(boot, now_ms)) {
         effects->store_vote = founding_tick(&boot->founding, now_ms, boot->known);
     }
     try_to_form(boot, effects); /* A list of one has nobody to hear from. */
@@ -581,6 +708,12 @@ int boot_receive(struct boot *boot,
     struct hello hello;
     memset(effects, 0, sizeof *effects);
     memset(&hello, 0, sizeof hello);
+    struct cluster_notice notice;
+    if (cluster_notice_read(body, &notice)) {
+        hear_notice(boot, now_ms, &notice, effects);
+        boot_check(boot);
+        return Q_OK;
+    }
     const int result = hello_read(body, &hello);
     if (result != Q_OK) {
         return result;
@@ -618,13 +751,25 @@ uint64_t boot_next_deadline(const struct boot *boot)
 size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_t size)
 {
     struct text text = text_of(out_text, size);
+    const bool is_barred = boot_knows_existing(boot);
     if (boot->complaint[0] != '\0' && now_ms < boot->complaint_at_ms + BOOT_COMPLAINT_KEEP_MS) {
         const char *end = memchr(boot->complaint, '\0', sizeof boot->complaint);
         text_bytes(&text, bytes_of(boot->complaint, (size_t)(end - boot->complaint)));
+        text_word(&text, is_barred ? "; " : "");
+    }
+    if (is_barred) {
+        known_cluster_explain(&boot->existing, &text);
+    }
+    if (text.used > 0 || boot->state != BOOT_WAITING) {
         return text.used;
     }
-    if (boot->state != BOOT_WAITING) {
-        return 0;
+    const node_id awaited = boot->config.by_majority ? awaited_node(boot, now_ms) : NODE_NONE;
+    if (awaited != NODE_NONE) {
+        TEXT(&text, "waiting for ");
+        text_address(&text, &boot->config.list.addresses[awaited - 1]);
+        TEXT(&text, ": it accepts connections but has not answered, and may belong to an existing "
+                    "cluster; check that it runs and can reach this node, or stop it");
+        return text.used;
     }
     const bool missing = !knows_all(boot);
     TEXT(&text, "waiting for ");

@@ -22,17 +22,23 @@
  * map; hellos then carry votes. All nodes must be started with the same choice: one that waits for
  * all and two that do not could else make a cluster each, so neither kind listens to the other.
  *
+ * A node that has heard of an existing cluster never founds another (known_cluster.h): it stores
+ * that fact, stops agreeing and voting, and tells the other listed nodes. It can still adopt
+ * a map that lists its nonce, or join. So that a majority cannot outrun the answer of a surviving
+ * member, nobody votes while a listed address accepts connections and has not answered.
+ *
  * A disk with a map wins over the list, which then is not looked at. Conditions that need a human
  * (different lists, different clusters, a lost disk) are texts, not states: hellos go on, and the
  * text goes away when its cause does.
  *
  * USE
  *
- *   boot_init; then boot_tick at boot_next_deadline and boot_receive for each HELLO body. After
- *   each call look at the effects:
+ *   boot_init; then boot_tick at boot_next_deadline and boot_receive for each HELLO body, each
+ * after boot_set_connected for the listed nodes. After each call look at the effects:
  *     - send[0..send_count): to each id send boot_write_hello(boot, true, w);
  *     - reply: send boot_write_hello(boot, false, w) to the address reply_to: the sender's number
  *       may be that of another list;
+ *     - store_existing: write boot->existing to disk, durably, before anything is sent;
  *     - lost_disk: the sender's cluster has a member at this address, with another nonce: this
  *       node may join that cluster as a new one, through reply_to; with `joins_formed` also when
  *       that cluster has nobody at this address;
@@ -49,6 +55,7 @@
 
 #include "core/cluster/founding.h"
 #include "core/cluster/genesis.h"
+#include "core/cluster/known_cluster.h"
 
 #define BOOT_HELLO_EVERY_MS      100
 #define BOOT_HELLO_EVERY_DONE_MS 1000 /* A node with a map, to those it has not heard from. */
@@ -74,8 +81,9 @@ struct boot_config {
     uint64_t nonce;             /* Own, random, not 0, stored before boot_init. */
     struct cluster_genesis map; /* As the disk has it; version 0 = none. */
     bool by_majority;
-    bool joins_formed;         /* Not listed by a cluster that has formed, it may join that. */
-    struct founding_vote vote; /* By majority: as the disk has it; all zero = none. */
+    bool joins_formed;             /* Not listed by a cluster that has formed, it may join that. */
+    struct founding_vote vote;     /* By majority: as the disk has it; all zero = none. */
+    struct known_cluster existing; /* As the disk has it; all zero = none. */
 };
 
 struct boot_effects {
@@ -84,6 +92,7 @@ struct boot_effects {
     bool reply;
     struct cluster_address reply_to; /* Of whoever sent the hello just received. */
     bool lost_disk;                  /* Who is of a cluster that knows this address otherwise. */
+    bool store_existing;
     bool store_vote;
     bool store_map;
     bool log;
@@ -96,12 +105,15 @@ struct boot {
     node_id self;               /* Place in the list. */
     bool adopted;               /* The map came from a peer. */
 
-    uint64_t known[NODES_MAX];  /* Nonce by id - 1; 0 = not heard yet; own included. */
-    uint64_t round;             /* Of `known`; see DESIGN. */
-    uint64_t rounds[NODES_MAX]; /* Last heard from each. */
-    bool agrees[NODES_MAX];     /* To `known`, in this round. */
-    bool answered[NODES_MAX];   /* With a map: has the same map. */
-    struct founding founding;   /* By majority. */
+    uint64_t known[NODES_MAX];            /* Nonce by id - 1; 0 = not heard yet; own included. */
+    uint64_t round;                       /* Of `known`; see DESIGN. */
+    uint64_t rounds[NODES_MAX];           /* Last heard from each. */
+    bool agrees[NODES_MAX];               /* To `known`, in this round. */
+    bool answered[NODES_MAX];             /* With a map: has the same map. */
+    struct founding founding;             /* By majority. */
+    struct known_cluster existing;        /* Once set, this node founds nothing. */
+    bool has_spoken[NODES_MAX];           /* Said hello without a map, whatever its list or rule. */
+    uint64_t awaited_until_ms[NODES_MAX]; /* It was connected lately: its answer may be coming. */
 
     uint64_t hello_at_ms; /* Next hellos. */
     uint64_t log_at_ms;
@@ -116,6 +128,9 @@ int boot_init(struct boot *boot,
               uint64_t now_ms,
               char *error,
               size_t error_size);
+
+/* Whether the listed node `id` accepts a connection from this one now. Cannot fail. */
+void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool connected);
 
 /* Call at boot_next_deadline, or more often. Overwrites *effects. Cannot fail. */
 void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects);
@@ -136,6 +151,20 @@ static inline bool boot_is_done(const struct boot *boot)
 
 /* At most BOOT_HELLO_SIZE_MAX bytes. `asks`: true for `send`, false for `reply`. */
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w);
+
+/* True while this node has no map and knows of an existing cluster. Then each hello to a listed
+ * node is preceded by a notice. */
+static inline bool boot_knows_existing(const struct boot *boot)
+{
+    return boot->state == BOOT_WAITING && boot->existing.cluster_id != 0;
+}
+
+/* Only while boot_knows_existing; at most CLUSTER_NOTICE_SIZE_MAX bytes. */
+void boot_write_notice(const struct boot *boot, struct writer *w);
+
+/* For members that run no boot: true when `body` is the hello of a node that has no cluster and
+ * wants an answer, and `out_sender` is its address. */
+bool boot_hello_seeks_cluster(struct bytes body, struct cluster_address *out_sender);
 
 /* When boot_tick has something to do. */
 uint64_t boot_next_deadline(const struct boot *boot);

@@ -35,4 +35,29 @@ TEST(a_vote_is_read_back_by_whom_it_is_of)
     temporary_directory_remove(&directory);
 }
 
-TEST_MAIN(CASE(a_vote_is_read_back_by_whom_it_is_of))
+TEST(a_known_cluster_applies_until_the_list_drops_its_member)
+{
+    struct temporary_directory directory;
+    temporary_directory_make(&directory);
+    struct files *files = os_files_new(directory.path);
+    REQUIRE(files != NULL);
+    struct cluster_list list = list_of(1);
+    const struct known_cluster cluster = {.cluster_id = 7, .member = list.addresses[1]};
+    struct known_cluster back = cluster;
+    EXPECT(founding_file_load_known(files, &list, &back) == Q_OK && back.cluster_id == 0);
+    EXPECT(founding_file_store_known(files, &list, &cluster) == Q_OK);
+    list.shard_count = 2;
+    EXPECT(founding_file_load_known(files, &list, &back) == Q_OK && back.cluster_id == 7);
+    EXPECT(strcmp(back.member.text, "b:1") == 0);
+    list.count = 1;
+    EXPECT(founding_file_load_known(files, &list, &back) == Q_OK && back.cluster_id == 0);
+    EXPECT(founding_file_store_known(files, &list, &cluster) == Q_OK);
+    EXPECT(founding_file_load_known(files, &list, &back) == Q_OK && back.cluster_id == 7);
+    founding_file_remove_all(files);
+    EXPECT(founding_file_load_known(files, &list, &back) == Q_OK && back.cluster_id == 0);
+    os_files_free(files);
+    temporary_directory_remove(&directory);
+}
+
+TEST_MAIN(CASE(a_vote_is_read_back_by_whom_it_is_of),
+          CASE(a_known_cluster_applies_until_the_list_drops_its_member))
