@@ -70,12 +70,12 @@ static bool has_majority_without(const struct host *host, group_id group)
            !cluster_shard_is_moving(shard);
 }
 
-/* Transactions compare the versions of keys in braces, and rovers those of theirs. */
+/* Transactions and pipeliners compare the versions of keys in braces, SET IFVERSION those of
+ * registers ("r0"), and rovers those of theirs ("rover6"). A wrong version there changes what an
+ * entry does on one replica, and the damage spreads to rows that this fault does not track. */
 static bool has_versions_compared(struct bytes key)
 {
-    const struct bytes rover = bytes_of_text("rover");
-    return key.data[0] == '{' ||
-           (key.size > rover.size && memcmp(key.data, rover.data, rover.size) == 0);
+    return key.data[0] == '{' || key.data[0] == 'r';
 }
 
 static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
