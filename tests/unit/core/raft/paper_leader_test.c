@@ -110,6 +110,31 @@ TEST(a_lost_round_is_retried_with_a_context_never_used_before)
     EXPECT(one_effect(&one, RAFT_EFFECT_READ)->context == retry);
 }
 
+/* The follower may have voted for another leader since it sent the reply. (READLATEACK) */
+TEST(a_late_reply_to_an_old_round_does_not_confirm_a_newer_one)
+{
+    one_start_empty(&one, 3);
+    one_win_and_settle(&one);
+    const uint64_t first = read_now();
+    one_collect(&one);
+    const uint64_t later = read_now();
+    one_advance(&one, 50);
+    one_collect(&one); /* The retry is the round of the later read. */
+    REQUIRE(one_sent(&one, RAFT_MSG_HEARTBEAT, 2, 0)->message.context == later);
+    heartbeat_reply(2, first);
+    one_collect(&one);
+    const struct raft_effect *read = one_effect(&one, RAFT_EFFECT_READ);
+    REQUIRE(read != NULL);
+    EXPECT(read->context == first);
+    heartbeat_reply(3, first);
+    one_collect(&one);
+    EXPECT(one_effect(&one, RAFT_EFFECT_READ) == NULL);
+    heartbeat_reply(3, later);
+    one_collect(&one);
+    read = one_effect(&one, RAFT_EFFECT_READ);
+    EXPECT(read != NULL && read->context == later);
+}
+
 /* B36: a leader that was deposed answers none of the reads it had queued. */
 TEST(reads_of_a_deposed_leader_are_void)
 {
@@ -502,6 +527,7 @@ TEST_MAIN(CASE(reads_wait_for_the_first_commit_of_the_term),
           CASE(reads_wait_for_a_majority_to_acknowledge),
           CASE(a_round_confirms_only_reads_that_came_before_it),
           CASE(a_lost_round_is_retried_with_a_context_never_used_before),
+          CASE(a_late_reply_to_an_old_round_does_not_confirm_a_newer_one),
           CASE(reads_of_a_deposed_leader_are_void),
           CASE(a_cluster_of_one_confirms_its_reads_itself),
           CASE(a_follower_echoes_the_context),
