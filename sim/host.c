@@ -253,6 +253,7 @@ static void collect_clients(struct host *host)
             rover_collect(rover);
         }
     }
+    pipeliners_collect(world, host->id);
 }
 
 static bool is_starved(const struct host *host)

@@ -11,6 +11,9 @@
 
 #define SECOND UINT64_C(1000000)
 
+/* NEEDSWORK: the node does not keep the order of a connection yet. */
+#define DRAWS_PIPELINERS false
+
 const char *fault_name(enum fault_class class)
 {
     static const char *const NAMES[] = {
@@ -113,6 +116,18 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
         if (prng_chance(&prng, 1, 2)) {
             out->cache_every_us = draw_log_uniform(&prng, SECOND / 50, 2 * SECOND);
         }
+    }
+}
+
+/* Order is most at risk where requests are forwarded, and where shards move. */
+static void draw_pipeliners(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("pipeliners"), seed));
+    const bool forwards = out->replication > 0 && out->node_count > out->replication;
+    const bool is_at_risk = forwards || out->steward_every_us > 0;
+    if (DRAWS_PIPELINERS && prng_chance(&prng, is_at_risk ? 3 : 1, 4)) {
+        out->pipeliner_count = (uint32_t)prng_between(&prng, 1, 2);
     }
 }
 
@@ -445,6 +460,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     if (seed % 24 == 19) { /* No drawn seed of tests/seeds.txt was one of them. */
         make_churning(out);
         draw_hot_path(out, seed);
+        draw_pipeliners(out, seed);
         return;
     }
     out->node_count = NODE_COUNTS[prng_below(&prng, sizeof NODE_COUNTS / sizeof NODE_COUNTS[0])];
@@ -486,6 +502,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     out->odd_more = true;
     draw_rovers(out, seed);
     draw_leases(out, seed);
+    draw_pipeliners(out, seed);
     /* Of hundreds of appends that overtake each other nearly all are refused, and each refusal
      * brings as many again (seed 6300676). Connections keep the order; who has none, has few under
      * way. */

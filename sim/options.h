@@ -13,10 +13,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define CLIENTS_MAX      16
-#define PIPELINE_MAX     8
-#define IDLE_MAX         20
-#define FAULTS_NAMED_MAX 1024 /* Faults of one class that can be left out by number. */
+#define CLIENTS_MAX         16
+#define PIPELINE_MAX        8
+#define PIPELINERS_MAX      4
+#define PIPELINER_DEPTH_MAX 32
+#define IDLE_MAX            20
+#define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
 
 /* Type, field, name, smallest, largest and plain value, and what it is if the name does not say. A
  * new row is a new option: declared, printed, parsed and shrunk; sim_options_draw draws it. The
@@ -72,6 +74,10 @@
     X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
+    X(uint32_t, pipeliner_count, "pipeliners", 0, PIPELINERS_MAX, 0,                               \
+      "clients whose pipelines are checked for order")                                             \
+    X(uint32_t, pipeliner_depth, "pipeliner_depth", 1, PIPELINER_DEPTH_MAX, 24,                    \
+      "commands that each has in flight")                                                          \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
       "a node gathers events before a turn")                                                       \

@@ -87,3 +87,17 @@ int resp_read(struct bytes in, struct buf *joined, struct resp_reply *out, size_
     *out_consumed = at;
     return Q_OK;
 }
+
+void resp_append_words(struct buf *out, const char *text)
+{
+    size_t words = 1;
+    for (const char *at = text; *at != '\0'; at++) {
+        words += *at == ' ' ? 1 : 0;
+    }
+    buf_append_format(out, "*%zu\r\n", words);
+    while (words-- > 0) {
+        const int length = (int)strcspn(text, " ");
+        buf_append_format(out, "$%d\r\n%.*s\r\n", length, length, text);
+        text += length + 1;
+    }
+}

@@ -19,4 +19,7 @@ struct resp_reply {
 /* Reads the reply at the front of `in`. Q_OK; Q_EAGAIN when more bytes are needed; Q_EPROTO. */
 int resp_read(struct bytes in, struct buf *joined, struct resp_reply *out, size_t *out_consumed);
 
+/* The other direction: appends the command whose words `text` separates by one space. */
+void resp_append_words(struct buf *out, const char *text);
+
 #endif

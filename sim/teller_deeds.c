@@ -22,17 +22,7 @@ say(struct teller *teller, const char *format, ...)
     const int size = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     Q_CHECK(size > 0 && (size_t)size < sizeof text);
-    size_t words = 1;
-    for (int i = 0; i < size; i++) {
-        words += text[i] == ' ' ? 1 : 0;
-    }
-    buf_append_format(&teller->request, "*%zu\r\n", words);
-    const char *at = text;
-    while (words-- > 0) {
-        const int length = (int)strcspn(at, " ");
-        buf_append_format(&teller->request, "$%d\r\n%.*s\r\n", length, length, at);
-        at += length + 1;
-    }
+    resp_append_words(&teller->request, text);
     teller->reply_count++;
 }
 

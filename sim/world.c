@@ -88,7 +88,7 @@ static bool clients_are_idle(const struct world *world)
             return false;
         }
     }
-    return true;
+    return pipeliners_are_idle(world);
 }
 
 /* Every key was read once more. */
@@ -96,7 +96,7 @@ static bool is_closed(const struct world *world)
 {
     return world->closing_done == workload_key_count(&world->workload) &&
            (world->options.teller_count == 0 || world->bank_closed == BANK_LINES) &&
-           rovers_are_closed(world);
+           rovers_are_closed(world) && pipeliners_are_closed(world);
 }
 
 static void append_state(struct buf *out, const struct world *world, node_id id, group_id group)
@@ -154,6 +154,7 @@ static void wake_clients(struct world *world)
     for (uint32_t i = 0; i < world->options.rover_count; i++) {
         rover_wake_after(&world->rovers[i], i);
     }
+    pipeliners_wake(world);
 }
 
 /* The leader of a group that nodes of the core have agreed on, and the newest term of it. */
@@ -475,6 +476,8 @@ static void happen(struct world *world, struct event *event)
     case EVENT_ROVER: rover_wake(&world->rovers[event->a], event); break;
     case EVENT_ROVER_REQUEST: rover_request(&world->rovers[event->a], event); break;
     case EVENT_ROVER_TIMEOUT: rover_timeout(&world->rovers[event->a], event); break;
+    case EVENT_PIPELINER: pipeliner_wake(&world->pipeliners[event->a], event); break;
+    case EVENT_PIPELINER_REQUEST: pipeliner_request(&world->pipeliners[event->a], event); break;
     case EVENT_STEWARD: steward_wake(world); break;
     case EVENT_COPIER: copier_wake(&world->copier); break;
     case EVENT_CACHE: cache_wake(&world->cache); break;
@@ -575,6 +578,7 @@ struct world *world_new(const struct sim_options *options)
         teller_init(&world->tellers[i], world, i);
     }
     rovers_init(world);
+    pipeliners_init(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
@@ -592,6 +596,7 @@ void world_free(struct world *world)
         teller_deinit(&world->tellers[i]);
     }
     rovers_deinit(world);
+    pipeliners_deinit(world);
     bank_deinit(&world->bank);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_deinit(&world->hosts[id]);

@@ -29,6 +29,7 @@
 #include "sim/onlooker.h"
 #include "sim/options.h"
 #include "sim/partitions.h"
+#include "sim/pipeliner.h"
 #include "sim/rover.h"
 #include "sim/silent.h"
 #include "sim/steward.h"
@@ -99,6 +100,7 @@ struct world {
     struct teller tellers[TELLERS_MAX];
     struct rover rovers[ROVERS_MAX];
     struct roving roving;
+    struct pipeliner pipeliners[PIPELINERS_MAX];
     struct bank bank;
     size_t bank_closed; /* Lines whose closing read is done. */
     struct workload workload;
