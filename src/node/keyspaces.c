@@ -103,6 +103,19 @@ bool keyspace_is_leaderless(const struct node *node, keyspace_id id)
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
 }
 
+/* In the log of a leaderless shard, a record without a key is not a write. */
+static bool writes_empty_key(const struct request *request)
+{
+    const bool has_several = request->op == OP_DEL || request->op == OP_MSET;
+    const size_t step = request->op == OP_MSET ? 2 : 1;
+    for (size_t i = 0; i < request->arg_count && (i == 0 || has_several); i += step) {
+        if (request->args[i].size == 0) {
+            return op_writes(request->op);
+        }
+    }
+    return false;
+}
+
 /* NULL: the keyspace has that command. */
 static const char *why_not(const struct node *node, const struct request *request)
 {
@@ -112,7 +125,10 @@ static const char *why_not(const struct node *node, const struct request *reques
                "--conflicts siblings";
     }
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
-        return request_needs_order(request);
+        const char *why = request_needs_order(request);
+        return why == NULL && writes_empty_key(request)
+                   ? "a key in a leaderless keyspace cannot be empty; nothing was done"
+                   : why;
     }
     return NULL;
 }
