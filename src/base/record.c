@@ -18,7 +18,7 @@ uint64_t record_digest_value(uint64_t digest, struct bytes value)
 static bool has_elements(enum record_kind kind)
 {
     return kind == RECORD_LIST || kind == RECORD_SET || kind == RECORD_SIBLINGS ||
-           kind == RECORD_HASH || kind == RECORD_FIELDS;
+           kind == RECORD_HASH || kind == RECORD_FIELDS || kind == RECORD_COMPOUND;
 }
 
 void record_write_head(struct writer *w, const struct record *record)
@@ -69,6 +69,22 @@ static void end_key(struct record_reader *reader, struct record *record, uint64_
     reader->digest += digest;
 }
 
+/* False when the element is not what a compound record must have in its place. */
+static bool fits_compound(struct record_reader *reader, struct bytes element)
+{
+    if (reader->values_due > 0) {
+        reader->values_due--;
+        return true;
+    }
+    struct reader r = reader_of(element);
+    const uint8_t kind = read_u8(&r);
+    const uint64_t expires_ms = read_u64(&r);
+    const bool is_in_collection = kind == RECORD_HASH || kind == RECORD_SET;
+    reader->values_due = kind == RECORD_HASH ? 2 : 1;
+    return reader_is_done(&r) && reader->values_due < reader->elements_left &&
+           (kind == RECORD_STRING || (is_in_collection && expires_ms == 0));
+}
+
 static int read_element(struct record_reader *reader, struct reader *r, struct record *record)
 {
     record->kind = RECORD_ELEMENT;
@@ -77,6 +93,9 @@ static int read_element(struct record_reader *reader, struct reader *r, struct r
     }
     if (r->failed) {
         return Q_EAGAIN;
+    }
+    if (reader->is_compound && !fits_compound(reader, record->value)) {
+        return Q_EPROTO;
     }
     reader->key_digest = record_digest_value(reader->key_digest, record->value);
     reader->elements_left--;
@@ -106,6 +125,7 @@ static int read_key(struct record_reader *reader, struct reader *r, struct recor
     if (has_elements(record->kind)) {
         reader->elements_left = record->count;
         reader->key_digest = digest;
+        reader->is_compound = record->kind == RECORD_COMPOUND;
         return record->count > 0 ? Q_OK : Q_EPROTO;
     }
     if (!read_value(r, &record->value)) {

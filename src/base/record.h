@@ -8,6 +8,8 @@
  *   siblings 'B' as a list; the oldest first
  *   hash    'H'  as a list: each field, and behind it its value; in the order of their hashes
  *   fields  'F'  a set of a raft keyspace: as a list, in the order of their hashes
+ *   compound 'C' since format 2, as a list: for each part a descriptor (kind u8, expires u64) and
+ *                then its string, its member, or its field and value (base/record_parts)
  *   slot    'T'  slot u16  keys u64  size u64  digest u64     what a hash slot comes to
  *   end     'E'  keys u64  digest u64                         what everything before it comes to
  *
@@ -25,6 +27,11 @@
 #include "base/cursor.h"
 #include "base/limits.h"
 
+/* Format 2 adds RECORD_COMPOUND. It is produced from cluster version 2 on. */
+#define RECORD_FORMAT_1 1u
+#define RECORD_FORMAT_2 2u
+
+#define RECORD_DESCRIPTOR_SIZE 9
 /* A key's record up to its contents. */
 #define RECORD_HEAD_SIZE_MAX (KEY_SIZE_MAX + 19)
 #define RECORD_SLOT_SIZE     27
@@ -39,6 +46,7 @@ enum record_kind {
     RECORD_SIBLINGS = 'B',
     RECORD_HASH = 'H',
     RECORD_FIELDS = 'F',
+    RECORD_COMPOUND = 'C',
     RECORD_ELEMENT = 1, /* Of the LIST, SET ... before it; has no byte of its own. */
     RECORD_SLOT = 'T',
     RECORD_END = 'E'
@@ -63,6 +71,8 @@ struct record_reader {
     uint64_t digest; /* ... and their sum. */
     uint64_t elements_left;
     uint64_t key_digest; /* Of the key that is being read. */
+    bool is_compound;    /* That key's record. */
+    uint8_t values_due;  /* Of a compound record: elements before the next descriptor. */
 };
 
 /* Takes the next record from the front of `in`; what is in it borrows from there. Q_OK: drop

@@ -175,9 +175,14 @@ static bool list_shards(struct backup *backup)
     const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
     const json_t *shards = json_object_get(backup->map, "shards");
     backup->shards = heap_alloc((json_array_size(shards) + 1) * sizeof *backup->shards);
+    backup->format = RECORD_FORMAT_1; /* Which 0.1.0 can read. */
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         const char *name = json_string_value(json_object_get(keyspace, "name"));
+        if (is_asked_for(backup, keyspace) &&
+            cut_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
+            backup->format = RECORD_FORMAT_2;
+        }
         for (size_t j = 0; j < json_array_size(shards) && is_asked_for(backup, keyspace); j++) {
             const json_t *shard = json_array_get(shards, j);
             const char *of = json_string_value(json_object_get(shard, "keyspace"));
@@ -310,7 +315,7 @@ static json_t *make_manifest(const struct backup *backup)
         }
     }
     json_t *json = json_object();
-    (void)json_object_set_new(json, "format", json_integer(MANIFEST_FORMAT));
+    (void)json_object_set_new(json, "format", json_integer(backup->format));
     (void)json_object_set_new(json, "program", json_string(QUORATE_VERSION));
     (void)json_object_set(json, "cluster", json_object_get(backup->map, "cluster"));
     (void)json_object_set_new(json, "began_ms", json_integer((json_int_t)backup->began_ms));

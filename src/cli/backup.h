@@ -38,6 +38,7 @@ struct backup {
     size_t shard_count;
     size_t done_count; /* Of them. */
     struct backup_old old;
+    unsigned format; /* Of the manifest. */
     int directory_fd;
     uint32_t next_file;
     uint64_t renew_at_ms; /* Cuts that wait are asked for then. */

@@ -156,7 +156,8 @@ static bool link_old(struct backup *backup,
     struct shard_file file;
     char from[SHARD_FILE_NAME_SIZE];
     char to[SHARD_FILE_NAME_SIZE];
-    if (!backup_old_find_file(&backup->old, table, &file)) {
+    if (cluster_number(backup->old.manifest, "format") > backup->format ||
+        !backup_old_find_file(&backup->old, table, &file)) {
         return false;
     }
     shard_file_name(file.number, from);
@@ -202,6 +203,7 @@ static int write_file(struct backup *backup,
 static int try_copy(struct backup *backup, struct backup_shard *shard)
 {
     struct shard_table table = {0};
+    shard->cut.format = cut_record_format(backup->map, shard->keyspace);
     int result = cut_read_table(&backup->cuts, &shard->cut, 0, &table);
     if (result != Q_OK) {
         return result;

@@ -44,7 +44,8 @@ bool cut_client_init(struct cut_client *cuts, const struct cluster_client *clien
 {
     *cuts = (struct cut_client){.client = *client,
                                 .cluster = cluster_fetch(client, client->errors),
-                                .addresses = json_object()};
+                                .addresses = json_object(),
+                                .checked = json_object()};
     if (cuts->cluster == NULL) {
         return false;
     }
@@ -57,6 +58,7 @@ void cut_client_deinit(struct cut_client *cuts)
 {
     json_decref(cuts->cluster);
     json_decref(cuts->addresses);
+    json_decref(cuts->checked);
     *cuts = (struct cut_client){0};
 }
 
@@ -69,12 +71,41 @@ static const char *address_of(const struct cut_client *cuts, int64_t number)
                                 : json_string_value(json_object_get(cuts->addresses, text));
 }
 
-static bool refresh_from(struct cut_client *cuts, const char *address)
+/* /v1/cluster at `address`; NULL unless a node of this cluster answers. An advertised address may
+ * lead elsewhere from here, a loopback address for example. The caller owns the result. */
+static json_t *fetch_same_cluster(const struct cut_client *cuts, const char *address)
 {
     struct cluster_client client = cuts->client;
     client.http = address;
     client.timeout_ms = client.timeout_ms < ANSWER_MS ? client.timeout_ms : ANSWER_MS;
     json_t *cluster = address != NULL ? cluster_fetch(&client, NULL) : NULL;
+    if (cluster == NULL) {
+        return NULL;
+    }
+    const bool is_same =
+        json_equal(json_object_get(cluster, "cluster"), json_object_get(cuts->cluster, "cluster"));
+    if (!is_same && !json_is_false(json_object_get(cuts->checked, address))) {
+        cluster_complain(&cuts->client, "%s leads to another cluster, and is not used", address);
+    }
+    (void)json_object_set_new(cuts->checked, address, json_boolean(is_same));
+    if (!is_same) {
+        json_decref(cluster);
+        return NULL;
+    }
+    return cluster;
+}
+
+static bool is_of_cluster(const struct cut_client *cuts, const char *address)
+{
+    if (!json_is_true(json_object_get(cuts->checked, address))) {
+        json_decref(fetch_same_cluster(cuts, address));
+    }
+    return json_is_true(json_object_get(cuts->checked, address));
+}
+
+static bool refresh_from(struct cut_client *cuts, const char *address)
+{
+    json_t *cluster = fetch_same_cluster(cuts, address);
     if (cluster == NULL) {
         return false;
     }
@@ -129,6 +160,16 @@ static json_t *parse(const struct buf *body)
 
 /* ---- opening ---- */
 
+unsigned cut_record_format(const json_t *cluster, const json_t *keyspace)
+{
+    char scratch[24];
+    const bool is_leaderless =
+        strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") == 0;
+    return is_leaderless && cluster_number(cluster, "backup_format") >= RECORD_FORMAT_2
+               ? RECORD_FORMAT_2
+               : RECORD_FORMAT_1;
+}
+
 static int64_t leader_of(const struct cut_client *cuts, int64_t shard)
 {
     const json_t *shards = json_object_get(cuts->cluster, "shards");
@@ -149,7 +190,8 @@ static void take_cut(struct cut *out_cut, const char *address, int64_t shard, co
                             .id = (uint64_t)cluster_number(json, "cut"),
                             .index = (uint64_t)cluster_number(json, "index"),
                             .term = (uint64_t)cluster_number(json, "term"),
-                            .time_ms = (uint64_t)cluster_number(json, "time_ms")};
+                            .time_ms = (uint64_t)cluster_number(json, "time_ms"),
+                            .format = RECORD_FORMAT_1};
     (void)snprintf(out_cut->address, sizeof out_cut->address, "%s", address);
 }
 
@@ -192,7 +234,7 @@ int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
     while (result == Q_EUNAVAILABLE && clock_monotonic_ms() < until_ms) {
         const char *address = node > 0 ? address_of(cuts, node) : NULL;
         int64_t next = 0;
-        if (address != NULL) {
+        if (address != NULL && is_of_cluster(cuts, address)) {
             result = try_open(cuts, address, shard, out_cut, &next);
         }
         if (result == Q_EUNAVAILABLE && (next == 0 || next == node)) {
@@ -252,8 +294,10 @@ int cut_read_page(const struct cut_client *cuts,
     char path[PATH_SIZE];
     struct buf body = {0};
     (void)snprintf(path, sizeof path,
-                   "/v1/cluster/cuts/%" PRIu64 "/%s?page=%" PRIu64 "&from=%u&to=%u&alive=%" PRIu64,
-                   cut->id, run->content, page, run->from, run->to, run->alive_ms);
+                   "/v1/cluster/cuts/%" PRIu64 "/%s?page=%" PRIu64 "&from=%u&to=%u&alive=%" PRIu64
+                   "%s",
+                   cut->id, run->content, page, run->from, run->to, run->alive_ms,
+                   cut->format == RECORD_FORMAT_2 ? "&format=2" : "");
     const int status = cut->address[0] != '\0' ? ask(cuts, cut->address, "GET", path, &body) : 404;
     if (status == 200) {
         buf_append(out, buf_bytes(&body));
@@ -291,7 +335,7 @@ int cut_read_table(const struct cut_client *cuts,
 {
     const struct cut_run run = {
         .content = "slots", .from = 0, .to = SHARD_SLOTS_MAX, .alive_ms = alive_ms};
-    struct shard_table table = {0};
+    struct shard_table table = {.is_format_2 = cut->format == RECORD_FORMAT_2};
     struct buf bytes = {0};
     int result = Q_EAGAIN;
     for (uint64_t page = 0; result == Q_EAGAIN; page++) {

@@ -13,6 +13,7 @@ struct cut_client {
     struct cluster_client client;
     json_t *cluster;   /* Owned: what was heard last, from whomever. */
     json_t *addresses; /* Owned: HTTP addresses of nodes by number, as text. */
+    json_t *checked;   /* Owned: by address, whether a node of this cluster answered there. */
     int64_t home;      /* The node at client.http; others are found by their own addresses. */
 };
 
@@ -30,7 +31,12 @@ struct cut {
     uint64_t index; /* What it is as of. */
     uint64_t term;
     uint64_t time_ms;
+    unsigned format; /* Of the records to ask for; 1 unless the caller sets another. */
 };
+
+/* The record format for a keyspace: 2 for a leaderless one, if the cluster offers that. It does
+ * from cluster version 2 on; before, a backup must stay readable by 0.1.0. */
+unsigned cut_record_format(const json_t *cluster, const json_t *keyspace);
 
 /* Finds the shard's leader and has it make a cut; tries for some time. Q_OK; Q_EGONE: there is no
  * such shard any more; Q_EUNAVAILABLE. A sentence was said then. */

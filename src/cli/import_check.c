@@ -282,7 +282,7 @@ static int take_whole_set(struct import_check *check, const struct record *recor
 /* A member, or a field whose value is the next element. */
 static void take_name(struct import_check *check, struct bytes name)
 {
-    check->is_alone = resp_is_like_option(name);
+    check->is_alone = !check->reader->has_option_prefix && resp_is_like_option(name);
     if (check->is_alone) {
         ask_part(check);
     }

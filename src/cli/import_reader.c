@@ -29,7 +29,11 @@ int import_reader_open(struct import_reader *reader)
     if (result != Q_OK) {
         return result;
     }
-    result = resp_connection_ask(reader->connection, words, 3, reader->timeout_ms);
+    result = resp_connection_negotiate_options(reader->connection, reader->timeout_ms);
+    reader->has_option_prefix = reader->connection->has_option_prefix;
+    if (result == Q_OK) {
+        result = resp_connection_ask(reader->connection, words, 3, reader->timeout_ms);
+    }
     if (result == Q_OK && reader->connection->items[0].kind == RESP_STATUS) {
         return Q_OK;
     }

@@ -15,6 +15,7 @@ struct import_reader {
     uint16_t keyspace;
     int timeout_ms;                     /* So long without an answer, and it is given up. */
     struct resp_connection *connection; /* Owned; NULL = it has to be opened. */
+    bool has_option_prefix; /* The node knows Q.WITH, and trailing options are turned off. */
     char error[IMPORT_READER_ERROR_SIZE];
 };
 

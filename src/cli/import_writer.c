@@ -18,9 +18,11 @@ static void note_refusal(struct import_writer *writer, struct bytes key, const c
 static bool take_refusal(void *context, struct bytes command, const char *reply)
 {
     struct import_writer *writer = context;
-    const struct bytes key = resp_word_of(command, 1);
+    struct bytes name;
+    struct bytes key;
+    restore_writer_parse(command, &name, &key);
     note_refusal(writer, key, reply);
-    if (!bytes_equal(resp_word_of(command, 0), bytes_of_text("SET"))) {
+    if (!bytes_equal(name, bytes_of_text("SET")) && !bytes_equal(name, bytes_of_text("DEL"))) {
         restore_writer_give_up(&writer->writer, key);
     }
     return writer->refused < IMPORT_REFUSED_MAX;
@@ -34,7 +36,8 @@ void import_writer_init(struct import_writer *writer, struct import_reader *read
                                                 .fd = -1,
                                                 .level = "quorum",
                                                 .refused = take_refusal,
-                                                .refused_context = writer},
+                                                .refused_context = writer,
+                                                .has_option_prefix = reader->has_option_prefix},
                                      .reader = reader};
     /* SCAN names a key twice at times: a collection begins anew each time. */
     writer->writer = (struct restore_writer){.target = &writer->target,

@@ -182,7 +182,7 @@ static json_t *parse(
     }
     json_t *manifest = json_loadb((const char *)body.data, body.size, 0, NULL);
     const json_int_t format = json_integer_value(json_object_get(manifest, "format"));
-    if (format == MANIFEST_FORMAT && is_manifest(manifest)) {
+    if (format >= 1 && format <= MANIFEST_FORMAT && is_manifest(manifest)) {
         return manifest;
     }
     if (format > MANIFEST_FORMAT) {

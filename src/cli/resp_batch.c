@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/credentials.h"
+#include "cli/resp_info.h"
 #include "cli/socket.h"
 
 #include <errno.h>
@@ -79,19 +80,16 @@ void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t 
     end_command(batch);
 }
 
-void resp_batch_add_long(struct resp_batch *batch,
-                         const struct bytes words[2],
-                         const struct buf *between,
-                         size_t between_count,
-                         const struct bytes *last,
-                         size_t last_count)
+void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces)
 {
-    buf_append_format(&batch->bytes, "*%zu\r\n", between_count + 2 + last_count);
-    resp_word(&batch->bytes, words[0]);
-    resp_word(&batch->bytes, words[1]);
-    buf_append(&batch->bytes, buf_bytes(between));
-    for (size_t i = 0; i < last_count; i++) {
-        resp_word(&batch->bytes, last[i]);
+    buf_append_format(&batch->bytes, "*%zu\r\n",
+                      pieces->first_count + pieces->middle_count + pieces->last_count);
+    for (size_t i = 0; i < pieces->first_count; i++) {
+        resp_word(&batch->bytes, pieces->first[i]);
+    }
+    buf_append(&batch->bytes, pieces->middle);
+    for (size_t i = 0; i < pieces->last_count; i++) {
+        resp_word(&batch->bytes, pieces->last[i]);
     }
     end_command(batch);
 }
@@ -176,6 +174,47 @@ static int log_in(struct resp_target *target, uint64_t until_ms, char error[REPL
     return is_in ? Q_OK : give_up(target, reply, error);
 }
 
+/* Sends an inline command and reads the first line of its reply. */
+static bool ask(struct resp_target *target,
+                const char *command,
+                uint64_t until_ms,
+                char out[REPLY_SIZE])
+{
+    char line[80];
+    (void)snprintf(line, sizeof line, "%s\r\n", command);
+    return socket_send(target->fd, bytes_of_text(line), until_ms) == Q_OK &&
+           read_line(target, until_ms, out);
+}
+
+/* Another cluster may have taken over the address since the last connection. As connect_again. */
+static int check_cluster(struct resp_target *target, uint64_t until_ms, char error[REPLY_SIZE])
+{
+    char line[REPLY_SIZE] = "INFO was not answered";
+    char id[CLUSTER_ID_TEXT_SIZE] = "";
+    bool is_up = ask(target, "INFO quorate", until_ms, line) && line[0] == '$';
+    while (is_up && line[0] != '\0') { /* One section, which ends with an empty line. */
+        is_up = read_line(target, until_ms, line);
+        (void)resp_info_cluster_id(bytes_of_text(line), id);
+    }
+    if (is_up && strcmp(id, target->cluster_id) == 0) {
+        return Q_OK;
+    }
+    if (is_up) { /* A node that is starting has no id yet, so this is tried again, too. */
+        (void)snprintf(line, sizeof line, "it is no longer a node of cluster %s",
+                       target->cluster_id);
+    }
+    return give_up(target, line, error);
+}
+
+/* As connect_again. */
+static int turn_options_off(struct resp_target *target, uint64_t until_ms, char error[REPLY_SIZE])
+{
+    char reply[REPLY_SIZE] = "CLIENT TRAILING-OPTIONS was not answered";
+    const bool is_off =
+        ask(target, "CLIENT TRAILING-OPTIONS OFF", until_ms, reply) && reply[0] == '+';
+    return is_off ? Q_OK : give_up(target, reply, error);
+}
+
 /* Q_OK, Q_EUNAVAILABLE, or Q_EINVAL when that node will never do. */
 static int connect_again(struct resp_target *target, uint64_t until_ms, char error[REPLY_SIZE])
 {
@@ -185,6 +224,12 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
         return result;
     }
     result = log_in(target, until_ms, error);
+    if (result == Q_OK && target->cluster_id != NULL) {
+        result = check_cluster(target, until_ms, error);
+    }
+    if (result == Q_OK && target->has_option_prefix) {
+        result = turn_options_off(target, until_ms, error);
+    }
     if (result != Q_OK) {
         return result;
     }
@@ -214,7 +259,7 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
 static bool may_pass(const char *reply)
 {
     static const char *const prefixes[] = {"-OUTCOMEUNKNOWN ", "-CLUSTERDOWN ", "-BUSY ",
-                                           "-TRYAGAIN "};
+                                           "-TRYAGAIN ", "-NOREPLICAS "};
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (strncmp(reply, prefixes[i], strlen(prefixes[i])) == 0) {
             return true;
@@ -299,11 +344,8 @@ int resp_ask_number(struct resp_target *target,
     char text[REPLY_SIZE] = "";
     while (clock_monotonic_ms() < until_ms) {
         const int connected = target->fd >= 0 ? Q_OK : connect_again(target, until_ms, text);
-        char line[64];
         char reply[REPLY_SIZE];
-        (void)snprintf(line, sizeof line, "%s\r\n", command);
-        if (connected == Q_OK && socket_send(target->fd, bytes_of_text(line), until_ms) == Q_OK &&
-            read_line(target, until_ms, reply)) {
+        if (connected == Q_OK && ask(target, command, until_ms, reply)) {
             if (reply[0] == ':' && bytes_to_int64(bytes_of_text(reply + 1), out_number)) {
                 return Q_OK;
             }

@@ -26,17 +26,19 @@ typedef bool (*resp_refused_fn)(void *context, struct bytes command, const char 
 void resp_batch_deinit(struct resp_batch *batch);
 /* Adds a command. */
 void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t count);
-/* The same with words between `words` and `last`, which resp_word has written. */
-void resp_batch_add_long(struct resp_batch *batch,
-                         const struct bytes words[2],
-                         const struct buf *between,
-                         size_t between_count,
-                         const struct bytes *last,
-                         size_t last_count);
+/* A command in three pieces, of which resp_word has written the middle one. */
+struct resp_pieces {
+    const struct bytes *first;
+    size_t first_count;
+    struct bytes middle;
+    size_t middle_count;
+    const struct bytes *last;
+    size_t last_count;
+};
+void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces);
 void resp_word(struct buf *out, struct bytes word);
 void resp_command(struct buf *out, const struct bytes *words, size_t count);
-/* One that commands take for an option where another word follows it. Members of a set, and fields,
- * that are such words go alone. */
+/* A word that a node of 0.1.0 may take for a trailing option, or for the name of one. */
 bool resp_is_like_option(struct bytes word);
 /* The word at `place` of a command that was written so; it has that many. */
 struct bytes resp_word_of(struct bytes command, size_t place);
@@ -51,6 +53,8 @@ struct resp_target {
     const char *level;       /* Of the connection, where the keyspace has it; NULL = its own. */
     resp_refused_fn refused; /* NULL: the first refusal ends the batch. */
     void *refused_context;
+    const char *cluster_id; /* Checked on every new connection; NULL = any cluster. */
+    bool has_option_prefix; /* The node knows Q.WITH, and trailing options are turned off. */
 };
 
 void resp_target_deinit(struct resp_target *target);

@@ -66,6 +66,15 @@ static int take(void *context, const struct record *record)
     return result;
 }
 
+static void select_keyspace(struct restore *restore, const json_t *keyspace, uint16_t number)
+{
+    char scratch[24];
+    resp_target_select(&restore->target, number);
+    restore->writer.merges = cut_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2;
+    restore->writer.keeps_siblings =
+        strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
+}
+
 static bool fill(struct restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
@@ -73,7 +82,7 @@ static bool fill(struct restore *restore)
         const json_t *data = json_object_get(json_array_get(keyspaces, i), "data");
         char error[400] = "";
         int result = Q_OK;
-        resp_target_select(&restore->target, restore->numbers[i]);
+        select_keyspace(restore, json_array_get(keyspaces, i), restore->numbers[i]);
         for (size_t j = 0; j < json_array_size(data) && result == Q_OK; j++) {
             struct shard_file file;
             manifest_file(json_array_get(data, j), &file);
@@ -100,9 +109,16 @@ static bool restore_all(struct restore *restore)
     (void)snprintf(restore->marker, sizeof restore->marker, "restoring-%016llx",
                    (unsigned long long)restore->id);
     restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
-    restore->target = (struct resp_target){
-        .address = request->resp, .timeout_ms = request->client.timeout_ms, .fd = -1};
-    bool is_done = restore_may_begin(restore) && restore_make_keyspaces(restore);
+    restore->target =
+        (struct resp_target){.address = restore->endpoints.resp,
+                             .timeout_ms = request->client.timeout_ms,
+                             .fd = -1,
+                             .level = "quorum",
+                             .cluster_id = restore->endpoints.cluster_id,
+                             .has_option_prefix = restore->endpoints.has_option_prefix};
+    restore->cluster = cluster_fetch(&request->client, request->client.errors);
+    bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
+                   restore_may_begin(restore) && restore_make_keyspaces(restore);
     restore->writer = (struct restore_writer){.target = &restore->target,
                                               .is_repeated = restore->is_repeated,
                                               .now_ms = clock_wall_ms(),
@@ -114,12 +130,14 @@ static bool restore_all(struct restore *restore)
     restore_writer_deinit(&restore->writer);
     resp_target_deinit(&restore->target);
     heap_free(restore->numbers);
+    json_decref(restore->cluster);
     return is_done;
 }
 
 enum cli_exit restore_run(const struct restore_request *request)
 {
-    struct restore restore = {.request = request};
+    struct restore_request resolved = *request; /* Gets the HTTP address that was found. */
+    struct restore restore = {.request = &resolved};
     const struct cluster_client *client = &request->client;
     char error[600];
     restore.manifest =
@@ -135,7 +153,9 @@ enum cli_exit restore_run(const struct restore_request *request)
         cluster_complain(client, "%s/%s", request->directory, error);
     }
     if (is_done && !request->verify_only) {
-        is_done = restore_all(&restore);
+        resolved.client.http = restore.endpoints.http;
+        is_done =
+            endpoints_resolve(client, &request->flags, &restore.endpoints) && restore_all(&restore);
     }
     if (is_done) {
         print_result(&restore, !request->verify_only);

@@ -9,13 +9,14 @@
 #define Q_CLI_RESTORE_H
 
 #include "cli/cut_client.h"
+#include "cli/endpoints.h"
 #include "cli/manifest.h"
 #include "cli/progress.h"
 #include "cli/restore_writer.h"
 
 struct restore_request {
     struct cluster_client client;
-    const char *resp; /* host:port */
+    struct endpoint_flags flags;
     const char *directory;
     int64_t shards;   /* Of each keyspace; 0 = as they were. */
     const char *rf;   /* Replicas, a number or "all"; empty = as they were. */
@@ -28,6 +29,8 @@ enum cli_exit restore_run(const struct restore_request *request);
 
 struct restore {
     const struct restore_request *request;
+    struct endpoints endpoints;
+    json_t *cluster;  /* Owned: /v1/cluster before anything was changed. */
     json_t *manifest; /* Owned. */
     int directory_fd;
     uint64_t id;
@@ -52,6 +55,8 @@ bool restore_name_keyspaces(struct restore *restore);
 
 /* restore_check.c */
 
+/* The cluster's version can hold everything that is in the backup. */
+bool restore_is_supported(const struct restore *restore);
 /* What the cluster holds is what the backup does. */
 bool restore_check(struct restore *restore);
 

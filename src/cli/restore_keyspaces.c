@@ -66,8 +66,9 @@ static bool is_empty(struct restore *restore, const char *name)
     int64_t keys = 0;
     char error[400];
     const struct cluster_client *client = &restore->request->client;
-    if (resp_ask_number(&restore->target, "DBSIZE LEVEL linearizable", &keys, error,
-                        sizeof error) != Q_OK) {
+    const char *question = restore->target.has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
+                                                             : "DBSIZE LEVEL linearizable";
+    if (resp_ask_number(&restore->target, question, &keys, error, sizeof error) != Q_OK) {
         cluster_complain(client,
                          "%s does not say whether the cluster is empty: %s; --host and "
                          "--port name another node's address for Redis clients",
@@ -101,11 +102,7 @@ static bool is_new(struct restore *restore, const json_t *keyspaces, const json_
 bool restore_may_begin(struct restore *restore)
 {
     const struct cluster_client *client = &restore->request->client;
-    json_t *cluster = cluster_fetch(client, client->errors);
-    if (cluster == NULL) {
-        return false;
-    }
-    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
     const json_t *first = find_first(keyspaces);
     bool may = false;
     if (first == NULL) {
@@ -121,7 +118,6 @@ bool restore_may_begin(struct restore *restore)
     } else {
         may = is_new(restore, keyspaces, first);
     }
-    json_decref(cluster);
     return may;
 }
 
@@ -278,6 +274,17 @@ bool restore_make_keyspaces(struct restore *restore)
 
 /* ---- the end ---- */
 
+/* For keyspace 0 when the backup has none: "default", unless the backup uses that name. */
+static json_t *unused_name(const json_t *keyspaces)
+{
+    json_t *name = json_string("default");
+    for (unsigned i = 0; find_by(keyspaces, "name", name) != NULL; i++) {
+        json_decref(name);
+        name = json_sprintf("default-%u", i);
+    }
+    return name;
+}
+
 bool restore_name_keyspaces(struct restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
@@ -300,7 +307,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "floor");
         copy_field(body, first, "value_size_max");
     } else {
-        (void)json_object_set_new(body, "name", json_string("default"));
+        (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }
     if (!is_done) {
         json_decref(body);

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #define BLOCK_SIZE ((size_t)64 * 1024)
-#define FORMAT     1
 #define HEAD_SIZE  ((size_t)10)
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'S', 'H', 'A', 'R', 'D'};
@@ -87,7 +86,8 @@ int shard_scan_add(struct shard_scan *scan, struct bytes bytes)
         if (result == Q_EAGAIN) {
             return Q_OK;
         }
-        if (result != Q_OK || record.kind == RECORD_SLOT || record.kind == RECORD_END) {
+        if (result != Q_OK || record.kind == RECORD_SLOT || record.kind == RECORD_END ||
+            (record.kind == RECORD_COMPOUND && !scan->table->is_format_2)) {
             return Q_ECORRUPT;
         }
         result = count_record(scan, &record, size);
@@ -143,7 +143,7 @@ static int put_table(struct shard_writer *writer, const struct shard_table *tabl
     uint8_t bytes[HEAD_SIZE + RECORD_SLOT_SIZE + RECORD_END_SIZE];
     struct writer head = writer_of(bytes, sizeof bytes);
     write_bytes(&head, bytes_of(magic, sizeof magic));
-    write_u16(&head, FORMAT);
+    write_u16(&head, table->is_format_2 ? RECORD_FORMAT_2 : RECORD_FORMAT_1);
     int result = put(writer, bytes_of(bytes, writer_size(&head)));
     for (size_t i = 0; i < table->count && result == Q_OK; i++) {
         const struct shard_slot *slot = &table->slots[i];
@@ -243,9 +243,11 @@ static int read_head(struct shard_reader *reader)
     struct reader r = reader_of(buf_bytes(&reader->bytes));
     const struct bytes found = read_bytes(&r, sizeof magic);
     const uint16_t format = read_u16(&r);
-    if (r.failed || !bytes_equal(found, bytes_of(magic, sizeof magic)) || format != FORMAT) {
+    if (r.failed || !bytes_equal(found, bytes_of(magic, sizeof magic)) ||
+        format < RECORD_FORMAT_1 || format > RECORD_FORMAT_2) {
         return Q_EPROTO;
     }
+    reader->table.is_format_2 = format == RECORD_FORMAT_2;
     buf_trim(&reader->bytes, HEAD_SIZE);
     return Q_OK;
 }

@@ -32,6 +32,7 @@ struct shard_table {
     uint64_t keys; /* Of all. */
     uint64_t size;
     uint64_t digest;
+    bool is_format_2; /* Its records may be compound ones. */
 };
 
 void shard_table_deinit(struct shard_table *table);

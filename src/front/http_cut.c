@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/record.h"
 #include "front/http_answer.h"
 #include "node/cut.h"
 
@@ -194,7 +195,8 @@ static bool take_number(struct http_session *http,
     }
     if (!bytes_to_int64(text, &number) || number < 0 || (uint64_t)number > max) {
         http_answer_error(http, 400, "bad_field",
-                          "page, from, to and alive are numbers; slots are from 0 to 16384",
+                          "page, from, to, alive and format are numbers; slots are from 0 to "
+                          "16384, and the format is 1 or 2",
                           bytes_of_text(name));
         return false;
     }
@@ -209,10 +211,12 @@ void http_cut_read(struct http_session *http, struct bytes id, bool records)
     uint64_t from = 0;
     uint64_t to = CUT_SLOT_END;
     uint64_t alive_ms = 0;
+    uint64_t format = RECORD_FORMAT_1;
     if (!read_number(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
         !take_number(http, "from", CUT_SLOT_END, &from) ||
         !take_number(http, "to", CUT_SLOT_END, &to) ||
-        !take_number(http, "alive", INT64_MAX, &alive_ms)) {
+        !take_number(http, "alive", INT64_MAX, &alive_ms) ||
+        !take_number(http, "format", RECORD_FORMAT_2, &format)) {
         return;
     }
     if (from >= to) {
@@ -225,6 +229,7 @@ void http_cut_read(struct http_session *http, struct bytes id, bool records)
                                   .slot_from = (uint32_t)from,
                                   .slot_to = (uint32_t)to,
                                   .alive_ms = alive_ms,
+                                  .format = (unsigned)format,
                                   .number = page,
                                   .done = on_page,
                                   .owner = cut};

@@ -137,11 +137,25 @@ static void info_listeners(struct buf *out,
     }
 }
 
+/* Lets a tool that was given the RESP address find the HTTP one. */
+static void info_http_address(struct buf *out, const struct front *front, node_id self)
+{
+    struct client_address addresses[LISTENERS_MAX];
+    const size_t count =
+        self != NODE_NONE ? node_client_addresses(front->node, self, addresses) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(addresses[i].name, "http") == 0) {
+            const bool is_v6 = strchr(addresses[i].host, ':') != NULL;
+            buf_append_format(out, "http_address:%s%s%s:%u\r\n", is_v6 ? "[" : "",
+                              addresses[i].host, is_v6 ? "]" : "", (unsigned)addresses[i].port);
+        }
+    }
+}
+
 static void info_quorate(struct buf *out,
                          const struct front *front,
                          const struct node_status *status)
 {
-    (void)front;
     buf_append_format(out,
                       "# Quorate\r\nnode:%u\r\nnodes:%zu\r\nbooted:%d\r\ncluster_id:%016llx\r\n",
                       status->self, status->peer_count, status->booted ? 1 : 0,
@@ -152,6 +166,7 @@ static void info_quorate(struct buf *out,
                       (unsigned long long)status->commit_index,
                       (unsigned long long)status->applied_index,
                       (unsigned long long)status->elections);
+    info_http_address(out, front, status->self);
 }
 
 static const struct info_section {

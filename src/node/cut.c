@@ -358,6 +358,7 @@ static void begin_stream(struct node *node, struct cut *cut, const struct cut_pa
         .group = cut->about.group,
         .is_leaderless = cut->is_leaderless,
         .content = page->content,
+        .format = page->format,
         .alive_ms = page->alive_ms > cut->about.time_ms ? page->alive_ms : cut->about.time_ms,
     };
     cut_stream_begin(&cut->stream, page->slot_from, page->slot_to);

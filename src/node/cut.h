@@ -77,6 +77,7 @@ struct cut_page {
     uint32_t slot_from;
     uint32_t slot_to;
     uint64_t alive_ms;
+    unsigned format; /* In, likewise: of the records (base/record.h); 0 is taken for 1. */
     uint64_t number; /* In: 0 begins a run; else the one behind the last page read. */
     void (*done)(struct cut_page *page);
     void *owner;

@@ -4,6 +4,7 @@
 
 #include "base/record.h"
 #include "node/cut.h"
+#include "node/cut_merged.h"
 #include "node/node_private.h"
 
 /* What one turn spends on pages: bytes read or copied, and keys looked at. */
@@ -17,6 +18,7 @@ struct cut_stream {
     group_id group;
     bool is_leaderless;
     enum cut_content content;
+    unsigned format;
     uint64_t alive_ms;
     struct engine_iterator *keys;     /* Owned; NULL = at the end. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
@@ -24,8 +26,7 @@ struct cut_stream {
     enum record_kind holds;   /* What that is. */
     struct reader members;    /* Of the row of fields it is in, borrowed from `elements`. */
     bool is_in_parts;         /* Of a value that merges: ... */
-    struct cells_parts parts; /* ... these, borrowed from `keys`. */
-    char number[24];          /* Of the counter it is in. */
+    struct cut_merged merged; /* ... this one, borrowed from `keys`. */
     struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
     bool is_over;      /* The END is written. */
     /* Of the key it is in. */

@@ -176,32 +176,20 @@ static int begin_elements(struct cut_stream *stream,
     return Q_OK;
 }
 
-/* A value that merges: the number or text that it is, or its parts. */
+/* A value that merges; its contents follow by next_part. Q_OK or Q_ECORRUPT. */
 static int begin_merged(struct cut_stream *stream,
                         struct record *record,
                         struct reader *contents,
-                        struct buf *out,
-                        struct budget *budget)
+                        struct buf *out)
 {
     struct cells cells;
-    struct cells_view view;
     if (!cells_read(read_bytes(contents, reader_left(contents)), &cells)) {
         return Q_ECORRUPT;
     }
-    cells_view(&cells, hlc_from_ms(stream->alive_ms), &view);
-    record->expires_ms = hlc_to_ms(view.expires);
-    if (view.kind == CELLS_SET || view.kind == CELLS_HASH || view.sibling_count > 1) {
-        stream->parts = cells_parts_of(&cells, &view, hlc_from_ms(stream->alive_ms));
-        stream->is_in_parts = true;
-        record->kind = view.kind == CELLS_SET    ? RECORD_SET
-                       : view.kind == CELLS_HASH ? RECORD_HASH
-                                                 : RECORD_SIBLINGS;
-        record->count = stream->parts.count;
+    stream->is_in_parts = cut_merged_begin(&stream->merged, &cells, hlc_from_ms(stream->alive_ms),
+                                           stream->format, record);
+    if (stream->is_in_parts) {
         begin_key(stream, record, out);
-    } else if (view.kind == CELLS_STRING) {
-        begin_key(stream, record, out);
-        begin_value(stream, cells_text(&view, stream->number), out, budget);
-        end_key(stream);
     }
     return Q_OK;
 }
@@ -209,7 +197,7 @@ static int begin_merged(struct cut_stream *stream,
 static void next_part(struct cut_stream *stream, struct buf *out, struct budget *budget)
 {
     struct bytes part;
-    if (cells_parts_next(&stream->parts, &part)) {
+    if (cut_merged_next(&stream->merged, &part)) {
         budget->keys--;
         begin_value(stream, part, out, budget);
         return;
@@ -218,9 +206,11 @@ static void next_part(struct cut_stream *stream, struct buf *out, struct budget 
     stream->is_in_parts = false;
 }
 
+/* A merged value is judged by its cells: in a row of 0.1.0 a sibling may outlive the header. */
 static bool is_gone(const struct cut_stream *stream, const struct value_header *header)
 {
-    return header->expires_ms != 0 && header->expires_ms <= stream->alive_ms;
+    return !value_is_merged(header->type) && header->expires_ms != 0 &&
+           header->expires_ms <= stream->alive_ms;
 }
 
 /* Q_OK or the engine's error. */
@@ -263,7 +253,7 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
         return Q_ECORRUPT;
     }
     if (value_is_merged(header.type)) {
-        return begin_merged(stream, &record, &contents, out, budget);
+        return begin_merged(stream, &record, &contents, out);
     }
     const struct bytes value = read_bytes(&contents, reader_left(&contents));
     begin_key(stream, &record, out);

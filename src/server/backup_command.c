@@ -12,8 +12,10 @@ static const struct option_spec backup_specs[] = {
 
 static const struct option_spec restore_specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"host", OPTION_TEXT, false, "127.0.0.1", "where any node serves Redis clients", 0, 0, NULL},
-    {"port", OPTION_NUMBER, false, "7480", "its port there", 1, 65535, NULL},
+    {"host", OPTION_TEXT, false, "",
+     "where a node serves Redis clients; found through --http if not said", 0, 0, NULL},
+    {"port", OPTION_NUMBER, false, "", "its port there; with either flag --http may be left out", 1,
+     65535, NULL},
     {"shards", OPTION_NUMBER, false, "", "of each keyspace; as they were if not said", 1, 4096,
      NULL},
     {"rf", OPTION_TEXT, false, "",
@@ -40,7 +42,7 @@ const struct option_table backup_options = {
 const struct option_table restore_options = {
     .command = "restore",
     .purpose = "Fills a new cluster from a backup, and compares the two.",
-    .examples = "  quorate restore /backups/monday --http 10.0.0.1:7481 --host 10.0.0.1\n"
+    .examples = "  quorate restore /backups/monday --http 10.0.0.1:7481\n"
                 "  quorate restore /backups/monday --verify-only\n",
     .specs = restore_specs,
     .count = COUNT(restore_specs),
@@ -66,12 +68,13 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
 
 static enum cli_exit run_restore(const struct options *options, const struct cluster_client *client)
 {
-    char resp[OPTION_VALUE_SIZE_MAX + 8];
-    (void)snprintf(resp, sizeof resp, "%s:%s", options_text(options, "host"),
-                   options_text(options, "port"));
     const struct restore_request request = {
         .client = *client,
-        .resp = resp,
+        .flags = {.has_http = strcmp(options_origin(options, "http"), "default") != 0,
+                  .host = text_or_null(options, "host"),
+                  .port = options_is_set(options, "port")
+                              ? (uint16_t)options_number(options, "port")
+                              : 0},
         .directory = options->operands[0],
         .shards =
             options_is_set(options, "shards") ? (int64_t)options_number(options, "shards") : 0,
