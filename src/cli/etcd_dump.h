@@ -20,7 +20,9 @@ struct etcd_dump {
     uint64_t keys;
     uint64_t values; /* That are not empty. */
     uint64_t leased; /* Keys with a lease, which says when they go. */
-    bool has_more;   /* etcd had more keys than were asked for. */
+    /* etcd had keys in the range that the dump lacks: by `more` of the last document, or by the
+     * `count` of any. */
+    bool has_more;
 };
 
 /* From where `in` stands to its end. Q_OK; Q_EPROTO: `error` says what is wrong, and where. */

@@ -51,11 +51,47 @@ static bool take_ability(void *context, size_t place, const struct resp_connecti
     return true;
 }
 
+/* An import_answer_fn: INFO. */
+static bool take_cluster_id(void *context, size_t place, const struct resp_connection *connection)
+{
+    (void)place;
+    return resp_info_cluster_id(connection->items[0].bytes, context);
+}
+
+/* An import deletes a collection before it writes it, and reads a large one in parts: a keyspace
+ * that is its own source would lose data. */
+static bool is_source_distinct(struct import *import)
+{
+    const struct import_request *request = import->request;
+    const struct import_source *source = import->source;
+    char id[CLUSTER_ID_TEXT_SIZE] = "";
+    if (source->cluster_id[0] == '\0' || source->keyspace != request->keyspace) {
+        return true;
+    }
+    if (import_reader_ask(&import->reader, bytes_of_text("INFO quorate\r\n"), 1, take_cluster_id,
+                          id) != Q_OK) {
+        cluster_complain(&request->client, "%s does not tell its cluster id: %s", request->resp,
+                         import->reader.error);
+        return false;
+    }
+    if (strcmp(id, source->cluster_id) != 0) {
+        return true;
+    }
+    cluster_complain(&request->client,
+                     "source and target are both keyspace %u of cluster %s, and nothing was done. "
+                     "--host, --port and --keyspace name the target",
+                     request->keyspace, id);
+    return false;
+}
+
 /* CLI_OK, or nothing was done, and why was said. */
 static enum cli_exit may_begin(struct import *import)
 {
     const struct import_request *request = import->request;
     uint64_t count = 0;
+    if (!is_source_distinct(import)) {
+        return CLI_ERROR;
+    }
     if (request->replaces || request->skips) {
         return CLI_OK;
     }

@@ -21,7 +21,6 @@ struct etcd {
     struct import_source source; /* First: the two are one object. */
     FILE *in;                    /* Owned; can be rewound. */
     off_t size;
-    char note[IMPORT_ERROR_SIZE];
     const struct import_sink *sink;
     /* The page that is being read. */
     struct buf bytes;
@@ -76,7 +75,6 @@ static int read_all(struct import_source *source, const struct import_sink *sink
     struct etcd *etcd = (struct etcd *)source;
     struct etcd_dump dump = {.visit = visit, .context = etcd};
     import_source_begin(source);
-    memcpy(source->note, etcd->note, sizeof source->note);
     etcd->sink = sink;
     etcd->count = 0;
     buf_clear(&etcd->bytes);
@@ -108,11 +106,11 @@ static FILE *keep(FILE *in, char error[IMPORT_ERROR_SIZE])
         size = fread(bytes, 1, sizeof bytes, in);
         is_written = fwrite(bytes, 1, size, copy) == size;
     }
-    if (is_written && fflush(copy) == 0 && ferror(in) == 0) {
+    if (is_written && fseeko(copy, 0, SEEK_SET) == 0 && ferror(in) == 0) {
         return copy;
     }
     (void)snprintf(error, IMPORT_ERROR_SIZE,
-                   "standard input cannot be kept in a temporary file (%s): name a file instead",
+                   "the input cannot be copied to a temporary file (%s): name a regular file",
                    strerror(errno));
     if (copy != NULL) {
         (void)fclose(copy);
@@ -129,7 +127,7 @@ static int count_only(void *context, struct bytes key, struct bytes value)
 }
 
 /* Is it whole, and what is there to know? */
-static bool look_over(struct etcd *etcd, char error[IMPORT_ERROR_SIZE])
+static bool look_over(struct etcd *etcd, bool allows_empty_values, char error[IMPORT_ERROR_SIZE])
 {
     struct etcd_dump dump = {.visit = count_only};
     char reason[IMPORT_ERROR_SIZE - 200];
@@ -138,41 +136,59 @@ static bool look_over(struct etcd *etcd, char error[IMPORT_ERROR_SIZE])
         return false;
     }
     etcd->size = ftello(etcd->in);
-    if (dump.keys > 1 && dump.values == 0) {
+    if (dump.has_more) {
         (void)snprintf(error, IMPORT_ERROR_SIZE,
-                       "%.100s has keys and no values: make it without --keys-only",
+                       "%.100s is incomplete: etcd had more keys than these %llu, and nothing was "
+                       "done. Make it without --limit and --count-only, or with all its pages",
+                       etcd->source.name, (unsigned long long)dump.keys);
+        return false;
+    }
+    if (dump.keys > 1 && dump.values == 0 && !allows_empty_values) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE,
+                       "%.100s has keys and no values: make it without --keys-only, or pass "
+                       "--allow-empty-values if all values are really empty",
                        etcd->source.name);
         return false;
     }
-    int used = 0;
     if (dump.leased > 0) {
-        used = snprintf(etcd->note, sizeof etcd->note,
-                        "%llu keys had a lease in etcd, and do not expire here",
-                        (unsigned long long)dump.leased);
-    }
-    if (dump.has_more) {
-        (void)snprintf(etcd->note + used, sizeof etcd->note - (size_t)used,
-                       "%setcd had more keys than the file: it was made with --limit",
-                       used > 0 ? "; " : "");
+        (void)snprintf(etcd->source.note, sizeof etcd->source.note,
+                       "%llu keys had a lease in etcd, and do not expire here",
+                       (unsigned long long)dump.leased);
     }
     return true;
 }
 
-struct import_source *import_etcd_open(const char *path, char error[IMPORT_ERROR_SIZE])
+/* The dump is read several times, so a pipe is copied. NULL with `error`. */
+static FILE *open_dump(const char *path, char error[IMPORT_ERROR_SIZE])
+{
+    if (strcmp(path, "-") == 0) {
+        return keep(stdin, error);
+    }
+    FILE *in = fopen(path, "re");
+    if (in == NULL) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE, "%.300s cannot be read: %s", path,
+                       strerror(errno));
+        return NULL;
+    }
+    if (fseeko(in, 0, SEEK_SET) == 0) {
+        return in;
+    }
+    FILE *copy = keep(in, error);
+    (void)fclose(in);
+    return copy;
+}
+
+struct import_source *import_etcd_open(const char *path,
+                                       bool allows_empty_values,
+                                       char error[IMPORT_ERROR_SIZE])
 {
     struct etcd *etcd = heap_alloc(sizeof *etcd);
     const bool is_stdin = strcmp(path, "-") == 0;
     etcd->source.read = read_all;
     etcd->source.close = close_source;
     (void)snprintf(etcd->source.name, IMPORT_NAME_SIZE, "%.300s", is_stdin ? "etcd" : path);
-    etcd->in = is_stdin ? keep(stdin, error) : fopen(path, "re");
-    if (etcd->in == NULL && !is_stdin) {
-        (void)snprintf(error, IMPORT_ERROR_SIZE, "%.300s cannot be read: %s", path,
-                       strerror(errno));
-    } else if (etcd->in != NULL) {
-        rewind(etcd->in);
-    }
-    if (etcd->in == NULL || !look_over(etcd, error)) {
+    etcd->in = open_dump(path, error);
+    if (etcd->in == NULL || !look_over(etcd, allows_empty_values, error)) {
         close_source(&etcd->source);
         return NULL;
     }

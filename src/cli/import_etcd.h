@@ -7,6 +7,8 @@
 
 /* "-" is standard input. All of it is read once, so that a file that broke off is found before
  * anything is written. NULL: `error` says why. The caller owns the result: source->close. */
-struct import_source *import_etcd_open(const char *path, char error[IMPORT_ERROR_SIZE]);
+struct import_source *import_etcd_open(const char *path,
+                                       bool allows_empty_values,
+                                       char error[IMPORT_ERROR_SIZE]);
 
 #endif

@@ -139,7 +139,7 @@ static int read_all(struct import_source *source, const struct import_sink *sink
             break;
         }
     }
-    return result;
+    return result == Q_OK ? redis_check_replication(redis) : result;
 }
 
 static void close_source(struct import_source *source)
@@ -149,6 +149,7 @@ static void close_source(struct import_source *source)
     buf_deinit(&redis->commands);
     buf_deinit(&redis->names);
     buf_deinit(&redis->held);
+    json_decref(source->not_imported);
     heap_free(redis->keys);
     heap_free(redis->choices);
     heap_free(redis);
@@ -157,15 +158,23 @@ static void close_source(struct import_source *source)
 static int log_in(struct redis *redis)
 {
     const struct import_redis_options *options = &redis->options;
-    if (options->password == NULL) {
+    if (options->password == NULL && options->user == NULL) {
         return Q_OK;
     }
-    const struct bytes words[] = {bytes_of_text("AUTH"),
-                                  bytes_of_text(options->user != NULL ? options->user : ""),
-                                  bytes_of_text(options->password)};
+    /* A user with `nopass` accepts any password. */
+    const struct bytes words[] = {
+        bytes_of_text("AUTH"), bytes_of_text(options->user != NULL ? options->user : ""),
+        bytes_of_text(options->password != NULL ? options->password : "")};
     const struct bytes alone[] = {words[0], words[2]};
     return options->user != NULL ? redis_ask(redis, words, 3, "AUTH")
                                  : redis_ask(redis, alone, 2, "AUTH");
+}
+
+/* By the last reply. In a Redis Cluster the probed key may belong to another master. */
+static bool has_command(const struct redis *redis)
+{
+    return redis_reply(redis)->kind != RESP_ERROR ||
+           resp_connection_failed(redis->connection, "MOVED");
 }
 
 /* Into the database, and what the server can. */
@@ -176,7 +185,8 @@ static int enter(struct redis *redis)
     const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(number)};
     const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"),
                                   bytes_of_text("")};
-    int result = redis_ask(redis, words, 2, "SELECT");
+    /* Connections begin in database 0, and a read-only user may not run SELECT. */
+    int result = redis->options.database != 0 ? redis_ask(redis, words, 2, "SELECT") : Q_OK;
     if (result != Q_OK) {
         return result;
     }
@@ -184,9 +194,9 @@ static int enter(struct redis *redis)
     resp_command(&redis->commands, usage, 3);
     result = redis_send(redis);
     result = result == Q_OK ? redis_next(redis) : result;
-    redis->has_expiretime = result == Q_OK && redis_reply(redis)->kind == RESP_INTEGER;
+    redis->has_expiretime = result == Q_OK && has_command(redis);
     result = result == Q_OK ? redis_next(redis) : result;
-    redis->has_usage = result == Q_OK && redis_reply(redis)->kind != RESP_ERROR;
+    redis->has_usage = result == Q_OK && has_command(redis);
     redis->source.expiry_slack_ms = redis->has_expiretime ? 0 : EXPIRY_SLACK_MS;
     return result;
 }
@@ -198,12 +208,15 @@ struct import_source *import_redis_open(const struct import_redis_options *optio
     redis->options = *options;
     redis->source.read = read_all;
     redis->source.close = close_source;
+    redis->source.not_imported = json_array();
+    redis->source.keyspace = options->database;
     (void)snprintf(redis->source.name, IMPORT_NAME_SIZE, "%.300s (database %u)", options->address,
                    options->database);
     int result = resp_connection_dial(options->address, options->timeout_ms, &redis->connection,
                                       redis->source.error, IMPORT_ERROR_SIZE);
     result = result == Q_OK ? log_in(redis) : result;
     result = result == Q_OK ? enter(redis) : result;
+    result = result == Q_OK ? redis_survey(redis) : result;
     if (result != Q_OK) {
         memcpy(error, redis->source.error, IMPORT_ERROR_SIZE);
         close_source(&redis->source);

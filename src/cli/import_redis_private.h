@@ -52,6 +52,14 @@ static inline const struct resp_item *redis_reply(const struct redis *redis)
     return &redis->connection->items[0];
 }
 
+/* import_redis_survey.c; results as above. */
+
+/* Refuses a source whose data may be incomplete, and fills in source.note, .not_imported and
+ * .cluster_id. */
+int redis_survey(struct redis *redis);
+/* Fails when the source is a replica that is not in sync with its master. */
+int redis_check_replication(struct redis *redis);
+
 /* import_redis_contents.c */
 
 /* The kind of record for a type as TYPE names it; 0: there is none. */

@@ -17,6 +17,21 @@ static uint64_t key_count(const struct import *import)
     return check->same + check->different.count + check->missing.count;
 }
 
+static void append_not_imported(struct buf *out, const json_t *others)
+{
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        const json_t *other = json_array_get(others, i);
+        const char *kind = json_object_get(other, "master") != NULL ? "master" : "database";
+        char scratch[24];
+        buf_append_format(out, "%s %s %s", i == 0 ? "; not imported:" : ",", kind,
+                          cluster_field(other, kind, scratch));
+        const int64_t keys = cluster_number(other, "keys");
+        if (keys > 0) {
+            buf_append_format(out, " (%lld %s)", (long long)keys, keys == 1 ? "key" : "keys");
+        }
+    }
+}
+
 /* One sentence. */
 static void write_verdict(const struct import *import, struct buf *out)
 {
@@ -48,6 +63,7 @@ static void write_verdict(const struct import *import, struct buf *out)
     if (import->others > 0) {
         buf_append_format(out, "; the keyspace has %llu other keys", (wide)import->others);
     }
+    append_not_imported(out, source->not_imported);
 }
 
 /* ---- forms ---- */
@@ -92,6 +108,12 @@ static void print_json(const struct import *import, const char *verdict)
     set_found(json, "missing", &import->check.missing);
     (void)json_object_set_new(json, "left_out", left);
     set_number(json, "others", import->others);
+    (void)json_object_set_new(json, "not_imported",
+                              source->not_imported != NULL ? json_incref(source->not_imported)
+                                                           : json_array());
+    if (source->note[0] != '\0') {
+        (void)json_object_set_new(json, "note", json_string(source->note));
+    }
     cluster_print_json(json, import->request->client.out);
     json_decref(json);
 }

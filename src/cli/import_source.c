@@ -9,7 +9,6 @@ void import_source_begin(struct import_source *source)
     source->bytes = 0;
     source->left_count = 0;
     source->error[0] = '\0';
-    source->note[0] = '\0';
 }
 
 int import_source_end_page(struct import_source *source, const struct import_sink *sink)

@@ -11,6 +11,9 @@
 #include "base/os/buf.h"
 #include "base/record.h"
 #include "cli/progress.h"
+#include "cli/resp_info.h"
+
+#include <jansson.h>
 
 #define IMPORT_ERROR_SIZE 600
 #define IMPORT_NAME_SIZE  400
@@ -51,6 +54,12 @@ struct import_source {
     void (*close)(struct import_source *source);
     char error[IMPORT_ERROR_SIZE];
     char note[IMPORT_ERROR_SIZE]; /* What else people should know; empty = nothing. */
+    /* Owned, or NULL: data that exists beside what was requested, as an array of {database, keys}
+     * and {master}. */
+    json_t *not_imported;
+    /* When the source is a keyspace of Quorate; else the id is empty. */
+    char cluster_id[CLUSTER_ID_TEXT_SIZE];
+    unsigned keyspace;
     /* Of the last `read`, also while it is under way: */
     double part; /* Done, from 0 to 1; about. */
     uint64_t keys;

@@ -25,7 +25,11 @@ static const struct option_spec redis_specs[] = {
     {"password", OPTION_TEXT, false, "",
      "of the source; REDISCLI_AUTH in the environment is not seen by others", 0, 0, NULL},
 };
-static const struct option_spec etcd_specs[] = {IMPORT_OPTIONS};
+static const struct option_spec etcd_specs[] = {
+    IMPORT_OPTIONS,
+    {"allow-empty-values", OPTION_SWITCH, false, "false",
+     "accept a dump in which every value is empty, as in one made with --keys-only", 0, 0, NULL},
+};
 
 static const struct option_table redis_options = {
     .command = "import redis",
@@ -114,7 +118,9 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
     if (!is_sound(options, client)) {
         return CLI_USAGE;
     }
-    return run(options, client, import_etcd_open(options->operands[0], error), error);
+    const bool allows_empty_values = options_switch(options, "allow-empty-values");
+    return run(options, client, import_etcd_open(options->operands[0], allows_empty_values, error),
+               error);
 }
 
 static const struct subcommand subcommands[] = {

@@ -1,0 +1,181 @@
+#!/usr/bin/python3
+"""`quorate import` fails when its source is incomplete, and names what it was not asked for."""
+import base64
+import codecs
+import json
+
+from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, free_base_port,
+                     main, need, new_directory, resp, run, wait_until)
+
+node = Serve(1, options=["--shards", "2"])
+HEADER = {"cluster_id": 14841639068965178418, "revision": 7, "raft_term": 2}
+
+
+def start_redis(*flags):
+    port = free_base_port()
+    directory = new_directory()
+    Process([need("redis-server"), "--port", port, "--cluster-port", port + 1, "--save", "",
+             "--bind", "127.0.0.1", "--dir", directory, "--repl-diskless-sync-delay", "0", *flags],
+            directory, "redis")
+    wait_until(lambda: resp(port, "PING") is not None, 20, "redis answers")
+    return port
+
+
+def keyspace(number, *flags):
+    """Creates one, and returns the flags that import into it."""
+    if not node.processes:
+        node.start_all()
+    code, out, err = run([QUORATE, "keyspace", "create", f"k{number}", "--number", number,
+                          "--shards", "1", *flags, "--http", f"127.0.0.1:{node.http(1)}"])
+    equal(code, 0, out + err)
+    wait_until(lambda: resp(node.resp(1), "SELECT", number) == "OK", 10, "the keyspace is known")
+    return ["--port", node.resp(1), "--keyspace", number]
+
+
+def ask(target, *words):
+    with Resp(node.resp(1)) as connection:
+        connection.ok("SELECT", target[-1])
+        return connection.ok(*words)
+
+
+def quorate_import(*words, code=0, stdin=b""):
+    got, out, err = run([QUORATE, "import", *words], stdin=stdin)
+    equal(got, code, out + err)
+    return out, err
+
+
+def from_redis(port, *words, code=0):
+    return quorate_import("redis", f"127.0.0.1:{port}", *words, code=code)
+
+
+def wait_synced(replica):
+    wait_until(lambda: b"master_link_status:up" in resp(replica, "INFO", "replication"), 30,
+               "the replica is in sync")
+
+
+@case("a replica is refused until it is in sync with its master")
+def replica():
+    target = keyspace(1)
+    master = start_redis("--requirepass", "secret")
+    with Resp(master) as connection:
+        connection.ok("AUTH", "secret")
+        connection.ok("MSET", *range(200))
+    port = start_redis("--replicaof", "127.0.0.1", master)
+    resp(port, "ACL", "SETUSER", "reader", "on", "nopass", "~*", "+@read")
+    contains(from_redis(port, *target, code=1)[1], "not in sync with its master")
+    contains(from_redis(port, *target, "--verify-only", code=1)[1], "not in sync")
+    contains(from_redis(port, *target, "--user", "reader", code=1)[1], "empty replica")
+    equal(resp(port, "CONFIG", "SET", "masterauth", "secret"), "OK")
+    wait_synced(port)
+    contains(from_redis(port, *target)[0], "all 100 keys")
+
+
+@case("other databases are named, and a user that may only read can import")
+def databases():
+    target = keyspace(2)
+    port = start_redis()
+    with Resp(port) as connection:
+        for database, count in (0, 2), (3, 1), (5, 4):
+            connection.ok("SELECT", database)
+            connection.ok("MSET", *range(2 * count))
+        connection.ok("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read")
+    contains(from_redis(port, *target)[0], "not imported: database 3 (1 key), database 5 (4 keys)")
+    result = json.loads(from_redis(port, *target, "--db", "3", "--replace", "-o", "json")[0])
+    equal(result["not_imported"], [{"database": 0, "keys": 2}, {"database": 5, "keys": 4}])
+    out, err = from_redis(port, *target, "--replace", "--user", "reader", "--password", "secret")
+    contains(out, "all 2 keys")
+    contains(err, "refuses INFO")
+    contains(from_redis(port, *target, "--replace", "--user", "reader", code=1)[1], "WRONGPASS")
+
+
+@case("a master or a replica of a Redis Cluster is imported, and the other master is named")
+def redis_cluster():
+    target = keyspace(3)
+    first, second, follower = ports = [start_redis("--cluster-enabled", "yes") for _ in range(3)]
+    equal(resp(first, "CLUSTER", "ADDSLOTSRANGE", 0, 8191), "OK")
+    equal(resp(second, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383), "OK")
+    for port in second, follower:
+        equal(resp(port, "CLUSTER", "MEET", "127.0.0.1", first, first + 1), "OK")
+    for port in ports:
+        wait_until(lambda port=port: b"cluster_state:ok" in resp(port, "CLUSTER", "INFO"), 30,
+                   "the cluster is formed")
+    equal(resp(follower, "CLUSTER", "REPLICATE", resp(second, "CLUSTER", "MYID")), "OK")
+    equal(resp(first, "SET", "b", "1"), "OK")
+    equal(resp(second, "SET", "a", "2", "EX", 3600), "OK")
+    wait_synced(follower)
+    wait_until(lambda: resp(follower, "DBSIZE") == 1, 10, "the replica has the key")
+    out, _ = from_redis(first, *target)
+    contains(out, "all 1 keys")
+    expect(out.endswith(f"not imported: master 127.0.0.1:{second}\n"), out)
+    result = json.loads(from_redis(follower, *target, "--replace", "-o", "json")[0])
+    equal(result["not_imported"], [{"master": f"127.0.0.1:{first}"}])
+    equal(ask(target, "MGET", "a", "b"), [b"2", b"1"])
+    equal(ask(target, "PEXPIRETIME", "a"), resp(second, "PEXPIRETIME", "a"))
+
+
+@case("words that read like options are imported as data, and a refused key leaves nothing")
+def data_and_refusals():
+    port = start_redis()
+    elements = [b"x", b"AFTER", b"twelve chars or more"]
+    resp(port, "RPUSH", "list", *elements)
+    target = keyspace(4)
+    contains(from_redis(port, *target)[0], "all 1 keys")
+    equal(ask(target, "LRANGE", "list", 0, -1), elements)
+    resp(port, "DEL", "list")
+    resp(port, "HSET", "hash", "a", "1")
+    resp(port, "EXPIRE", "hash", 3600)
+    target = keyspace(5, "--engine", "leaderless")
+    contains(from_redis(port, *target, code=1)[1], "1 keys were refused")
+    equal(ask(target, "EXISTS", "hash"), 0)
+
+
+@case("a keyspace is not imported into itself")
+def itself():
+    target = keyspace(6)
+    ask(target, "RPUSH", "list", *["x" * 1000] * 1000)
+    _, err = from_redis(node.resp(1), "--db", 6, *target, "--replace", code=1)
+    contains(err, "source and target are both keyspace 6")
+    equal(ask(target, "LLEN", "list"), 1000)
+
+
+def dump(numbers, value=b"v", **members):
+    kvs = [{"key": base64.b64encode(b"k%d" % number).decode(),
+            "value": base64.b64encode(value).decode()} for number in numbers]
+    return json.dumps({"header": HEADER, "kvs": kvs, "count": len(kvs), **members}).encode()
+
+
+@case("an etcd dump that is truncated, or is no list of keys, changes nothing")
+def wrong_dumps():
+    target = keyspace(7)
+    for text, message in (
+            (dump([1, 2], more=True, count=5), "is incomplete"),
+            (dump([1, 2], count="5"), "is incomplete"),
+            (dump([1, 2], more=True, count=5) + dump([5]), "is incomplete"),
+            (json.dumps({"header": HEADER, "count": 5}).encode(), "is incomplete"),
+            (json.dumps({"header": HEADER, "members": [{"ID": 1}]}).encode(), "etcd members"),
+            (b'{"error":"etcdserver: no leader","code":14}', "an error message"),
+            (dump([1]) + b'{"code":14,"message":"etcdserver: no leader"}', "an error message"),
+            (b"{}", "no list of etcd keys"),
+            (dump([1]).decode().encode("utf-16"), "UTF-16"),
+            (dump([1, 2], value=b""), "--allow-empty-values")):
+        contains(quorate_import("etcd", "-", *target, code=1, stdin=text)[1], message, text)
+    equal(ask(target, "DBSIZE"), 0)
+
+
+@case("a complete etcd dump is taken in pages, from a pipe, with a BOM or from the gateway")
+def sound_dumps():
+    target = [*keyspace(8), "--replace"]
+    for path, text, flags in (
+            ("-", dump([1, 2], more=True, count=3) + dump([3]), []),
+            ("/dev/stdin", dump([1, 2, 3]), []),
+            ("-", codecs.BOM_UTF8 + dump([1, 2, 3]), []),
+            ("-", dump([1, 2, 3], value=b""), ["--allow-empty-values"])):
+        contains(quorate_import("etcd", path, *target, *flags, stdin=text)[0], "all 3 keys")
+    text = b'{"header":{"revision":"7"},"kvs":[{"key":"YQ==","lease":"7587"}],"count":"1"}'
+    out, err = quorate_import("etcd", "-", *target, "-o", "json", stdin=text)
+    contains(err, "1 keys had a lease")
+    contains(json.loads(out)["note"], "1 keys had a lease")
+
+
+if __name__ == "__main__":
+    main()
