@@ -265,6 +265,19 @@ static void tell(struct poll *poll, bool is_whole, struct reader changes)
     }
 }
 
+/* A feed that was woken may have found nothing, because the replica that it asked did not have the
+ * entry yet. It looks again after each answer, also when the shard has not moved since. */
+static void wake_lagging(const struct poll *poll)
+{
+    const struct list *end = &poll->hub->waiting;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        struct feed *feed = feed_at(at);
+        for (size_t i = 0; i < feed->place_count; i++) {
+            feed->has_news |= is_for(poll, &feed->places[i]) && feed->places[i].next < poll->next;
+        }
+    }
+}
+
 static void wake_all(struct feed_hub *hub)
 {
     for (struct list *at = hub->waiting.next; at != &hub->waiting; at = at->next) {
@@ -291,6 +304,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     poll->is_asked = false;
     poll->hub->answers++;
     if (!is_error && !poll->is_gone) {
+        wake_lagging(poll);
         /* What is forgotten is passed over: who was before it is told when he asks. */
         const bool is_whole = page.first <= poll->from;
         const uint64_t reached = is_whole ? page.next : page.first;
