@@ -71,9 +71,26 @@ bool cluster_list_has(const json_t *list, int64_t number)
     return false;
 }
 
+/* jansson leaves DEL and the C1 controls as they are, and terminals act on those. It hands over
+ * whole characters. */
+static int write_json(const char *text, size_t size, void *out)
+{
+    const uint8_t *bytes = (const uint8_t *)text;
+    for (size_t i = 0; i < size; i++) {
+        const bool is_c1 = bytes[i] == 0xc2 && i + 1 < size && bytes[i + 1] < 0xa0;
+        i += is_c1 ? 1 : 0;
+        if (is_c1 || bytes[i] == 0x7f) {
+            (void)fprintf(out, "\\u%04x", bytes[i]);
+        } else {
+            (void)fputc(bytes[i], out);
+        }
+    }
+    return 0;
+}
+
 void cluster_print_json(const json_t *json, FILE *out)
 {
-    (void)json_dumpf(json, out, JSON_INDENT(2));
+    (void)json_dump_callback(json, write_json, out, JSON_INDENT(2));
     (void)fputc('\n', out);
 }
 
@@ -82,7 +99,7 @@ static json_t *take_object(struct http_answer *answer)
 {
     json_error_t reason;
     const struct bytes body = buf_bytes(&answer->body);
-    json_t *json = json_loadb((const char *)body.data, body.size, 0, &reason);
+    json_t *json = json_loadb((const char *)body.data, body.size, JSON_ALLOW_NUL, &reason);
     buf_deinit(&answer->body);
     if (!json_is_object(json)) {
         json_decref(json);

@@ -1,6 +1,8 @@
 #include "cli/inspect.h"
 
 #include "base/os/buf.h"
+#include "cli/terminal.h"
+#include "wire/http.h"
 
 #include <string.h>
 #include <time.h>
@@ -8,7 +10,7 @@
 static bool is_plain(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           (c != '\0' && strchr("-._~/:", c) != NULL);
+           (c != '\0' && strchr("-_~:", c) != NULL);
 }
 
 static void append_encoded(struct buf *path, const char *text)
@@ -87,6 +89,35 @@ enum cli_exit inspect_key(const struct inspect_request *request)
 
 /* ---- conflicts ---- */
 
+/* Stored bytes as a C string for one cell of a row; it borrows from `memory`. */
+static const char *make_cell(struct buf *memory, struct bytes text)
+{
+    terminal_append(memory, text, TERMINAL_ITEM);
+    buf_append(memory, bytes_of("", 1));
+    return (const char *)buf_bytes(memory).data;
+}
+
+static struct bytes bytes_of_member(const json_t *object, const char *name)
+{
+    const json_t *text = json_object_get(object, name);
+    return json_is_string(text) ? bytes_of(json_string_value(text), json_string_length(text))
+                                : bytes_of_text("-");
+}
+
+/* Nodes of 0.1.0 do not encode the key, and send no key_size. */
+static const char *make_key_cell(struct buf *memory, const json_t *conflict)
+{
+    const struct bytes sent = bytes_of_member(conflict, "key");
+    struct buf decoded = {0};
+    uint8_t *key = buf_reserve(&decoded, sent.size + 1);
+    size_t size = 0;
+    const bool is_decoded =
+        json_object_get(conflict, "key_size") != NULL && http_path_decode(sent, key, &size);
+    const char *cell = make_cell(memory, is_decoded ? bytes_of(key, size) : sent);
+    buf_deinit(&decoded);
+    return cell;
+}
+
 static void print_conflict(const json_t *conflict, const struct cluster_client *client)
 {
     char won[24];
@@ -94,18 +125,18 @@ static void print_conflict(const json_t *conflict, const struct cluster_client *
     char keyspace[24];
     char written[40];
     const json_t *loser = json_object_get(conflict, "lost");
-    const char *key = json_string_value(json_object_get(conflict, "key"));
-    const char *value = json_string_value(json_object_get(loser, "value"));
+    struct buf key = {0};
+    struct buf value = {0};
     const bool was_deletion = json_is_true(json_object_get(loser, "deleted"));
     const char *form = client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n"
                                                    : "%-24s %-12s %-20s %-8s %-7s %s\n";
     (void)fprintf(client->out, form, time_of(cluster_number(loser, "written_ms"), written),
-                  cluster_field(conflict, "keyspace", keyspace), key != NULL ? key : "-",
+                  cluster_field(conflict, "keyspace", keyspace), make_key_cell(&key, conflict),
                   cluster_field(loser, "node", lost),
                   cluster_field(json_object_get(conflict, "won"), "node", won),
-                  was_deletion    ? "(deleted)"
-                  : value != NULL ? value
-                                  : "-");
+                  was_deletion ? "(deleted)" : make_cell(&value, bytes_of_member(loser, "value")));
+    buf_deinit(&key);
+    buf_deinit(&value);
 }
 
 enum cli_exit inspect_conflicts(const struct cluster_client *client)

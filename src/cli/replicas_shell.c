@@ -2,6 +2,7 @@
 
 #include "base/os/buf.h"
 #include "base/os/heap.h"
+#include "cli/terminal.h"
 
 #include <string.h>
 
@@ -55,8 +56,8 @@ static void print_value(FILE *out, const json_t *value)
     } else {
         (void)json_dump_callback(value, append, &text, JSON_ENCODE_ANY);
     }
-    buf_append_text(&text, "\n");
-    (void)fwrite(buf_bytes(&text).data, 1, buf_size(&text), out);
+    terminal_write(out, buf_bytes(&text), TERMINAL_VALUE);
+    (void)fputc('\n', out);
     buf_deinit(&text);
 }
 
@@ -75,8 +76,9 @@ static enum cli_exit tell(const struct shell *shell, int status, json_t *answer)
                       json_string_value(json_object_get(node, "status")));
     }
     if (nodes == NULL) {
-        (void)fprintf(shell->out, "%s%s\n",
-                      status == 200 ? "" : "error: ", replicas_message(answer));
+        (void)fputs(status == 200 ? "" : "error: ", shell->out);
+        terminal_write(shell->out, bytes_of_text(replicas_message(answer)), TERMINAL_MESSAGE);
+        (void)fputc('\n', shell->out);
     }
     json_decref(answer);
     return status == 200 ? CLI_OK : CLI_ERROR;

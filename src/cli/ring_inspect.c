@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/ring_shell.h"
+#include "cli/terminal.h"
 
 #include <inttypes.h>
 
@@ -68,7 +69,7 @@ static void print_server(unsigned number, const struct server_view *view, FILE *
         }
     }
     buf_append_text(&line, "}}\n");
-    (void)fwrite(buf_bytes(&line).data, 1, buf_size(&line), out);
+    terminal_write(out, buf_bytes(&line), TERMINAL_MESSAGE);
     buf_deinit(&line);
 }
 
@@ -101,7 +102,7 @@ static void compare(const struct server_view *views, int32_t key, FILE *errors)
     }
     buf_append_text(&line, "\n");
     if (differs) {
-        (void)fwrite(buf_bytes(&line).data, 1, buf_size(&line), errors);
+        terminal_write(errors, buf_bytes(&line), TERMINAL_MESSAGE);
     }
     buf_deinit(&line);
 }

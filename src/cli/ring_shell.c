@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/terminal.h"
 
 #define WORDS_MAX 5 /* One more than any command has. */
 
@@ -72,7 +73,7 @@ static void print_reply(const struct thrift_reply *reply, FILE *out)
     } else {
         buf_append(&text, reply->text);
     }
-    (void)fwrite(buf_bytes(&text).data, 1, buf_size(&text), out);
+    terminal_write(out, buf_bytes(&text), TERMINAL_MESSAGE);
     (void)fputc('\n', out);
     buf_deinit(&text);
 }

@@ -48,7 +48,7 @@ static bool ask_level(struct talk *talk)
         return true;
     }
     if (result == Q_OK) {
-        shell_print(talk->connection, talk->shell->is_terminal, talk->shell->out);
+        shell_print(talk->connection, talk->shell->is_terminal, false, talk->shell->out);
     } else {
         (void)fprintf(talk->shell->out, "no answer (%s)\n", err_text(result));
     }
@@ -107,6 +107,16 @@ static void note_choice(struct talk *talk)
     }
 }
 
+/* INFO, CLIENT INFO and LIST, CLUSTER INFO and NODES are answered by lines of text. */
+static bool asks_for_page(const struct shell_words *words)
+{
+    const struct bytes name = words->words[0];
+    const struct bytes sub = words->count > 1 ? words->words[1] : bytes_of_text("");
+    return is_word(name, "INFO") ||
+           ((is_word(name, "CLIENT") || is_word(name, "CLUSTER")) &&
+            (is_word(sub, "INFO") || is_word(sub, "LIST") || is_word(sub, "NODES")));
+}
+
 static enum cli_exit ask(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
@@ -133,7 +143,7 @@ static enum cli_exit ask(struct talk *talk)
         return CLI_OUTCOME_UNKNOWN;
     }
     const uint64_t took_us = clock_monotonic_us() - began_us;
-    shell_print(talk->connection, shell->is_terminal, shell->out);
+    shell_print(talk->connection, shell->is_terminal, asks_for_page(&talk->words), shell->out);
     if (talk->tells_time) {
         (void)fprintf(shell->out, "(%.2f ms)\n", (double)took_us / 1000);
     }

@@ -63,7 +63,10 @@ void shell_line_begin(shell_choices_fn choices, void *context);
 void shell_line_end(void);
 
 struct resp_connection;
-/* The last answer, as people read it, or as it is. */
-void shell_print(const struct resp_connection *connection, bool for_people, FILE *out);
+/* The last answer, as people read it, or as it is. `is_page`: text of the node's own, as INFO's. */
+void shell_print(const struct resp_connection *connection,
+                 bool for_people,
+                 bool is_page,
+                 FILE *out);
 
 #endif

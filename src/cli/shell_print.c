@@ -1,36 +1,22 @@
 #include "cli/resp_connection.h"
 #include "cli/shell.h"
-
-#include <ctype.h>
+#include "cli/terminal.h"
 
 struct printer {
     const struct resp_connection *connection;
     bool for_people;
+    bool is_page;
     FILE *out;
     size_t at; /* The next item. */
 };
 
-static void print_quoted(struct bytes text, FILE *out)
+static void print_text(const struct printer *printer, struct bytes text, enum terminal_form form)
 {
-    (void)fputc('"', out);
-    for (size_t i = 0; i < text.size; i++) {
-        const uint8_t c = text.data[i];
-        if (c == '"' || c == '\\') {
-            (void)fprintf(out, "\\%c", c);
-        } else if (c == '\n') {
-            (void)fputs("\\n", out);
-        } else if (isprint(c) || c >= 0x80) { /* UTF-8 is left to the terminal. */
-            (void)fputc(c, out);
-        } else {
-            (void)fprintf(out, "\\x%02x", c);
-        }
+    if (printer->for_people) {
+        terminal_print(printer->out, text, form);
+    } else { /* The input may be a script, and the output a terminal all the same. */
+        terminal_write(printer->out, text, form == TERMINAL_QUOTED ? TERMINAL_ITEM : form);
     }
-    (void)fputc('"', out);
-}
-
-static void print_text(const struct printer *printer, struct bytes text)
-{
-    (void)fwrite(text.data, 1, text.size, printer->out);
 }
 
 /* One item and its newline. `depth`: how far the lines of an array are moved to the right. */
@@ -62,22 +48,19 @@ static void print_item(struct printer *printer, int depth)
         break;
     case RESP_ERROR:
         (void)fputs(printer->for_people ? "\x1b[31m(error)\x1b[0m " : "", out);
-        print_text(printer, item->bytes);
+        print_text(printer, item->bytes, TERMINAL_MESSAGE);
         break;
-    case RESP_STATUS: print_text(printer, item->bytes); break;
+    case RESP_STATUS: print_text(printer, item->bytes, TERMINAL_MESSAGE); break;
     case RESP_BULK:
-        if (printer->for_people && memchr(item->bytes.data, '\n', item->bytes.size) == NULL) {
-            print_quoted(item->bytes, out);
-        } else { /* Pages such as INFO's. */
-            print_text(printer, item->bytes);
-        }
+        print_text(printer, item->bytes, printer->is_page ? TERMINAL_MESSAGE : TERMINAL_QUOTED);
         break;
     }
     (void)fputc('\n', out);
 }
 
-void shell_print(const struct resp_connection *connection, bool for_people, FILE *out)
+void shell_print(const struct resp_connection *connection, bool for_people, bool is_page, FILE *out)
 {
-    struct printer printer = {.connection = connection, .for_people = for_people, .out = out};
+    struct printer printer = {
+        .connection = connection, .for_people = for_people, .is_page = is_page, .out = out};
     print_item(&printer, 0);
 }

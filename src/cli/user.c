@@ -1,6 +1,7 @@
 #include "cli/user.h"
 
 #include "base/os/heap.h"
+#include "cli/terminal.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -13,12 +14,15 @@ static void print_user(const struct cluster_client *client, const json_t *user)
     char count[24];
     char unused[24];
     const char *keys = cluster_field(user, "keys", unused);
-    (void)fprintf(
-        client->out, client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : ROW_FORMAT,
+    struct buf row = {0};
+    buf_append_format(
+        &row, client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : ROW_FORMAT,
         cluster_field(user, "name", unused), cluster_truth(user, "enabled") ? "on" : "off",
         cluster_truth(user, "nopass") ? "nopass" : cluster_field(user, "passwords", count),
         cluster_field(user, "level", unused), keys[0] != '\0' ? keys : "-",
         cluster_field(user, "commands", unused));
+    terminal_write(client->out, buf_bytes(&row), TERMINAL_MESSAGE);
+    buf_deinit(&row);
 }
 
 /* NULL, or what is wrong. */

@@ -7,6 +7,7 @@
 #include "cli/cluster_client.h"
 #include "cli/credentials.h"
 #include "cli/resp_connection.h"
+#include "cli/terminal.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -31,12 +32,14 @@ __attribute__((format(printf, 2, 3))) static void complain(const struct verb *ve
                                                            const char *format,
                                                            ...)
 {
+    char text[1024];
     va_list arguments;
     va_start(arguments, format);
-    (void)fprintf(verb->errors, "quorate %s: ", verb->command);
-    (void)vfprintf(verb->errors, format, arguments);
-    (void)fputc('\n', verb->errors);
+    (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+    (void)fprintf(verb->errors, "quorate %s: ", verb->command);
+    terminal_write(verb->errors, bytes_of_text(text), TERMINAL_MESSAGE);
+    (void)fputc('\n', verb->errors);
 }
 
 static void add_bytes(struct request *request, struct bytes word)
@@ -220,7 +223,7 @@ static enum cli_exit print_value(const struct verb *verb, struct bytes key, stru
         json_decref(json);
         return CLI_OK;
     }
-    (void)fwrite(value.data, 1, value.size, verb->out);
+    terminal_write(verb->out, value, TERMINAL_VALUE);
     if (verb->output == CLI_TABLE) {
         (void)fputc('\n', verb->out);
     }
@@ -328,7 +331,7 @@ static enum cli_exit print_keys(const struct request *request, json_t *all)
         if (text != NULL) {
             (void)json_array_append_new(all, text);
         } else {
-            (void)fwrite(key.data, 1, key.size, verb->out);
+            terminal_write(verb->out, key, TERMINAL_ITEM);
             (void)fputc('\n', verb->out);
         }
     }

@@ -1,6 +1,7 @@
 #include "front/http_answer.h"
 
 #include "base/check.h"
+#include "base/utf8.h"
 
 #define JSON_TYPE "application/json"
 
@@ -75,12 +76,7 @@ void http_print_json(struct buf *out, json_t *json)
 json_t *http_json_of_bytes(struct bytes bytes)
 {
     char text[1024];
-    size_t size = 0;
-    for (; size < bytes.size && size < sizeof text; size++) {
-        const uint8_t c = bytes.data[size];
-        text[size] = (char)(c >= ' ' && c <= '~' ? c : (uint8_t)'?');
-    }
-    return json_stringn(text, size);
+    return json_stringn(text, utf8_copy_printable(bytes, text, sizeof text));
 }
 
 json_t *http_json_of_count(uint64_t value)

@@ -31,8 +31,8 @@ void http_stream_begin(struct http_session *http, const char *type);
 void http_stream_add(struct http_session *http, struct bytes piece);
 void http_stream_end(struct http_session *http);
 
-/* Bytes that may not be UTF-8, as JSON text: anything but printable ASCII becomes '?'. At most
- * 1,024 of them. The caller owns the result. */
+/* For names and messages: control characters and bytes that are not UTF-8 become '?', and at most
+ * 1,024 bytes are kept. Stored data takes json_text_of. */
 json_t *http_json_of_bytes(struct bytes bytes);
 /* A number; 64 bits, of which JSON's other readers may keep 53. The caller owns the result. */
 json_t *http_json_of_count(uint64_t value);

@@ -101,6 +101,26 @@ static void on_reply(struct node_request *request, struct bytes reply)
 
 /* --- Requests --- */
 
+/* A value is written whole, so a body that is only a part of one is refused (RFC 9110, 14.5). False
+ * after answering. */
+static bool has_whole_body(struct http_session *http)
+{
+    struct bytes range;
+    if (!http_header_find(&http->request, "CONTENT-RANGE", &range)) {
+        return true;
+    }
+    char whole[64];
+    const size_t size = http->request.body.size;
+    (void)snprintf(whole, sizeof whole, "BYTES 0-%zu/%zu", size - 1, size);
+    if (size > 0 && bytes_equal_word(range, whole)) {
+        return true;
+    }
+    http_answer_error(http, 400, "bad_range",
+                      "a part of a value cannot be written: send all of it, without Content-Range",
+                      range);
+    return false;
+}
+
 /* Asks the node for one operation on one key. `request` has its op, numbers and flags. */
 static void ask(struct http_session *http,
                 const struct http_words *words,
@@ -110,6 +130,7 @@ static void ask(struct http_session *http,
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
     struct node_request whole = {.request = request};
     if (keyspace == NULL || !http_access_has_key(http, request.op, words->at[1]) ||
+        (op_writes(request.op) && !has_whole_body(http)) ||
         !http_options_take(http, keyspace, &whole) ||
         !http_condition_take(http, keyspace, &whole.request) ||
         (value != NULL && !http_options_value_fits(http, keyspace, value->size))) {

@@ -9,7 +9,10 @@
 
 #include "base/os/buf.h"
 
-/* Appends the key in quotes. */
+/* Appends the key as it stands in a path. One with a segment "." or ".." has its dots and slashes
+ * encoded too, or a client would resolve it to another key. */
+void http_key_encode(struct buf *out, struct bytes key);
+/* The same in quotes. */
 void http_key_print(struct buf *out, struct bytes key);
 /* Appends the member: "value":"...". */
 void http_value_print(struct buf *out, struct bytes value);

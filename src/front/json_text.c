@@ -1,5 +1,9 @@
 #include "front/json_text.h"
 
+#include "base/utf8.h"
+
+#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD. */
+
 /* Each value but the first stands behind one of these, unless that is in a string. */
 static size_t count_values(struct bytes text)
 {
@@ -25,35 +29,13 @@ json_t *json_text_load(struct bytes text, size_t flags)
                : NULL;
 }
 
-/* Size of the character that begins here, if it is whole, in its shortest form, and no surrogate; 0
- * when not. `text` is not empty and begins with no ASCII. */
-static size_t character_size(struct bytes text)
-{
-    const uint8_t first = text.data[0];
-    const size_t size = first >= 0xc2 && first <= 0xdf   ? 2
-                        : first >= 0xe0 && first <= 0xef ? 3
-                        : first >= 0xf0 && first <= 0xf4 ? 4
-                                                         : 0;
-    if (size == 0 || text.size < size) {
-        return 0;
-    }
-    for (size_t i = 1; i < size; i++) {
-        if ((text.data[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    const uint8_t second = text.data[1];
-    const bool is_sound = (first != 0xe0 || second >= 0xa0) && (first != 0xed || second < 0xa0) &&
-                          (first != 0xf0 || second >= 0x90) && (first != 0xf4 || second < 0x90);
-    return is_sound ? size : 0;
-}
-
 bool json_text_is_sound(struct bytes text)
 {
     size_t at = 0;
     while (at < text.size) {
         const bool is_ascii = text.data[at] < 0x80;
-        const size_t size = is_ascii ? 1 : character_size(bytes_of(text.data + at, text.size - at));
+        const size_t size =
+            is_ascii ? 1 : utf8_character_size(bytes_of(text.data + at, text.size - at));
         if (size == 0) {
             return false;
         }
@@ -72,8 +54,8 @@ static size_t print_other(struct buf *out, struct bytes text)
 {
     const uint8_t c = text.data[0];
     if (c >= 0x80) {
-        const size_t size = character_size(text);
-        buf_append(out, size > 0 ? bytes_of(text.data, size) : bytes_of_text("\xef\xbf\xbd"));
+        const size_t size = utf8_character_size(text);
+        buf_append(out, size > 0 ? bytes_of(text.data, size) : bytes_of_text(REPLACEMENT));
         return size > 0 ? size : 1;
     }
     if (c == '"' || c == '\\') {
@@ -103,4 +85,19 @@ void json_text_print(struct buf *out, struct bytes text)
         }
     }
     buf_append_text(out, "\"");
+}
+
+json_t *json_text_of(struct bytes text)
+{
+    struct buf sound = {0};
+    for (size_t at = 0; at < text.size;) {
+        const size_t size = utf8_character_size(bytes_of(text.data + at, text.size - at));
+        buf_append(&sound, size > 0 ? bytes_of(text.data + at, size) : bytes_of_text(REPLACEMENT));
+        at += size > 0 ? size : 1;
+    }
+    json_t *json = text.size > 0
+                       ? json_stringn((const char *)buf_bytes(&sound).data, buf_size(&sound))
+                       : json_string("");
+    buf_deinit(&sound);
+    return json;
 }

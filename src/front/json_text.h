@@ -22,4 +22,7 @@ bool json_text_is_sound(struct bytes text);
  * byte. */
 void json_text_print(struct buf *out, struct bytes text);
 
+/* The same as a string of jansson's, which the caller owns. */
+json_t *json_text_of(struct bytes text);
+
 #endif

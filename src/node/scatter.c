@@ -17,6 +17,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "base/utf8.h"
 #include "node/node_private.h"
 #include "node/reply.h"
 
@@ -328,11 +329,9 @@ static bool asks_all(enum op op)
 
 static void show_key(char *out, size_t size, struct bytes key)
 {
-    size_t used = 0;
-    for (size_t i = 0; i < key.size && used + 1 < size; i++) {
-        const uint8_t c = key.data[i];
-        const bool is_plain = c >= 0x20 && c < 0x7f && c != '\'';
-        out[used++] = (char)(is_plain ? c : (uint8_t)'?');
+    const size_t used = utf8_copy_printable(key, out, size - 1);
+    for (size_t i = 0; i < used; i++) {
+        out[i] = (char)(out[i] == '\'' ? '?' : out[i]);
     }
     out[used] = '\0';
 }

@@ -32,7 +32,7 @@ static json_t *make_user(const struct cluster_user *user)
     (void)json_object_set_new(json, "passwords", json_integer(user->password_count));
     (void)json_object_set_new(
         json, "level", json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
-    (void)json_object_set_new(json, "keys", http_json_of_bytes(bytes_of_text(user->keys)));
+    (void)json_object_set_new(json, "keys", json_text_of(bytes_of_text(user->keys)));
     (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
     return json;
 }

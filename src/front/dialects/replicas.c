@@ -78,7 +78,7 @@ static void add_value(json_t *json, const struct replicas_request *request, stru
     json_t *found =
         json_loadb((const char *)value.data, value.size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     /* Somebody else than serve_write has put it there. */
-    (void)json_object_set_new(json, "value", found != NULL ? found : http_json_of_bytes(value));
+    (void)json_object_set_new(json, "value", found != NULL ? found : json_text_of(value));
 }
 
 static void add_nodes(json_t *json,

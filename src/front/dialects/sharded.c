@@ -101,7 +101,7 @@ static json_t *value_of(struct bytes stored)
 {
     json_t *json =
         json_loadb((const char *)stored.data, stored.size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    return json != NULL ? json : http_json_of_bytes(stored);
+    return json != NULL ? json : json_text_of(stored);
 }
 
 static void answer_done(struct http_session *http, int status, const char *result, json_t *value)
