@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""`quorate restore` changes only the cluster that its flags name."""
+"""`quorate restore` and `quorate backup` use only the cluster that their flags name."""
 import json
 
-from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
+from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, run, wait_until)
 
 live = Serve(1, options=["--shards", "2"])
@@ -70,6 +70,25 @@ def name_is_taken():
         equal(code, 0, out + err)
         equal(http_get(new.http(1), "/v1/default/balance")[2], b"250")
         expect(not any(each["name"].startswith("restoring-") for each in keyspaces(new)))
+
+
+@case("a backup takes no shard from another cluster that answers at a member's address")
+def foreign_member():
+    with Serve(3, options=["--shards", "1"]) as source:
+        source.start_all()
+        equal(run([QUORATE, "keyspace", "create", "single", "--rf", 1, "--shards", 3,
+                   *http_flag(source)])[0], 0)
+        source.processes[2].kill()
+        with Serve(1, options=["--shards", "8"], base=source.resp(2)) as other:
+            other.start(1, peer=f"127.0.0.1:{source.peer(2) + 1}", cluster=None)
+            other.wait_ready()
+            directory = new_directory()
+            process = Process([QUORATE, "backup", directory / "backup", "--keyspace", "single",
+                               *http_flag(source)], directory, "backup")
+            wait_until(lambda: process.stderr() or not process.is_running(), 30, "a message")
+            process.kill()
+            contains(process.stderr(), f"127.0.0.1:{source.http(2)} leads to another cluster")
+            expect(not (directory / "backup").exists())
 
 
 if __name__ == "__main__":
