@@ -41,6 +41,11 @@ static const struct command client_commands[] = {
      "ON | OFF", ANSWER(answer_client_no_effect)},
     {"no-touch", 3, 0, NO_KEYS, "connection", "Accepted; reads never touch keys.", "ON | OFF",
      ANSWER(answer_client_no_effect)},
+    {"on-error", 3, LATE | COMMAND_SINCE_0_2, NO_KEYS, "connection",
+     "HALT: after an error that can be retried, commands on keys answer TRYAGAIN until this "
+     "command "
+     "is sent again, so that a client can repeat its pipeline in order.",
+     "HALT | CONTINUE", ANSWER(answer_client_on_error)},
     {"reply", 3, 0, NO_KEYS, "connection", "Switches replies of this connection off and on.",
      "ON | OFF | SKIP", ANSWER(answer_client_reply)},
     {"setinfo", 4, 0, NO_KEYS, "connection", "Names the client library and its version.",

@@ -190,6 +190,7 @@ static void begin_next(struct run *run, uint32_t timeout_ms)
     place->ask.request.request_id = writes ? print_id(run, id) : bytes_of(NULL, 0);
     place->ask.done = on_reply;
     place->ask.owner = place;
+    place->ask.pipeline = &run->http->session->pipeline;
     place->run = run;
     place->operation = run->next++;
     place->is_busy = true;

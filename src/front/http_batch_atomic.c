@@ -225,6 +225,7 @@ static void submit(struct atomic *atomic)
     exec->arg_count = encoding.arg_count;
     atomic->began_us = metrics_begin(atomic->http->session->front->metrics);
     /* It may end at once, and then the batch is gone. */
+    atomic->ask.pipeline = &atomic->http->session->pipeline;
     node_submit(atomic->http->session->front->node, &atomic->ask);
     heap_free(encoding.commands);
     heap_free(encoding.versions);

@@ -66,6 +66,7 @@ void http_ask_node(struct http_session *http,
     http->answered = done;
     http->node_request.done = on_answer;
     http->node_request.owner = http;
+    http->node_request.pipeline = &http->session->pipeline;
     http->is_waiting = true;
     http->began_us = metrics_begin(http->session->front->metrics);
     node_submit(http->session->front->node, &http->node_request);

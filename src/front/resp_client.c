@@ -89,6 +89,17 @@ void answer_client_no_effect(struct call *call)
     print_ok(call);
 }
 
+void answer_client_on_error(struct call *call)
+{
+    const bool halts = bytes_equal_word(call->args[2], "HALT");
+    if (!halts && !bytes_equal_word(call->args[2], "CONTINUE")) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    pipeline_resume(&call->resp->session->pipeline, halts);
+    print_ok(call);
+}
+
 void answer_client_tracking(struct call *call)
 {
     if (!bytes_equal_word(call->args[2], "OFF")) {

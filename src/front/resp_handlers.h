@@ -40,6 +40,7 @@ void answer_client_no_effect(struct call *call);
 void answer_client_reply(struct call *call);
 void answer_client_setinfo(struct call *call);
 void answer_client_setname(struct call *call);
+void answer_client_on_error(struct call *call);
 void answer_client_tracking(struct call *call);
 
 /* resp_options.c */

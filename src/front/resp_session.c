@@ -57,6 +57,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->level = 0;
     resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
+    pipeline_resume(&resp->session->pipeline, false);
     if (resp->token != NULL) {
         *resp->token = (struct token){0};
     }
@@ -248,6 +249,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
         /* The first in line has nobody to wait for: its reply skips the slot. */
         struct buf *out = slot == slot_at(resp, 0) ? &resp->session->output : &slot->text;
         if (is_refused) {
+            pipeline_note_error(&resp->session->pipeline, bytes_of_text("BUSY "));
             resp_print_error_format(out, "BUSY",
                                     "replies that clients have not read fill client-memory-max; "
                                     "nothing was done, ask again");
@@ -322,6 +324,9 @@ static void answer_end(struct resp_session *resp, struct slot *slot, struct buf 
 /* What was printed elsewhere becomes the next reply. */
 static void answer_now(struct resp_session *resp, struct bytes printed)
 {
+    if (printed.size > 0 && printed.data[0] == '-') {
+        pipeline_note_error(&resp->session->pipeline, bytes_of(printed.data + 1, printed.size - 1));
+    }
     struct slot *slot = NULL;
     struct buf *out = answer_begin(resp, &slot);
     const size_t before = buf_size(out);
@@ -542,6 +547,7 @@ static void serve_by_node(struct call *call)
     slow_command_note(&slot->what, call);
     slot->node_request =
         (struct node_request){.request = call->request, .done = on_reply, .owner = slot};
+    slot->node_request.pipeline = &resp->session->pipeline;
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
     resp->run = run_of(call->command);
@@ -599,6 +605,16 @@ static void serve_by_errand(struct call *call)
     errand->run(errand);
 }
 
+static bool is_late(const struct call *call)
+{
+    const struct command *command = call->command;
+    if (command != NULL && command->subcommands != NULL && call->arg_count > 1) {
+        const struct command *sub = commands_find_sub(command, call->args[1]);
+        command = sub != NULL ? sub : command;
+    }
+    return command != NULL && (command->flags & COMMAND_LATE) != 0;
+}
+
 /* Serves the command in resp->args. False when it has to wait for the run before it. */
 static bool serve(struct resp_session *resp)
 {
@@ -613,9 +629,8 @@ static bool serve(struct resp_session *resp)
         !is_queued && !is_refused && call.command != NULL && call.command->start != NULL;
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
                                        call.command->prepare != NULL);
-    const bool is_late = call.command != NULL && (call.command->flags & COMMAND_LATE) != 0;
     const bool is_other_run = by_node && run_of(call.command) != resp->run;
-    if (resp->in_flight > 0 && (is_late || (is_other_run && !Q_PLANT(PIPELINE)))) {
+    if (resp->in_flight > 0 && (is_late(&call) || (is_other_run && !Q_PLANT(PIPELINE)))) {
         Q_MARK(FRONT_HELD);
         return false;
     }

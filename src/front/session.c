@@ -88,6 +88,7 @@ void session_free(struct session *session)
     resp_session_free(session->resp);
     http_session_free(session->http);
     ring_session_free(session->ring);
+    pipeline_deinit(&session->pipeline, session->front->node);
     buf_deinit(&session->input);
     buf_deinit(&session->output);
     list_remove(&session->link);

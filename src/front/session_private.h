@@ -26,6 +26,7 @@ struct session {
     bool is_killed;  /* Close at once, whatever is in flight. */
     /* Owned. */
     struct login login;
+    struct pipeline pipeline;
     struct buf input;
     struct buf output;
     struct resp_session *resp; /* The one of `kind`. */

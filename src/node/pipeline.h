@@ -30,10 +30,8 @@ struct node_request;
 
 /* One connection's ordering state. Zeroed = new. It must not move while requests refer to it. */
 struct pipeline {
-    /* In: after an error that a client would retry, refuse all requests until pipeline_resume. */
+    /* After an error that a client would retry, it refuses all requests until pipeline_resume. */
     bool halts_on_error;
-
-    /* Private to the node from here. */
     bool is_halted;
     bool is_exclusive; /* The one request in a lane has keys of several lanes. */
     uint32_t window;   /* Held requests to release together; restarts at 1 after a rejection. */
@@ -61,11 +59,13 @@ struct pipeline_place {
     bool is_stale;     /* This attempt followed one that was given up. */
 };
 
+/* Whether this error text says that the command may succeed if it is sent again. */
+bool pipeline_is_retried(struct bytes error);
 /* Releases what it owns. None of its caller's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline, struct node *node);
 /* The connection has answered a command with this error text, without asking the node. */
 void pipeline_note_error(struct pipeline *pipeline, struct bytes error);
-/* Accepts requests again after a halt. None may be in flight. */
-void pipeline_resume(struct pipeline *pipeline);
+/* Accepts requests again after a halt, and says whether to halt again. */
+void pipeline_resume(struct pipeline *pipeline, bool halts_on_error);
 
 #endif

@@ -85,6 +85,7 @@ static bool may_run(const struct call *call, const struct user *user)
     /* Tokens are a part of the reads and writes that they are about, and so are options. */
     if (command_set_has(&user->commands, parent, command) || command->answer == answer_q_token ||
         command->answer == answer_q_after || command->answer == answer_q_with ||
+        command->answer == answer_client_on_error ||
         command->answer == answer_client_trailing_options) {
         return true;
     }
