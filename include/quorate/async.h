@@ -1,9 +1,10 @@
 /* Many requests in flight over one handle, answered by callbacks. Included by quorate/quorate.h.
  *
  * quorate_send begins a request; its callback is called once, from inside quorate_poll (or a call
- * that waits on the same handle), never from inside quorate_send. Requests that are in flight
- * together take effect in any order: send the next one from the callback of the first where the
- * order matters.
+ * that waits on the same handle), never from inside quorate_send. Requests on keys take effect in
+ * the order in which they were begun, also when they are repeated: per shard in a Raft keyspace,
+ * per key in a leaderless one, and across all keys in a keyspace with full order. Callbacks may
+ * come in any order.
  *
  * Without an event loop:
  *

@@ -60,6 +60,7 @@ static void take_reply(struct quorate *db,
         quorate_reply_free(reply);
     } else if (db->keeps_tokens) {
         request->reply = reply;
+        request->holder = connection;
         list_remove(&request->link);
         list_append(&connection->held, &request->link);
     } else {
@@ -152,6 +153,10 @@ static bool take(struct quorate *db,
         quorate_reply_free(reply);
         *out_why = db->trouble;
         return false;
+    }
+    if (quorate_reply_type(reply) == QUORATE_ERROR && verdict_halts(reply) &&
+        connection->first_ticket > connection->resumed_at) {
+        connection->is_halted = true;
     }
     switch (ticket->kind) {
     case TICKET_REQUEST:

@@ -58,6 +58,8 @@ struct connection {
     bool is_outdated; /* It is in a keyspace that is no more. */
     bool is_dead;     /* To be freed when nobody looks at it. */
     enum option_support option_support;
+    bool is_halted;      /* An error has halted it at the node (CLIENT ON-ERROR). */
+    uint64_t resumed_at; /* The ticket of the last CLIENT ON-ERROR. */
     uint32_t watched;
     uint64_t quiet_since_ms; /* Nothing has moved since, though something is awaited. */
 

@@ -13,6 +13,19 @@ static const char *level_text(int level)
 
 /* ---- connections ---- */
 
+/* After an error the node refuses what is behind it until this is sent again, so that a request
+ * that is repeated is not overtaken. Nodes of 0.1.0 do not know the command. */
+static void resume(struct connection *connection)
+{
+    stream_command(&connection->out, 3);
+    stream_word_text(&connection->out, "CLIENT");
+    stream_word_text(&connection->out, "ON-ERROR");
+    stream_word_text(&connection->out, "HALT");
+    connection->resumed_at = connection->next_ticket;
+    connection->is_halted = false;
+    connection_expect(connection, TICKET_NOTE, NULL);
+}
+
 /* What a new connection says first. Nothing else is sent before it was answered: a request must not
  * end up in another keyspace. */
 static void introduce(const struct quorate *db, struct connection *connection)
@@ -30,6 +43,7 @@ static void introduce(const struct quorate *db, struct connection *connection)
     stream_word_text(out, "CLIENT");
     stream_word_text(out, "TRAILING-OPTIONS");
     connection_expect(connection, TICKET_OPTIONS, NULL);
+    resume(connection);
     if (connection->route == ROUTE_DIRECT) {
         /* Has no other effect than that MOVED is answered. */
         stream_command(out, 1);
@@ -118,8 +132,9 @@ static uint16_t find_home(struct quorate *db, uint16_t shunned, uint64_t now_ms)
 /* The connection for a request; NULL: there is none yet, or it is full. */
 static struct connection *choose(struct quorate *db, const struct request *request, uint64_t now_ms)
 {
-    const uint16_t leader =
-        request->slot != SLOT_NONE ? db->routes.leaders[request->slot] : PLACE_NONE;
+    /* Only one connection can keep order across shards. */
+    const bool is_routed = request->slot != SLOT_NONE && !db->keyspace.is_fully_ordered;
+    const uint16_t leader = is_routed ? db->routes.leaders[request->slot] : PLACE_NONE;
     /* Nodes that send it around know less than whoever sends it on. */
     if (leader != PLACE_NONE && leader != request->shunned && request->moved_count < 5 &&
         !place_is_avoided(&db->routes.places[leader], now_ms)) {
@@ -181,6 +196,7 @@ static void write_request(struct quorate *db,
     if (has_options && request->tries.writes && !db->keyspace.is_leaderless && !command->has_id &&
         request->id[0] == '\0') {
         make_id(db, request);
+        request->has_made_id = true;
     }
     const struct added_options added = {
         .level = level != QUORATE_LEVEL_DEFAULT ? level_text(level) : NULL,
@@ -307,22 +323,39 @@ static void flush(struct quorate *db)
     }
 }
 
+void dispatch_request(struct quorate *db,
+                      struct request *request,
+                      const struct connection *only,
+                      uint64_t now_ms)
+{
+    if (request->not_before_ms > now_ms || !may_have_token(db, request)) {
+        return;
+    }
+    struct connection *connection = choose(db, request, now_ms);
+    if (connection != NULL && (only == NULL || connection == only) && connection->is_ready &&
+        !connection->is_halted &&
+        connection_has_room(connection, db->tokens.count + request->before_count + 2)) {
+        send_request(db, connection, request);
+    }
+}
+
+static void resume_halted(struct quorate *db)
+{
+    for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
+        struct connection *connection = LIST_ITEM(link, struct connection, link);
+        if (connection->is_halted && connection->is_ready && !connection->is_dead &&
+            connection_has_room(connection, 1)) {
+            resume(connection);
+        }
+    }
+}
+
 void dispatch(struct quorate *db)
 {
-    const uint64_t now_ms = clock_monotonic_ms();
-    const bool may_send = db->has_learnt && (!db->keeps_tokens || has_all_tokens(db));
-    struct list *link = may_send ? db->waiting.next : &db->waiting;
-    while (link != &db->waiting) {
-        struct request *request = LIST_ITEM(link, struct request, link);
-        link = link->next;
-        if (request->not_before_ms > now_ms || !may_have_token(db, request)) {
-            continue;
-        }
-        struct connection *connection = choose(db, request, now_ms);
-        if (connection != NULL && connection->is_ready &&
-            connection_has_room(connection, db->tokens.count + request->before_count + 2)) {
-            send_request(db, connection, request);
-        }
+    if (!list_is_empty(&db->waiting) && db->has_learnt &&
+        (!db->keeps_tokens || has_all_tokens(db))) {
+        resume_halted(db);
+        order_dispatch(db, clock_monotonic_ms());
     }
     flush(db);
 }

@@ -41,6 +41,8 @@ static struct quorate *new_handle(void)
     list_init(&db->waiting);
     list_init(&db->out);
     list_init(&db->done);
+    list_init(&db->unfinished);
+    list_init(&db->doubts);
     list_init(&db->connections);
     draw_random(db);
     return db;
@@ -95,6 +97,7 @@ void quorate_close(struct quorate *db)
         link = list_first(&db->connections);
     }
     (void)requests_call_back(db);
+    order_deinit(db);
     tokens_deinit(&db->tokens);
     poll_deinit(db);
     explicit_bzero(db->password, sizeof db->password);

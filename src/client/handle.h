@@ -15,6 +15,7 @@
  * answer.c   takes replies, and connections that fail  learn.c     finds the cluster
  * poll.c     a turn: descriptors and time              watch.c     time-outs, nodes that are silent
  * cover.c    tokens that were lost                    names.c, routes.c, verdict.c  what is known
+ * order.c    keeps requests in order
  * handle.c   open, close, settings                     calls.c, many.c, transaction.c
  * encode.c   a command with its options, as bytes
  *
@@ -52,7 +53,8 @@ struct caller {
 };
 
 struct request {
-    struct list link; /* In one of the handle's, or a connection's `held`. */
+    struct list order_link; /* In the handle's `unfinished`. */
+    struct list link;       /* In one of the handle's, or a connection's `held`. */
     struct encoded_command command;
     struct stream before;    /* Of a transaction: what comes before EXEC, whole commands, */
     size_t before_count;     /* ... and how many. */
@@ -70,9 +72,12 @@ struct request {
     uint32_t max_stale_ms;
     char id[REQUEST_ID_SIZE_MAX + 1]; /* Empty: none yet. */
 
+    bool has_made_id; /* The library chose it: the program cannot repeat it. */
+
     /* While it is out. */
     struct connection *connection;
     uint64_t ticket;
+    struct connection *holder; /* While it waits there for the token behind its answer. */
 
     struct caller caller;
     int result;                  /* When it is done. */
@@ -86,6 +91,7 @@ struct keyspace {
     uint16_t number;
     bool is_leaderless;
     bool has_slots; /* Keys are placed by hash slots. */
+    bool is_fully_ordered;
     bool is_causal; /* Reads are, where nothing else is said. */
 };
 
@@ -110,6 +116,8 @@ struct quorate {
     struct list waiting;
     struct list out;
     struct list done;
+    struct list unfinished; /* All that are not done, in the order in which they were begun. */
+    struct list doubts;     /* Owned: writes that were given up in doubt (order.c). */
     size_t request_count;
     size_t request_bytes;
     uint64_t look_at_ms; /* When time-outs are due at the earliest. */
@@ -193,6 +201,20 @@ void dispatch(struct quorate *db);
 void dispatch_keep_tokens(struct quorate *db);
 /* A new connection, registered. NULL: it failed at once, which is noted. */
 struct connection *dispatch_connect(struct quorate *db, struct place *place, enum route route);
+
+/* Sends it if the connection that it needs is ready and is `only`; NULL = any. */
+void dispatch_request(struct quorate *db,
+                      struct request *request,
+                      const struct connection *only,
+                      uint64_t now_ms);
+
+/* ---- order.c ---- */
+
+/* Sends the requests that wait, as far as their order allows. */
+void order_dispatch(struct quorate *db, uint64_t now_ms);
+/* Remembers a write that ends in doubt, so that it is withdrawn before a later one is sent. */
+void order_note_doubt(struct quorate *db, const struct request *request);
+void order_deinit(struct quorate *db);
 
 /* ---- answer.c ---- */
 

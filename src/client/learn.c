@@ -51,6 +51,7 @@ static bool take_keyspace(struct keyspace *keyspace, struct bytes line)
     keyspace->number = (uint16_t)number;
     keyspace->is_leaderless = bytes_equal(field_of(line, "engine="), bytes_of_text("leaderless"));
     keyspace->has_slots = bytes_equal(field_of(line, "placement="), bytes_of_text("slots"));
+    keyspace->is_fully_ordered = bytes_equal(field_of(line, "order="), bytes_of_text("full"));
     keyspace->is_causal = bytes_equal(field_of(line, "level="), bytes_of_text("causal"));
     return true;
 }

@@ -158,6 +158,7 @@ int request_start(struct quorate *db, struct request *request, const struct call
     db->request_bytes += size_of(request);
     db->look_at_ms = request->deadline_ms < db->look_at_ms ? request->deadline_ms : db->look_at_ms;
     list_append(&db->waiting, &request->link);
+    list_append(&db->unfinished, &request->order_link);
     const bool is_causal =
         request->level == QUORATE_CAUSAL || request->handle_level == QUORATE_CAUSAL;
     if (is_causal || (request->name != NULL && (request->name->flags & NAME_TOKEN) != 0)) {
@@ -209,6 +210,7 @@ static void take_back(struct request *request)
         connection_ticket(request->connection, request->ticket)->request = NULL;
         request->connection = NULL;
     }
+    request->holder = NULL;
     list_remove(&request->link);
 }
 
@@ -223,6 +225,10 @@ void request_finish(struct quorate *db,
     }
     request->reply = reply;
     request->result = result;
+    list_remove(&request->order_link);
+    if (result == QUORATE_UNKNOWN) {
+        order_note_doubt(db, request);
+    }
     list_append(&db->done, &request->link);
 }
 

@@ -134,18 +134,22 @@ bool routes_learn(struct routes *routes, const struct quorate_reply *slots)
         routes->places[i].is_member = false;
     }
     memset(routes->leaders, 0xff, sizeof routes->leaders);
+    memset(routes->lanes, 0, sizeof routes->lanes);
     routes->run_count = count;
     for (size_t i = 0; i < count; i++) {
         const struct quorate_reply *run = quorate_reply_at(slots, i);
         const uint16_t leader = learn_place(routes, quorate_reply_at(run, 2));
+        uint32_t lane = leader;
         for (size_t j = 3; j < quorate_reply_count(run); j++) {
-            (void)learn_place(routes, quorate_reply_at(run, j)); /* To turn to when others die. */
+            /* The others are known, to turn to when the leader dies. */
+            lane = lane * 31 + learn_place(routes, quorate_reply_at(run, j));
         }
         const size_t last = (size_t)quorate_reply_integer(quorate_reply_at(run, 1));
         size_t slot = (size_t)quorate_reply_integer(quorate_reply_at(run, 0));
         for (; slot <= last; slot++) {
             routes->leaders[slot] = leader;
             routes->runs[slot] = (uint16_t)i;
+            routes->lanes[slot] = (uint16_t)(lane % LANE_COUNT);
         }
     }
     return true;

@@ -21,6 +21,9 @@
 /* No node known. */
 #define PLACE_NONE UINT16_MAX
 
+/* Requests of one lane are kept in order (order.c). */
+#define LANE_COUNT 512
+
 struct connection;
 
 /* What to speak of: on a routed connection a node answers MOVED when another one leads the key; on
@@ -43,6 +46,8 @@ struct routes {
     uint16_t leaders[SLOT_COUNT]; /* Places; PLACE_NONE = any node may be asked. */
     uint16_t runs[SLOT_COUNT]; /* Which run of the last CLUSTER SLOTS, from 0: a shard, or less. */
     size_t run_count;
+    /* Slots of one shard have the same lane; so may others that are on the same nodes. */
+    uint16_t lanes[SLOT_COUNT];
 };
 
 void routes_init(struct routes *routes);

@@ -16,6 +16,12 @@ static bool is_passing(const struct tries *tries, const struct quorate_reply *re
     return !tries->writes && reply_has_prefix(reply, "ERR storage:");
 }
 
+bool verdict_halts(const struct quorate_reply *reply)
+{
+    return is_passing(&(struct tries){.writes = true}, reply) || reply_has_prefix(reply, "MOVED") ||
+           reply_has_prefix(reply, "OUTCOMEUNKNOWN");
+}
+
 static bool mentions(const struct quorate_reply *reply, const char *word)
 {
     const struct quorate_bytes text = quorate_reply_bytes(reply);

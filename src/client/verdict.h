@@ -33,5 +33,7 @@ enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *r
 enum verdict verdict_of_loss(struct tries *tries, bool was_sent);
 /* The time is up. `is_out`: a try is under way. */
 enum verdict verdict_of_deadline(const struct tries *tries, bool is_out);
+/* Whether this reply halts the connection at its node (CLIENT ON-ERROR HALT). */
+bool verdict_halts(const struct quorate_reply *reply);
 
 #endif

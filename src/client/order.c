@@ -1,0 +1,230 @@
+/* Keeps a handle's requests in order, over several connections and through retries.
+ *
+ * A node keeps the order of one connection, and halts it after an error that the library would
+ * retry. So a request may be sent while earlier ones of its lane are unfinished only if they are
+ * all out on the same connection, in order, since that was last resumed. Otherwise it waits.
+ *
+ * A write that was given up in doubt may still be in the socket of a paused node. Before a later
+ * write of its lane is sent, Q.OUTCOME withdraws its id.
+ */
+#include "base/os/heap_try.h"
+#include "client/handle.h"
+
+#define LANE_NONE (-1) /* It names no key. */
+#define LANE_ALL  (-2) /* It has keys in several slots, or the library does not know its keys. */
+
+/* One key of a write in doubt. */
+struct doubt {
+    struct list link;
+    int32_t slot;
+    bool is_asked; /* Q.OUTCOME is under way. */
+    char id[REQUEST_ID_SIZE_MAX + 1];
+    size_t key_size;
+    uint8_t key[];
+};
+
+/* Where the unfinished requests of a lane are, as far as a walk has come. All zero = none. */
+struct lane {
+    const struct connection *connection;
+    uint64_t ticket;
+    bool is_blocked;
+};
+
+struct walk {
+    struct lane any; /* Of all requests with keys. */
+    struct lane all; /* Of those in LANE_ALL. */
+    struct lane lanes[LANE_COUNT];
+};
+
+static int lane_of_slot(const struct quorate *db, int32_t slot)
+{
+    if (db->keyspace.is_fully_ordered) {
+        return 0;
+    }
+    if (db->keyspace.is_leaderless) {
+        return slot % LANE_COUNT;
+    }
+    return db->keyspace.has_slots ? db->routes.lanes[slot] : 0;
+}
+
+static int lane_of(const struct quorate *db, const struct request *request)
+{
+    if (request->slot != SLOT_NONE) {
+        return lane_of_slot(db, request->slot);
+    }
+    return request->name != NULL && request->name->first_key == 0 ? LANE_NONE : LANE_ALL;
+}
+
+/* ---- writes in doubt ---- */
+
+/* The next word of what stream_command and stream_word have written. */
+static struct bytes next_word(struct bytes *in)
+{
+    const uint8_t *at = (const uint8_t *)memchr(in->data, '$', in->size) + 1;
+    size_t size = 0;
+    for (; *at != '\r'; at++) {
+        size = size * 10 + (size_t)(*at - '0');
+    }
+    const struct bytes word = bytes_of(at + 2, size);
+    const size_t used = (size_t)(word.data - in->data) + size + 2;
+    *in = bytes_of(in->data + used, in->size - used);
+    return word;
+}
+
+/* Without memory the write stays in doubt, as the program was told. */
+static void add_doubt(struct quorate *db, const struct request *request, struct bytes key)
+{
+    struct doubt *doubt = heap_try_alloc(sizeof *doubt + key.size);
+    if (doubt != NULL) {
+        doubt->slot = routes_slot(key);
+        memcpy(doubt->id, request->id, sizeof doubt->id);
+        doubt->key_size = key.size;
+        memcpy(doubt->key, key.data, key.size);
+        list_append(&db->doubts, &doubt->link);
+    }
+}
+
+void order_note_doubt(struct quorate *db, const struct request *request)
+{
+    /* An id that the program chose is left alone: it may repeat the write with it. */
+    if (!request->has_made_id || db->is_closing) {
+        return;
+    }
+    if (request->before_count > 0) {
+        struct bytes commands = stream_bytes(&request->before);
+        (void)next_word(&commands); /* MULTI. */
+        (void)next_word(&commands); /* The first command. */
+        add_doubt(db, request, next_word(&commands));
+        return;
+    }
+    const struct name *name = request->name;
+    const size_t count = request->command.word_count - request->command.padding_count;
+    const bool has_one_slot = request->slot != SLOT_NONE;
+    struct bytes words = stream_bytes(&request->command.words);
+    for (size_t i = 0; i < count && name->first_key > 0; i++) {
+        const struct bytes word = next_word(&words);
+        const size_t first = (size_t)name->first_key;
+        if (i == first ||
+            (!has_one_slot && i > first && (i - first) % (size_t)name->key_step == 0)) {
+            add_doubt(db, request, word);
+        }
+    }
+}
+
+static void on_outcome(struct quorate *db,
+                       int result,
+                       const struct quorate_reply *reply,
+                       void *context)
+{
+    (void)db;
+    (void)reply;
+    struct doubt *doubt = context;
+    doubt->is_asked = false;
+    /* A refusal would be repeated: the user may not ask, or the keyspace is gone. */
+    if (result == QUORATE_OK || result == QUORATE_REFUSED) {
+        list_remove(&doubt->link);
+        heap_try_free(doubt);
+    }
+}
+
+static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request *write)
+{
+    const struct quorate_bytes words[] = {
+        quorate_text("Q.OUTCOME"), {doubt->key, doubt->key_size}, quorate_text(doubt->id)};
+    const struct command_line line = {.words = words, .count = 3};
+    const struct caller caller = {.callback = on_outcome, .context = doubt};
+    struct quorate_options options = QUORATE_OPTIONS_INIT;
+    options.request_id = doubt->id; /* So that it leaves no doubt of its own. */
+    if (request_begin(db, &line, &options, &caller) != QUORATE_OK) {
+        return;
+    }
+    struct request *question = LIST_ITEM(db->unfinished.previous, struct request, order_link);
+    question->deadline_ms = write->deadline_ms;
+    list_remove(&question->order_link);
+    list_append(&write->order_link, &question->order_link);
+    doubt->is_asked = true;
+}
+
+/* True: a write in doubt could still land after this one, which has to wait. */
+static bool awaits_outcomes(struct quorate *db, struct request *request, int lane)
+{
+    if (!request->tries.writes || request->caller.callback == on_outcome) {
+        return false;
+    }
+    bool is_found = false;
+    for (struct list *link = db->doubts.next; link != &db->doubts; link = link->next) {
+        struct doubt *doubt = LIST_ITEM(link, struct doubt, link);
+        if (lane == LANE_ALL || lane == lane_of_slot(db, doubt->slot)) {
+            is_found = true;
+            if (!doubt->is_asked) {
+                ask_outcome(db, doubt, request);
+            }
+        }
+    }
+    return is_found;
+}
+
+void order_deinit(struct quorate *db)
+{
+    struct list *link = db->doubts.next;
+    while (link != &db->doubts) {
+        struct doubt *doubt = LIST_ITEM(link, struct doubt, link);
+        link = link->next;
+        heap_try_free(doubt);
+    }
+    list_init(&db->doubts);
+}
+
+/* ---- lanes ---- */
+
+static void lane_add(struct lane *lane, const struct request *request)
+{
+    const struct connection *connection =
+        request->holder != NULL ? request->holder : request->connection;
+    const bool is_in_order =
+        connection != NULL && (lane->connection == NULL ||
+                               (lane->connection == connection && lane->ticket < request->ticket));
+    lane->is_blocked |= !is_in_order || request->ticket < connection->resumed_at;
+    lane->connection = connection;
+    lane->ticket = request->ticket;
+}
+
+static void try_to_send(struct quorate *db,
+                        const struct walk *walk,
+                        struct request *request,
+                        int number,
+                        uint64_t now_ms)
+{
+    const struct lane *own = number == LANE_ALL ? &walk->any : &walk->lanes[number];
+    const struct lane *all = &walk->all;
+    const bool is_split =
+        own->connection != NULL && all->connection != NULL && own->connection != all->connection;
+    if (!own->is_blocked && !all->is_blocked && !is_split &&
+        !awaits_outcomes(db, request, number)) {
+        dispatch_request(db, request, own->connection != NULL ? own->connection : all->connection,
+                         now_ms);
+    }
+}
+
+void order_dispatch(struct quorate *db, uint64_t now_ms)
+{
+    struct walk walk = {0};
+    struct list *link = db->unfinished.next;
+    while (link != &db->unfinished && !list_is_empty(&db->waiting)) {
+        struct request *request = LIST_ITEM(link, struct request, order_link);
+        link = link->next;
+        const int number = lane_of(db, request);
+        const bool is_waiting = request->connection == NULL && request->holder == NULL;
+        if (number == LANE_NONE) {
+            if (is_waiting) {
+                dispatch_request(db, request, NULL, now_ms);
+            }
+            continue;
+        }
+        if (is_waiting) {
+            try_to_send(db, &walk, request, number, now_ms);
+        }
+        lane_add(number == LANE_ALL ? &walk.all : &walk.lanes[number], request);
+        lane_add(&walk.any, request);
+    }
+}
