@@ -49,12 +49,8 @@ int data_version_raise(struct files *files, uint16_t version)
     }
     uint16_t stored = 0;
     const int err = data_version_load(files, &stored);
-    if (err != Q_OK) {
+    if (err != Q_OK || stored >= version) {
         return err;
-    }
-    if (stored >= version) {
-        /* An earlier process may have died between its rename and this sync. */
-        return files->sync_directory(files->context, "");
     }
     char text[TEXT_SIZE_MAX];
     return whole_file_replace(files, DATA_VERSION_PATH, DATA_VERSION_PATH_NEW,

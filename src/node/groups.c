@@ -8,6 +8,7 @@
 #include "node/events.h"
 #include "node/node_private.h"
 #include "node/resume_driver.h"
+#include "node/upgrade.h"
 
 #include <stdio.h>
 
@@ -339,6 +340,12 @@ int groups_start(struct node *node, struct recovery *recovery, char *error, size
     if (node->view.map->cluster_id != node->identity.cluster_id) {
         /* The cluster has just formed: it is no guess any more. */
         err = groups_open(node, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = upgrade_follow_map(node);
+        if (err != Q_OK) {
+            (void)snprintf(error, error_size, UPGRADE_WRITE_FAILED ": %s", err_text(err));
+        }
     }
     for (size_t i = 0; i < node->route_count && err == Q_OK; i++) {
         const group_id group = node->routes[i]->group;

@@ -8,6 +8,7 @@
 #include "node/map_buf.h"
 #include "node/map_change.h"
 #include "node/node_private.h"
+#include "node/upgrade.h"
 
 #include <stdio.h>
 
@@ -352,7 +353,22 @@ static void bid_farewell(struct node *node, const struct join_wish *asked)
     buf_deinit(&map);
 }
 
-void hosting_receive(struct node *node, node_id from, uint64_t cluster_id, struct reader *r)
+static void refuse_version(struct node *node, const struct join_wish *asked, uint16_t required)
+{
+    struct wish *wish = NULL;
+    if (!open_wish(node, &asked->node, &wish)) {
+        return;
+    }
+    char text[JOIN_TEXT_MAX];
+    (void)snprintf(text, sizeof text,
+                   "the cluster is finalized at version %u, which the program at %s does not "
+                   "support: start it with the release that the members run",
+                   required, wish->address.text);
+    refuse(wish, Q_EINVAL, text);
+}
+
+void hosting_receive(
+    struct node *node, node_id from, uint64_t cluster_id, uint16_t supported, struct reader *r)
 {
     struct join_wish asked;
     join_wish_read(r, &asked);
@@ -360,6 +376,11 @@ void hosting_receive(struct node *node, node_id from, uint64_t cluster_id, struc
     const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(node)
                                              : cluster_id == 0 && from == NODE_NONE;
     if (r->failed || !node->booted || !is_in_place) {
+        return;
+    }
+    const uint16_t required = upgrade_required_version(node);
+    if (required > CLUSTER_VERSION_1 && supported < required) {
+        refuse_version(node, &asked, required);
         return;
     }
     const struct cluster_map *map = node->view.map;

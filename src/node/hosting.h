@@ -26,8 +26,9 @@
 struct node;
 struct hosting;
 
-/* PEER_JOIN, from whomever. */
-void hosting_receive(struct node *node, node_id from, uint64_t cluster_id, struct reader *r);
+/* PEER_JOIN, from whomever. `supported` is the cluster version in its header; 0 = none. */
+void hosting_receive(
+    struct node *node, node_id from, uint64_t cluster_id, uint16_t supported, struct reader *r);
 void hosting_init(struct node *node);
 void hosting_tick(struct node *node);
 uint64_t hosting_deadline(const struct node *node);

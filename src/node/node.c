@@ -11,6 +11,7 @@
 #include "node/resume_driver.h"
 #include "node/root.h"
 #include "node/sight.h"
+#include "node/upgrade.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -51,7 +52,8 @@ void node_judge_read(struct node *node, int err)
 static bool is_sign_of_life(enum peer_message_type type)
 {
     return type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
-           type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP;
+           type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
+           type != PEER_VERSION;
 }
 
 void node_write_header(const struct node *node,
@@ -64,6 +66,7 @@ void node_write_header(const struct node *node,
         .from_incarnation = node->identity.incarnation,
         .to_incarnation = to_incarnation,
         .map_version = node->booted ? node->view.map->version : 0,
+        .cluster_version = upgrade_header_version(node, type),
     };
     struct writer w = writer_of(buf_reserve(out, PEER_HEADER_SIZE), PEER_HEADER_SIZE);
     peer_header_write(&w, &header);
@@ -135,7 +138,10 @@ int node_start(const struct node_options *options,
 {
     struct node *node = node_new(options, env);
     struct recovery *recovery = NULL;
-    int err = rescued_load(node, error, error_size);
+    int err = upgrade_start(node, error, error_size);
+    if (err == Q_OK) {
+        err = rescued_load(node, error, error_size);
+    }
     if (err == Q_OK) {
         err = boot_driver_start(node, error, error_size);
     }
@@ -193,6 +199,7 @@ void node_free(struct node *node)
     peers_deinit(node);
     strangers_forget(node);
     rescued_free(node);
+    upgrade_stop(node);
     heap_free(node->args);
     heap_free(node);
 }
@@ -318,8 +325,8 @@ static void receive_by_type(struct node *node,
     case PEER_JOIN:
     case PEER_INVITE:
     case PEER_JOIN_ANSWER:
-    case PEER_VERSION:
-    case PEER_WHO: return; /* receive_from_anybody. */
+    case PEER_WHO: return;     /* receive_from_anybody. */
+    case PEER_VERSION: return; /* upgrade_admits. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node, from, header->type, r); return;
     case PEER_RESUME: resume_driver_question(node, from, header, r); return;
@@ -361,7 +368,7 @@ static bool receive_from_anybody(struct node *node,
     if (header->type == PEER_HELLO) {
         boot_driver_receive(node, read_bytes(r, reader_left(r)));
     } else if (header->type == PEER_JOIN) {
-        hosting_receive(node, from, cluster_id, r);
+        hosting_receive(node, from, cluster_id, header->cluster_version, r);
     } else if (header->type == PEER_INVITE) {
         joining_invited(node, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER && node->booted) {
@@ -388,7 +395,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     struct reader r = reader_of(body);
     struct peer_header header;
     peer_header_read(&r, &header);
-    if (r.failed) {
+    if (r.failed || !upgrade_can_read(node, &header)) {
         return;
     }
     if (node->booted && cluster_id != node_cluster_id(node)) {
@@ -399,7 +406,8 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     }
     const bool is_ours = cluster_id == node_cluster_id(node) || Q_PLANT(CLUSTERID);
     Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->booted);
-    if (!node->booted || !is_ours || node_peer(node, from) == NULL) {
+    if (!node->booted || !is_ours || node_peer(node, from) == NULL ||
+        !upgrade_admits(node, from, &header, &r)) {
         return;
     }
     if (is_sign_of_life(header.type) && !note_peer(node, from, &header)) {
@@ -550,6 +558,7 @@ void node_turn(struct node *node)
         snapshot_send_tick(node);
         about_tick(node);
         map_tick(node);
+        upgrade_turn(node);
         counting_step(node);
         cuts_turn(node);
         scan_snapshots_turn(node);
@@ -614,6 +623,7 @@ uint64_t node_next_deadline(const struct node *node)
     at = earlier(at, snapshot_send_deadline(node));
     at = earlier(at, about_next_deadline(node));
     at = earlier(at, map_deadline(node));
+    at = earlier(at, upgrade_deadline(node));
     at = earlier(at, node->resume_at_ms);
     at = earlier(at, compaction_deadline(node));
     at = earlier(at, checksum_deadline(node));

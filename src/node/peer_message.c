@@ -1,29 +1,48 @@
 #include "node/peer_message.h"
 
+#include "core/cluster/version.h"
+
+#define TYPE_FINALIZED   0x80U
+#define MAP_VERSION_BITS 48
+#define MAP_VERSION_MASK ((UINT64_C(1) << MAP_VERSION_BITS) - 1)
+
+static uint8_t type_byte(const struct peer_header *header)
+{
+    const bool is_finalized = header->cluster_version != 0 && header->type != PEER_JOIN;
+    return (uint8_t)((unsigned)header->type | (is_finalized ? TYPE_FINALIZED : 0));
+}
+
 void peer_header_write(struct writer *w, const struct peer_header *header)
 {
-    write_u8(w, (uint8_t)header->type);
+    write_u8(w, type_byte(header));
     write_u64(w, header->from_incarnation);
     write_u64(w, header->to_incarnation);
-    write_u64(w, header->map_version);
+    write_u64(w, (header->map_version & MAP_VERSION_MASK) | (uint64_t)header->cluster_version
+                                                                << MAP_VERSION_BITS);
 }
 
 static bool is_known(uint8_t type)
 {
-    return (type >= PEER_HELLO && type <= PEER_ALIVE) ||
+    return (type >= PEER_HELLO && type <= PEER_ALIVE) || type == PEER_VERSION ||
            (type >= PEER_CHECKSUM && type <= PEER_LEADERLESS) || type == PEER_FORWARD_ORDERED;
 }
 
 void peer_header_read(struct reader *r, struct peer_header *out_header)
 {
-    const uint8_t type = read_u8(r);
+    const uint8_t first = read_u8(r);
+    const uint8_t type = (uint8_t)(first & ~TYPE_FINALIZED);
     if (!is_known(type)) {
         r->failed = true;
     }
     out_header->type = (enum peer_message_type)type;
     out_header->from_incarnation = read_u64(r);
     out_header->to_incarnation = read_u64(r);
-    out_header->map_version = read_u64(r);
+    const uint64_t versions = read_u64(r);
+    out_header->map_version = versions & MAP_VERSION_MASK;
+    out_header->cluster_version = (uint16_t)(versions >> MAP_VERSION_BITS);
+    if (out_header->cluster_version == CLUSTER_VERSION_1 || first != type_byte(out_header)) {
+        r->failed = true;
+    }
 }
 
 bool peer_raft_next(struct reader *r,

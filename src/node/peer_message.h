@@ -1,7 +1,8 @@
 /* What nodes say to each other: one body per frame, beginning with this header.
  *
  *   type u8, sender's incarnation u64, receiver's incarnation as the sender knows it u64 (0 = not
- *   known), version of the sender's cluster map u64 (0 = none), then by type:
+ *   known), version of the sender's cluster map u48 (0 = none), cluster version u16, then by type:
+ *     VERSION          the newest cluster version that the sender supports u16 (node/upgrade.h)
  *     HELLO            boot hello (core/cluster/boot)
  *     RAFT             group u32, raft message (core/raft/message)
  *     RAFT_BATCH       many of: size u32, group u32, raft message without entries
@@ -64,7 +65,9 @@ struct peer_header {
     uint64_t from_incarnation;
     uint64_t to_incarnation;
     uint64_t map_version;
-    /* The version at which the sender knows the cluster to be finalized; 0 = not stated. */
+    /* The version at which the sender knows the cluster to be finalized; in a JOIN, the newest one
+     * that it supports. 0 = not stated, else at least 2. Except in a JOIN, a stated version sets
+     * bit 7 of the type byte, so that release 0.1.0 drops the message. */
     uint16_t cluster_version;
 };
 

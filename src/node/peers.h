@@ -57,8 +57,9 @@ struct peer {
     /* The newest cluster version that it supports (node/upgrade.h); 0 = it has announced none. */
     uint16_t version_max;
     uint64_t version_incarnation; /* The process that announced it. */
-    uint64_t version_asked_at_ms; /* When it was last asked; 0 = never. */
-    uint64_t refusal_logged_for;  /* The process whose refusal has been logged. */
+    uint64_t version_heard_at_ms;
+    uint64_t version_tell_at_ms; /* While it is refused: when it may be told the version again. */
+    uint64_t refusal_logged_for; /* The process whose refusal has been logged. */
     /* The time of copies there is so much ahead of this node's monotonic clock. */
     int64_t wall_ahead_ms;
     uint64_t wall_heard_at_ms;

@@ -189,6 +189,13 @@ static void note_proposed(struct replica *replica, struct node_request *request)
 static void propose(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
+    /* Once committed, it would stop every replica. A forwarded request was decoded on arrival. */
+    struct request decoded;
+    if (!request_is_remote(request) &&
+        request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
+        request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
+        return;
+    }
     replica_make_room(replica, 1);
     replica_wake(replica);
     raft_index index = 0;

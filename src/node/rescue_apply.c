@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "node/data_version.h"
 #include "node/leaderless/successor.h"
 #include "node/node_private.h"
 #include "node/rescue.h"
@@ -340,7 +341,11 @@ static int change_files(struct rescue *rescue)
 {
     struct files *files = rescue->disk->files;
     const struct view view = {.map = rescue->plan->map};
-    int err = view_store(&view, files);
+    int err = data_version_raise(files, view.map->cluster_version);
+    if (err != Q_OK) {
+        return complain(rescue, "writing the file " DATA_VERSION_PATH, err);
+    }
+    err = view_store(&view, files);
     if (err != Q_OK) {
         return complain(rescue, "writing the file " VIEW_PATH, err);
     }

@@ -8,6 +8,7 @@
 #include "node/events.h"
 #include "node/map_buf.h"
 #include "node/node_private.h"
+#include "node/upgrade.h"
 
 struct root {
     struct node_request found; /* Carries the first map. */
@@ -49,6 +50,11 @@ static void propose_first_map(struct node *node)
 
 void root_map_is_newer(struct node *node)
 {
+    const int version_err = upgrade_follow_map(node);
+    if (version_err != Q_OK) {
+        node_fail(node, version_err, UPGRADE_WRITE_FAILED);
+        return;
+    }
     const int err = Q_PLANT(MAPLOST) ? Q_OK : view_store(&node->view, node->files);
     if (err != Q_OK) {
         node_fail(node, err, "storing the cluster map in the file " VIEW_PATH " failed");

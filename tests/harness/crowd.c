@@ -6,6 +6,7 @@
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 #include "node/identity.h"
+#include "node/peer_message.h"
 #include "node/view.h"
 #include "sim/disk.h"
 #include "wire/frame.h"
@@ -54,9 +55,12 @@ static void peer_end(void *context, node_id to)
     struct crowd_place *place = context;
     struct crowd *crowd = place->crowd;
     const struct bytes body = buf_bytes(&place->out);
-    REQUIRE(body.size > 0 && body.data[0] < CROWD_TYPES_MAX);
-    crowd->traffic.messages[body.data[0]]++;
-    crowd->traffic.bytes[body.data[0]] += body.size + FRAME_HEADER_SIZE;
+    struct reader r = reader_of(body);
+    struct peer_header header;
+    peer_header_read(&r, &header);
+    REQUIRE(!r.failed && header.type < CROWD_TYPES_MAX);
+    crowd->traffic.messages[header.type]++;
+    crowd->traffic.bytes[header.type] += body.size + FRAME_HEADER_SIZE;
     struct crowd_message *message = heap_alloc_raw(sizeof *message + body.size);
     *message = (struct crowd_message){
         .from = place->id, .to = to, .deliver_at_ms = crowd->now_ms + 1, .size = body.size};

@@ -10,7 +10,7 @@
 #include "node/node.h"
 #include "node/peer_message.h"
 
-#define CROWD_TYPES_MAX 32 /* Above every enum peer_message_type. */
+#define CROWD_TYPES_MAX 64 /* Above every enum peer_message_type. */
 
 struct crowd;
 struct disk;

@@ -6,7 +6,10 @@
 
 enum peer_message_type world_message_type(const struct world_message *message)
 {
-    return (enum peer_message_type)message->body[0];
+    struct reader r = reader_of(bytes_of(message->body, message->size));
+    struct peer_header header;
+    peer_header_read(&r, &header);
+    return header.type;
 }
 
 static uint64_t world_monotonic(void *context)

@@ -76,7 +76,7 @@ struct world {
     bool stopping;
 };
 
-/* What a message is: the first byte of its body. */
+/* What a message is, by its header. */
 enum peer_message_type world_message_type(const struct world_message *message);
 /* The wall clock of a place: struct env's. */
 uint64_t world_wall(void *context);

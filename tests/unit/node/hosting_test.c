@@ -222,7 +222,8 @@ TEST(damaged_messages_about_joining_change_nothing_and_stop_nobody)
         for (int i = 0; i < 500; i++) {
             uint8_t body[PEER_HEADER_SIZE + 64];
             struct writer w = writer_of(body, sizeof body);
-            const struct peer_header header = {.type = types[t]};
+            const struct peer_header header = {.type = types[t],
+                                               .cluster_version = CLUSTER_VERSION_MAX};
             peer_header_write(&w, &header);
             for (size_t at = writer_size(&w); at < sizeof body; at++) {
                 body[at] = (uint8_t)prng_below(&world.prng, 256);

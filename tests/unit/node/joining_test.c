@@ -426,7 +426,7 @@ static void claim_the_place_of_three(struct world *world)
     REQUIRE(cluster_address_set(&wish.node.peer, bytes_of_text("127.0.0.1:7003")) == Q_OK);
     uint8_t body[PEER_HEADER_SIZE + JOIN_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
-    const struct peer_header header = {.type = PEER_JOIN};
+    const struct peer_header header = {.type = PEER_JOIN, .cluster_version = CLUSTER_VERSION_MAX};
     peer_header_write(&w, &header);
     join_wish_write(&w, &wish);
     REQUIRE(!w.failed);

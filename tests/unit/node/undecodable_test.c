@@ -59,6 +59,22 @@ TEST(trailing_bytes_stop_the_node)
     EXPECT(stops_at(bytes_of(entry, sizeof entry)));
 }
 
-TEST_MAIN(CASE(an_unknown_operation_stops_the_node),
+TEST(a_leader_does_not_propose_what_it_could_not_decode)
+{
+    world_open(&world, 1);
+    const node_id id = world_settle(&world);
+    const struct bytes key = bytes_of_text("k");
+    struct answer answer = {0};
+    answer_ask(&world, id, &answer, (struct request){.op = OP_SET, .args = &key, .arg_count = 1},
+               0);
+    answer_wait(&world, &answer);
+    EXPECT(answer_starts(&answer, "ERR this request is malformed"));
+    world_run_for(&world, 100);
+    answer_deinit(&answer);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_leader_does_not_propose_what_it_could_not_decode),
+          CASE(an_unknown_operation_stops_the_node),
           CASE(an_unknown_field_stops_the_node),
           CASE(trailing_bytes_stop_the_node))
