@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
+#include "cli/upgrade.h"
 
 #include <math.h>
 #include <stdarg.h>
@@ -330,6 +331,14 @@ static void check_cluster(struct doctor *doctor, json_t *status)
     }
 }
 
+static void check_upgrade(struct doctor *doctor, const json_t *status)
+{
+    char summary[UPGRADE_SUMMARY_SIZE];
+    if (upgrade_summarize(json_object_get(status, "upgrade"), summary)) {
+        find(doctor, 0, "upgrade", WORTH_KNOWING, "%s", summary);
+    }
+}
+
 /* ---- all of it ---- */
 
 static const char *text_of(const json_t *finding, const char *name)
@@ -370,6 +379,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");
     check_cluster(&doctor, status);
+    check_upgrade(&doctor, status);
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));
     }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
+#include "cli/upgrade.h"
 
 #include <jansson.h>
 #include <string.h>
@@ -144,6 +145,10 @@ static void print_table(const json_t *status, FILE *out)
     char d[24];
     char numbers[LEADS_SIZE];
     (void)fprintf(out, "%s\n", field(status, "verdict", a));
+    char upgrade[UPGRADE_SUMMARY_SIZE];
+    if (upgrade_summarize(json_object_get(status, "upgrade"), upgrade)) {
+        (void)fprintf(out, "%s\n", upgrade);
+    }
     print_progress(status, out);
     print_backlog(status, out);
     print_differences(status, out);

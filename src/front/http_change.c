@@ -6,6 +6,7 @@
 #include "front/http_answer.h"
 #include "front/http_cluster.h"
 #include "node/reply.h"
+#include "node/upgrade.h"
 
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
 {
@@ -188,12 +189,29 @@ static bool decide_drop(struct http_change *change,
     return true;
 }
 
+/* False: answered. */
+static bool decide_finalize(struct http_change *change, struct cluster_command *out_command)
+{
+    struct buf why = {0};
+    const bool is_ready =
+        node_finalize_command(change->http->session->front->node, out_command, &why);
+    if (!is_ready) {
+        buf_append(&why, bytes_of("", 1));
+        refuse(change, 409, "refused", (const char *)buf_bytes(&why).data);
+    }
+    buf_deinit(&why);
+    return is_ready;
+}
+
 /* The command for the map as it is now. False: it comes later, or what it is about is not there and
  * this is answered. */
 static bool decide(struct http_change *change,
                    const struct cluster_map *map,
                    struct cluster_command *out_command)
 {
+    if (change->kind == HTTP_CHANGE_FINALIZE) {
+        return decide_finalize(change, out_command);
+    }
     if (change->kind == HTTP_CHANGE_CREATE) {
         http_keyspace_create(&change->keyspace, change->http->session->front, map, out_command);
         return true;

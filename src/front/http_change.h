@@ -17,7 +17,8 @@ enum http_change_kind {
     HTTP_CHANGE_STATE,  /* Of a node. */
     HTTP_CHANGE_CREATE,
     HTTP_CHANGE_ALTER,
-    HTTP_CHANGE_DROP
+    HTTP_CHANGE_DROP,
+    HTTP_CHANGE_FINALIZE /* The upgrade to the cluster version that this node supports. */
 };
 
 struct http_change {

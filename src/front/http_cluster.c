@@ -5,6 +5,7 @@
 #include "front/http_change.h"
 #include "front/http_cut.h"
 #include "front/http_options.h"
+#include "front/http_upgrade.h"
 
 /* --- What all changes have in common ---------------------------------------------------------- */
 
@@ -279,4 +280,20 @@ void http_cluster_conflicts(struct http_session *http, const struct http_words *
 {
     (void)words;
     serve_page(http, http_conflicts_print);
+}
+
+/* --- Upgrades --------------------------------------------------------------------------------- */
+
+void http_cluster_upgrade(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    serve_page(http, http_upgrade_print);
+}
+
+void http_cluster_finalize(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (http_cluster_may_change(http) && takes_no_fields(http)) {
+        http_change_start(http_change_new(http, HTTP_CHANGE_FINALIZE));
+    }
 }

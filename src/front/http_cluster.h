@@ -8,6 +8,8 @@
  *   POST   /v1/cluster/keyspaces           {"name", ...}
  *   PATCH  /v1/cluster/keyspaces/NAME      what is to be different
  *   DELETE /v1/cluster/keyspaces/NAME      ?force=true: whatever is in it
+ *   GET    /v1/cluster/upgrade             the cluster version, and what each member supports
+ *   POST   /v1/cluster/upgrade/finalize    raises it, if all members support this node's
  *
  * Cuts of shards are front/http_cut's. A change goes to group 0 from whichever node is asked
  * (node/map_change); the connection waits for its answer, the loop does not. When somebody else
@@ -35,6 +37,8 @@ void http_cluster_resume(struct http_session *http, const struct http_words *wor
 void http_cluster_create_keyspace(struct http_session *http, const struct http_words *words);
 void http_cluster_alter_keyspace(struct http_session *http, const struct http_words *words);
 void http_cluster_drop_keyspace(struct http_session *http, const struct http_words *words);
+void http_cluster_upgrade(struct http_session *http, const struct http_words *words);
+void http_cluster_finalize(struct http_session *http, const struct http_words *words);
 void http_cluster_cut(struct http_session *http, const struct http_words *words);
 void http_cluster_cut_show(struct http_session *http, const struct http_words *words);
 void http_cluster_cut_close(struct http_session *http, const struct http_words *words);

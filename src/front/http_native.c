@@ -137,6 +137,8 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/replace", http_cluster_replace},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/cut", http_cluster_cut},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/users", http_users_list},
     {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_set},
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_delete},

@@ -1,6 +1,7 @@
 /* The JSON of /status: the cluster as this node sees it. */
 #include "front/http_answer.h"
 #include "front/http_cluster.h"
+#include "front/http_upgrade.h"
 #include "node/copy_status.h"
 #include "node/events.h"
 #include "node/leaderless/conflicts.h"
@@ -443,6 +444,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "listeners", listeners);
     (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));
     (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));
+    (void)json_object_set_new(root, "upgrade", http_upgrade_json(front->node));
     (void)json_object_set_new(root, "waiting_for", json_string(overview.status.waiting_for));
     http_print_json(out, root);
 }

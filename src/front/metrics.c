@@ -5,6 +5,7 @@
 #include "node/leaderless/conflicts.h"
 #include "node/reply.h"
 #include "node/sight.h"
+#include "node/upgrade.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -334,6 +335,11 @@ void metrics_print(struct buf *out, const struct front *front)
 {
     metrics_family(out, "quorate_info", "gauge", "1, and which version this is.");
     buf_append_text(out, "quorate_info{version=\"" QUORATE_VERSION "\"} 1\n");
+    metrics_number(out, "quorate_cluster_version", "gauge",
+                   "Cluster version at which the cluster is finalized; 0: not known yet.",
+                   node_cluster_version(front->node));
+    metrics_number(out, "quorate_supported_cluster_version", "gauge",
+                   "Newest cluster version that this node supports.", CLUSTER_VERSION_MAX);
     print_node(out, front);
     print_peers(out, front);
     print_lags(out, front);

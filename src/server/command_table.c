@@ -34,6 +34,7 @@ static const struct program_command commands[] = {
     {"keyspace", "create, alter, drop and list keyspaces", keyspace_main, NULL, &keyspace_command},
     {"user", "set, delete and list users", user_main, NULL, &user_command},
     {"reshard", "change the number of shards of a keyspace", reshard_main, &reshard_options, NULL},
+    {"upgrade", "show and finalize a rolling upgrade", upgrade_main, NULL, &upgrade_command},
     {"backup", "copy keyspaces while the cluster serves", backup_main, &backup_options, NULL},
     {"restore", "fill a new cluster from a backup", restore_main, &restore_options, NULL},
     {"import", "bring keys from Redis, Valkey or etcd", import_main, NULL, &import_command},

@@ -203,6 +203,16 @@ def nodes():
         ask(415, "POST", here, BYTES, b"{}")
 
 
+@case("administration: upgrades")
+def upgrades():
+    path = "/v1/cluster/upgrade"
+    expect(ask(200, "GET", path)["finalized"], "a new cluster is not finalized")
+    ask(200, "POST", f"{path}/finalize", JSON)
+    ask(400, "POST", f"{path}/finalize", JSON, json.dumps({"what": 1}))
+    ask(413, "POST", f"{path}/finalize", JSON, TOO_MUCH)
+    ask(415, "POST", f"{path}/finalize", BYTES, b"{}")
+
+
 @case("a web page of another host changes nothing, whatever it asks for")
 def foreign_pages():
     for template, item in API.document["paths"].items():
