@@ -82,6 +82,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .prefer_after_ms = options->prefer_after_ms,
                                  .checksum_every_ms = options->checksum_every_ms,
                                  .checksum_step_bytes = options->checksum_step,
+                                 .version_max = rollout_version_max(host),
                                  .seed = prng_next(&host->world->prng)};
     set_address(out->self, host->id);
     for (node_id id = 1; id <= host->world->founder_count; id++) {

@@ -198,6 +198,7 @@ static const char *name_of(enum cluster_command_kind kind)
                                         [CLUSTER_COMMAND_ALTER] = "another number of replicas",
                                         [CLUSTER_COMMAND_DROP] = "a keyspace less",
                                         [CLUSTER_COMMAND_TARGET] = "a shard elsewhere",
+                                        [CLUSTER_COMMAND_FINALIZE] = "finalizing the upgrade",
                                         [CLUSTER_COMMAND_SET_USER] = "a user",
                                         [CLUSTER_COMMAND_DELETE_USER] = "a user less",
                                         [CLUSTER_COMMAND_RESHARD] = "another number of shards"};
@@ -212,7 +213,11 @@ static void ask(struct world *world)
     const struct cluster_map *map =
         host_has_booted(host) && !host_is_paused(host) ? node_map(host->node) : NULL;
     struct cluster_command command;
-    if (steward->is_busy || map == NULL || !draw_command(world, map, &command)) {
+    if (steward->is_busy || map == NULL) {
+        return;
+    }
+    if (!rollout_draw_finalize(host, &command) &&
+        (host->node == NULL || !draw_command(world, map, &command))) {
         return;
     }
     world_trace(world, "operator asks node %u for %s, group %u, node %u", id, name_of(command.kind),
@@ -252,6 +257,7 @@ void steward_wake(struct world *world)
     const bool is_early = world->now_us < world->options.duration_us / 4 * 3;
     if (is_early && atlas_is_sound(world) && !(prng_chance(&world->prng, 1, 4) && set_up(world))) {
         ask(world);
+        rollout_step(world);
     }
     wake_later(world);
 }

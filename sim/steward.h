@@ -8,12 +8,14 @@
 #define Q_SIM_STEWARD_H
 
 #include "node/map_change.h"
+#include "sim/rollout.h"
 
 struct world;
 
 struct steward {
     struct world *world;
     struct map_change change;
+    struct rollout rollout;
     bool is_busy;
     uint64_t asked; /* Changes so far, and what became of them. */
     uint64_t done;
