@@ -17,10 +17,10 @@ target_compile_definitions(client_objects PRIVATE _GNU_SOURCE)
 target_include_directories(client_objects PRIVATE
   ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/include)
 
-# While the major version is 0, each minor one may break the interface: so it is in the SONAME.
+# The SONAME stays that of the first release: programs linked to it run with every later one.
 add_library(libquorate_shared SHARED $<TARGET_OBJECTS:client_objects>)
 set_target_properties(libquorate_shared PROPERTIES OUTPUT_NAME quorate LINKER_LANGUAGE C
-  VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+  VERSION ${PROJECT_VERSION} SOVERSION 0.1)
 target_link_options(libquorate_shared PRIVATE
   LINKER:--gc-sections,--no-undefined,-z,relro,-z,now,-z,noexecstack)
 

@@ -40,7 +40,7 @@ extern "C" {
 
 /* Semantic versions: while MAJOR is 0, another MINOR may change the interface. */
 #define QUORATE_VERSION_MAJOR 0
-#define QUORATE_VERSION_MINOR 1
+#define QUORATE_VERSION_MINOR 2
 #define QUORATE_VERSION_PATCH 0
 
 #define QUORATE_API __attribute__((visibility("default")))
@@ -162,7 +162,7 @@ QUORATE_API int quorate_set_timeout(struct quorate *db, uint32_t timeout_ms);
 
 /* Gives back what the library has handed out as `char **`. NULL is fine. */
 QUORATE_API void quorate_free(void *memory);
-/* Of the library that runs, as "0.1.0". */
+/* Of the library that runs, as "0.2.0". */
 QUORATE_API const char *quorate_version(void);
 
 /* ---- one key ----
