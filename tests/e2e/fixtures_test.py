@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""A data directory and a backup made by release 0.1.0 open and restore with all their data."""
+import signal
+import tarfile
+
+import released
+from harness import QUORATE, Serve, case, equal, main, run
+
+
+def unpack(name, directory):
+    with tarfile.open(released.FIXTURES / f"{name}.tar.xz") as archive:
+        archive.extractall(directory)
+    return directory / name
+
+
+def quorate(server, *words):
+    code, output, errors = run([QUORATE, *words, "--http", f"127.0.0.1:{server.http(1)}"])
+    equal(code, 0, output + errors)
+
+
+@case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
+def data_directory():
+    with released.Mixed(1) as server:
+        def restart_and_check():
+            server.start_all()
+            released.check(server.resp(1))
+            released.check_user(server.resp(1))
+
+        unpack("data", server.directory).rename(server.data_directory(1))
+        restart_and_check()
+        equal(server.data_version(1), "quorate-data 1")
+        quorate(server, "upgrade", "finalize")
+        equal(server.data_version(1), "quorate-data 2")
+        released.check(server.resp(1))
+        for how in (signal.SIGKILL, signal.SIGTERM):
+            server.processes[1].stop(how)
+            restart_and_check()
+
+
+@case("a backup of 0.1.0 verifies, and restores with all its data")
+def backup():
+    with Serve(1, ["--shards", "2"]) as server:
+        server.start_all()
+        directory = unpack("backup", server.directory)
+        quorate(server, "restore", directory, "--verify-only")
+        quorate(server, "restore", directory, "--port", server.resp(1))
+        released.check(server.resp(1))
+
+
+if __name__ == "__main__":
+    main()

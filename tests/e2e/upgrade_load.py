@@ -1,0 +1,135 @@
+"""Clients that keep writing during an upgrade, and the check that nothing acknowledged was lost.
+
+Every write adds something unique, so that a write in doubt may or may not be there and an
+acknowledged one must be. Writes go out in pipelines, through every node in turn.
+"""
+import itertools
+import threading
+import time
+
+from harness import Error, Resp, encode, equal, expect, wait_until
+
+RAFT, LEADERLESS = 0, 1  # Keyspace numbers.
+EXPIRES_AT_MS = 4102444800000  # The year 2100.
+TAGS = 8  # Hash tags that the collections are spread over.
+# What a client may be told while nodes restart. Any other error is a fault.
+TRANSIENT = ("OUTCOMEUNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "LOADING")
+
+
+class Writer(threading.Thread):
+    def __init__(self, cluster, keyspace):
+        super().__init__(daemon=True)
+        self.cluster = cluster
+        self.keyspace = keyspace
+        self.acknowledged = set()  # Rounds of which every write was acknowledged.
+        self.served_by = dict.fromkeys(cluster.all_nodes(), 0)
+        self.attempted = 0
+        self.faults = []
+        self.is_stopped = threading.Event()
+
+    def commands(self, i):
+        tag = f"{{{i % TAGS}}}"
+        commands = [("SET", f"key:{i}", i), ("SET", f"ttl:{i}", i, "PXAT", EXPIRES_AT_MS),
+                    ("SET", f"short:{i}", i, "PX", 20), ("SET", f"deleted:{i}", i),
+                    ("SADD", f"{tag}set", i), ("HSET", f"{tag}hash", i, i), ("INCR", "counter")]
+        if self.keyspace == RAFT:
+            commands += [("INCR", f"once:{i}", "REQID", f"{int(time.time() * 1000)}-{i}")] * 2
+            commands += [("MULTI",), ("RPUSH", f"{tag}list", i), ("RPUSH", f"{tag}twin", i),
+                         ("EXEC",)]
+        return commands
+
+    def send(self, client, commands):
+        client.send(b"".join(encode(*words) for words in commands))
+        errors = [str(reply) for reply in (client.read() for _ in commands)
+                  if isinstance(reply, Error)]
+        self.faults += [error for error in errors if not error.startswith(TRANSIENT)]
+        return not errors
+
+    def run(self):
+        for node in itertools.cycle(self.cluster.all_nodes()):
+            if self.is_stopped.wait(0.005):
+                return
+            i = self.attempted
+            try:
+                with Resp(self.cluster.resp(node)) as client:
+                    if not self.send(client, [("SELECT", self.keyspace)]):
+                        continue
+                    self.attempted += 1
+                    if (self.send(client, self.commands(i))
+                            and self.send(client, [("DEL", f"deleted:{i}")])):
+                        self.acknowledged.add(i)
+                        self.served_by[node] += 1
+            except (OSError, EOFError):
+                continue  # The node is restarting.
+
+    def check(self, node):
+        """Reads everything through a node. The writer may still be running."""
+        rounds = sorted(self.acknowledged)
+        with Resp(self.cluster.resp(node)) as client:
+            def read_all(commands):
+                def attempt():
+                    client.send(b"".join(encode(*words) for words in commands))
+                    replies = [client.read() for _ in commands]
+                    errors = [reply for reply in replies if isinstance(reply, Error)]
+                    if errors:
+                        raise ValueError(errors[0])
+                    return replies
+                return wait_until(attempt, 30, f"node {node} answers reads")
+
+            def read_each(command, prefix):
+                return read_all([(command, f"{prefix}:{i}") for i in rounds])
+
+            def read_tags(command, name, *more):
+                replies = read_all([(command, f"{{{t}}}{name}", *more) for t in range(TAGS)])
+                return [int(item) for reply in replies for item in reply]
+
+            read_all([("SELECT", self.keyspace)])
+            equal(read_each("GET", "key"), [str(i).encode() for i in rounds], "values")
+            equal(set(read_each("PEXPIRETIME", "ttl")), {EXPIRES_AT_MS}, "expiry times")
+            equal(set(read_each("GET", "deleted")), {None}, "deleted keys")
+            equal(set(rounds) - set(read_tags("SMEMBERS", "set")), set(), "lost members")
+            equal(set(rounds) - set(read_tags("HKEYS", "hash")), set(), "lost fields")
+            count = int(read_all([("GET", "counter")])[0])
+            expect(len(rounds) <= count <= self.attempted,
+                   f"counted {count}: {len(rounds)} acknowledged, {self.attempted} attempted")
+            if self.keyspace == RAFT:
+                equal(set(read_each("GET", "once")), {b"1"}, "writes with a request id")
+                for name in ("list", "twin"):
+                    pushed = read_tags("LRANGE", name, 0, -1)
+                    equal(len(pushed), len(set(pushed)), "transactions applied twice")
+                    equal(set(rounds) - set(pushed), set(), "lost transactions")
+        equal(self.faults, [], "errors")
+
+
+class Load:
+    """One writer for each engine."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.writers = [Writer(cluster, RAFT), Writer(cluster, LEADERLESS)]
+
+    def __enter__(self):
+        for writer in self.writers:
+            writer.start()
+        return self
+
+    def __exit__(self, *ignored):
+        for writer in self.writers:
+            writer.is_stopped.set()
+        for writer in self.writers:
+            writer.join(60)
+
+    def wait_served(self):
+        """Until every node has acknowledged another round of each writer."""
+        before = [dict(writer.served_by) for writer in self.writers]
+
+        def is_served():
+            equal([fault for writer in self.writers for fault in writer.faults], [], "errors")
+            return all(writer.served_by[node] > count
+                       for writer, counts in zip(self.writers, before)
+                       for node, count in counts.items())
+        wait_until(is_served, 60, "every node takes writes to both engines")
+
+    def check(self, node):
+        for writer in self.writers:
+            writer.check(node)

@@ -1,0 +1,208 @@
+#!/usr/bin/env python3
+# takes: 25 s
+# time limit: 1200 s
+"""A rolling upgrade from release 0.1.0 under load, its rollback, and what finalizing changes.
+
+The first cases build on each other. The released program comes from scripts/build_released.sh.
+"""
+import json
+import os
+import shutil
+import signal
+
+import released
+from harness import (QUORATE, case, contains, equal, expect, free_base_port, http_get, main, note,
+                     resp, run, wait_until)
+from upgrade_load import LEADERLESS, Load
+
+NODES = (1, 2, 3, 4)
+SPARE = 5
+# Replicas compare their states often, so that one which applies an entry differently is found.
+OPTIONS = ["--shards", "4", "--replication", "3", "--checksum-every-ms", "200",
+           "--wal-segment-size", "1M", "--drain-ms", "200"]
+ROUNDS = 5 if os.environ.get("QUORATE_LONG") == "1" else 1
+
+cluster = released.Mixed(len(NODES), OPTIONS, free_base_port(SPARE))
+
+
+def quorate(server, node, *words, program=QUORATE):
+    return run([program, *words, "--http", f"127.0.0.1:{server.http(node)}"])
+
+
+def versions(server, node):
+    status, _, body = http_get(server.http(node), "/v1/cluster/upgrade")
+    return json.loads(body) if status == 200 else {}
+
+
+def wait_announced(server, node, wanted):
+    """`wanted`: the version that each member supports, None for one that announces none."""
+    def announced():
+        return sorted((one["address"], one["supported_version"])
+                      for one in versions(server, node).get("nodes", []))
+    rows = sorted((f"127.0.0.1:{server.peer(place)}", version)
+                  for place, version in enumerate(wanted, 1))
+    wait_until(lambda: announced() == rows, 30, f"node {node} sees {wanted}")
+
+
+def wait_finalized(server, nodes):
+    for node in nodes:
+        wait_until(lambda: versions(server, node).get("finalized"), 30, f"node {node} finalized")
+        equal(server.data_version(node), "quorate-data 2")
+
+
+def metric(node, name):
+    page = http_get(cluster.http(node), "/metrics")[2].decode()
+    return float(next(line for line in page.splitlines() if line.startswith(f"{name} ")).split()[1])
+
+
+def expect_same_replicas(node):
+    for name in ("quorate_fences_total", "quorate_copy_repairs_total", "quorate_copy_differing"):
+        equal(metric(node, name), 0, f"{name} of node {node}")
+
+
+def replace(load, node, start, how=signal.SIGTERM):
+    expect_same_replicas(node)
+    cluster.processes[node].stop(how)
+    start(node)
+    cluster.wait_ready([node])
+    load.wait_served()
+
+
+def expect_refusal(node, missing):
+    code, _, errors = quorate(cluster, node, "upgrade", "finalize")
+    equal(code, 1, errors)
+    named = [other for other in NODES if f"127.0.0.1:{cluster.peer(other)}" in errors]
+    equal(named, missing, errors)
+
+
+def upgrade_and_roll_back(load):
+    for node in (1, 2):
+        replace(load, node, cluster.start)
+    wait_announced(cluster, 1, [2, 2, None, None])
+    expect_refusal(1, [3, 4])
+    contains(quorate(cluster, 1, "status")[1], "not finalized")
+    contains(quorate(cluster, 1, "doctor")[1], "quorate upgrade")
+    equal(metric(1, "quorate_cluster_version"), 1)
+    for node in (3, 4):
+        replace(load, node, cluster.start)
+    wait_announced(cluster, 1, [2, 2, 2, 2])
+    load.check(3)
+
+    # After a kill, the released program replays the log that the current one wrote.
+    replace(load, 4, cluster.start_released, signal.SIGKILL)
+    expect_refusal(1, [4])
+    for node, how in ((3, signal.SIGTERM), (2, signal.SIGKILL), (1, signal.SIGTERM)):
+        replace(load, node, cluster.start_released, how)
+    for node in NODES:
+        equal(cluster.data_version(node), "quorate-data 1")
+    load.check(1)
+
+
+@case("under load: a rolling upgrade, a rollback, the upgrade again, and finalizing lose nothing")
+def rolling_upgrade():
+    for node in NODES:
+        cluster.start_released(node)
+    cluster.wait_ready()
+    code, _, errors = quorate(cluster, 1, "keyspace", "create", "carts", "--engine", "leaderless",
+                              "--rf", 3, "--shards", 4, "--level", "quorum", "--number", LEADERLESS,
+                              program=released.program())
+    equal(code, 0, errors)
+    for node in NODES:
+        wait_until(lambda: resp(cluster.resp(node), "SELECT", LEADERLESS) == "OK", 30, "a keyspace")
+    with Load(cluster) as load:
+        load.wait_served()
+        for _ in range(ROUNDS):
+            upgrade_and_roll_back(load)
+        for node in NODES:
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 2, [2, 2, 2, 2])
+        code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
+        equal(code, 0, errors)
+        contains(output, "finalized at version 2")
+        wait_finalized(cluster, NODES)
+        load.wait_served()
+        replace(load, 1, cluster.start, signal.SIGKILL)
+    for node in NODES:
+        load.check(node)
+        expect_same_replicas(node)
+        equal(metric(node, "quorate_cluster_version"), 2)
+    equal(quorate(cluster, 3, "upgrade", "finalize")[0], 0, "finalizing again")
+    note("acknowledged rounds of writes: " + ", ".join(
+        f"{len(writer.acknowledged)} of {writer.attempted}" for writer in load.writers))
+
+
+@case("0.1.0 cannot join a finalized cluster and is told why; the current program can")
+def old_joiner():
+    flags = {"cluster": None, "join": f"127.0.0.1:{cluster.peer(1)}"}
+    process = cluster.start_released(SPARE, **flags)
+    wait_until(lambda: "finalized at version 2" in process.stderr(), 30, "the reason is logged")
+    equal(len(cluster.status(1)["nodes"]), len(NODES))
+    process.stop()
+    cluster.start(SPARE, **flags)
+    wait_finalized(cluster, [SPARE])
+
+
+@case("0.1.0 refuses to open a finalized data directory")
+def old_program_on_finalized_directory():
+    cluster.processes[2].stop()
+    process = cluster.start_released(2)
+    expect(process.wait() != 0)
+    contains(process.stderr(), "has format version 'quorate-data 2'")
+    for process in cluster.processes.values():
+        process.kill()
+
+
+@case("a cluster founded with a 0.1.0 node is not finalized; afterwards that node is refused")
+def mixed_founders():
+    with released.Mixed(3, ["--shards", "1"]) as server:
+        server.start(1)
+        server.start(2)
+        server.start_released(3)
+        server.wait_ready()
+        wait_announced(server, 1, [2, 2, None])
+        equal(versions(server, 1)["cluster_version"], 1)
+
+        server.processes[3].stop()
+        copy = shutil.copytree(server.data_directory(3), server.directory / "copy")
+        server.start(3)
+        wait_announced(server, 1, [2, 2, 2])
+        equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
+        wait_finalized(server, [1, 2, 3])
+
+        # Only a copy from before the upgrade lets 0.1.0 start at all.
+        server.processes[3].stop()
+        server.start_released(3, data_dir=copy)
+        wait_until(lambda: "peer_version_refused" in server.processes[1].stderr(), 30, "a refusal")
+        server.wait_ready([1, 2])
+        expect(not server.is_ready(3), "the refused node is ready")
+
+
+@case("new clusters start finalized: by all, by a majority, with cells, and after a recovery")
+def new_clusters():
+    with released.Mixed(3, ["--shards", "1", "--bootstrap", "majority"]) as server:
+        server.start(1)
+        server.start(2)
+        wait_finalized(server, [1, 2])
+    with released.Mixed(1, ["--shards", "2", "--cells", "2", "--cell-port-step", "3"]) as server:
+        server.start_all()
+        wait_finalized(server, [1])
+        wait_until(lambda: [one["supported_version"] for one in versions(server, 1)["nodes"]]
+                   == [2, 2], 30, "the second cell has joined")
+    with released.Mixed(3, ["--shards", "1"]) as server:
+        server.start_all()
+        wait_finalized(server, [1, 2, 3])
+        for process in server.processes.values():
+            process.stop()
+        directory = ["--data-dir", server.data_directory(1)]
+        code, plan, errors = run([QUORATE, "recover", "plan", *directory, "-o", "json"])
+        equal(code, 0, errors)
+        (server.directory / "plan.json").write_text(plan)
+        code, _, errors = run([QUORATE, "recover", "apply", *directory,
+                               server.directory / "plan.json"])
+        equal(code, 0, errors)
+        server.start(1)
+        wait_finalized(server, [1])
+
+
+if __name__ == "__main__":
+    main()
