@@ -51,8 +51,9 @@ SCRIPT_LIMIT_S = 300
 # Against hangs, not slowness: background suites get only the CPU time that is left over.
 BACKGROUND_LIMIT_S = 1200
 LONG_LIMIT_S = 7200
-# Unit tests below these folders use sockets or timers, so they must not be starved.
+# Unit tests below these folders, or that use these calls, depend on real time and must not starve.
 REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
+REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanosleep|alarm)\(")
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
 
@@ -304,12 +305,17 @@ def build(preset, *targets, lane=Lane.BACKGROUND):
                  LONG_LIMIT_S, lane, takes_s=1000)
 
 
-def setup_suites(groups, is_long):
-    """What the suites of these groups need before any of them starts."""
+def setup_suites(suites, is_long):
+    """What these suites need before any of them starts."""
+    groups = {suite.group for suite in suites}
     if groups - {"unit", "fuzz", "tsan"}:
         yield build("release", "quorate", "quorate-sim", "libquorate", "tools", lane=Lane.FIRST)
     if "e2e" in groups and is_long:
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
+    if any(suite.name == "upgrade_test.py" for suite in suites):
+        # If it cannot be built, the upgrade test alone fails, and says why.
+        yield Suite("build", "release 0.1.0", ["bash", "-c", "scripts/build_released.sh || true"],
+                    judge_exit(), lane=Lane.FIRST)
     if "e2e" in groups:
         # The tests themselves are in networks that lead nowhere.
         yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],
@@ -340,7 +346,8 @@ def unit_suites(debug):
     is_full = ENVIRONMENT.get("QUORATE_FAULTS", os.environ.get("QUORATE_FAULTS")) == "full"
     for source in sorted(sources):
         name = re.sub(r"[/.]", "_", re.sub(r"_(test|fuzz)\.c$", "", str(source.relative_to(tests))))
-        is_real_time = name.startswith(REAL_TIME_UNITS)
+        is_real_time = name.startswith(REAL_TIME_UNITS) or bool(
+            REAL_TIME_CALLS.search(source.read_text()))
         limit_s = SCRIPT_LIMIT_S if is_real_time else BACKGROUND_LIMIT_S
         yield Suite("unit", name, [f"build/debug/tests/test_{name}"], judge_tap,
                     LONG_LIMIT_S if is_full else limit_s,
@@ -385,7 +392,9 @@ def sim_suites(is_quick, is_long, debug):
                 ("planted bugs", ["scripts/sim_plants.py", "--tap", "--seeds", 1000]),
                 ("planted bugs that crash states must show",
                  ["scripts/sim_plants.py", "--tap", "--crash"])):
-            yield Suite("sim", name, command, judge_tap, LONG_LIMIT_S, Lane.ALONE)
+            # A full sweep of storage faults would pass for a test that hangs on its plant.
+            yield Suite("sim", name, ["env", "-u", "QUORATE_FAULTS", *command], judge_tap,
+                        LONG_LIMIT_S, Lane.ALONE)
 
 
 @functools.cache
@@ -443,8 +452,7 @@ def suites_of(groups, options):
               if re.search(options.only, f"{suite.group}: {suite.name}")]
     targets = [pathlib.Path(suite.command[0]).name for suite in suites if suite.needs is debug]
     debug.command += targets
-    return [*setup_suites({suite.group for suite in suites}, options.long),
-            *([debug] if targets else []), *suites]
+    return [*setup_suites(suites, options.long), *([debug] if targets else []), *suites]
 
 
 def run_all(runner, suites):

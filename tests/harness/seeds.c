@@ -40,6 +40,11 @@ struct seeds seeds_of(const char *prefix, uint64_t runs_default)
     };
 }
 
+uint64_t seeds_count(uint64_t short_count, uint64_t long_count)
+{
+    return number_of("QUORATE", "LONG", 0) == 1 ? long_count : short_count;
+}
+
 void seeds_announce(uint64_t seed)
 {
     const int size =

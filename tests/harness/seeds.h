@@ -13,6 +13,8 @@ struct seeds {
 /* <PREFIX>_SEED (one), or <PREFIX>_RUNS from <PREFIX>_FIRST on; runs_default from 1 on otherwise.
  */
 struct seeds seeds_of(const char *prefix, uint64_t runs_default);
+/* How many seeds to run: `long_count` under QUORATE_LONG=1 (`make test-long`). */
+uint64_t seeds_count(uint64_t short_count, uint64_t long_count);
 /* A failed Q_CHECK aborts: from now on it says this seed. */
 void seeds_announce(uint64_t seed);
 

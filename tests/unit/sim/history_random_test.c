@@ -1,7 +1,9 @@
 /* sim/check against random histories, right ones and ones with a planted fault; and tiny ones
  * beside a judge that tries every order. */
-#include "base/os/clock.h"
+#include "harness/seeds.h"
 #include "unit/sim/random_history.h"
+
+#include <time.h>
 
 TEST(two_hundred_and_forty_right_histories_raise_no_alarm)
 {
@@ -48,11 +50,11 @@ TEST(operations_that_last_long_do_not_make_the_search_explode)
     }
 }
 
-/* How many of 100 histories with one fault are caught. */
-static int caught(enum family family, enum fault fault)
+/* How many of the histories with one fault are caught. */
+static int caught(enum family family, enum fault fault, int histories)
 {
     int count = 0;
-    for (uint64_t seed = 0; seed < 100; seed++) {
+    for (uint64_t seed = 0; seed < (uint64_t)histories; seed++) {
         const struct plan plan = {.seed = seed + 1000,
                                   .operations = 1500,
                                   .keys = 20,
@@ -75,20 +77,21 @@ static int caught(enum family family, enum fault fault)
 
 TEST(with_closing_reads_every_fault_on_lists_and_appends_is_caught)
 {
+    const int count = (int)seeds_count(20, 100);
     const enum fault faults[] = {FAULT_LOSE, FAULT_DOUBLE, FAULT_STALE, FAULT_ABORTED};
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
-        EXPECT(caught(APPENDS, faults[i]) == 100);
-        EXPECT(caught(LISTS, faults[i]) == 100);
+        EXPECT(caught(APPENDS, faults[i], count) == count);
+        EXPECT(caught(LISTS, faults[i], count) == count);
     }
 }
 
 /* A register's update may be overwritten before anybody looks, and then nobody can tell. */
 TEST(most_faults_on_registers_and_counters_are_caught)
 {
-    const int lost = caught(REGISTERS, FAULT_LOSE);
-    const int stale = caught(REGISTERS, FAULT_STALE);
-    const int aborted = caught(REGISTERS, FAULT_ABORTED);
-    const int lost_sums = caught(COUNTERS, FAULT_LOSE);
+    const int lost = caught(REGISTERS, FAULT_LOSE, 100);
+    const int stale = caught(REGISTERS, FAULT_STALE, 100);
+    const int aborted = caught(REGISTERS, FAULT_ABORTED, 100);
+    const int lost_sums = caught(COUNTERS, FAULT_LOSE, 100);
     printf("# caught of 100: lost %d, stale %d, aborted %d, lost in a counter %d\n", lost, stale,
            aborted, lost_sums);
     EXPECT(lost >= 30);
@@ -245,9 +248,9 @@ TEST(a_hundred_thousand_operations_are_judged_within_ten_seconds)
                                   .family = families[i]};
         bool planted = false;
         struct history *history = make(&plan, &planted);
-        const uint64_t start = clock_monotonic_ms();
+        const clock_t start = clock(); /* CPU time: other tests run beside this one. */
         const struct verdict verdict = history_check_all(history);
-        const uint64_t took_ms = clock_monotonic_ms() - start;
+        const uint64_t took_ms = (uint64_t)(clock() - start) * 1000 / CLOCKS_PER_SEC;
         printf("# family %zu: 25000 operations judged in %d ms\n", i, (int)took_ms);
         sum_ms += took_ms;
         history_free(history);

@@ -1,5 +1,5 @@
 /* The fast judges beside the plain search, and how much of what is wrong they find. */
-#include "base/os/clock.h"
+#include "harness/seeds.h"
 #include "sim/check/zones.h"
 #include "unit/sim/random_history.h"
 
@@ -105,10 +105,10 @@ TEST(counters_and_appends_are_judged_as_by_the_search_alone)
 }
 
 /* reliability of the judges: one fault in 4,000 operations on 100 keys by 16 clients. */
-static int caught(enum family family, enum fault fault)
+static int caught(enum family family, enum fault fault, int histories)
 {
     int count = 0;
-    for (uint64_t seed = 0; seed < 50; seed++) {
+    for (uint64_t seed = 0; seed < (uint64_t)histories; seed++) {
         const struct plan plan = {.seed = seed + 500,
                                   .operations = 4000,
                                   .keys = 100,
@@ -131,40 +131,43 @@ static int caught(enum family family, enum fault fault)
     return count;
 }
 
-TEST(fifty_clean_histories_of_each_kind_raise_no_alarm)
+TEST(clean_histories_of_each_kind_raise_no_alarm)
 {
+    const int count = (int)seeds_count(10, 50);
     for (int family = 0; family < FAMILIES; family++) {
         if (family != MIXED_COUNTERS) {
-            EXPECT(caught((enum family)family, FAULT_NONE) == 0);
+            EXPECT(caught((enum family)family, FAULT_NONE, count) == 0);
         }
     }
 }
 
 TEST(every_stale_read_is_caught)
 {
-    EXPECT(caught(REGISTERS, FAULT_STALE) == 50);
-    EXPECT(caught(MIXED, FAULT_STALE) == 50);
-    EXPECT(caught(STEPS, FAULT_STALE) == 50);
-    EXPECT(caught(APPENDS, FAULT_STALE) == 50);
-    EXPECT(caught(LISTS, FAULT_STALE) == 50);
+    const int count = (int)seeds_count(10, 50);
+    EXPECT(caught(REGISTERS, FAULT_STALE, count) == count);
+    EXPECT(caught(MIXED, FAULT_STALE, count) == count);
+    EXPECT(caught(STEPS, FAULT_STALE, count) == count);
+    EXPECT(caught(APPENDS, FAULT_STALE, count) == count);
+    EXPECT(caught(LISTS, FAULT_STALE, count) == count);
 }
 
 TEST(every_lost_or_doubled_element_is_caught)
 {
-    EXPECT(caught(APPENDS, FAULT_LOSE) == 50);
-    EXPECT(caught(APPENDS, FAULT_DOUBLE) == 50);
-    EXPECT(caught(LISTS, FAULT_LOSE) == 50);
-    EXPECT(caught(LISTS, FAULT_DOUBLE) == 50);
+    const int count = (int)seeds_count(10, 50);
+    EXPECT(caught(APPENDS, FAULT_LOSE, count) == count);
+    EXPECT(caught(APPENDS, FAULT_DOUBLE, count) == count);
+    EXPECT(caught(LISTS, FAULT_LOSE, count) == count);
+    EXPECT(caught(LISTS, FAULT_DOUBLE, count) == count);
 }
 
 /* What is overwritten before anybody looks leaves no trace; half is what such loads can show. */
 TEST(half_of_the_lost_and_doubled_updates_of_mixed_keys_are_caught)
 {
-    const int lost = caught(REGISTERS, FAULT_LOSE);
-    const int mixed_lost = caught(MIXED, FAULT_LOSE);
-    const int mixed_doubled = caught(MIXED, FAULT_DOUBLE);
-    const int steps_lost = caught(STEPS, FAULT_LOSE);
-    const int steps_doubled = caught(STEPS, FAULT_DOUBLE);
+    const int lost = caught(REGISTERS, FAULT_LOSE, 50);
+    const int mixed_lost = caught(MIXED, FAULT_LOSE, 50);
+    const int mixed_doubled = caught(MIXED, FAULT_DOUBLE, 50);
+    const int steps_lost = caught(STEPS, FAULT_LOSE, 50);
+    const int steps_doubled = caught(STEPS, FAULT_DOUBLE, 50);
     printf("# of 50: register lost %d; mixed lost %d, doubled %d; counter lost %d, doubled %d\n",
            lost, mixed_lost, mixed_doubled, steps_lost, steps_doubled);
     EXPECT(lost >= 27);
@@ -176,7 +179,7 @@ TEST(half_of_the_lost_and_doubled_updates_of_mixed_keys_are_caught)
 
 TEST_MAIN(CASE(registers_are_judged_as_by_the_search_alone),
           CASE(counters_and_appends_are_judged_as_by_the_search_alone),
-          CASE(fifty_clean_histories_of_each_kind_raise_no_alarm),
+          CASE(clean_histories_of_each_kind_raise_no_alarm),
           CASE(every_stale_read_is_caught),
           CASE(every_lost_or_doubled_element_is_caught),
           CASE(half_of_the_lost_and_doubled_updates_of_mixed_keys_are_caught))
