@@ -2,12 +2,13 @@
 
 #include "base/check.h"
 #include "base/plant.h"
+#include "core/leaderless/cover.h"
 
 #define GONE 0x80
 
 /* ---- bytes ---- */
 
-static void write_cell(struct writer *w, const struct cell *cell)
+void cells_write(struct writer *w, const struct cell *cell)
 {
     write_u8(w, (uint8_t)((unsigned)cell->kind | (cell->is_gone ? GONE : 0)));
     write_u32(w, cell->dot.origin);
@@ -34,8 +35,28 @@ static void write_cell(struct writer *w, const struct cell *cell)
         write_u64(w, cell->expires);
         write_sized(w, cell->text);
         return;
+    case CELL_HISTORY:
+        write_u64(w, cell->replaced);
+        write_sized(w, cell->text);
+        return;
+    case CELL_COVER:
+        write_u32(w, cell->born.origin);
+        write_u64(w, cell->born.hlc);
+        write_u64(w, cell->replaced);
+        write_u8(w, cell->spares_siblings);
+        return;
     }
     Q_CHECK(false);
+}
+
+static void read_cover(struct reader *r, struct cell *cell)
+{
+    cell->born.origin = read_u32(r);
+    cell->born.hlc = read_u64(r);
+    cell->replaced = read_u64(r);
+    const uint8_t spares = read_u8(r);
+    cell->spares_siblings = spares == 1;
+    r->failed = r->failed || cell->is_gone || spares > 1;
 }
 
 bool cells_next(struct reader *r, struct cell *out_cell)
@@ -70,6 +91,13 @@ bool cells_next(struct reader *r, struct cell *out_cell)
         out_cell->expires = read_u64(r);
         out_cell->text = read_sized(r);
         break;
+    case CELL_HISTORY:
+        out_cell->replaced = read_u64(r);
+        out_cell->text = read_sized(r);
+        r->failed =
+            r->failed || out_cell->is_gone || out_cell->text.size % COVER_CHECKPOINT_SIZE != 0;
+        break;
+    case CELL_COVER: read_cover(r, out_cell); break;
     default: r->failed = true;
     }
     return !r->failed;
@@ -86,8 +114,12 @@ static int compare_names(const struct cell *a, const struct cell *b)
     if (a->kind != b->kind) {
         return a->kind < b->kind ? -1 : 1;
     }
-    if (a->kind == CELL_COUNT && a->dot.origin != b->dot.origin) {
+    if ((a->kind == CELL_COUNT || a->kind == CELL_HISTORY) && a->dot.origin != b->dot.origin) {
         return a->dot.origin < b->dot.origin ? -1 : 1;
+    }
+    if (a->kind == CELL_COVER) {
+        const int order = dot_compare(a->born, b->born);
+        return order != 0 ? order : a->spares_siblings - b->spares_siblings;
     }
     return is_named(a)               ? bytes_compare(a->name, b->name)
            : a->kind == CELL_SIBLING ? dot_compare(a->born, b->born)
@@ -120,6 +152,7 @@ bool cells_read(struct bytes in, struct cells *out_cells)
                    !vector_add(&out_cells->seen, dot);
     }
     out_cells->bytes = read_bytes(&r, reader_left(&r));
+    out_cells->covers = out_cells->bytes;
     struct reader cells = reader_of(out_cells->bytes);
     struct cell last;
     struct cell cell;
@@ -128,6 +161,9 @@ bool cells_read(struct bytes in, struct cells *out_cells)
         r.failed = cell.dot.hlc == 0 || (!is_first && compare_names(&last, &cell) >= 0);
         last = cell;
         is_first = false;
+        if (cell.kind != CELL_COVER) {
+            out_cells->covers = bytes_of(cells.at, reader_left(&cells));
+        }
     }
     return !r.failed && reader_is_done(&cells);
 }
@@ -280,6 +316,41 @@ bool cells_is_element(const struct cell *cell, hlc_time now)
     return is_sibling(cell, now) || (is_named(cell) && !cell->is_gone);
 }
 
+bool cells_have_parts(const struct cells *cells)
+{
+    struct reader r = reader_of(cells->bytes);
+    struct cell cell;
+    while (cells_next(&r, &cell)) {
+        if (cell.kind == CELL_COUNT ? cell.replaced < cell.dot.hlc
+                                    : is_named(&cell) && !cell.is_gone) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool cells_are_text(const struct cells *cells)
+{
+    struct reader r = reader_of(cells->bytes);
+    struct cell cell;
+    return cells_next(&r, &cell) && cell.kind == CELL_TEXT && reader_left(&r) == 0;
+}
+
+struct cells_size cells_size_of(const struct cells *cells)
+{
+    struct reader r = reader_of(cells->bytes);
+    struct cells_size size = {0};
+    struct cell cell;
+    for (size_t left = reader_left(&r); cells_next(&r, &cell); left = reader_left(&r)) {
+        if (cell.is_gone) {
+            size.tombstones += left - reader_left(&r);
+        } else if (cell.kind < CELL_HISTORY) {
+            size.living += left - reader_left(&r);
+        }
+    }
+    return size;
+}
+
 struct cells_parts cells_parts_of(const struct cells *cells,
                                   const struct cells_view *view,
                                   hlc_time now)
@@ -360,17 +431,26 @@ static struct cell newer_of(const struct cell *a, const struct cell *b)
     if (a->kind == CELL_FIELD && Q_PLANT(FIELDARRIVAL)) {
         return *b;
     }
-    struct cell cell = dot_compare(a->dot, b->dot) >= 0 ? *a : *b;
+    const int order = dot_compare(a->dot, b->dot);
+    struct cell cell = order > 0 || (order == 0 && !b->is_gone) ? *a : *b;
     const struct cell *replaced = a->replaced >= b->replaced ? a : b;
     cell.replaced = replaced->replaced;
     cell.replaced_sum = replaced->replaced_sum;
     return cell;
 }
 
-static void keep(struct writer *w, const struct cell *cell, hlc_time stable)
+static void keep(const struct cells *held,
+                 const struct cells *news,
+                 struct cell *cell,
+                 hlc_time stable,
+                 struct writer *w)
 {
+    const bool has_covers = held->covers.size > 0 || news->covers.size > 0;
+    if (has_covers && !cover_apply(held, news, stable, cell)) {
+        return;
+    }
     if (!cell->is_gone || cell->dot.hlc > stable) {
-        write_cell(w, cell);
+        cells_write(w, cell);
     }
 }
 
@@ -395,12 +475,12 @@ void cells_merge(const struct cells *held,
     while (has_a || has_b) {
         const int order = !has_a ? 1 : !has_b ? -1 : compare_names(&a, &b);
         if (order == 0) {
-            const struct cell newer = newer_of(&a, &b);
-            keep(w, &newer, stable);
+            struct cell newer = newer_of(&a, &b);
+            keep(held, news, &newer, stable, w);
         } else if (order < 0) {
-            keep(w, &a, stable);
+            keep(held, news, &a, stable, w);
         } else if (!vector_covers(had, b.dot)) {
-            keep(w, &b, stable);
+            keep(held, news, &b, stable, w);
         }
         has_a = order <= 0 ? cells_next(&old, &a) : has_a;
         has_b = order >= 0 ? cells_next(&new, &b) : has_b;
@@ -423,10 +503,10 @@ void cells_of_version(const struct version *version, struct bytes text, struct w
                               .expires = version->expires,
                               .text = text};
     write_head(w, version->dot);
-    write_cell(w, &cell);
+    cells_write(w, &cell);
 }
 
-/* The counts, members or fields that the key held. */
+/* The counts, members, siblings or fields that the key held. */
 static void replace_all(const struct cells *held,
                         enum cell_kind kind,
                         const struct version *version,
@@ -441,12 +521,13 @@ static void replace_all(const struct cells *held,
         if (kind == CELL_COUNT) {
             cell.replaced = cell.dot.hlc;
             cell.replaced_sum = cell.sum;
-            write_cell(w, &cell);
+            cells_write(w, &cell);
         } else if (!cell.is_gone) {
             cell.is_gone = true;
             cell.text = bytes_of(NULL, 0);
+            cell.expires = 0;
             cell.dot = version->dot;
-            write_cell(w, &cell);
+            cells_write(w, &cell);
         }
     }
 }
@@ -468,20 +549,21 @@ void cells_replace_siblings(const struct cells *held,
                             const struct cells_context *context,
                             struct writer *w)
 {
-    struct cells_context seen;
-    cells_context_of(held, 0, &seen);
-    if (context == NULL && !version->is_tombstone && seen.count > 0) {
-        seen = (struct cells_context){.count = 1, .dots = {seen.dots[seen.count - 1]}};
-    }
-    const struct cells_context *replaced =
-        context != NULL && !Q_PLANT(SIBLINGUNREAD) ? context : &seen;
+    size_t count = 0;
+    const struct cell newest = newest_sibling(held, version->dot.hlc, &count);
+    const struct cells_context shown = {.count = count > 0, .dots = {newest.born}};
+    const struct cells_context *replaced = context != NULL ? context : &shown;
+    const bool takes_all = context == NULL ? version->is_tombstone : Q_PLANT(SIBLINGUNREAD);
     write_head(w, version->dot);
     replace_all(held, CELL_COUNT, version, w);
     replace_all(held, CELL_MEMBER, version, w);
-    for (size_t i = 0; i < replaced->count && !Q_PLANT(B58); i++) {
+    if (takes_all && !Q_PLANT(B58)) {
+        replace_all(held, CELL_SIBLING, version, w);
+    }
+    for (size_t i = 0; i < replaced->count && !takes_all && !Q_PLANT(B58); i++) {
         const struct cell cell = {
             .kind = CELL_SIBLING, .is_gone = true, .dot = version->dot, .born = replaced->dots[i]};
-        write_cell(w, &cell);
+        cells_write(w, &cell);
     }
     if (!version->is_tombstone) {
         const struct cell cell = {.kind = CELL_SIBLING,
@@ -489,7 +571,7 @@ void cells_replace_siblings(const struct cells *held,
                                   .born = version->dot,
                                   .expires = version->expires,
                                   .text = text};
-        write_cell(w, &cell);
+        cells_write(w, &cell);
     }
     replace_all(held, CELL_FIELD, version, w);
 }
@@ -500,9 +582,11 @@ void cells_context_of(const struct cells *cells, hlc_time now, struct cells_cont
 {
     struct reader r = reader_of(cells->bytes);
     struct cell cell;
+    size_t left = 0;
+    (void)newest_sibling(cells, now, &left);
     out_context->count = 0;
     while (cells_next(&r, &cell)) {
-        if (is_sibling(&cell, now) && out_context->count < CELLS_SIBLINGS_MAX) {
+        if (is_sibling(&cell, now) && left-- <= CELLS_SIBLINGS_MAX) {
             out_context->dots[out_context->count++] = cell.born;
         }
     }
@@ -606,14 +690,15 @@ bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writ
         return false;
     }
     write_head(w, dot);
-    write_cell(w, &cell);
+    cells_write(w, &cell);
     return true;
 }
 
-size_t cells_change(const struct cells *held,
-                    struct dot dot,
-                    const struct cells_change *change,
-                    struct writer *w)
+static size_t write_change(const struct cells *held,
+                           struct dot dot,
+                           const struct cells_change *change,
+                           bool removes_absent,
+                           struct writer *w)
 {
     struct reader r = reader_of(held->bytes);
     struct cell at = {0};
@@ -631,9 +716,25 @@ size_t cells_change(const struct cells *held,
         }
         const bool is_there = has_at && compare_names(&at, &cell) == 0 && !at.is_gone;
         changed += is_there == cell.is_gone;
-        if (is_there || !cell.is_gone || cell.kind == CELL_FIELD) {
-            write_cell(w, &cell);
+        if (is_there || !cell.is_gone || removes_absent) {
+            cells_write(w, &cell);
         }
     }
     return changed;
+}
+
+size_t cells_change(const struct cells *held,
+                    struct dot dot,
+                    const struct cells_change *change,
+                    struct writer *w)
+{
+    return write_change(held, dot, change, change->kind == CELL_FIELD, w);
+}
+
+size_t cells_change_unseen(const struct cells *held,
+                           struct dot dot,
+                           const struct cells_change *change,
+                           struct writer *w)
+{
+    return write_change(held, dot, change, true, w);
 }

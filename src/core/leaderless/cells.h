@@ -15,7 +15,8 @@
  *   sibling  its write  one of several texts, or that it was replaced
  *
  * A counter is the text, when that is a number, and all counts. Only its origin changes a count, so
- * the newest one has everything. A SET or DEL replaces what its replica had seen: it notes in each
+ * the newest one has everything. A SET or DEL replaces what its replica had seen, and by covers
+ * (cover.h) what its client had seen besides: it notes in each
  * count how much that was. What others add at the same time stays. When all of a count was
  * replaced, its origin begins anew: `since` says from when on it counts, and what was noted before
  * is void.
@@ -45,6 +46,8 @@
  *     member  size 4, name
  *     sibling origin 4, hlc 8: its write; expires 8, size 4, value
  *     field   size 4, name, size 4, value
+ *     history replaced 8, size 4, checkpoints (until 8, sum 8); its name is its origin
+ *     cover   origin 4, from 8, until 8, spares siblings 1; its name is all of these but `until`
  */
 #ifndef Q_CORE_LEADERLESS_CELLS_H
 #define Q_CORE_LEADERLESS_CELLS_H
@@ -56,19 +59,30 @@
  * members and what it was made from. */
 #define CELLS_HEAD_MAX (9 + 12 * VECTOR_MAX + 64 + 37 * CELLS_SIBLINGS_MAX)
 
-/* Of one key; past it a SET is refused. */
+/* Of one key: a write that would make more is refused, and a context names no more. A merge of
+ * writes from several replicas may exceed it. */
 #define CELLS_SIBLINGS_MAX ((size_t)64)
 
-enum cell_kind { CELL_TEXT = 1, CELL_COUNT = 2, CELL_MEMBER = 3, CELL_SIBLING = 4, CELL_FIELD = 5 };
+enum cell_kind {
+    CELL_TEXT = 1,
+    CELL_COUNT = 2,
+    CELL_MEMBER = 3,
+    CELL_SIBLING = 4,
+    CELL_FIELD = 5,
+    CELL_HISTORY = 6, /* Bookkeeping that reads do not see: cover.h. */
+    CELL_COVER = 7
+};
 
 struct cell {
     enum cell_kind kind;
-    bool is_gone; /* Not a count. */
+    bool is_gone;         /* Text, member, sibling, field. */
+    bool spares_siblings; /* Cover. */
     struct dot dot;
     struct bytes name; /* Member, field. */
-    /* Sibling: the write that it is from; `dot` may be the one that replaced it. */
+    /* Sibling: the write that it is from; `dot` may be the one that replaced it. Cover: it
+     * voids the writes of that origin after that time, up to `replaced`. */
     struct dot born;
-    struct bytes text; /* Text, sibling, field. */
+    struct bytes text; /* Text, sibling, field; the checkpoints of a history. */
     hlc_time expires;  /* Text, sibling; 0 = never. */
     /* Count: what `dot.origin` has added from `since` on, and how much of that, up to the write
      * `replaced`, is void. */
@@ -81,13 +95,15 @@ struct cell {
 /* A merged value. Empty bytes are one without any cell. */
 struct cells {
     struct vector seen;
-    struct bytes bytes; /* Of the cells, borrowed. */
+    struct bytes bytes;  /* Of the cells, borrowed. */
+    struct bytes covers; /* The end of `bytes`. */
 };
 
 /* False when malformed. */
 bool cells_read(struct bytes in, struct cells *out_cells);
 /* The next cell; false at the end. */
 bool cells_next(struct reader *r, struct cell *out_cell);
+void cells_write(struct writer *w, const struct cell *cell);
 
 enum cells_kind { CELLS_NOTHING, CELLS_STRING, CELLS_SET, CELLS_HASH };
 /* As TYPE says it. */
@@ -110,6 +126,19 @@ void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_
 struct bytes cells_text(const struct cells_view *view, char number[24]);
 /* A member, field or sibling that is there at `now`. */
 bool cells_is_element(const struct cell *cell, hlc_time now);
+
+/* It holds a count, member or field: something that a newer text does not replace by itself. */
+bool cells_have_parts(const struct cells *cells);
+
+/* It consists of a text, or its deletion, and nothing else. */
+bool cells_are_text(const struct cells *cells);
+
+/* Bytes of cells. */
+struct cells_size {
+    size_t living;
+    size_t tombstones; /* Removed members, fields and siblings, kept until they are stable. */
+};
+struct cells_size cells_size_of(const struct cells *cells);
 
 /* Goes through what a view consists of: members, siblings, or names and values of fields in turn.
  */
@@ -159,7 +188,7 @@ struct cells_context {
 #define CELLS_CONTEXT_TEXT_MAX (CELLS_SIBLINGS_MAX * 26)
 size_t cells_context_print(const struct cells_context *context, char *out);
 bool cells_context_parse(struct bytes text, struct cells_context *out_context);
-/* Of the siblings that are there at `now`. */
+/* Of the siblings that are there at `now`; of more than a context holds, the newest. */
 void cells_context_of(const struct cells *cells, hlc_time now, struct cells_context *out_context);
 
 /* SET, or DEL when it is a tombstone, where siblings are kept. Without a context (NULL) a SET
@@ -197,5 +226,10 @@ size_t cells_change(const struct cells *held,
                     struct dot dot,
                     const struct cells_change *change,
                     struct writer *w);
+/* The same at a replica that lacks writes which the client has seen: members are removed anyway. */
+size_t cells_change_unseen(const struct cells *held,
+                           struct dot dot,
+                           const struct cells_change *change,
+                           struct writer *w);
 
 #endif

@@ -6,7 +6,7 @@
  *   REPORT     asks 1, done 1, written 8, V
  *   STABLE     low 8, stable 8, due 8
  *   CONFIRM    request 8, dot, key size 4, key, record or nothing: the rest
- *   CONFIRMED  request 8, dot, newest dot
+ *   CONFIRMED  request 8, dot, newest dot, and the byte 1 when the key has parts
  *   ASK        request 8, number 4, asks 1, key size 4, key, record or nothing: the rest
  *   ANSWER     request 8, number 4, V, record or nothing: the rest
  *   GONE
@@ -113,6 +113,7 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
         write_u64(w, message->request);
         write_dot(w, message->dot);
         write_dot(w, message->newest);
+        write_bytes(w, bytes_of("\1", message->has_parts));
         return;
     case LEADERLESS_MSG_ASK:
         write_u64(w, message->request);
@@ -273,6 +274,8 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
         message->request = read_u64(r);
         message->dot = read_dot(r);
         message->newest = read_dot(r);
+        message->has_parts = reader_left(r) > 0;
+        r->failed = r->failed || (message->has_parts && read_u8(r) != 1);
         return;
     case LEADERLESS_MSG_ASK:
         message->request = read_u64(r);

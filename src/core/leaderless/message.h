@@ -46,6 +46,7 @@ struct leaderless_message {
     /* REPORT: it writes nothing here any more, and all it wrote is in V. STATE: nobody does, and
      * `applied` covers all that was written. */
     bool is_done;
+    bool has_parts;    /* CONFIRMED: of the key (cells_have_parts). From cluster version 2 on. */
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */
     group_id other; /* FETCH: of the shard that asks; STATE: of the one that answers; 0 = same. */
     struct stretch stretch;

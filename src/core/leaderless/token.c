@@ -148,6 +148,24 @@ void token_merge(struct token *token, const struct token *other)
     }
 }
 
+void token_need_merged(struct token *token, hlc_time time)
+{
+    raise_to(&token->seen, time);
+    if (time > token->floor) {
+        need_other(token, (struct dot){time, ORIGIN_MERGED});
+    }
+}
+
+hlc_time token_merged_time(const struct token *token)
+{
+    const size_t count = token->others_count;
+    if (count > 0 && token->others[count - 1].origin == ORIGIN_MERGED) {
+        return token->others[count - 1].hlc;
+    }
+    /* A token that was full may have folded it into the floor. */
+    return count >= TOKEN_OTHERS_MAX / 2 ? token->floor : 0;
+}
+
 void token_saw(struct token *token, group_id shard, struct dot dot, const struct token *deps)
 {
     if (deps != NULL && !Q_PLANT(TOKENDEPS)) {
@@ -208,13 +226,42 @@ hlc_time token_newest(const struct token *token)
     return Q_PLANT(B65) ? 0 : token->seen;
 }
 
-static bool covers(const struct vector *applied, struct dot dot, struct dot *out_missing)
+static void want(const struct vector *applied,
+                 struct dot dot,
+                 hlc_time limit,
+                 struct vector *missing)
 {
-    if (vector_covers(applied, dot)) {
-        return true;
+    dot.hlc = dot.hlc < limit ? dot.hlc : limit;
+    if (!vector_covers(applied, dot)) {
+        (void)vector_raise(missing, dot); /* A shard has no more origins than a vector holds. */
     }
-    *out_missing = dot;
-    return false;
+}
+
+void token_find_missing(const struct token *token,
+                        group_id shard,
+                        const struct holders *holders,
+                        const struct vector *applied,
+                        hlc_time limit,
+                        struct vector *out_missing)
+{
+    out_missing->floor = 0;
+    out_missing->count = 0;
+    for (size_t i = 0; i < token->exact_count; i++) {
+        if (token->exact[i].shard == shard) {
+            want(applied, token->exact[i].dot, limit, out_missing);
+        }
+    }
+    for (size_t i = 0; i < token->others_count; i++) {
+        /* One who never wrote to this shard has written to another one. */
+        const struct dot dot = token->others[i];
+        if (holders_has_origin(holders, dot.origin) ||
+            vector_place(applied, dot.origin) < applied->count) {
+            want(applied, dot, limit, out_missing);
+        }
+    }
+    for (size_t i = 0; i < holders->count && !Q_PLANT(TOKENFLOOR); i++) {
+        want(applied, (struct dot){token->floor, holders->members[i].origin}, limit, out_missing);
+    }
 }
 
 bool token_is_covered(const struct token *token,
@@ -223,26 +270,10 @@ bool token_is_covered(const struct token *token,
                       const struct vector *applied,
                       struct dot *out_missing)
 {
-    for (size_t i = 0; i < token->exact_count; i++) {
-        const struct token_exact *entry = &token->exact[i];
-        if (entry->shard == shard && !covers(applied, entry->dot, out_missing)) {
-            return false;
-        }
+    struct vector missing;
+    token_find_missing(token, shard, holders, applied, UINT64_MAX, &missing);
+    if (missing.count > 0) {
+        *out_missing = missing.entries[0];
     }
-    for (size_t i = 0; i < token->others_count; i++) {
-        /* One who never wrote to this shard has written to another one. */
-        const struct dot dot = token->others[i];
-        const bool may_write = holders_has_origin(holders, dot.origin) ||
-                               vector_place(applied, dot.origin) < applied->count;
-        if (may_write && !covers(applied, dot, out_missing)) {
-            return false;
-        }
-    }
-    for (size_t i = 0; i < holders->count; i++) {
-        const struct dot dot = {.hlc = token->floor, .origin = holders->members[i].origin};
-        if (!covers(applied, dot, out_missing) && !Q_PLANT(TOKENFLOOR)) {
-            return false;
-        }
-    }
-    return true;
+    return missing.count == 0;
 }

@@ -21,6 +21,10 @@
  * them share ORIGIN_RAFT among the others. Its times are those of its log's entries, by a clock of
  * its own: they are never compared with floor and seen, and nobody knows when they are stable.
  *
+ * Among the others, ORIGIN_MERGED holds the time of the newest write to a counter, set, hash or
+ * siblings that the client depends on. No replica has that origin, so nothing waits for it. A plain
+ * SET of a client without it cannot have missed anything that a newer string does not replace.
+ *
  * BYTES, little endian
  *
  *   u8 1 (format) | u8 exact count | u8 others count | u64 map version | u64 floor | u64 seen
@@ -41,6 +45,8 @@
  * when all is well. */
 #define TOKEN_EXACT_MAX  16
 #define TOKEN_OTHERS_MAX 16
+
+#define ORIGIN_MERGED ((origin_id)UINT32_MAX)
 
 struct token_exact {
     group_id shard;
@@ -66,6 +72,10 @@ struct token {
 void token_need(struct token *token, group_id shard, struct dot dot);
 /* ... and on all that the other one depends on. */
 void token_merge(struct token *token, const struct token *other);
+/* One of the writes that it depends on, of that time, is to a value that merges. */
+void token_need_merged(struct token *token, hlc_time time);
+/* No such write is later; 0 = all of them are stable. */
+hlc_time token_merged_time(const struct token *token);
 /* The client was shown a version: its dot, and the token of who wrote it. NULL when that was
  * dropped, because the version is stable. */
 void token_saw(struct token *token, group_id shard, struct dot dot, const struct token *deps);
@@ -92,6 +102,14 @@ bool token_is_covered(const struct token *token,
                       const struct holders *holders,
                       const struct vector *applied,
                       struct dot *out_missing);
+
+/* All that is missing there, by origin, leaving out what is later than `limit`. */
+void token_find_missing(const struct token *token,
+                        group_id shard,
+                        const struct holders *holders,
+                        const struct vector *applied,
+                        hlc_time limit,
+                        struct vector *out_missing);
 
 #define TOKEN_SIZE_MAX (27 + 16 * TOKEN_EXACT_MAX + 12 * TOKEN_OTHERS_MAX)
 void token_encode(const struct token *token, struct writer *w);

@@ -26,6 +26,7 @@ int write_round_begin(struct write_round *round,
 void write_round_stamped(struct write_round *round, struct dot dot)
 {
     round->dot = dot;
+    round->missed_parts = false;
     round->confirmed_count = 0;
     round->due_at_ms = 0;
 }
@@ -61,6 +62,7 @@ void write_round_confirmed(struct write_round *round, const struct write_confirm
     if (dot_compare(confirm->newest, round->newest) > 0) {
         round->newest = confirm->newest;
     }
+    round->missed_parts = round->missed_parts || (round->is_blind && confirm->has_parts);
     if (!write_round_has(round, confirm->node) && round->confirmed_count < REPLICAS_MAX) {
         round->confirmed[round->confirmed_count++] = confirm->node;
     }
@@ -76,7 +78,8 @@ enum write_outcome write_round_judge(const struct write_round *round,
     }
     const bool is_map_old = round->map_version > holders->map_version && !Q_PLANT(QUORUMMAP);
     const bool is_older =
-        !round->is_addition && dot_compare(round->newest, round->dot) > 0 && !Q_PLANT(B56);
+        round->missed_parts ||
+        (!round->is_addition && dot_compare(round->newest, round->dot) > 0 && !Q_PLANT(B56));
     if (!is_map_old && !is_older && holders_suffice(holders, round->level, places)) {
         return WRITE_DONE;
     }

@@ -15,7 +15,8 @@
  *
  * AGAIN is what saves a write from skewed clocks. A replica that already holds a newer version says
  * so, and the write is stamped anew above it instead of being acknowledged and lost. Only under
- * `lww`: siblings would double it.
+ * `lww`: siblings would double it. A SET that did not read its key first is also made again when a
+ * replica holds counts, members or fields of the key: it has to name those.
  *
  * The caller owns the struct; one write is one of them.
  */
@@ -33,6 +34,7 @@ struct write_confirm {
     uint64_t map_version;
     struct dot dot;    /* The write that it is about: it may have been stamped anew since. */
     struct dot newest; /* write_round_newest there. */
+    bool has_parts;    /* The key has some there (cells_have_parts). */
 };
 
 struct write_round {
@@ -40,6 +42,8 @@ struct write_round {
     uint64_t deadline_ms;
     uint64_t map_version; /* Newest that was heard of. */
     bool is_addition;     /* To a value that merges: nothing newer takes it away. */
+    bool is_blind;        /* It was made without asking other replicas for the key, ... */
+    bool missed_parts;    /* ... and one of them has parts of it. */
     struct dot dot;       /* hlc 0 = to be stamped. */
     struct dot newest;    /* Of the key, anywhere: the stamp must be above newest.hlc. */
     size_t confirmed_count;

@@ -29,6 +29,7 @@
 #include "core/leaderless/leaderless.h"
 #include "core/leaderless/message.h"
 #include "core/leaderless/stable.h"
+#include "node/leaderless/copy_entry.h"
 #include "node/leaderless/copy_feed.h"
 #include "node/leaderless/parting.h"
 #include "node/leaderless/scrub.h"
@@ -55,34 +56,11 @@ struct merging;
 /* The stream of the log that holds the node's clock. */
 #define GROUP_CLOCK ((group_id)UINT32_MAX)
 
-/* What an entry of a copy's log is; the numbers are those in the log, and none of Raft's. */
-enum copy_entry_kind {
-    COPY_WRITE = 64,  /* An operation of some origin, in its order: a record. */
-    COPY_REPAIR = 65, /* A version that came in another way: a record, and V is left alone. */
-    COPY_JUMP = 66,   /* All versions of another replica have come: its V. */
-    COPY_RESTORE = 67 /* What the key should be, whatever V says: a record (scrub.h). */
-};
-static inline bool copy_entry_is_known(unsigned kind)
-{
-    return kind >= COPY_WRITE && kind <= COPY_RESTORE;
-}
-
-/* Who waits for an entry. */
-struct copy_return {
-    node_id node;     /* NODE_NONE = nobody. */
-    uint64_t request; /* Its name for what it asked. */
-    uint32_t number;  /* Of a question; 0 = a write is to be confirmed. */
-};
-
-struct copy_entry {
-    struct payload *payload; /* One reference. */
-    wal_ticket ticket;       /* Durable then. */
-    enum copy_entry_kind kind;
-    struct dot dot; /* Of its record. */
-    struct copy_return answer_to;
-    /* What the key was when it was applied. */
-    struct dot newest;
-    bool has_replaced; /* A value that was there. */
+/* Its part of the stable time (copy_talk.c). */
+struct copy_low {
+    hlc_time reported;
+    hlc_time next;       /* Is reported when ... */
+    hlc_time next_after; /* ... all peers have the own writes up to here. */
 };
 
 struct copy {
@@ -124,6 +102,7 @@ struct copy {
     bool takes_over;
     hlc_time since;          /* What is written is stamped above: cluster_keyspace.since. */
     raft_index merged_until; /* The last entry whose value merges with others. */
+    struct copy_low low;
     struct parting parting;
     struct copy_checks checks;
     struct copy_feed feed;

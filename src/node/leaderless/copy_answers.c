@@ -119,8 +119,12 @@ bool copy_repair(struct copy *copy, struct bytes record, const struct copy_retur
 
 /* ---- confirming ---- */
 
-static void confirm(
-    struct copy *copy, node_id to, uint64_t request, struct dot dot, struct dot newest)
+static void confirm(struct copy *copy,
+                    node_id to,
+                    uint64_t request,
+                    struct dot dot,
+                    struct dot newest,
+                    bool has_parts)
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRMED,
@@ -128,6 +132,7 @@ static void confirm(
         .request = request,
         .dot = dot,
         .newest = newest,
+        .has_parts = has_parts && node_has_version(copy->node, CLUSTER_VERSION_2),
     };
     (void)copy_send(copy->node, to, copy->group, &message, 0);
 }
@@ -142,7 +147,8 @@ static void confirm_by_state(
         node_judge_read(copy->node, err);
         return;
     }
-    confirm(copy, to, request, dot, merging_newest(copy, &stored.record));
+    confirm(copy, to, request, dot, merging_newest(copy, &stored.record),
+            merging_record_has_parts(&stored.record));
     stored_release(&copy->machine, &stored);
 }
 
@@ -217,12 +223,15 @@ void copy_answer_entry(struct copy *copy, const struct copy_entry *entry)
     }
     if (entry->kind == COPY_WRITE) {
         rounds_written(copy->node, entry);
-    } else if (answer_to->number == 0) {
-        confirm(copy, answer_to->node, answer_to->request, entry->dot, entry->newest);
+        return;
+    }
+    struct leaderless_record record;
+    const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
+    Q_CHECK(err == Q_OK);
+    if (answer_to->number == 0) {
+        confirm(copy, answer_to->node, answer_to->request, entry->dot, entry->newest,
+                merging_has_parts(copy, record.key));
     } else {
-        struct leaderless_record record;
-        const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
-        Q_CHECK(err == Q_OK);
         copy_answer(copy, answer_to, record.key, false);
     }
 }

@@ -52,6 +52,8 @@ static enum op op_of(const struct cells *cells, struct dot write)
         case CELL_COUNT: op = OP_INCRBY; break;
         case CELL_MEMBER: op = cell.is_gone ? OP_SREM : OP_SADD; break;
         case CELL_FIELD: op = cell.is_gone ? OP_HDEL : OP_HSET; break;
+        case CELL_HISTORY:
+        case CELL_COVER: break;
         }
         if (op == OP_SET) {
             break; /* Its other cells are what it has replaced. */

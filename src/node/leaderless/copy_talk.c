@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "node/leaderless/merging.h"
 #include "node/leaderless/moving.h"
 #include "node/leaderless/predecessor.h"
 #include "node/leaderless/rounds.h"
@@ -222,6 +223,25 @@ static void say_stable(struct node *node, node_id to)
     (void)copy_send(node, to, CLUSTER_GROUP_ROOT, &message, 0);
 }
 
+/* With merged values, a time is reported only when the peers have what this copy wrote before it
+ * had everything up to that time. Otherwise a deleted counter could be forgotten while a concurrent
+ * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is. */
+static hlc_time hold_back(struct copy *copy, hlc_time low)
+{
+    const struct leaderless *core = &copy->core;
+    const hlc_time written = core->origins[vector_place(&core->applied, core->self)].logged;
+    hlc_time delivered = UINT64_MAX;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
+    }
+    if (written <= delivered || !merging_is_used(copy)) {
+        copy->low = (struct copy_low){.reported = low, .next = low};
+    } else if (copy->low.next_after <= delivered) {
+        copy->low = (struct copy_low){copy->low.next, low, written};
+    }
+    return copy->low.reported < low ? copy->low.reported : low;
+}
+
 static hlc_time report_copy(struct copy *copy)
 {
     const struct holders holders = copy_holders(copy->node, copy->group);
@@ -231,7 +251,7 @@ static hlc_time report_copy(struct copy *copy)
             copy_report(copy, holders.members[i].node, asks);
         }
     }
-    return copy->is_new ? 0 : leaderless_low(&copy->core, &holders);
+    return copy->is_new ? 0 : hold_back(copy, leaderless_low(&copy->core, &holders));
 }
 
 void copies_report(struct node *node)

@@ -130,6 +130,37 @@ struct dot merging_newest(const struct copy *copy, const struct leaderless_recor
     return cells_text_dot(&cells);
 }
 
+bool merging_is_used(const struct copy *copy)
+{
+    return copy->machine.meta.list_count > 0 ||
+           copy->merged_until > copy->machine.meta.applied_index;
+}
+
+bool merging_record_has_parts(const struct leaderless_record *record)
+{
+    if (!record->is_merged) {
+        return false;
+    }
+    const struct cells cells = read_sound(record->value);
+    return cells_have_parts(&cells);
+}
+
+bool merging_has_parts(struct copy *copy, struct bytes key)
+{
+    struct stored_version stored;
+    if (copy->machine.meta.list_count == 0) {
+        return false;
+    }
+    const int err = stored_read(&copy->machine, key, &stored);
+    if (err != Q_OK) {
+        node_judge_read(copy->node, err);
+        return true;
+    }
+    const bool has_parts = merging_record_has_parts(&stored.record);
+    stored_release(&copy->machine, &stored);
+    return has_parts;
+}
+
 /* ---- writes ---- */
 
 bool merging_adds(enum op op)
@@ -178,8 +209,9 @@ void merging_begin(struct round *round)
 
 bool merging_is_due(const struct copy *copy, const struct round *round)
 {
-    return merging_adds(round->request->request.op) || copy->machine.meta.list_count > 0 ||
-           copy->merged_until > copy->machine.meta.applied_index || keeps_siblings(round);
+    struct cover_gap gap;
+    return round->write.is_addition || merging_is_used(copy) ||
+           (round_find_gap(round, copy, &gap) && node_has_version(copy->node, CLUSTER_VERSION_2));
 }
 
 /* The key as it will be when everything that the log has is applied. In node->copies.merging.held.
@@ -215,6 +247,20 @@ static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells
         *out_cells = read_sound(buf_bytes(&merging->held));
     }
     return true;
+}
+
+bool merging_is_news(struct copy *copy, const struct leaderless_record *record)
+{
+    struct cells held;
+    if (leaderless_record_is_covered(record, copy_had(copy)) ||
+        !foresee(copy, record->key, &held)) {
+        return false;
+    }
+    if (!record->is_merged) {
+        return dot_compare(record->version.dot, cells_text_dot(&held)) > 0;
+    }
+    const struct cells news = read_sound(record->value);
+    return !vector_dominates(&held.seen, &news.seen);
 }
 
 /* By name, and then as they stand in the request, whose bytes they borrow. */
@@ -264,6 +310,12 @@ static bool add_number(struct round *round,
     if (__builtin_add_overflow(view->number, by, &round->answer) || !cells_add(held, dot, by, w)) {
         return refuse(round, "ERR", "increment or decrement would overflow");
     }
+    if (node_has_version(round->node, CLUSTER_VERSION_2)) {
+        const struct holders holders = copy_holders(round->node, round->request->group);
+        const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
+        cover_write_history(held, round->node->copies.stable.time,
+                            are_all_live ? COVER_CHECKPOINTS_FEW : COVER_CHECKPOINTS_MAX, w);
+    }
     return true;
 }
 
@@ -287,13 +339,16 @@ static bool change_elements(struct round *round,
 {
     const struct request request = round_request(round);
     struct cells_element *elements = heap_alloc_raw(request.arg_count * sizeof *elements);
+    struct cover_gap gap;
     const struct cells_change change = {
         .kind = request_merges_as_set(request.op) ? CELL_MEMBER : CELL_FIELD,
         .is_removal = request.op == OP_SREM || request.op == OP_HDEL,
         .elements = elements,
         .count = sort_elements(&request, elements),
     };
-    round->answer = (int64_t)cells_change(held, dot, &change, w);
+    round->answer = (int64_t)(round_find_gap(round, round_copy(round), &gap)
+                                  ? cells_change_unseen(held, dot, &change, w)
+                                  : cells_change(held, dot, &change, w));
     heap_free(elements);
     if (grows_too_large(round, held, bytes_of(w->start, writer_size(w)))) {
         return refuse(round, "TOOBIG",
@@ -345,8 +400,9 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
     }
     /* An element takes up to 21 bytes besides itself, and in the request at least 4. */
     const bool is_addition = merging_adds(round->request->request.op);
-    const size_t most = CELLS_HEAD_MAX + (is_addition ? 6 * round->request->payload->size
-                                                      : held.bytes.size + record->value.size);
+    const size_t most =
+        CELLS_HEAD_MAX + COVER_SIZE_MAX +
+        (is_addition ? 6 * round->request->payload->size : held.bytes.size + record->value.size);
     struct writer w = writer_into(&merging->delta, most);
     if (!is_addition && keeps_siblings(round)) {
         if (!replace(round, &held, record, &w)) {
@@ -356,6 +412,12 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
         cells_replace(&held, &record->version, record->value, &w);
     } else if (!add(round, &held, record->version.dot, &w)) {
         return false;
+    }
+    struct cover_gap gap;
+    if (!is_addition && round_find_gap(round, copy, &gap) &&
+        node_has_version(copy->node, CLUSTER_VERSION_2)) {
+        Q_MARK(LEADERLESS_COVERED);
+        cover_write(&gap, record->version.dot, round->request->request.op == OP_REPLACE, &w);
     }
     /* The answer tells of all that is in the value. */
     for (size_t i = 0; is_addition && i < held.seen.count; i++) {

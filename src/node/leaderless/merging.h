@@ -24,12 +24,21 @@ void merging_store(struct copy *copy,
 /* What a replica that has a write says of the key since (write_round_newest). */
 struct dot merging_newest(const struct copy *copy, const struct leaderless_record *record);
 
+/* The shard has merged values, in the state or in the log. */
+bool merging_is_used(const struct copy *copy);
+/* As cells_have_parts: of a record, and of what the state has of a key. */
+bool merging_record_has_parts(const struct leaderless_record *record);
+bool merging_has_parts(struct copy *copy, struct bytes key);
+/* Another replica's whole record has a write that neither the state nor the log has. */
+bool merging_is_news(struct copy *copy, const struct leaderless_record *record);
+
 /* Of a write that was just begun: what its stamp must be above, and whether it is never repeated.
  */
 void merging_begin(struct round *round);
 /* INCRBY, SADD, SREM, HSET, HDEL: it adds to a value that merges. */
 bool merging_adds(enum op op);
-/* It does, or the shard has such values: its write has to be made by merging_write. */
+/* It does, or the shard or the client's past has such values: its write has to be made by
+ * merging_write. */
 bool merging_is_due(const struct copy *copy, const struct round *round);
 /* Turns `record`, with its version filled in, into the delta of the round's write; its value is
  * borrowed until the next call here. False when the key is of another type or the like: the round

@@ -2,10 +2,15 @@
 #ifndef Q_NODE_LEADERLESS_ROUND_PARTS_H
 #define Q_NODE_LEADERLESS_ROUND_PARTS_H
 
+#include "core/leaderless/cover.h"
+#include "core/leaderless/past_round.h"
 #include "core/leaderless/read_round.h"
 #include "core/leaderless/write_round.h"
 #include "node/leaderless/rounds.h"
 #include "node/node_private.h"
+
+/* Of the read that may precede a write. */
+enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
 
 struct round {
     struct list link;    /* In rounds->open. */
@@ -30,8 +35,13 @@ struct round {
     hlc_time expires;
     struct payload *record; /* Writes: as it was logged last. */
     struct write_round write;
+    enum past_stage past_stage;
     struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
-    struct read_round read; /* Last: it is large, and not initialised before a read has begun. */
+    /* Last: they are large, and not initialised before they have begun. */
+    union {
+        struct read_round read;
+        struct past_round past;
+    };
 };
 
 /* round_write.c, round_read.c: goes as far as it can. True when the round is over, and gone. */
@@ -39,6 +49,16 @@ bool round_go_on_writing(struct round *round);
 bool round_go_on_reading(struct round *round);
 /* Answers a write that has been made. */
 void round_end_write(struct round *round);
+
+/* round_past.c: brings into the copy what the write has to cover, as far as it can be reached. Call
+ * it until it is done. */
+enum past_outcome round_learn_past(struct round *round,
+                                   struct copy *copy,
+                                   const struct holders *holders);
+/* An ANSWER to its question. */
+void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer);
+/* True when the client may have seen writes to merged values that the copy still lacks. */
+bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap);
 
 /* With its arguments, which are in node->args until the next request is decoded. */
 struct request round_request(const struct round *round);

@@ -111,6 +111,9 @@ static void learn(struct round *round, const struct leaderless_record *record)
     for (size_t i = 0; i < cells.seen.count; i++) {
         token_need(&round->token, group, cells.seen.entries[i]);
     }
+    if (cells.bytes.size > 0 && !cells_are_text(&cells)) {
+        token_need_merged(&round->token, dot.hlc);
+    }
 }
 
 static void finish(struct round *round)

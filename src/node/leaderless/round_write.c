@@ -71,6 +71,7 @@ static enum written write_once(struct round *round, struct copy *copy)
     copies_saw(node, time);
     copy_log(copy, COPY_WRITE, payload, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, node->self});
+    round->write.is_blind = round->past_stage == PAST_UNASKED && !Q_PLANT(PASTUNREAD);
     return WRITTEN;
 }
 
@@ -88,6 +89,17 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
         return false;
     }
     merging_begin(round);
+    /* A sealed copy writes nothing, so it asks nothing either. */
+    const enum past_outcome past =
+        copy->sealed == 0 ? round_learn_past(round, copy, holders) : PAST_DONE;
+    if (past == PAST_UNAVAILABLE) {
+        round_refuse(round, "NOREPLICAS",
+                     "too few replicas have answered in time; nothing was done");
+        *over = true;
+    }
+    if (past != PAST_DONE) {
+        return false;
+    }
     const enum written written = write_once(round, copy);
     *over = written == REFUSED;
     if (written == WRITTEN) {
@@ -128,6 +140,9 @@ void round_end_write(struct round *round)
         reply_status(&reply, "OK");
     }
     token_need(&round->token, round->request->group, round->write.dot);
+    if (round->write.is_addition) {
+        token_need_merged(&round->token, round->write.dot.hlc);
+    }
     round->request->version = round->write.dot;
     round_finish(round, buf_bytes(&reply));
     buf_deinit(&reply);
@@ -160,8 +175,10 @@ bool round_go_on_writing(struct round *round)
             return true;
         }
         Q_MARK(LEADERLESS_STAMPED_AGAIN);
-        (void)write_once(round, copy);
-        return false;
+        if (round->write.missed_parts && round_learn_past(round, copy, &holders) != PAST_DONE) {
+            return false;
+        }
+        return write_once(round, copy) == REFUSED;
     case WRITE_WAITS:
         /* Nobody else can have it before it is durable here. */
         if (write_round_has(&round->write, node->self) &&

@@ -79,7 +79,7 @@ void round_move_on(struct round *round)
             return;
         }
         /* Everything that was written is in the new shards: so is this, or what has replaced it. */
-        if (dot_compare(round->write.dot, round->write.newest) >= 0) {
+        if (dot_compare(round->write.dot, round->write.newest) >= 0 && !round->write.missed_parts) {
             round_end_write(round);
             return;
         }
@@ -287,20 +287,27 @@ static bool is_about_keys(enum op op)
            op != OP_NOTHING;
 }
 
-/* One that was heard lately, another one with each attempt. Else one that may answer all the same:
+/* One that was heard lately: the same for all requests of this node, so that it has what their
+ * clients wrote before, and another one with each attempt. Else one that may answer all the same:
  * nodes that have nothing in common do not talk. */
 static node_id choose_replica(const struct node *node, struct node_request *request)
 {
     const struct holders holders = copy_holders(node, request->group);
+    const size_t first = (size_t)node->self + request->group + request->attempts;
+    node_id chosen = NODE_NONE;
     for (size_t i = 0; i < holders.count; i++) {
-        const struct holder *holder =
-            &holders.members[(request->id + request->attempts + i) % holders.count];
-        if (holder->is_live && holder->is_now && holder->node != node->self) {
-            request->attempts++;
-            return holder->node;
+        const struct holder *holder = &holders.members[(first + i) % holders.count];
+        if (!holder->is_live || !holder->is_now || holder->node == node->self) {
+            continue;
         }
+        if (peer_answers(node, node_peer(node, holder->node))) {
+            chosen = holder->node;
+            break;
+        }
+        chosen = chosen != NODE_NONE ? chosen : holder->node;
     }
-    return groups_guess_leader(node, request->group, request->id + request->attempts++);
+    const uint64_t salt = request->id + request->attempts++;
+    return chosen != NODE_NONE ? chosen : groups_guess_leader(node, request->group, salt);
 }
 
 void rounds_take(struct node *node, struct node_request *request)
@@ -348,6 +355,9 @@ void round_expire(struct node *node, struct node_request *request)
         round_refuse(round, "TRYAGAIN",
                      "the keyspace is about to have other shards, and one of its nodes does not "
                      "answer; nothing was done");
+    } else if (round->past_stage == PAST_ASKING) {
+        round_refuse(round, "NOREPLICAS",
+                     "too few replicas have answered in time; nothing was done");
     } else {
         round_refuse(round, "TRYAGAIN",
                      "this node's clock has not passed the times it gave out before its restart; "
@@ -397,7 +407,8 @@ void rounds_confirmed(struct node *node, node_id from, const struct leaderless_m
     const struct write_confirm confirm = {.node = from,
                                           .map_version = message->map_version,
                                           .dot = message->dot,
-                                          .newest = message->newest};
+                                          .newest = message->newest,
+                                          .has_parts = message->has_parts};
     confirmed(node, message->request, &confirm);
 }
 
@@ -435,7 +446,12 @@ static bool is_from_the_future(struct node *node, const struct version *version)
 void rounds_answered(struct node *node, node_id from, const struct leaderless_message *message)
 {
     struct round *round = find(node, message->request);
-    if (round == NULL || round->is_write || !round->is_begun) {
+    if (round != NULL && round->is_write) {
+        round_take_past(round, from, message);
+        go_on(round);
+        return;
+    }
+    if (round == NULL || !round->is_begun) {
         return;
     }
     struct leaderless_record record = {.is_head = true};

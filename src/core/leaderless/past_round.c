@@ -1,0 +1,66 @@
+#include "core/leaderless/past_round.h"
+
+void past_round_begin(struct past_round *round,
+                      enum leaderless_level level,
+                      node_id self,
+                      uint64_t patience_until_ms,
+                      uint64_t deadline_ms)
+{
+    *round = (struct past_round){.level = level,
+                                 .patience_until_ms = patience_until_ms,
+                                 .deadline_ms = deadline_ms,
+                                 .answered_count = 1,
+                                 .answered = {self}};
+}
+
+bool past_round_is_due(struct past_round *round, uint64_t now_ms)
+{
+    if (now_ms < round->due_at_ms) {
+        return false;
+    }
+    round->due_at_ms = now_ms + PAST_ROUND_RETRY_MS;
+    return true;
+}
+
+bool past_round_has(const struct past_round *round, node_id node)
+{
+    for (size_t i = 0; i < round->answered_count; i++) {
+        if (round->answered[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void past_round_answered(struct past_round *round,
+                         node_id node,
+                         uint64_t map_version,
+                         const struct vector *applied)
+{
+    if (map_version > round->map_version) {
+        round->map_version = map_version;
+    }
+    (void)vector_merge(&round->seen, applied); /* Without room it claims less, which is safe. */
+    if (!past_round_has(round, node) && round->answered_count < REPLICAS_MAX) {
+        round->answered[round->answered_count++] = node;
+    }
+}
+
+enum past_outcome past_round_judge(const struct past_round *round,
+                                   const struct holders *holders,
+                                   bool is_covered,
+                                   uint64_t now_ms)
+{
+    uint32_t places = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        places |= (uint32_t)past_round_has(round, holders->members[i].node) << i;
+    }
+    const bool is_map_old =
+        round->level >= LEADERLESS_QUORUM && round->map_version > holders->map_version;
+    if (is_map_old || !holders_suffice(holders, round->level, places)) {
+        return now_ms >= round->deadline_ms ? PAST_UNAVAILABLE : PAST_WAITS;
+    }
+    const bool is_answer_owed = (holders_live(holders) & ~places) != 0;
+    return is_covered || !is_answer_owed || now_ms >= round->patience_until_ms ? PAST_DONE
+                                                                               : PAST_WAITS;
+}

@@ -1,0 +1,59 @@
+/* The read that precedes a write whose effect or reply depends on what its key holds.
+ *
+ * DESIGN
+ *
+ * A removal, a reset or a type check is computed from the coordinator's copy of the key, and that
+ * copy may lack writes that the request must cover: those in the client's token and, at `quorum`
+ * and `all`, every write acknowledged at those levels. So the coordinator first asks the other
+ * replicas for the key, and merges their answers into its copy.
+ *
+ *   WAITS ──> [as many answers as the level needs] ──> [they cover the token] ──> DONE
+ *     │                                                  no: DONE when no live replica owes an
+ *     └──> UNAVAILABLE at the deadline                   answer, or patience has run out
+ *
+ * Unlike a read (read_round.h) it chooses no version, writes nothing back, and does not fail for an
+ * uncovered token: causal writes stay available in a partition. What is still missing then travels
+ * with the write (cover.h).
+ */
+#ifndef Q_CORE_LEADERLESS_PAST_ROUND_H
+#define Q_CORE_LEADERLESS_PAST_ROUND_H
+
+#include "core/leaderless/holders.h"
+
+/* A question without an answer is asked again. */
+#define PAST_ROUND_RETRY_MS 50
+
+struct past_round {
+    enum leaderless_level level;
+    uint64_t patience_until_ms; /* Live replicas that the level does not need are waited for. */
+    uint64_t deadline_ms;
+    uint64_t map_version; /* Newest that was heard of. */
+    uint64_t due_at_ms;   /* When to ask those who have not answered. */
+    struct vector seen;   /* V of all answers together. */
+    size_t answered_count;
+    node_id answered[REPLICAS_MAX];
+};
+
+enum past_outcome { PAST_WAITS, PAST_DONE, PAST_UNAVAILABLE };
+
+/* The coordinator, `self`, counts as having answered. */
+void past_round_begin(struct past_round *round,
+                      enum leaderless_level level,
+                      node_id self,
+                      uint64_t patience_until_ms,
+                      uint64_t deadline_ms);
+/* True when every live replica that has not answered is to be asked now. */
+bool past_round_is_due(struct past_round *round, uint64_t now_ms);
+bool past_round_has(const struct past_round *round, node_id node);
+/* The coordinator has merged what that replica held when its V was `applied`. */
+void past_round_answered(struct past_round *round,
+                         node_id node,
+                         uint64_t map_version,
+                         const struct vector *applied);
+/* `is_covered`: the coordinator's V and `seen` together cover the client's token. */
+enum past_outcome past_round_judge(const struct past_round *round,
+                                   const struct holders *holders,
+                                   bool is_covered,
+                                   uint64_t now_ms);
+
+#endif
