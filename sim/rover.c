@@ -49,7 +49,7 @@ bool rover_is_idle(const struct rover *rover)
 
 bool rovers_are_closed(const struct world *world)
 {
-    return world->options.rover_count == 0 || world->roving.closed == ROVER_CLOSED;
+    return world->options.rover_count == 0 || world->roving.closed == ROVER_ALL_CLOSED;
 }
 
 void rover_wake_after(struct rover *rover, uint64_t delay_us)
@@ -327,9 +327,10 @@ static void draw_deed(struct rover *rover)
     const bool closes = world->phase != PHASE_FIRE;
     const bool writes_on = rover->goes_on && rover->errand == 0 && rover->ask.write != 0;
     const bool reads_on = rover->errand != 0 || (rover->goes_on && rover->ask.write == 0);
-    rover->is_merging = !writes_on && !reads_on && draw_merging(rover);
+    rover->is_erasing = rover_draw_erasure(rover);
+    rover->is_merging = rover->is_erasing || (!writes_on && !reads_on && draw_merging(rover));
     if (rover->is_merging) {
-        rover->deeds_left -= closes ? 0 : 1;
+        rover->deeds_left -= closes || rover->is_erasing ? 0 : 1;
         return;
     }
     const uint64_t at = writes_on ? 4 : reads_on ? 0 : prng_below(&rover->prng, 8);
@@ -355,8 +356,26 @@ static void draw_deed(struct rover *rover)
     rover->errand = 0;
 }
 
+static void say_erasure(struct rover *rover)
+{
+    const char *words[6];
+    char argument[24] = "";
+    size_t count = rover_say_erasure(rover, words, argument);
+    const char *level = LEVELS[rover->erasing.ask.level];
+    world_trace(rover->world, "rover %u -> node %u: %s %s %s level %s", rover->number, rover->host,
+                words[0], words[1], argument, level);
+    words[count++] = "LEVEL";
+    words[count++] = level;
+    words[count++] = "WITHMETA";
+    add_command(&rover->request, words, count);
+}
+
 static void say_deed(struct rover *rover)
 {
+    if (rover->is_erasing) {
+        say_erasure(rover);
+        return;
+    }
     if (rover->is_merging) {
         say_merging(rover);
         return;
@@ -416,7 +435,9 @@ static bool has_quorum(const struct world *world, uint32_t key)
     const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_number(map, ROVER_KEYSPACE);
     char text[16];
     (void)snprintf(text, sizeof text, "k%u", key);
-    if (key >= ROVER_KEYS) {
+    if (key >= ROVER_CLOSED) {
+        (void)snprintf(text, sizeof text, "%s", rover_erasure_key(key - ROVER_CLOSED));
+    } else if (key >= ROVER_KEYS) {
         (void)snprintf(text, sizeof text, "%s", key == ROVER_SET ? "set" : "counter");
     }
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -461,7 +482,7 @@ void rover_wake(struct rover *rover, const struct event *event)
         return;
     }
     if (!has_keyspace(world) && world->phase != PHASE_FIRE) {
-        world->roving.closed = ROVER_CLOSED; /* They have never had one. */
+        world->roving.closed = ROVER_ALL_CLOSED; /* They have never had one. */
         return;
     }
     if (!has_keyspace(world)) {
@@ -484,7 +505,8 @@ void rover_wake(struct rover *rover, const struct event *event)
         rover_wake_after(rover, 0);
         return;
     }
-    if (rover->host == NODE_NONE || closes || prng_chance(&rover->prng, 1, 3)) {
+    if (rover->host == NODE_NONE || closes || rover->erasing.goes_on ||
+        prng_chance(&rover->prng, 1, 3)) {
         rover_disconnect(rover);
         rover->host = choose_host(rover);
     }
@@ -606,6 +628,13 @@ static void end_merging(struct rover *rover, struct bytes value, struct causal_v
 {
     struct world *world = rover->world;
     struct merged *merged = &world->roving.merged;
+    if (rover->is_erasing) {
+        const struct erasure_fate fate = {survives, world,
+                                          rover->erasing.ask.client != rover->number};
+        rover_end_erasure(rover, value, version.origin, &fate);
+        world->roving.closed += fate.is_final;
+        return;
+    }
     if (rover->merged_ask.deed == MERGED_SMEMBERS) {
         buf_clear(&rover->siblings);
         buf_append(&rover->siblings, value);
@@ -697,6 +726,7 @@ void rover_collect(struct rover *rover)
     session_resume(rover->session);
     if (rover->replies_due == 0) {
         rover->connection++;
-        rover_wake_after(rover, rover->goes_on ? MILLISECOND : think_time(rover));
+        rover_wake_after(rover, rover->goes_on || rover->erasing.goes_on ? MILLISECOND
+                                                                         : think_time(rover));
     }
 }

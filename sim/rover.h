@@ -8,6 +8,7 @@
 #include "front/session.h"
 #include "node/map_change.h"
 #include "sim/check/causal.h"
+#include "sim/check/erasure.h"
 #include "sim/check/merged.h"
 #include "sim/events.h"
 #include "sim/resp_reader.h"
@@ -15,14 +16,22 @@
 #define ROVERS_MAX 4
 #define ROVER_KEYS 6
 /* Behind the keys, in closing reads: a counter and a set. */
-#define ROVER_COUNTER  ROVER_KEYS
-#define ROVER_SET      (ROVER_KEYS + 1)
-#define ROVER_CLOSED   (ROVER_KEYS + 2)
-#define ROVER_KEYSPACE 9 /* For SELECT. */
+#define ROVER_COUNTER ROVER_KEYS
+#define ROVER_SET     (ROVER_KEYS + 1)
+#define ROVER_CLOSED  (ROVER_KEYS + 2)
+/* And behind those, the set and the counter that get deleted. */
+#define ROVER_ALL_CLOSED (ROVER_CLOSED + 2)
+#define ROVER_KEYSPACE   9 /* For SELECT. */
 /* Behind those keys: in the keyspace that all other clients use. */
 #define ROVER_ORDERED_KEYS 2
 
 struct world;
+
+struct rover_erasing {
+    uint32_t key; /* 0 = the set, 1 = the counter. */
+    struct erasure_ask ask;
+    bool goes_on; /* The next deed is about that key, too, and at once. */
+};
 
 struct rover {
     struct world *world;
@@ -44,6 +53,8 @@ struct rover {
     bool is_deletion;
     bool is_merging; /* It is about the counter or the set: */
     struct merged_ask merged_ask;
+    bool is_erasing; /* ... or about those that get deleted: */
+    struct rover_erasing erasing;
     struct buf siblings; /* Owned: what it has read of them last, behind their context. */
     struct buf request;  /* Owned, as those behind it. */
     struct buf joined;
@@ -54,6 +65,7 @@ struct rover {
 struct roving {
     struct causal causal;
     struct merged merged;
+    struct erasure erasures[2];
     bool keeps_siblings; /* The keyspace: the set is one of them, and there are no other keys. */
     struct map_change change; /* Rover 0 makes the keyspace. */
     bool is_changing;
@@ -72,5 +84,18 @@ void rover_wake_after(struct rover *rover, uint64_t delay_us);
 bool rover_is_idle(const struct rover *rover);
 /* Every key was read once more. */
 bool rovers_are_closed(const struct world *world);
+
+/* ---- rover_erasure.c ---- */
+
+const char *rover_erasure_key(uint32_t index);
+/* Fills in rover->erasing. False: the next deed is another one. */
+bool rover_draw_erasure(struct rover *rover);
+/* Its command; returns the number of words, of which one may be written into `argument`. */
+size_t rover_say_erasure(struct rover *rover, const char *words[3], char argument[24]);
+/* Its answer; `node` is the origin of a write. */
+void rover_end_erasure(struct rover *rover,
+                       struct bytes value,
+                       uint32_t node,
+                       const struct erasure_fate *fate);
 
 #endif
