@@ -47,6 +47,10 @@ bool rover_draw_erasure(struct rover *rover)
     }
     erasing->goes_on = false;
     erasure_asks(&world->roving.erasures[erasing->key], &erasing->ask);
+    if (world->options.upgrades && erasing->ask.elements == UINT64_MAX &&
+        erasing->ask.deed == ERASURE_REMOVE) {
+        erasing->ask.covered = 0; /* Cluster version 1 has no covers. */
+    }
     return true;
 }
 
