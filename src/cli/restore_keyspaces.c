@@ -153,6 +153,15 @@ static void copy_field(json_t *to, const json_t *from, const char *field)
     (void)json_object_set(to, field, json_object_get(from, field));
 }
 
+/* The default is left unsaid: nodes of 0.1.0 refuse the field. */
+static void copy_full_order(json_t *to, const json_t *from)
+{
+    const char *order = json_string_value(json_object_get(from, "order"));
+    if (order != NULL && strcmp(order, "full") == 0) {
+        copy_field(to, from, "order");
+    }
+}
+
 /* The first keyspace gets another number of shards, which is quick as long as it is empty. */
 static bool reshard_first(const struct restore *restore)
 {
@@ -296,6 +305,7 @@ bool restore_name_keyspaces(struct restore *restore)
             json_t *body = json_object();
             copy_field(body, keyspace, "number");
             copy_field(body, keyspace, "value_size_max");
+            copy_full_order(body, keyspace);
             is_done = alter(restore, name_of(keyspace), body);
         }
     }
@@ -306,6 +316,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "level");
         copy_field(body, first, "floor");
         copy_field(body, first, "value_size_max");
+        copy_full_order(body, first);
     } else {
         (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }

@@ -159,17 +159,37 @@ static bool read_name(struct http_session *http, struct bytes word, struct clust
     return false;
 }
 
+/* False: answered. */
+static bool read_keyspace(struct http_session *http,
+                          bool is_new,
+                          struct http_keyspace *out_keyspace)
+{
+    struct http_fields_error error;
+    if (!http_keyspace_read(http->request.body, is_new, out_keyspace, &error)) {
+        answer_bad_field(http, &error);
+        return false;
+    }
+    const struct cluster_map *map = node_map(http->session->front->node);
+    if (out_keyspace->said.is_fully_ordered && map != NULL &&
+        map->cluster_version < CLUSTER_VERSION_2) {
+        http_answer_error(http, 409, "refused",
+                          "full order needs cluster version 2: upgrade every node, then run "
+                          "quorate upgrade finalize",
+                          bytes_of_text("order"));
+        return false;
+    }
+    return true;
+}
+
 void http_cluster_create_keyspace(struct http_session *http, const struct http_words *words)
 {
     (void)words;
     if (!http_cluster_may_change(http)) {
         return;
     }
-    struct http_fields_error error;
     struct http_change *change = http_change_new(http, HTTP_CHANGE_CREATE);
-    if (!http_keyspace_read(http->request.body, true, &change->keyspace, &error)) {
+    if (!read_keyspace(http, true, &change->keyspace)) {
         http_change_free(change);
-        answer_bad_field(http, &error);
         return;
     }
     http_change_start(change);
@@ -181,11 +201,9 @@ void http_cluster_alter_keyspace(struct http_session *http, const struct http_wo
     if (!http_cluster_may_change(http) || !read_name(http, words->at[0], &name)) {
         return;
     }
-    struct http_fields_error error;
     struct http_change *change = http_change_new(http, HTTP_CHANGE_ALTER);
-    if (!http_keyspace_read(http->request.body, false, &change->keyspace, &error)) {
+    if (!read_keyspace(http, false, &change->keyspace)) {
         http_change_free(change);
-        answer_bad_field(http, &error);
         return;
     }
     change->name = name;

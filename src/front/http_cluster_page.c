@@ -143,6 +143,8 @@ json_t *http_keyspace_json(const struct node *node,
     (void)json_object_set_new(json, "level", json_string(cluster_level_text(keyspace->level)));
     (void)json_object_set_new(json, "floor", json_string(cluster_level_text(keyspace->floor)));
     (void)json_object_set_new(json, "value_size_max", http_json_of_count(keyspace->value_size_max));
+    (void)json_object_set_new(json, "order",
+                              json_string(keyspace->is_fully_ordered ? "full" : "partial"));
     (void)json_object_set_new(json, "reshard", make_reshard(node, map, keyspace));
     return json;
 }

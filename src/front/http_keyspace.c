@@ -71,6 +71,14 @@ static bool take_conflicts(const json_t *value, void *out)
     return keyspace->said.keeps_siblings || (json_is_string(value) && is_word(value, "lww"));
 }
 
+static bool take_order(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_order = true;
+    keyspace->said.is_fully_ordered = is_word(value, "full");
+    return keyspace->said.is_fully_ordered || is_word(value, "partial");
+}
+
 static bool take_replication(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -172,6 +180,7 @@ static const struct http_field fields[] = {
     {"number", "a number from 0 to 9999, or null for none", take_select_number},
     {"engine", "\"raft\" or \"leaderless\"", take_engine},
     {"conflicts", "\"lww\" or \"siblings\"", take_conflicts},
+    {"order", "\"partial\" or \"full\"", take_order},
     {"rf", "a number from 1 to 7, or \"all\"", take_replication},
     {"placement", "\"slots\", \"ring\", \"mod\", \"ranges\" or \"full\"", take_placement},
     {"shards", "a number from 1 to 4096", take_shards},
@@ -197,7 +206,7 @@ static bool says_more(const struct http_keyspace *wanted)
     return wanted->has_name || wanted->has_number || wanted->has_replication ||
            wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
-           wanted->has_value_size;
+           wanted->has_value_size || wanted->has_order;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -277,6 +286,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->name = said->name;
     keyspace->number = wanted->has_number ? said->number : CLUSTER_NUMBER_NONE;
     keyspace->keeps_siblings = said->keeps_siblings;
+    keyspace->is_fully_ordered = said->is_fully_ordered;
     keyspace->engine = wanted->has_engine         ? said->engine
                        : keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS
                                                   : CLUSTER_ENGINE_RAFT;
@@ -320,6 +330,8 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
         wanted->has_conflicts ? said->keeps_siblings : present->keeps_siblings;
     keyspace->virtual_nodes =
         wanted->has_virtual_nodes ? said->virtual_nodes : present->virtual_nodes;
+    keyspace->is_fully_ordered =
+        wanted->has_order ? said->is_fully_ordered : present->is_fully_ordered;
     keyspace->level = wanted->has_level ? said->level : present->level;
     keyspace->floor = wanted->has_floor ? said->floor : present->floor;
     keyspace->value_size_max =

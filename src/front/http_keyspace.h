@@ -15,6 +15,7 @@ struct http_keyspace {
     bool has_replication;
     bool has_engine;
     bool has_conflicts;
+    bool has_order;
     bool has_placement;
     bool has_shards;
     bool has_virtual_nodes;

@@ -113,9 +113,10 @@ static void info_keyspace(struct buf *out,
         } else {
             buf_append_format(out, "replication=%u", (unsigned)keyspace->replication);
         }
-        buf_append_format(out, ",level=%s,floor=%s,value_size_max=%u\r\n",
+        buf_append_format(out, ",level=%s,floor=%s,value_size_max=%u%s\r\n",
                           cluster_level_text(keyspace->level), cluster_level_text(keyspace->floor),
-                          (unsigned)keyspace->value_size_max);
+                          (unsigned)keyspace->value_size_max,
+                          keyspace->is_fully_ordered ? ",order=full" : "");
     }
 }
 

@@ -7,6 +7,13 @@
 #include <string.h>
 
 #define LEVELS "linearizable|local|one|causal|quorum|all"
+#define ORDER_OPTION                                                                               \
+    {                                                                                              \
+        "order", OPTION_CHOICE, false, "",                                                         \
+            "of one connection's commands: per shard (Raft) or key (leaderless), or across all "   \
+            "keys",                                                                                \
+            0, 0, "partial|full"                                                                   \
+    }
 
 static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
 
@@ -26,6 +33,7 @@ static const struct option_spec create_specs[] = {
     {"level", OPTION_CHOICE, false, "", "of requests that name none", 0, 0, LEVELS},
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
+    ORDER_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"split", OPTION_TEXTS, false, "",
      "first key of the next shard of placement ranges, ascending, once for each", 0, 0, NULL},
@@ -42,6 +50,7 @@ static const struct option_spec alter_specs[] = {
     {"level", OPTION_CHOICE, false, "", "of requests that name none", 0, 0, LEVELS},
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
+    ORDER_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"rename", OPTION_TEXT, false, "", "its name from now on", 0, 0, NULL},
 };
@@ -159,6 +168,7 @@ static json_t *make_body(const struct options *options)
     set_number(body, "virtual_nodes", options, "virtual-nodes");
     set_text(body, "level", options, "level");
     set_text(body, "floor", options, "floor");
+    set_text(body, "order", options, "order");
     set_number(body, "value_size_max", options, "value-size-max");
     return body;
 }

@@ -308,7 +308,8 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->engine == b->engine && a->keeps_siblings == b->keeps_siblings &&
            a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
            a->replication == b->replication && a->shard_count == b->shard_count &&
-           a->virtual_nodes == b->virtual_nodes && a->value_size_max == b->value_size_max;
+           a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
+           a->value_size_max == b->value_size_max;
 }
 
 void change_set_splits(struct change *change, keyspace_id id, size_t first)
@@ -453,6 +454,7 @@ int change_alter(struct change *change)
     keyspace->name = command->keyspace.name;
     keyspace->level = command->keyspace.level;
     keyspace->floor = command->keyspace.floor;
+    keyspace->is_fully_ordered = command->keyspace.is_fully_ordered;
     keyspace->replication = command->keyspace.replication;
     keyspace->value_size_max = command->keyspace.value_size_max;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);

@@ -71,6 +71,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 
 /* A leaderless keyspace that keeps siblings. */
 #define ENGINE_WITH_SIBLINGS 3
+/* Added to the engine of a keyspace with full order; since cluster version 2. */
+#define ENGINE_FULL_ORDER 3
 
 void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspace)
 {
@@ -79,7 +81,8 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     write_short(w, cluster_name_bytes(&keyspace->name));
     write_u64(w, keyspace->created);
     write_u64(w, keyspace->changed);
-    write_u8(w, keyspace->keeps_siblings ? ENGINE_WITH_SIBLINGS : (uint8_t)keyspace->engine);
+    const int engine = keyspace->keeps_siblings ? ENGINE_WITH_SIBLINGS : (int)keyspace->engine;
+    write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0)));
     write_u8(w, (uint8_t)keyspace->placement);
     write_u8(w, (uint8_t)keyspace->level);
     write_u8(w, (uint8_t)keyspace->floor);
@@ -289,7 +292,9 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
     read_name(r, &out_keyspace->name);
     out_keyspace->created = read_u64(r);
     out_keyspace->changed = read_u64(r);
-    const int engine = map_read_choice(r, ENGINE_WITH_SIBLINGS);
+    int engine = map_read_choice(r, ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER);
+    out_keyspace->is_fully_ordered = engine > ENGINE_WITH_SIBLINGS;
+    engine -= out_keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0;
     out_keyspace->keeps_siblings = engine == ENGINE_WITH_SIBLINGS;
     out_keyspace->engine =
         out_keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS : (enum cluster_engine)engine;
