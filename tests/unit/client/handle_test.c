@@ -579,7 +579,85 @@ TEST(options_of_another_version_are_taken_as_far_as_they_go)
     close_nodes();
 }
 
-TEST_MAIN(CASE(a_write_whose_answer_is_lost_is_sent_again_with_the_same_id),
+/* Refuses the first SET, and then everything until CLIENT ON-ERROR, as a node does. Notes the
+ * writes that it carries out. */
+static size_t halts(struct fake_server *node,
+                    const struct bytes *words,
+                    size_t count,
+                    char out[FAKE_ANSWER_SIZE])
+{
+    struct seen *seen = node->context;
+    if (count == 3 && bytes_equal_word(words[1], "ON-ERROR")) {
+        seen->losses = 0;
+    } else if (bytes_equal_word(words[0], "SET") && (seen->writes++ == 0 || seen->losses > 0)) {
+        seen->losses = 1;
+        return (size_t)snprintf(out, FAKE_ANSWER_SIZE, "-TRYAGAIN not now\r\n");
+    } else if (bytes_equal_word(words[0], "SET")) {
+        note_words(seen, words, count);
+    }
+    return fake_server_usual(node, words, count, out);
+}
+
+TEST(a_request_that_is_repeated_is_not_overtaken)
+{
+    struct seen seen = {0};
+    struct outcome outcomes[3];
+    open_nodes(halts, &seen);
+    struct quorate *db = open_at(&here);
+    begin(db, "SET", "{k}1", &outcomes[0]);
+    begin(db, "SET", "{k}2", &outcomes[1]);
+    for (int i = 0; i < TURNS_MAX && seen.writes < 2; i++) {
+        (void)quorate_poll(db, 1);
+        fake_server_serve(&here);
+    }
+    (void)quorate_poll(db, 1);
+    begin(db, "SET", "{k}3", &outcomes[2]);
+    finish(db);
+    EXPECT(strcmp(seen.log, "SET {k}1;SET {k}2;SET {k}3;") == 0);
+    quorate_close(db);
+    close_nodes();
+}
+
+/* Cannot tell what became of INCRBY. */
+static size_t doubts(struct fake_server *node,
+                     const struct bytes *words,
+                     size_t count,
+                     char out[FAKE_ANSWER_SIZE])
+{
+    struct seen *seen = node->context;
+    if (bytes_equal_word(words[0], "INCRBY")) {
+        (void)snprintf(seen->id, sizeof seen->id, "%.*s", (int)words[count - 1].size,
+                       (const char *)words[count - 1].data);
+        return (size_t)snprintf(out, FAKE_ANSWER_SIZE, "-OUTCOMEUNKNOWN - REQIDEXPIRED\r\n");
+    }
+    if (bytes_equal_word(words[0], "Q.OUTCOME")) {
+        seen->differs = !bytes_equal(words[2], bytes_of_text(seen->id));
+        note_words(seen, words, count);
+        return (size_t)snprintf(out, FAKE_ANSWER_SIZE, "*2\r\n+never\r\n$-1\r\n");
+    }
+    if (bytes_equal_word(words[0], "SET")) {
+        note_words(seen, words, count);
+    }
+    return fake_server_usual(node, words, count, out);
+}
+
+TEST(a_write_in_doubt_is_withdrawn_before_the_next_one)
+{
+    struct seen seen = {0};
+    open_nodes(doubts, &seen);
+    struct quorate *db = open_at(&here);
+    EXPECT(run(db, "INCRBY", "a").result == QUORATE_UNKNOWN);
+    EXPECT(run(db, "GET", "a").result == QUORATE_OK && seen.log[0] == '\0');
+    EXPECT(run(db, "SET", "a").result == QUORATE_OK);
+    EXPECT(run(db, "SET", "a").result == QUORATE_OK);
+    EXPECT(strcmp(seen.log, "Q.OUTCOME a;SET a;SET a;") == 0 && !seen.differs);
+    quorate_close(db);
+    close_nodes();
+}
+
+TEST_MAIN(CASE(a_request_that_is_repeated_is_not_overtaken),
+          CASE(a_write_in_doubt_is_withdrawn_before_the_next_one),
+          CASE(a_write_whose_answer_is_lost_is_sent_again_with_the_same_id),
           CASE(without_an_id_no_write_is_repeated_not_even_a_set),
           CASE(who_is_sent_elsewhere_goes_there),
           CASE(a_transaction_follows_its_leader_as_a_whole),
