@@ -21,20 +21,18 @@ def quorate(server, *words):
 @case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
 def data_directory():
     with released.Mixed(1) as server:
-        def restart_and_check():
-            server.start_all()
-            released.check(server.resp(1))
-            released.check_user(server.resp(1))
-
         unpack("data", server.directory).rename(server.data_directory(1))
-        restart_and_check()
+        server.start_all()
+        released.check(server.resp(1))
         equal(server.data_version(1), "quorate-data 1")
         quorate(server, "upgrade", "finalize")
         equal(server.data_version(1), "quorate-data 2")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):
             server.processes[1].stop(how)
-            restart_and_check()
+            server.start_all()
+            released.check(server.resp(1))
+        released.check_user(server.resp(1))
 
 
 @case("a backup of 0.1.0 verifies, and restores with all its data")

@@ -11,8 +11,8 @@ import shutil
 import signal
 
 import released
-from harness import (QUORATE, case, contains, equal, expect, free_base_port, http_get, main, note,
-                     resp, run, wait_until)
+from harness import (QUORATE, Process, case, contains, equal, expect, free_base_port, http_get,
+                     main, new_directory, note, resp, run, wait_until)
 from upgrade_load import LEADERLESS, Load
 
 NODES = (1, 2, 3, 4)
@@ -202,6 +202,34 @@ def new_clusters():
         equal(code, 0, errors)
         server.start(1)
         wait_finalized(server, [1])
+
+
+@case("a new cluster of every profile starts finalized")
+def profiles():
+    port = free_base_port(4)
+    address = f"127.0.0.1:{port}"
+    ring = [port + 10 * i for i in range(4)]
+    for profile, nodes, environment in (
+            ("raft-keys", [[port, f"127.0.0.1:{port + 2}"]], {}),
+            ("ring", [[one] for one in ring], {}),
+            ("sharded", [[]], {"SOCKET_ADDRESS": address, "VIEW": address, "SHARD_COUNT": "1"}),
+            ("partitioned", [[]], {"ip_port": address, "VIEW": address, "K": "1"}),
+            ("replicas", [[port, 1]], {})):
+        directory = new_directory()
+        (directory / "nodes.txt").write_text("".join(f"127.0.0.1:{one}\n" for one in ring))
+        processes = [Process([QUORATE, "serve", "--profile", profile, *arguments, "--data-dir",
+                              directory / f"data{i}"], directory, f"node{i}", environment,
+                             cwd=directory)
+                     for i, arguments in enumerate(nodes)]
+
+        def is_finalized():
+            for process in processes:
+                expect(process.is_running(), process.stderr)
+            found = [(path.parent / "VERSION").read_text() for path in directory.rglob("identity")]
+            return found == ["quorate-data 2\n"] * len(nodes)
+        wait_until(is_finalized, 30, f"{profile} is finalized")
+        for process in processes:
+            process.kill()
 
 
 if __name__ == "__main__":
