@@ -20,6 +20,7 @@
 #include "node/sight.h"
 #include "node/transaction.h"
 #include "unit/front/fake_scan_snapshot.h"
+#include "unit/front/fake_upgrade.h"
 
 #include <stdlib.h>
 

@@ -7,6 +7,7 @@
 #include "node/leaderless/conflicts.h"
 #include "node/resharding.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
+#include "unit/front/fake_upgrade.h"
 
 size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)
 {
