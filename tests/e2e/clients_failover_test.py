@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 40 s
 """Stock clients, unchanged, while the node that they talk to and that leads their keys is killed.
 
 Each client is a program in its own language (client_programs.py), by itself and as a client of a
