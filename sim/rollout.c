@@ -27,7 +27,9 @@ static void install(struct world *world, node_id id, bool is_upgraded)
 void rollout_step(struct world *world)
 {
     const struct rollout *rollout = &world->steward.rollout;
-    if (!world->options.upgrades || rollout->is_finalizing) {
+    /* Founders that are all upgraded before their first start would form a finalized cluster. */
+    const bool is_founded = world->maps.map->version > 0;
+    if (!world->options.upgrades || !is_founded || rollout->is_finalizing) {
         return;
     }
     const node_id count = world->options.node_count;

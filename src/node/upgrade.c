@@ -34,9 +34,12 @@ int upgrade_start(struct node *node, char *error, size_t error_size)
 {
     node->upgrade = heap_alloc(sizeof *node->upgrade);
     uint16_t version = 0;
-    int err = data_version_load(node->files, &version);
+    const int err = data_version_load(node->files, &version);
     if (err == Q_OK && version > node->options.version_max) {
-        err = Q_EINVAL;
+        (void)snprintf(error, error_size,
+                       "the data directory has format version %u, this program reads up to %u",
+                       version, node->options.version_max);
+        return Q_EINVAL;
     }
     if (err != Q_OK) {
         (void)snprintf(error, error_size, "the file %s of the data directory cannot be used: %s",
