@@ -32,10 +32,13 @@ void rollout_step(struct world *world)
     if (!world->options.upgrades || !is_founded || rollout->is_finalizing) {
         return;
     }
+    /* Slowly and with rollbacks at first; then straight on, so that most runs finalize. */
+    const bool is_early = world->now_us < world->options.duration_us / 4;
+    if (is_early && prng_chance(&world->prng, 3, 5)) {
+        return;
+    }
     const node_id count = world->options.node_count;
     const node_id first = (node_id)prng_below(&world->prng, count);
-    /* Later rollbacks would leave too many runs unfinalized. */
-    const bool is_early = world->now_us < world->options.duration_us / 4;
     const bool upgrades = !is_early || prng_chance(&world->prng, 7, 8);
     for (node_id i = 0; i < count; i++) {
         const node_id id = (first + i) % count + 1;
@@ -64,14 +67,15 @@ bool rollout_draw_finalize(struct host *host, struct cluster_command *out_comman
     struct world *world = host->world;
     struct rollout *rollout = &world->steward.rollout;
     if (!world->options.upgrades || !rollout->is_upgraded[host->id] ||
-        node_has_version(host->node, CLUSTER_VERSION_MAX) || prng_chance(&world->prng, 1, 2)) {
+        node_has_version(host->node, CLUSTER_VERSION_MAX) || prng_chance(&world->prng, 1, 5)) {
         return false;
     }
     struct buf why = {0};
     const bool agrees = node_finalize_command(host->node, out_command, &why);
-    buf_deinit(&why);
     if (!agrees) {
-        world_trace(world, "node %u refuses to finalize", host->id);
+        world_trace(world, "node %u refuses to finalize: %.*s", host->id, (int)buf_size(&why),
+                    (const char *)buf_bytes(&why).data);
+        buf_deinit(&why);
         return false;
     }
     check_members(world, host);
