@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "core/hlc/hlc.h"
+#include "node/leaderless/copy_time.h"
 #include "node/machine/keys.h"
 #include "node/machine/versions.h"
 #include "sim/draw.h"
@@ -97,19 +98,20 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
     if (!cells_read(read_bytes(&contents, reader_left(&contents)), &cells)) {
         return false;
     }
-    cells_view(&cells, hlc_from_ms(copier->opening.cut.time_ms), &view);
+    const struct node_cut *cut = &copier->opening.cut;
+    const hlc_time now = hlc_from_ms(cut->time_ms + cut->lead_ms);
+    cells_view(&cells, now, &view);
     if (view.kind == CELLS_NOTHING) {
         return true;
     }
-    struct cells_parts parts =
-        cells_parts_of(&cells, &view, hlc_from_ms(copier->opening.cut.time_ms));
+    struct cells_parts parts = cells_parts_of(&cells, &view, now);
     const bool has_parts = view.kind != CELLS_STRING || view.sibling_count > 1;
     record->kind = view.kind == CELLS_SET    ? RECORD_SET
                    : view.kind == CELLS_HASH ? RECORD_HASH
                    : has_parts               ? RECORD_SIBLINGS
                                              : RECORD_STRING;
     record->count = parts.count;
-    record->expires_ms = hlc_to_ms(view.expires);
+    record->expires_ms = copy_time_to_real(hlc_to_ms(view.expires), cut->lead_ms);
     struct writer w = writer_of(head, sizeof head);
     record_write_head(&w, record);
     uint64_t digest = record_digest_head(bytes_of(head, writer_size(&w)));
@@ -137,13 +139,13 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
     if (contents.failed || !storage_key_split(at, &place, &record.key)) {
         return false;
     }
-    if (header.expires_ms != 0 && header.expires_ms <= cut->time_ms) {
+    if (header.expires_ms != 0 && header.expires_ms <= cut->time_ms + cut->lead_ms) {
         return true;
     }
     if (value_is_merged(header.type)) {
         return add_merged(copier, &record, contents);
     }
-    record.expires_ms = header.expires_ms;
+    record.expires_ms = copy_time_to_real(header.expires_ms, cut->lead_ms);
     if (value_has_elements(header.type)) {
         struct reader count = contents;
         record.kind = (enum record_kind)header.type;

@@ -5,6 +5,7 @@
 #ifndef Q_BASE_MARK_ROWS_H
 #define Q_BASE_MARK_ROWS_H
 
+#include "base/mark_rows_clock.h"
 #include "base/mark_rows_front.h"
 
 #define Q_MARK_MAP(X)                                                                              \
@@ -17,7 +18,6 @@
     X(LEADERLESS_AHEAD_MET, "operations come from the future")                                     \
     X(LEADERLESS_RELAYED, "a replica passes on what another one wrote")                            \
     X(LEADERLESS_REPAIR, "a version comes by a read or a transfer")                                \
-    X(LEADERLESS_CLOCK_OFF, "a node goes by its peers' clocks")                                    \
     X(LEADERLESS_NO_STAMP, "a write waits for a time to stamp it with")                            \
     X(LEADERLESS_MERGED, "a counter or a set takes something in")                                  \
     X(LEADERLESS_FORESEEN, "a write rests on one that is not applied yet")                         \
@@ -294,6 +294,7 @@
     X(WAL_LAST_EMPTY, "a start finds a last segment without a batch")                              \
     X(WAL_DAMAGE_FOUND, "a start finds a durable batch damaged")                                   \
     X(WAL_SPARE_ADOPTED, "a start finds a spare")                                                  \
+    Q_MARK_CLOCK_MAP(X)                                                                            \
     Q_MARK_FRONT_MAP(X)
 
 #endif

@@ -148,6 +148,13 @@
     X(EXECBLIND, sim, "a transaction is applied though a watched key has changed")                 \
     X(EXECSPLIT, sim, "the commands of a transaction reach the engine in two batches")             \
     X(EXPIRYBATCH, sim, "keys are removed at their time where a batch ends, and batches differ")   \
+    X(OWNCLOCK, sim, "a node uses its own wall clock although a majority disagrees")               \
+    X(NOREWIND, sim, "a shard stays ahead after the clocks were corrected")                        \
+    X(REWINDREVIVES, unit_node_machine_shard_time,                                                 \
+      "a rewind brings back expired keys that are still stored")                                   \
+    X(REWINDIDS, unit_node_machine_shard_time, "a rewind forgets which request ids were evicted")  \
+    X(NOSTEP, sim, "leaderless time stays behind after the clocks were corrected")                 \
+    X(NOLEAD, sim, "leaderless deadlines ignore that the clocks were set back")                    \
     X(EXPIRYCLOCK, sim, "the leader's wall clock expires keys")                                    \
     X(FAILTIMEOUT, sim, "failed is answered at the deadline of a write that is in the log")        \
     X(FENCEOPEN, sim, "a replica that was found to be wrong goes on serving reads")                \

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/credentials.h"
+#include "cli/doctor_time.h"
 #include "cli/http_client.h"
 #include "cli/upgrade.h"
 
@@ -139,12 +140,27 @@ static void check_clock(struct doctor *doctor, int64_t node, const struct page *
     const double unsure_s = page->took_s / 2 + 0.001;
     if (fabs(ahead_s) > CLOCK_OFF_S + unsure_s) {
         find(doctor, node, "clock", WRONG,
-             "it is %.1f s %s of this machine's: have both follow NTP, or keys expire at the wrong "
-             "time and leaderless keyspaces refuse writes",
+             "it is %.1f s %s of this machine's: have both follow NTP; if most nodes are wrong, "
+             "keys expire at the wrong time",
              fabs(ahead_s), ahead_s > 0 ? "ahead" : "behind");
     } else {
         find(doctor, node, "clock", FINE, "within %.0f ms of this machine's",
              (fabs(ahead_s) + unsure_s) * 1000);
+    }
+}
+
+static void check_time(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    struct doctor_time time;
+    if (!doctor_time_check(text_on(page), &time)) {
+        return;
+    }
+    for (size_t i = 0; i < time.count; i++) {
+        const struct doctor_time_finding *finding = &time.findings[i];
+        find(doctor, node, "time", finding->is_wrong ? WRONG : WORTH_KNOWING, "%s", finding->text);
+    }
+    if (time.count == 0) {
+        find(doctor, node, "time", FINE, "its shards follow cluster time");
     }
 }
 
@@ -232,6 +248,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     check_loop(doctor, number, &page);
     check_disk(doctor, number, &page);
     check_clock(doctor, number, &page);
+    check_time(doctor, number, &page);
     check_files(doctor, number, &page);
     check_replicas(doctor, number, &page);
     check_lag(doctor, nodes, number, &page);

@@ -1,5 +1,6 @@
 #include "front/metrics.h"
 
+#include "front/metrics_time.h"
 #include "front/session.h"
 #include "node/copy_status.h"
 #include "node/leaderless/conflicts.h"
@@ -344,6 +345,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_peers(out, front);
     print_lags(out, front);
     print_shards(out, front);
+    metrics_print_time(out, front->node);
     print_shard_requests(out, front);
     print_copies(out, front);
     if (front->metrics != NULL) {

@@ -273,7 +273,7 @@ void checksum_propose(struct replica *replica)
     replica_make_room(replica, 1);
     replica_wake(replica);
     raft_index index = 0;
-    const hlc_time hlc = hlc_now(&replica->clock, node->env->wall_ms(node->env->context));
+    const hlc_time hlc = shard_clock_stamp(replica);
     if (raft_propose(&replica->raft, hlc, payload_bytes(payload), &index) != Q_OK) {
         payload_unref(payload);
         return;

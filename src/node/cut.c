@@ -243,9 +243,11 @@ static bool look_at_copy(struct node *node, struct cut_opening *opening)
     } else if (cuts_of(node)->count >= CUTS_MAX) {
         refuse(opening, Q_EBUSY, NODE_NONE);
     } else {
+        const uint64_t lead_ms = node->copy_time.lead_ms;
         const struct node_cut about = {.group = copy->group,
                                        .index = copy->machine.meta.applied_index,
-                                       .time_ms = copies_time_ms(node)};
+                                       .time_ms = copy_time_to_real(copies_time_ms(node), lead_ms),
+                                       .lead_ms = lead_ms};
         take(node, &about, opening);
     }
     return true;
@@ -359,7 +361,10 @@ static void begin_stream(struct node *node, struct cut *cut, const struct cut_pa
         .is_leaderless = cut->is_leaderless,
         .content = page->content,
         .format = page->format,
-        .alive_ms = page->alive_ms > cut->about.time_ms ? page->alive_ms : cut->about.time_ms,
+        .alive_ms = copy_time_from_real(page->alive_ms > cut->about.time_ms ? page->alive_ms
+                                                                            : cut->about.time_ms,
+                                        cut->about.lead_ms),
+        .lead_ms = cut->about.lead_ms,
     };
     cut_stream_begin(&cut->stream, page->slot_from, page->slot_to);
     cut->has_stream = true;

@@ -37,6 +37,8 @@ struct node_cut {
     raft_index index; /* It holds the effects of all entries up to here, ... */
     raft_term term;   /* ... of this term, ... */
     uint64_t time_ms; /* ... and no key whose time has come by then (since 1970). */
+    /* Stored times are so far ahead of the times of day that the cut gives (copy_time.h). */
+    uint64_t lead_ms;
 };
 
 /* Asking for a cut. The caller owns it and keeps it until `done` or node_cut_open_cancel. */

@@ -1,6 +1,7 @@
 #include "node/cut_merged.h"
 
 #include "core/hlc/hlc.h"
+#include "node/leaderless/copy_time.h"
 
 /* The order of parts in a record. */
 static const enum cell_kind PASSES[] = {CELL_SIBLING, CELL_FIELD, CELL_MEMBER};
@@ -13,11 +14,16 @@ static void rewind_parts(struct cut_merged *merged)
     merged->strings_seen = 0;
 }
 
+static uint64_t real_ms(const struct cut_merged *merged, hlc_time expires)
+{
+    return copy_time_to_real(hlc_to_ms(expires), merged->lead_ms);
+}
+
 /* What GET returns: the text or the newest sibling, with all counts added. */
 static struct record_part shown_string(struct cut_merged *merged)
 {
     return (struct record_part){.kind = RECORD_STRING,
-                                .expires_ms = hlc_to_ms(merged->view.expires),
+                                .expires_ms = real_ms(merged, merged->view.expires),
                                 .value = cells_text(&merged->view, merged->number)};
 }
 
@@ -33,7 +39,7 @@ static struct record_part part_of(struct cut_merged *merged, const struct cell *
         return shown_string(merged);
     }
     return (struct record_part){
-        .kind = RECORD_STRING, .expires_ms = hlc_to_ms(cell->expires), .value = cell->text};
+        .kind = RECORD_STRING, .expires_ms = real_ms(merged, cell->expires), .value = cell->text};
 }
 
 static bool next_part(struct cut_merged *merged, struct record_part *out_part)
@@ -60,10 +66,11 @@ static bool next_part(struct cut_merged *merged, struct record_part *out_part)
 bool cut_merged_begin(struct cut_merged *merged,
                       const struct cells *cells,
                       hlc_time now,
+                      uint64_t lead_ms,
                       unsigned format,
                       struct record *head)
 {
-    *merged = (struct cut_merged){.cells = *cells, .now = now};
+    *merged = (struct cut_merged){.cells = *cells, .now = now, .lead_ms = lead_ms};
     cells_view(cells, now, &merged->view);
     rewind_parts(merged);
     struct record_part part;

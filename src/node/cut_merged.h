@@ -14,6 +14,7 @@ struct cut_merged {
     struct cells cells;
     struct cells_view view;
     hlc_time now;
+    uint64_t lead_ms; /* Taken off expiry times (leaderless/copy_time.h). */
     struct record_shape shape;
     enum record_kind kind;
     /* The walk over parts: one pass over the cells for each kind. */
@@ -32,6 +33,7 @@ struct cut_merged {
 bool cut_merged_begin(struct cut_merged *merged,
                       const struct cells *cells,
                       hlc_time now,
+                      uint64_t lead_ms,
                       unsigned format,
                       struct record *head);
 /* The next element, or the value of a string record; borrowed until the next call. False at the

@@ -19,7 +19,8 @@ struct cut_stream {
     bool is_leaderless;
     enum cut_content content;
     unsigned format;
-    uint64_t alive_ms;
+    uint64_t alive_ms;                /* As times are stored, ... */
+    uint64_t lead_ms;                 /* ... which is so far ahead of what records say. */
     struct engine_iterator *keys;     /* Owned; NULL = at the end. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
     uint64_t elements_left;

@@ -187,7 +187,7 @@ static int begin_merged(struct cut_stream *stream,
         return Q_ECORRUPT;
     }
     stream->is_in_parts = cut_merged_begin(&stream->merged, &cells, hlc_from_ms(stream->alive_ms),
-                                           stream->format, record);
+                                           stream->lead_ms, stream->format, record);
     if (stream->is_in_parts) {
         begin_key(stream, record, out);
     }
@@ -242,7 +242,7 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
         end_slot(stream, out);
         stream->slot = (struct record){.slot = slot};
     }
-    record.expires_ms = header.expires_ms;
+    record.expires_ms = copy_time_to_real(header.expires_ms, stream->lead_ms);
     if (value_has_elements(header.type)) {
         return begin_elements(stream, header.type, &record, &contents, out);
     }

@@ -5,7 +5,6 @@
  * that does nothing else. Reads never hide a key by the clock alone: what one leader hides another
  * would show again.
  */
-#include "base/check.h"
 #include "base/mark.h"
 #include "base/plant.h"
 #include "core/hlc/hlc.h"
@@ -20,11 +19,11 @@ static struct node_request *item(struct list *link)
 
 uint64_t expiring_clock_ms(const struct replica *replica)
 {
-    /* What it stamped, or saw stamped, this clock has passed, whatever the wall says now. */
-    const struct env *env = replica->node->env;
-    const uint64_t wall_ms = env->wall_ms(env->context);
-    const uint64_t seen_ms = hlc_to_ms(replica->clock.last);
-    return wall_ms > seen_ms ? wall_ms : seen_ms;
+    /* What it stamped, or saw stamped, this clock has passed, whatever cluster time says now. */
+    struct node *node = replica->node;
+    const uint64_t now_ms = cluster_clock_is_settled(node) ? cluster_clock_now(node) : 0;
+    const uint64_t seen_ms = shard_time_at(&replica->machine.time, replica->clock.last);
+    return now_ms > seen_ms ? now_ms : seen_ms;
 }
 
 /* Whether this replica leads, has applied what its predecessors left, and has keys that expire. */
@@ -45,7 +44,8 @@ static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
     if (due_ms > clock_ms) {
         return due_ms;
     }
-    if (raft->log.last_index > raft->applied_index && hlc_to_ms(raft->last_hlc) >= due_ms) {
+    if (raft->log.last_index > raft->applied_index &&
+        shard_time_at(&replica->machine.time, raft->last_hlc) >= due_ms) {
         return UINT64_MAX; /* When it is applied the replica is looked at again. */
     }
     const int err = machine_next_expiry(&replica->machine, &due_ms);
@@ -53,40 +53,22 @@ static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
     return err == Q_OK ? due_ms : UINT64_MAX;
 }
 
-static void propose_tick(struct replica *replica)
-{
-    const struct env *env = replica->node->env;
-    const struct request tick = {.op = OP_TICK};
-    struct payload *payload = payload_new(request_encoded_size(&tick));
-    struct writer w = writer_of(payload->data, payload->size);
-    request_encode(&tick, &w);
-    Q_CHECK(!w.failed);
-    replica_make_room(replica, 1);
-    replica_wake(replica);
-    raft_index index = 0;
-    const hlc_time hlc = hlc_now(&replica->clock, env->wall_ms(env->context));
-    if (raft_propose(&replica->raft, hlc, payload_bytes(payload), &index) != Q_OK) {
-        payload_unref(payload);
-        return;
-    }
-    Q_MARK(EXPIRING_TICK);
-    replica_sync_payloads(replica);
-    replica_set_payload(replica, index, payload);
-}
-
 void expiring_turn(struct replica *replica)
 {
+    shard_clock_turn(replica);
     if (!may_tick(replica) || replica->node->now_ms < replica->tick_at_ms) {
         return;
     }
     const uint64_t clock_ms = expiring_clock_ms(replica);
     if (next_due_ms(replica, clock_ms) <= clock_ms) {
         replica->tick_at_ms = replica->node->now_ms + TICK_EVERY_MS;
-        propose_tick(replica);
+        Q_MARK(EXPIRING_TICK);
+        /* If the log takes none, the next look tries again. */
+        (void)shard_clock_propose(replica, &(struct request){.op = OP_TICK});
     }
 }
 
-uint64_t expiring_deadline(struct replica *replica)
+static uint64_t tick_deadline(struct replica *replica)
 {
     if (!may_tick(replica)) {
         return UINT64_MAX;
@@ -100,6 +82,13 @@ uint64_t expiring_deadline(struct replica *replica)
     return replica->tick_at_ms > now_ms ? replica->tick_at_ms : now_ms;
 }
 
+uint64_t expiring_deadline(struct replica *replica)
+{
+    const uint64_t tick_ms = tick_deadline(replica);
+    const uint64_t rewind_ms = shard_clock_deadline(replica);
+    return tick_ms < rewind_ms ? tick_ms : rewind_ms;
+}
+
 bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms)
 {
     /* One that leads no more has lost its say about the time. */
@@ -108,7 +97,7 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
     }
     Q_MARK(EXPIRING_READ_WAITS);
     /* A wall clock that is set back meanwhile must not make it wait for long. */
-    hlc_observe(&replica->clock, hlc_from_ms(due_ms));
+    hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, due_ms));
     request->due_ms = due_ms;
     request->state = REQUEST_DUE;
     list_append(&replica->due_reads, &request->link);
@@ -118,6 +107,7 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
 
 void expiring_applied(struct replica *replica)
 {
+    shard_clock_applied(replica);
     if (list_is_empty(&replica->due_reads)) {
         return;
     }
@@ -134,7 +124,10 @@ void expiring_applied(struct replica *replica)
     while (link != NULL) {
         struct node_request *request = item(link);
         list_remove(link);
-        if (machine_ms(&replica->machine) >= request->due_ms) {
+        /* After a rewind, the time that the read began with would move the shard ahead again. */
+        const bool is_rewound = request->read_now_ms > expiring_clock_ms(replica);
+        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
+        if (is_rewound || machine_ms(&replica->machine) >= request->due_ms) {
             request_read_again(replica, request);
         } else {
             list_append(&replica->due_reads, link);

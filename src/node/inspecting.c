@@ -60,7 +60,7 @@ static void describe_copy(const struct copy *copy,
     out->size = record->value.size;
     out->time = version->dot.hlc;
     out->origin = version->dot.origin;
-    out->expires_ms = hlc_to_ms(version->expires);
+    out->expires_ms = copy_time_to_real(hlc_to_ms(version->expires), copy->node->copy_time.lead_ms);
     const struct vector *applied = &copy->core.applied;
     for (size_t i = 0; i < applied->count; i++) {
         buf_append_format(&out->has, "%s%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",

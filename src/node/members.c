@@ -6,12 +6,11 @@ int replica_change_members(struct replica *replica,
                            const struct raft_configuration *target,
                            raft_index *out_index)
 {
-    struct node *node = replica->node;
     replica_make_room(replica, 1);
     replica_wake(replica);
     struct payload *payload = payload_new(RAFT_CONFIGURATION_SIZE_MAX);
     struct writer w = writer_of(payload->data, payload->size);
-    const hlc_time hlc = hlc_now(&replica->clock, node->env->wall_ms(node->env->context));
+    const hlc_time hlc = shard_clock_stamp(replica);
     raft_index index = 0;
     const int err = raft_propose_configuration(&replica->raft, hlc, target, &w, &index);
     if (err != Q_OK) {

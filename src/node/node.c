@@ -51,7 +51,7 @@ void node_judge_read(struct node *node, int err)
  * refused for that start. A HELLO or JOIN may come from a stranger. */
 static bool is_sign_of_life(enum peer_message_type type)
 {
-    return type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
+    return type != PEER_CLOCK && type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
            type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
            type != PEER_VERSION;
 }
@@ -335,6 +335,7 @@ static void receive_by_type(struct node *node,
     case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
     case PEER_ABOUT: about_receive(node, from, r); return;
     case PEER_ALIVE: liveness_heard(node, from, r); return;
+    case PEER_CLOCK: cluster_clock_receive(node, from, r); return;
     case PEER_MAP_ASK: map_asked(node, from, r); return;
     case PEER_MAP: map_answered(node, r); return;
     case PEER_FORWARD_REPLY:
@@ -545,6 +546,7 @@ void node_turn(struct node *node)
         start_groups(node);
     }
     if (node->booted && node->failure == Q_OK) {
+        cluster_clock_tick(node);
         resume_driver_tick(node);
         liveness_tick(node);
         sight_tick(node);
@@ -618,6 +620,7 @@ uint64_t node_next_deadline(const struct node *node)
     if (snapshot_installs_any(node)) {
         at = earlier(at, node->now_ms + 1);
     }
+    at = earlier(at, cluster_clock_deadline(node));
     at = earlier(at, cuts_deadline(node));
     at = earlier(at, scan_snapshots_deadline(node));
     at = earlier(at, snapshot_send_deadline(node));

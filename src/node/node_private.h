@@ -31,6 +31,8 @@
  *   own_keyspace.c      the keyspace that a cluster is started with besides the first
  *   seating.c           replicas of a leaderless keyspace put where its owner wants them
  *   expiring.c          ticks of a leader, and reads that wait for one
+ *   cluster_clock.c     the time of day that most nodes agree on
+ *   shard_clock.c       a leader's stamps, and rewinding a shard that is ahead
  *   view.c              the cluster map, compiled, and its file
  *   root.c              group 0: the first map, and the newer ones that its entries make
  *   map_buf.c           encoded maps for files, messages and entries
@@ -65,6 +67,7 @@
 #include "node/agenda.h"
 #include "node/apply_timer.h"
 #include "node/checksum.h"
+#include "node/cluster_clock.h"
 #include "node/fence.h"
 #include "node/hosting.h"
 #include "node/identity.h"
@@ -72,6 +75,7 @@
 #include "node/joining.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_clock.h"
+#include "node/leaderless/copy_time.h"
 #include "node/liveness.h"
 #include "node/machine/machine.h"
 #include "node/map_exchange.h"
@@ -151,6 +155,7 @@ struct node {
     int failure;            /* Q_OK, or why the node must stop. */
     char failure_text[1024];
     uint64_t now_ms;
+    struct cluster_clock clock;
     struct peer **peers; /* Owned: sorted by id, without this node. */
     size_t peer_count;
     uint64_t peers_version; /* Counts changes of them. */
@@ -183,6 +188,7 @@ struct node {
     struct apply_timer apply_timer;
 
     struct copies copies;
+    struct copy_time copy_time;
     struct cuts *cuts;                  /* Owned; NULL = nobody has asked for one. */
     struct list streams;                /* Snapshots being sent: struct snapshot_sender, owned. */
     struct list streams_wanted;         /* Replicas that want to send one, first come first. */

@@ -18,11 +18,42 @@ group_id node_group_at(const struct node *node, size_t place)
     return node->replicas[place]->group;
 }
 
+void node_clock_status(const struct node *node, struct node_clock_status *out_status)
+{
+    const struct copies *copies = &node->copies;
+    const uint64_t now_ms = cluster_clock_peek(node);
+    const bool has_leaderless = copies->count > 0 && copies->is_clock_set;
+    const uint64_t leaderless_ms = copies_time_ms(node) - node->copy_time.lead_ms;
+    *out_status = (struct node_clock_status){
+        .now_ms = now_ms,
+        .sample_count = node->clock.sample_count,
+        .is_settled = cluster_clock_is_settled(node),
+        .is_confirmed = cluster_clock_is_confirmed(node, 0),
+        .has_leaderless = has_leaderless,
+        .leaderless_ahead_ms = has_leaderless ? (int64_t)(leaderless_ms - now_ms) : 0,
+        .leaderless_lead_ms = node->copy_time.lead_ms,
+    };
+}
+
+/* Ids of a client that is ahead by what it may be are evicted early under load: those don't count.
+ */
+static struct id_range refused_ids(const struct machine *machine, uint64_t now_ms)
+{
+    const struct id_range all = {0, machine->meta.id_evicted_ms};
+    const struct id_range *next =
+        machine->time.is_stored ? id_ranges_next(&machine->time.evicted, now_ms) : &all;
+    if (next == NULL || all.to_ms <= now_ms + ID_AHEAD_MS) {
+        return (struct id_range){0};
+    }
+    return (struct id_range){next->from_ms > now_ms ? next->from_ms : now_ms, next->to_ms};
+}
+
 void node_group_status(const struct node *node, size_t place, struct node_group_status *out_status)
 {
     Q_CHECK(place < node->replica_count);
     const struct replica *replica = node->replicas[place];
     const struct raft *raft = &replica->raft;
+    const struct id_range refused = refused_ids(&replica->machine, cluster_clock_peek(node));
     *out_status = (struct node_group_status){
         .group = replica->group,
         .leader = raft->leader,
@@ -33,6 +64,11 @@ void node_group_status(const struct node *node, size_t place, struct node_group_
         .last_index = raft->log.last_index,
         .first_index = raft->log.start_index + 1,
         .shard_time = replica->machine.meta.shard_time,
+        .time_ms = machine_ms(&replica->machine),
+        .rewound_by_ms = replica->machine.time.rewound_by_ms,
+        .rewound_to_ms = replica->machine.time.rewound_to_ms,
+        .ids_refused_from_ms = refused.from_ms,
+        .ids_refused_to_ms = refused.to_ms,
         .takes_part = replica->resume.is_done,
         .is_installing = snapshot_is_installing(replica),
     };
@@ -157,6 +193,7 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->fences = node->fences_total;
     out_status->wal = wal_stats(node->wal);
     peer_statuses(node, out_status);
+    node_clock_status(node, &out_status->clock);
     joining_text(node, out_status->waiting_for, sizeof out_status->waiting_for);
     if (node->has_boot && out_status->waiting_for[0] == '\0') {
         (void)boot_text(&node->boot, node->now_ms, out_status->waiting_for,

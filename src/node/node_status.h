@@ -22,6 +22,18 @@ struct node_peer_status {
     raft_index next_index;  /* ... as this. */
 };
 
+/* What the node knows of the time of day (node/cluster_clock.h). */
+struct node_clock_status {
+    uint64_t now_ms;             /* Cluster time. */
+    uint32_t sample_count;       /* Clocks that it rests on; 0 before cluster version 2. */
+    bool is_settled;             /* It is in use. */
+    bool is_confirmed;           /* A majority of all processes agrees with it. */
+    bool has_leaderless;         /* Leaderless shards here go by ... */
+    int64_t leaderless_ahead_ms; /* ... a time of day that is so far ahead of it, ... */
+    uint64_t leaderless_lead_ms; /* ... and their versions by so much more. */
+};
+void node_clock_status(const struct node *node, struct node_clock_status *out_status);
+
 struct node_status {
     node_id self;
     bool booted; /* Knows its cluster. */
@@ -46,6 +58,7 @@ struct node_status {
     uint64_t divergences; /* Replicas found to differ from a majority. */
     uint64_t splits;      /* Comparisons in which nobody could tell who is wrong. */
     uint64_t fences;      /* How often a replica of this node was fenced since start. */
+    struct node_clock_status clock;
     struct wal_stats wal;
     struct node_peer_status peers[CLUSTER_NODES_MAX]; /* In order of id, self included. */
     size_t peer_count;
@@ -68,6 +81,13 @@ struct node_group_status {
     raft_index last_index;
     raft_index first_index;
     hlc_time shard_time;
+    uint64_t time_ms;       /* Shard time: the stamp above, less what rewinds have taken off. */
+    uint64_t rewound_by_ms; /* Of the last rewind; 0 = there was none. */
+    uint64_t rewound_to_ms;
+    /* The next times, from cluster time on, of which request ids are refused because a clock that
+     * was ahead has used them; 0 = none. */
+    uint64_t ids_refused_from_ms;
+    uint64_t ids_refused_to_ms;
     bool takes_part;
     bool is_installing;
 };

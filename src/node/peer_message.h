@@ -55,7 +55,8 @@ enum peer_message_type {
     PEER_REBUILD = 22,
     PEER_LEADERLESS = 23,
     PEER_FORWARD_ORDERED = 30,
-    PEER_VERSION = 34
+    PEER_VERSION = 34,
+    PEER_CLOCK = 39 /* node/cluster_clock.h */
 };
 
 #define PEER_HEADER_SIZE 25

@@ -12,6 +12,7 @@
 #include "core/cluster/genesis.h"
 #include "core/cluster/witness.h"
 #include "node/about.h"
+#include "node/cluster_clock.h"
 #include "node/liveness.h"
 
 struct node;
@@ -41,6 +42,7 @@ struct peer {
     bool is_greeted;  /* It was told once since it connected what the copies here have. */
     bool has_wall;    /* It has said what its time is, ... */
     bool is_wall_set; /* ... and that it goes by the nodes' common time already. */
+    bool is_stepping; /* Its time has stepped to cluster time, and the others are to follow. */
     struct cluster_address address;
     uint64_t incarnation; /* Largest seen; 0 = not heard from. */
     uint64_t heard_at_ms;
@@ -54,6 +56,7 @@ struct peer {
     uint64_t stream_after_ms; /* No snapshot is sent to it before: the last came to nothing. */
     struct buf resume_rows;   /* Questions to it that leave together (node/resume_driver). */
     struct about_peer about;
+    struct peer_clock clock;
     /* The newest cluster version that it supports (node/upgrade.h); 0 = it has announced none. */
     uint16_t version_max;
     uint64_t version_incarnation; /* The process that announced it. */

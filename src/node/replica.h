@@ -15,6 +15,7 @@
 #include "node/payload.h"
 #include "node/placing.h"
 #include "node/resharding.h"
+#include "node/shard_clock.h"
 #include "store/wal.h"
 
 /* A save of raft and the place in the log that makes it durable. */
@@ -50,6 +51,7 @@ struct replica {
     raft_index payload_last;
     struct machine machine;
     struct hlc clock;
+    struct shard_clock shard_clock;
     struct save_ticket saves[RAFT_SAVES_MAX];
     size_t save_first;
     size_t save_count;

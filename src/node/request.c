@@ -180,6 +180,9 @@ static bool args_fit_op(const struct request *request)
     if (op == OP_HGETALL) {
         return request->a >= LIST_NAMES && request->a <= (LIST_NAMES | LIST_VALUES);
     }
+    if (op == OP_CLOCK) {
+        return request->a >= 0 && request->b >= 0;
+    }
     if (op == OP_SPOP) {
         return request->a >= 0 || request->a == PICK_ONE;
     }

@@ -86,6 +86,7 @@
       false)                  /* a = wanted -> other replicas that have all; acknowledged.c */     \
     X(OP_HAND_OVER, 70, true) /* A leader's own, see machine/handover.h -> OK */                   \
     X(OP_TAKE, 71, true)      /* From the leader of another shard, likewise -> OK */               \
+    X(OP_CLOCK, 80, true)     /* A leader's own, see machine/shard_time.h -> OK */                 \
     X(OP_CHECKSUM, 90, true)  /* start; a = bytes -> OK; a leader's own, see node/checksum.h */
 
 enum op {

@@ -201,9 +201,9 @@ static void propose(struct replica *replica, struct node_request *request)
     raft_index index = 0;
     if (request->request.op == OP_TAKE && !Q_PLANT(TAKECLOCK)) {
         /* Keys that have expired where they come from must not come back here. */
-        hlc_observe(&replica->clock, (hlc_time)request->request.a);
+        shard_clock_observe_giver(replica, &request->request);
     }
-    const hlc_time hlc = hlc_now(&replica->clock, node->env->wall_ms(node->env->context));
+    const hlc_time hlc = shard_clock_stamp(replica);
     const int err = raft_propose(&replica->raft, hlc, payload_bytes(request->payload), &index);
     if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
         Q_MARK(REQUEST_PARKED_IN_TRANSFER);
@@ -273,6 +273,8 @@ static void take_as_leader(struct replica *replica, struct node_request *request
         request_park(replica->node, request);
     } else if (elsewhere_turns_away(replica, request)) {
         return;
+    } else if (!shard_clock_admits(replica, &request->request)) {
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(replica->node, request);
     } else if (request_is_write(request)) {
         propose(replica, request);
     } else {

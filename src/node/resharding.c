@@ -301,23 +301,26 @@ static void send(struct resharding_job *job,
         .end = end,
         .is_last = is_last,
         .id_evicted_ms = machine->meta.id_evicted_ms,
+        .evicted = machine->time.evicted,
     };
-    uint8_t encoded[HANDOVER_HEAD_SIZE];
+    uint8_t encoded[HANDOVER_HEAD_SIZE_MAX];
     struct writer w = writer_of(encoded, sizeof encoded);
     handover_head_write(&w, &head);
-    Q_CHECK(!w.failed && writer_size(&w) == sizeof encoded);
-    const struct bytes args[] = {buf_bytes(&job->plan), bytes_of(encoded, sizeof encoded),
+    Q_CHECK(!w.failed);
+    const struct bytes args[] = {buf_bytes(&job->plan), bytes_of(encoded, writer_size(&w)),
                                  buf_bytes(&job->part)};
     uint8_t past[TOKEN_SIZE_MAX];
     struct writer p = writer_of(past, sizeof past);
     if (machine->past != NULL) {
         token_encode(machine->past, &p); /* What the keys rest on goes with them. */
     }
+    const hlc_time now = shard_time_stamp(&machine->time, machine_ms(machine));
     const struct request request = {
         .op = OP_TAKE,
         .keyspace = keyspace->id,
         .token = bytes_of(past, writer_size(&p)),
-        .a = (int64_t)machine->meta.shard_time,
+        .a = (int64_t)(now > machine->meta.shard_time ? now : machine->meta.shard_time),
+        .b = (int64_t)machine->time.offset_ms,
         .args = args,
         .arg_count = 3,
     };
@@ -499,6 +502,9 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
         write_entry(job, 0, 0);
     } else if (handover_job(handover) > keyspace->reshard) {
         job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS; /* The map is late. */
+    } else if (handover->passed == handover->frozen && shard_clock_is_ahead(job->replica)) {
+        /* It is rewound first, or its time would pass to the shards that take its keys. */
+        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS;
     } else if (!job->has_begun && handover->frozen > 0) {
         job->has_begun = true; /* Who led before has said so, or nothing would be frozen. */
     } else if (!job->has_begun) {

@@ -101,8 +101,8 @@ uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member
     if (oldest <= raft->log.last_index) {
         made = raft_log_at(&raft->log, lacked > oldest ? lacked : oldest)->hlc;
     }
-    const uint64_t now_ms = node->env->wall_ms(node->env->context);
-    const uint64_t made_ms = hlc_to_ms(made);
+    const uint64_t now_ms = cluster_clock_peek(node);
+    const uint64_t made_ms = shard_time_at(&node->replicas[place]->machine.time, made);
     return now_ms > made_ms ? now_ms - made_ms : 0;
 }
 

@@ -3,8 +3,8 @@
  * Peers refuse what is stamped 500 ms ahead of their time, so a node whose clock is wrong would be
  * of no use to anybody. Hence the nodes keep a time of their own: each carries it on by its
  * monotonic clock, tells it with every message, and goes to the median of all, forward at once, or
- * it waits. What somebody does to a wall clock changes next to nothing: each node draws the common
- * time towards its own by 0.5 %, and the median is drawn by most of them.
+ * it waits. One wall clock changes next to nothing: each node draws the common time towards cluster
+ * time by 0.5 %. When a majority of wall clocks step, it follows (copy_time.h).
  *
  * After a start a node first hears what time it is. When nobody is there it goes by its wall clock,
  * less what that was wrong by before. Its time is never far behind the ceiling that
@@ -19,7 +19,11 @@
 #include "node/node_private.h"
 
 #define STATE_FORMAT 0x82
-#define STATE_SIZE   25
+/* With the lead, from cluster version 2 on. */
+#define STATE_FORMAT_LEAD 0x83
+#define STATE_SIZE_MAX    34
+/* In what a message tells of the time: copy_time.is_stepping. */
+#define TOLD_STEPPING (UINT64_C(1) << 63)
 /* Between two looks at what the peers' clocks show. */
 #define LOOK_MS 100
 /* Between two notes in the log of how wrong the wall clock is. */
@@ -28,7 +32,7 @@
 #define FRESH_MS 5000
 /* A difference that is left alone: the time that messages take is in it. */
 #define TOLERANCE_MS 20
-/* In 1,000 ms of time: towards the own wall clock. */
+/* In 1,000 ms of time: towards cluster time. */
 #define DRAW_PER_MILLE 5
 /* After a start peers are waited for so long. */
 #define PATIENCE_MS 2000
@@ -61,14 +65,27 @@ static void add_clock(struct clocks *clocks, int64_t ahead_ms)
     clocks->ahead_ms[at] = ahead_ms;
 }
 
+static bool is_fresh(const struct node *node, const struct peer *peer)
+{
+    return peer->has_wall && node->now_ms <= peer->wall_heard_at_ms + FRESH_MS;
+}
+
+/* A peer with a wrong wall clock may have started alone, and have taken its time from it. Of two
+ * nodes one must follow the other all the same, or they would refuse each other's writes. */
+static bool is_misled(const struct node *node, const struct peer *peer)
+{
+    return cluster_clock_outvotes(node, peer) &&
+           peer->wall_ahead_ms > node->copies.time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS &&
+           (!peer->is_wall_set || node->copies.stable.count > 2);
+}
+
 /* Those of the peers: all that were heard lately, or those that go by the common time. All nodes
  * with leaderless shards hear each other, so that they come to the same median. */
 static void add_peers(const struct node *node, bool only_set, struct clocks *clocks)
 {
     for (size_t i = 0; i < node->peer_count; i++) {
         const struct peer *peer = node->peers[i];
-        const bool is_fresh = peer->has_wall && node->now_ms <= peer->wall_heard_at_ms + FRESH_MS;
-        if (is_fresh && (peer->is_wall_set || !only_set)) {
+        if (is_fresh(node, peer) && (peer->is_wall_set || !only_set) && !is_misled(node, peer)) {
             add_clock(clocks, peer->wall_ahead_ms);
         }
     }
@@ -85,8 +102,11 @@ static void tell_if_off(struct node *node, int64_t wall_ahead_ms)
     struct copies *copies = &node->copies;
     const int64_t off_ms = wall_ahead_ms - copies->time_ahead_ms;
     const bool is_off = off_ms > ORIGIN_CLOCK_DRIFT_MS || off_ms < -ORIGIN_CLOCK_DRIFT_MS;
+    Q_MARK_IF(LEADERLESS_CLOCK_OFF, is_off);
+    if (node_has_version(node, CLUSTER_VERSION_2)) {
+        return; /* cluster_clock.c tells, for all engines. */
+    }
     if (is_off && !copies->is_wall_off) {
-        Q_MARK(LEADERLESS_CLOCK_OFF);
         log_event(LOG_WARN, "clock_off", "ms_ahead_of_the_cluster=%lld", (long long)off_ms);
     } else if (!is_off && copies->is_wall_off) {
         log_event(LOG_INFO, "clock_right", "ms_ahead_of_the_cluster=%lld", (long long)off_ms);
@@ -94,24 +114,40 @@ static void tell_if_off(struct node *node, int64_t wall_ahead_ms)
     copies->is_wall_off = is_off;
 }
 
+static void follow_steps(struct node *node)
+{
+    for (size_t i = 0; i < node->peer_count; i++) {
+        const struct peer *peer = node->peers[i];
+        if (peer->is_stepping && is_fresh(node, peer) &&
+            peer->wall_ahead_ms > node->copies.time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
+            copy_time_step(node, peer->wall_ahead_ms);
+        }
+    }
+}
+
 /* `elapsed_ms` since the last look: time may stand still, and never goes back. */
 static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
 {
     struct copies *copies = &node->copies;
-    const int64_t wall_ms = own_wall_ahead(node);
+    follow_steps(node);
     const int64_t counted_ms = (int64_t)(elapsed_ms < 1000 ? elapsed_ms : 1000);
     struct clocks clocks = {.count = 0};
     add_clock(&clocks, copies->time_ahead_ms);
     add_peers(node, true, &clocks);
     int64_t change_ms = median(&clocks) - copies->time_ahead_ms;
+    if (clocks.count > copies->stable.count / 2 &&
+        clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS) {
+        node->copy_time.is_stepping = false; /* All that are heard have followed. */
+    }
     if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS) {
         /* Whoever hears nobody must not go away from the others. */
         const bool may_draw = clocks.count > copies->stable.count / 2;
         const int64_t draw_ms = may_draw ? counted_ms * DRAW_PER_MILLE / 1000 : 0;
-        change_ms = wall_ms > copies->time_ahead_ms ? draw_ms : -draw_ms;
+        change_ms = copy_time_target(node) > copies->time_ahead_ms ? draw_ms : -draw_ms;
     }
     copies->time_ahead_ms += change_ms < -counted_ms ? -counted_ms : change_ms;
-    tell_if_off(node, wall_ms);
+    copy_time_follow(node, median(&clocks));
+    tell_if_off(node, own_wall_ahead(node));
 }
 
 /* By those who have a common time; when nobody has, all agree on one. Not before everybody has said
@@ -128,6 +164,13 @@ static void set_clock(struct node *node)
          */
         copies->time_ahead_ms = own_wall_ahead(node) - copies->wall_off_ms;
     }
+    if (!cluster_clock_is_settled(node)) {
+        return;
+    }
+    const bool knows_lead = node->copy_time.is_recovered || copies->clock.ceiling == 0;
+    if (knows_lead && cluster_clock_is_confirmed(node, 0)) {
+        copies->time_ahead_ms = copy_time_target(node);
+    }
     add_peers(node, true, &set);
     add_peers(node, false, &all);
     add_clock(&all, copies->time_ahead_ms);
@@ -138,6 +181,7 @@ static void set_clock(struct node *node)
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) - ORIGIN_CLOCK_RESERVE_MS -
                              (int64_t)env->monotonic_ms(env->context);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
+    node->copy_time.is_stepping = node->copy_time.saved_is_stepping && least_ms > median_ms;
     copies->is_clock_set = true;
     copies->looked_at_ms = node->now_ms;
 }
@@ -177,14 +221,16 @@ uint64_t copies_earliest_ms(struct node *node)
 uint64_t copies_tell_wall(struct node *node)
 {
     const uint64_t wall_ms = copies_wall_ms(node);
-    return wall_ms << 1 | node->copies.is_clock_set;
+    const uint64_t stepping = node->copy_time.is_stepping ? TOLD_STEPPING : 0;
+    return stepping | wall_ms << 1 | node->copies.is_clock_set;
 }
 
 void copies_heard_wall(struct node *node, node_id from, uint64_t told)
 {
     struct peer *peer = node_peer(node, from);
     if (peer != NULL) {
-        peer->wall_ahead_ms = (int64_t)(told >> 1) - (int64_t)node->now_ms;
+        peer->wall_ahead_ms = (int64_t)((told & ~TOLD_STEPPING) >> 1) - (int64_t)node->now_ms;
+        peer->is_stepping = (told & TOLD_STEPPING) != 0;
         peer->is_wall_set = (told & 1) != 0;
         peer->wall_heard_at_ms = node->now_ms;
         peer->has_wall = true;
@@ -246,14 +292,22 @@ static void save_clock(struct node *node, hlc_time ceiling)
     copies->ceiling = ceiling;
     copies->wall_off_ms = own_wall_ahead(node) - copies->time_ahead_ms;
     copies->wall_saved_at_ms = node->now_ms;
-    uint8_t state[STATE_SIZE];
+    node->copy_time.saved_lead_ms = node->copy_time.lead_ms;
+    node->copy_time.saved_is_stepping = node->copy_time.is_stepping;
+    const bool has_lead = node_has_version(node, CLUSTER_VERSION_2);
+    uint8_t state[STATE_SIZE_MAX];
     struct writer w = writer_of(state, sizeof state);
-    write_u8(&w, STATE_FORMAT);
+    write_u8(&w, has_lead ? STATE_FORMAT_LEAD : STATE_FORMAT);
     write_u64(&w, copies->ceiling);
     write_u64(&w, copies->stable.time);
     write_u64(&w, (uint64_t)copies->wall_off_ms);
+    if (has_lead) {
+        write_u64(&w, node->copy_time.lead_ms);
+        write_u8(&w, node->copy_time.is_stepping ? 1 : 0);
+    }
     Q_CHECK(!w.failed);
-    copies->clock_ticket = wal_append_state(node->wal, GROUP_CLOCK, bytes_of(state, sizeof state));
+    copies->clock_ticket =
+        wal_append_state(node->wal, GROUP_CLOCK, bytes_of(state, writer_size(&w)));
 }
 
 void copies_reserve(struct node *node)
@@ -274,7 +328,9 @@ void copies_watch_wall(struct node *node)
 {
     struct copies *copies = &node->copies;
     const int64_t change_ms = own_wall_ahead(node) - copies->time_ahead_ms - copies->wall_off_ms;
-    const bool is_known = change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS;
+    const bool is_known = change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
+                          node->copy_time.saved_lead_ms == node->copy_time.lead_ms &&
+                          node->copy_time.saved_is_stepping == node->copy_time.is_stepping;
     if (copies->is_clock_set && !is_known && copies->clock_ticket == 0 &&
         node->now_ms >= copies->wall_saved_at_ms + SAVE_WALL_MS) {
         save_clock(node, copies->clock.asked);
@@ -295,16 +351,23 @@ bool copies_recover_clock(struct node *node, struct bytes state)
 {
     struct copies *copies = &node->copies;
     struct reader r = reader_of(state);
-    const bool is_ours = read_u8(&r) == STATE_FORMAT;
+    const uint8_t format = read_u8(&r);
+    const bool has_lead = format == STATE_FORMAT_LEAD;
     const hlc_time ceiling = read_u64(&r);
     const hlc_time stable = read_u64(&r);
     const int64_t wall_off_ms = (int64_t)read_u64(&r);
-    if (!is_ours || !reader_is_done(&r)) {
+    const uint64_t lead_ms = has_lead ? read_u64(&r) : 0;
+    const bool is_stepping = has_lead && read_u8(&r) != 0;
+    if ((format != STATE_FORMAT && !has_lead) || !reader_is_done(&r)) {
         return false;
     }
     origin_clock_init(&copies->clock, ceiling, ORIGIN_CLOCK_DRIFT_MS);
     stable_adopt(&copies->stable, stable);
     copies->knows_stable = true;
     copies->wall_off_ms = wall_off_ms;
+    node->copy_time = (struct copy_time){.lead_ms = lead_ms,
+                                         .saved_lead_ms = lead_ms,
+                                         .is_recovered = has_lead,
+                                         .saved_is_stepping = is_stepping};
     return true;
 }

@@ -90,7 +90,9 @@ void round_reply(const struct round *round,
         round_reply_elements(&whole, cells_parts_of(&cells, &view, hlc_from_ms(now_ms)), reply);
     } else {
         Q_CHECK(op == OP_TTL); /* keyspace_admits lets nothing else in. */
-        const uint64_t expires_ms = hlc_to_ms(view.expires);
+        const uint64_t lead_ms =
+            (request->flags & REQUEST_ABSOLUTE) != 0 ? round->node->copy_time.lead_ms : 0;
+        const uint64_t expires_ms = copy_time_to_real(hlc_to_ms(view.expires), lead_ms);
         reply_integer(reply, is_there ? expiry_left(request, expires_ms, now_ms) : -2);
     }
 }

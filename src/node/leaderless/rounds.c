@@ -168,8 +168,9 @@ static hlc_time expiry_of(struct node *node, const struct request *request)
     if ((request->flags & REQUEST_EXPIRES) == 0) {
         return 0;
     }
+    const uint64_t now_ms = copies_wall_ms(node);
     const int64_t from_ms =
-        (request->flags & REQUEST_ABSOLUTE) != 0 ? 0 : (int64_t)copies_wall_ms(node);
+        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? node->copy_time.lead_ms : now_ms);
     int64_t at_ms = 0;
     if (__builtin_add_overflow(from_ms, request->a, &at_ms)) {
         return hlc_from_ms(HLC_MS_MAX);

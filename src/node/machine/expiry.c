@@ -1,20 +1,19 @@
 /* Keys that expire: when they are gone, how they are found and removed, and the commands for it.
  *
- * Time is shard time, the largest stamp of an applied entry, so that every replica forgets at the
- * same entry. Each key that expires has one row in the EXPIRY space, in order of time. META knows
- * how many there are and a time before which there is none, so that an entry looks into the engine
- * only when something may be due.
+ * Time is shard time, which only applied entries move (shard_time.h), so that every replica forgets
+ * at the same entry. Each key that expires has one row in the EXPIRY space, in order of time. META
+ * knows how many there are and a time before which there is none, so that an entry looks into the
+ * engine only when something may be due.
  */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/plant.h"
-#include "core/hlc/hlc.h"
 #include "node/machine/machine_private.h"
 
 uint64_t machine_ms(const struct machine *machine)
 {
-    return hlc_to_ms(machine->meta.shard_time);
+    return shard_time_at(&machine->time, machine->meta.shard_time);
 }
 
 bool expiry_is_over(struct machine *machine, uint64_t expires_ms)
@@ -77,7 +76,7 @@ void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, ui
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time)
 {
     return machine->meta.expiring_count > 0 &&
-           machine->meta.expiring_from_ms <= hlc_to_ms(shard_time);
+           machine->meta.expiring_from_ms <= shard_time_at(&machine->time, shard_time);
 }
 
 static struct engine_iterator *index_iterator(struct machine *machine, uint64_t from_ms)

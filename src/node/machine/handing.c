@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/plant.h"
 #include "core/cluster/slot.h"
+#include "core/hlc/hlc.h"
 #include "node/machine/machine_private.h"
 #include "node/transaction.h"
 
@@ -294,12 +295,37 @@ static int take_rows(struct machine *machine, struct bytes rows)
     return err;
 }
 
+uint64_t handover_giver_ms(const struct request *take)
+{
+    const uint64_t stamp_ms = hlc_to_ms((hlc_time)take->a);
+    return stamp_ms > (uint64_t)take->b ? stamp_ms - (uint64_t)take->b : 0;
+}
+
+/* An id that the giver may have evicted is not executed here either. */
+static void take_evicted(struct machine *machine, const struct handover_head *head)
+{
+    machine->oldest_ids.is_stale |= head->id_evicted_ms > machine->meta.id_evicted_ms;
+    if (head->evicted.count == 0) {
+        shard_time_note_evicted(machine, (struct id_range){0, head->id_evicted_ms});
+        return;
+    }
+    shard_time_begin(machine);
+    for (size_t i = 0; i < head->evicted.count; i++) {
+        shard_time_note_evicted(machine, head->evicted.of[i]);
+    }
+}
+
 int handover_take(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct handover *handover = &machine->handover;
     struct handover_head head;
     if (request->arg_count != 3 || !handover_head_read(request->args[1], &head)) {
         reply_error(reply, "ERR", "this hands over nothing");
+        return Q_OK;
+    }
+    if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {
+        /* Keys that have expired there would come back here. */
+        reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
         return Q_OK;
     }
     if (!take_part(machine, request->args[0], head.index, reply)) {
@@ -314,13 +340,10 @@ int handover_take(struct machine *machine, const struct request *request, struct
         Q_MARK(HANDOVER_TAKEN_ALREADY);
         return Q_OK;
     }
+    take_evicted(machine, &head);
     const int err = take_rows(machine, request->args[2]);
     if (err == Q_EPROTO) {
         return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
-    }
-    if (head.id_evicted_ms > machine->meta.id_evicted_ms) {
-        machine->meta.id_evicted_ms = head.id_evicted_ms;
-        machine->oldest_ids.is_stale = true;
     }
     if (head.is_last) {
         handover->received[head.giver] = head.end;

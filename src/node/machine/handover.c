@@ -228,6 +228,9 @@ void handover_head_write(struct writer *w, const struct handover_head *head)
     write_u16(w, head->end);
     write_u8(w, head->is_last ? 1 : 0);
     write_u64(w, head->id_evicted_ms);
+    if (head->evicted.count > 0) {
+        id_ranges_write(w, &head->evicted);
+    }
 }
 
 bool handover_head_read(struct bytes in, struct handover_head *out_head)
@@ -239,5 +242,9 @@ bool handover_head_read(struct bytes in, struct handover_head *out_head)
     const uint8_t last = read_u8(&r);
     out_head->is_last = last == 1;
     out_head->id_evicted_ms = read_u64(&r);
+    out_head->evicted.count = 0;
+    if (reader_left(&r) > 0) {
+        id_ranges_read(&r, &out_head->evicted);
+    }
     return reader_is_done(&r) && last <= 1 && out_head->end <= SLOT_COUNT;
 }

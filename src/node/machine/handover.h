@@ -31,6 +31,7 @@
 #include "base/os/buf.h"
 #include "core/cluster/map.h"
 #include "core/cluster/placement.h"
+#include "node/machine/id_ranges.h"
 #include "node/machine/keys.h"
 
 /* Both tables of a reshard, made from its plan: the same bytes for all shards of the keyspace, so
@@ -115,15 +116,21 @@ int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, 
  * HANDOVER_SETTLE the reshard is over, and what has not come by now never will: all that is left of
  * its shard after a disaster is older than what others remember. */
 #define HANDOVER_SETTLE (INT64_C(1) << 32)
-/* OP_TAKE: arguments plan, head, rows; a = the giver's shard time. */
+/* OP_TAKE: arguments plan, head, rows; a = the giver's stamp, b = its offset
+ * (shard_time.h). */
 struct handover_head {
-    uint16_t index;         /* Of the taker. */
-    uint16_t giver;         /* Of the one that hands over. */
-    uint16_t end;           /* Slots below it have come ... */
-    bool is_last;           /* ... with this part. */
-    uint64_t id_evicted_ms; /* The giver may have forgotten request ids up to this time. */
+    uint16_t index;           /* Of the taker. */
+    uint16_t giver;           /* Of the one that hands over. */
+    uint16_t end;             /* Slots below it have come ... */
+    bool is_last;             /* ... with this part. */
+    uint64_t id_evicted_ms;   /* The giver may have forgotten request ids up to this time, ... */
+    struct id_ranges evicted; /* ... or only these, if it has any. Cluster version 2. */
 };
-#define HANDOVER_HEAD_SIZE 15
+#define HANDOVER_HEAD_SIZE     15
+#define HANDOVER_HEAD_SIZE_MAX (HANDOVER_HEAD_SIZE + ID_RANGES_SIZE_MAX)
+struct request;
+/* The giver's shard time. */
+uint64_t handover_giver_ms(const struct request *take);
 void handover_head_write(struct writer *w, const struct handover_head *head);
 bool handover_head_read(struct bytes in, struct handover_head *out_head);
 

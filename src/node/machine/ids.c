@@ -9,11 +9,6 @@
 #include "base/plant.h"
 #include "node/machine/machine_private.h"
 
-static uint64_t shard_ms(const struct machine *machine)
-{
-    return machine->meta.shard_time >> HLC_COUNTER_BITS;
-}
-
 static bool id_time(struct bytes id, uint64_t *out_ms)
 {
     uint64_t ms = 0;
@@ -33,11 +28,11 @@ static bool id_time(struct bytes id, uint64_t *out_ms)
 static bool is_in_window(const struct machine *machine, struct bytes id)
 {
     uint64_t ms = 0;
-    const uint64_t now = shard_ms(machine);
+    const uint64_t now = machine_ms(machine);
     const bool well_formed = id_time(id, &ms);
     Q_MARK_IF(ID_TOO_OLD, well_formed && ms + ID_KEEP_MS < now);
     Q_MARK_IF(ID_AHEAD, well_formed && ms > now + ID_AHEAD_MS);
-    return well_formed && ms + ID_KEEP_MS >= now && ms > machine->meta.id_evicted_ms &&
+    return well_formed && ms + ID_KEEP_MS >= now && !shard_time_has_evicted(machine, ms) &&
            ms <= now + ID_AHEAD_MS;
 }
 
@@ -106,6 +101,10 @@ static void remember(struct machine *machine, struct bytes row_key, uint64_t ms,
     write_u32(&w, size);
     overlay_put(&machine->overlay, storage_key_bytes(&order), bytes_of(encoded, sizeof encoded));
     machine->oldest_ids.is_stale |= ms <= machine->oldest_ids.last_ms;
+    if (ms < machine->time.id_scan_ms) {
+        machine->time.id_scan_ms = ms;
+        machine->time.has_changed = true;
+    }
     machine->meta.id_rows++;
     machine->meta.id_bytes += size;
     machine->overlay_has_ids = true;
@@ -168,11 +167,13 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
 
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    uint64_t id_ms = UINT64_MAX;
+    (void)id_time(request->request_id, &id_ms); /* A malformed id gets no row. */
     if (ids_are_many(request) || request->op == OP_OUTCOME) {
         const int err = request->op == OP_OUTCOME ? ids_tell_outcome(machine, request, reply)
                                                   : ids_apply_many(machine, request, reply);
         if (err == Q_OK) {
-            ids_evict(machine);
+            ids_evict(machine, id_ms);
         }
         return err;
     }
@@ -189,7 +190,7 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
     const struct bytes all = buf_bytes(reply);
     ids_remember(machine, first_key(request), request->request_id,
                  bytes_of(all.data + before, all.size - before));
-    ids_evict(machine);
+    ids_evict(machine, id_ms);
     return Q_OK;
 }
 

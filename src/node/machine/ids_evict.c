@@ -6,7 +6,6 @@
  */
 #include "base/mark.h"
 #include "base/plant.h"
-#include "core/hlc/hlc.h"
 #include "node/machine/machine_private.h"
 
 /* How many rows one apply may forget, so that no entry pays for a whole backlog. */
@@ -23,8 +22,10 @@ int ids_read_ahead(struct machine *machine)
 {
     struct storage_key from;
     struct storage_key to;
-    /* Nothing below the watermark is left: starting there skips what was deleted. */
-    storage_key_id_order_from(&from, machine->group, machine->meta.id_evicted_ms);
+    /* Nothing older is left: starting there skips what was deleted. */
+    const struct shard_time *time = &machine->time;
+    storage_key_id_order_from(&from, machine->group,
+                              time->is_stored ? time->id_scan_ms : machine->meta.id_evicted_ms);
     storage_key_space(&to, machine->group, SPACE_EXPIRY);
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
@@ -58,9 +59,9 @@ static void forget(struct machine *machine, struct bytes order, uint64_t size)
     machine->overlay_has_ids = true;
 }
 
-void ids_evict(struct machine *machine)
+void ids_evict(struct machine *machine, uint64_t id_ms)
 {
-    struct shard_meta *meta = &machine->meta;
+    const struct shard_meta *meta = &machine->meta;
     struct oldest_ids *oldest = &machine->oldest_ids;
     for (size_t i = 0; i < EVICTIONS_PER_ENTRY && oldest->count > 0; i++) {
         struct reader r = reader_of(buf_bytes(&oldest->rows));
@@ -68,11 +69,15 @@ void ids_evict(struct machine *machine)
         const struct bytes order = read_sized(&r);
         const uint64_t ms = storage_key_id_order_ms(order);
         const bool is_over = meta->id_rows > ID_ROWS_MAX || meta->id_bytes > ID_BYTES_MAX;
-        if (!is_over && ms + ID_KEEP_MS >= hlc_to_ms(meta->shard_time)) {
+        if (!is_over && ms + ID_KEEP_MS >= machine_ms(machine)) {
             return;
         }
         forget(machine, order, size);
-        meta->id_evicted_ms = ms > meta->id_evicted_ms ? ms : meta->id_evicted_ms;
+        shard_time_note_evicted(machine, (struct id_range){ms, ms});
+        if (machine->time.is_stored) {
+            /* The entry's own row is not among those that were read ahead. */
+            machine->time.id_scan_ms = ms < id_ms ? ms : id_ms;
+        }
         buf_trim(&oldest->rows, 8 + order.size);
         oldest->count--;
     }

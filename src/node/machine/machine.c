@@ -64,6 +64,10 @@ static int load(struct machine *machine)
     } else if (err != Q_ENOTFOUND) {
         return err;
     }
+    const int time_err = shard_time_load(machine);
+    if (time_err != Q_OK) {
+        return time_err;
+    }
     if (machine->group == CLUSTER_GROUP_ROOT) {
         return map_load(machine);
     }
@@ -264,6 +268,7 @@ static const operation_fn operations[OP_LIMIT] = {
     [OP_GETDEL] = string_get_delete,
     [OP_CHECKSUM] = tick,
     [OP_TICK] = tick,
+    [OP_CLOCK] = shard_time_set,
     [OP_MAP_FOUND] = map_found,
     [OP_MAP_CHANGE] = map_change,
     [OP_MAP_VERSION] = map_version,
@@ -453,6 +458,7 @@ int machine_commit(struct machine *machine)
     meta_write(&machine->meta, &w);
     Q_CHECK(!w.failed);
     past_store(machine);
+    shard_time_store(machine);
     if (Q_PLANT(APPLYTWICE)) {
         /* The index in a batch of its own, one batch late: a crash between the two applies twice.
          */

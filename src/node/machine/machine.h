@@ -8,7 +8,7 @@
  * answered from committed state only.
  *
  * Exactly once: a request with an idempotency id leaves a row id -> first reply, written with its
- * effect. Rows expire by shard time (the largest leader stamp applied), never by a local clock.
+ * effect. Rows expire by shard time (shard_time.h), never by a local clock.
  *
  * Expiry: a key whose time is not after shard time is gone, for reads and writes alike, whether its
  * bytes are still there or not. They are removed while entries are applied: by the operation that
@@ -23,6 +23,7 @@
 #include "node/machine/handover.h"
 #include "node/machine/keys.h"
 #include "node/machine/overlay.h"
+#include "node/machine/shard_time.h"
 #include "node/reply.h"
 #include "node/request.h"
 
@@ -85,6 +86,7 @@ struct machine {
     struct engine *engine; /* Borrowed. */
     group_id group;
     struct shard_meta meta;
+    struct shard_time time;
     struct oldest_ids oldest_ids;
     struct overlay overlay;
     bool overlay_has_ids;     /* Rows of request ids are among what is not committed yet. */

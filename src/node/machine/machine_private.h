@@ -139,6 +139,9 @@ bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
  * entries. */
 int expiry_purge(struct machine *machine, size_t limit);
 
+/* OP_CLOCK (shard_time.h). */
+int shard_time_set(struct machine *machine, const struct request *request, struct buf *reply);
+
 /* Reads which keys the shard has. Q_OK, also when it has all; Q_ECORRUPT or the engine's error. */
 int handover_load(struct machine *machine);
 int handover_pass(struct machine *machine, const struct request *request, struct buf *reply);
@@ -157,8 +160,9 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
 /* Before an entry with an id: ids_read_ahead is due, with no row of an id left in the overlay. */
 bool ids_must_read_ahead(const struct machine *machine);
 int ids_read_ahead(struct machine *machine);
-/* Forgets a few ids that are out of the window or over the caps. Once for an entry. */
-void ids_evict(struct machine *machine);
+/* Forgets a few ids that are out of the window or over the caps. Once for an entry, with the
+ * time of its own id. */
+void ids_evict(struct machine *machine, uint64_t id_ms);
 /* Whether the id's time is in the window in which ids are remembered; a refusal is appended if
  * not. `is_repeat`: something is remembered of an earlier try. */
 bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply);

@@ -144,6 +144,16 @@ TEST(a_busy_shard_does_not_tick)
     world_close(&world);
 }
 
+/* All clocks step, and the nodes have noticed; the leader does not tick before `tick_in_ms`. */
+static void step_clocks(struct world *world, node_id leader, int64_t ahead_ms, uint64_t tick_in_ms)
+{
+    node_replica(world->places[leader].node, GROUP_FIRST)->tick_at_ms = world->now_ms + tick_in_ms;
+    for (node_id id = 1; id <= world->count; id++) {
+        world->places[id].wall_ahead_ms = ahead_ms;
+    }
+    world_run_for(world, 300);
+}
+
 TEST(a_read_that_meets_a_due_key_waits_for_the_tick)
 {
     static const enum op ops[] = {OP_GET, OP_EXISTS, OP_TTL, OP_DBSIZE, OP_TYPE};
@@ -153,7 +163,7 @@ TEST(a_read_that_meets_a_due_key_waits_for_the_tick)
         world_open(&world, 3);
         const node_id leader = world_settle(&world);
         set_for(&world, leader, "k", 60000);
-        world.places[leader].wall_ahead_ms = 60000;
+        step_clocks(&world, leader, 60000, 320);
         /* Local reads go by shard time as it is. */
         EXPECT(read_at(&world, leader, OP_EXISTS, LEVEL_LOCAL).integer == 1);
         const node_id asked = i % 2 == 0 ? leader : world_other(&world, leader, leader);
@@ -171,11 +181,21 @@ TEST(a_read_that_meets_a_due_key_waits_for_the_tick)
     }
 }
 
+/* Before cluster version 2 each leader goes by its own clock. */
+static void open_unfinalized(struct world *world)
+{
+    world_prepare(world, 3);
+    world->options.version_max = CLUSTER_VERSION_1;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(world, id);
+    }
+}
+
 TEST(a_read_that_waits_for_a_tick_follows_the_leader)
 {
     struct world world;
     struct answer answer = {0};
-    world_open(&world, 3);
+    open_unfinalized(&world);
     const node_id leader = world_settle(&world);
     set_for(&world, leader, "k", 60000);
     world.places[leader].wall_ahead_ms = 60000;
@@ -205,7 +225,7 @@ TEST(a_read_that_waits_for_a_tick_follows_the_leader)
 TEST(what_one_leader_let_go_does_not_come_back_with_the_next)
 {
     struct world world;
-    world_open(&world, 3);
+    open_unfinalized(&world);
     const node_id leader = world_settle(&world);
     set_for(&world, leader, "k", 60000);
     world.places[leader].wall_ahead_ms = 3600000;

@@ -29,11 +29,12 @@ static bool has_leaders(const struct world *world)
     return true;
 }
 
-static void bench_open(struct bench *bench, size_t nodes)
+static void bench_open_at(struct bench *bench, size_t nodes, uint16_t version_max)
 {
     *bench = (struct bench){0};
     world_prepare(&bench->world, nodes);
     bench->world.options.shard_count = GROUPS;
+    bench->world.options.version_max = version_max;
     for (node_id id = 1; id <= nodes; id++) {
         world_start(&bench->world, id);
     }
@@ -42,6 +43,11 @@ static void bench_open(struct bench *bench, size_t nodes)
     }
     REQUIRE(has_leaders(&bench->world));
     world_run_for(&bench->world, 200); /* All know them. */
+}
+
+static void bench_open(struct bench *bench, size_t nodes)
+{
+    bench_open_at(bench, nodes, CLUSTER_VERSION_2);
 }
 
 static void bench_close(struct bench *bench)
@@ -240,7 +246,7 @@ TEST(a_second_try_with_an_id_does_no_part_twice)
 TEST(a_write_that_is_done_in_part_says_why_the_rest_is_not)
 {
     struct bench bench;
-    bench_open(&bench, 1);
+    bench_open_at(&bench, 1, CLUSTER_VERSION_1); /* A later one would rewind the group. */
     const struct bytes pair[] = {bytes_of_text("a"), bytes_of_text("1")};
     bench.world.places[1].wall_ahead_ms += 3600000;
     const struct request ahead = {.op = OP_SET, .args = pair, .arg_count = 2};

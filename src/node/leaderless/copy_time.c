@@ -1,0 +1,74 @@
+#include "node/leaderless/copy_time.h"
+
+#include "base/mark.h"
+#include "base/os/log.h"
+#include "base/plant.h"
+#include "node/node_private.h"
+
+#define LEAD_UNIT_MS 1000
+/* Between two polls of the clocks while no majority confirms a change. */
+#define POLL_MS 1000
+
+static int64_t cluster_ahead_ms(struct node *node)
+{
+    const uint64_t now_ms = cluster_clock_now(node);
+    return (int64_t)(now_ms - node->env->monotonic_ms(node->env->context));
+}
+
+int64_t copy_time_target(struct node *node)
+{
+    return cluster_ahead_ms(node) + (int64_t)node->copy_time.lead_ms;
+}
+
+void copy_time_step(struct node *node, int64_t ahead_ms)
+{
+    struct copies *copies = &node->copies;
+    Q_MARK(CLOCK_COPIES_STEP);
+    log_event(LOG_WARN, "leaderless_time_stepped", "ms=%lld",
+              (long long)(ahead_ms - copies->time_ahead_ms));
+    copies->time_ahead_ms = ahead_ms;
+    node->copy_time.is_stepping = true;
+    /* Idle nodes do not tell each other their time. */
+    copies_saw(node, hlc_from_ms(copies_time_ms(node)));
+}
+
+/* Only samples that were taken after a change seemed due prove that it is. */
+static bool is_proven(struct node *node)
+{
+    struct copy_time *time = &node->copy_time;
+    if (time->off_since_ms == 0) {
+        time->off_since_ms = node->now_ms;
+    }
+    if (cluster_clock_is_confirmed(node, time->off_since_ms)) {
+        return true;
+    }
+    const bool is_due = node->now_ms > time->off_since_ms + POLL_MS;
+    cluster_clock_poll(node, is_due ? node->now_ms - POLL_MS : time->off_since_ms);
+    return false;
+}
+
+void copy_time_follow(struct node *node, int64_t median_ahead_ms)
+{
+    struct copy_time *time = &node->copy_time;
+    const int64_t cluster_ms = cluster_ahead_ms(node);
+    const int64_t own_ms = node->copies.time_ahead_ms;
+    const bool is_behind = own_ms < cluster_ms - LEAD_UNIT_MS / 2 && !Q_PLANT(NOSTEP);
+    const int64_t over_ms = median_ahead_ms - cluster_ms + LEAD_UNIT_MS / 2;
+    const uint64_t lead_ms =
+        over_ms > 0 && !Q_PLANT(NOLEAD) ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
+    if (!cluster_clock_is_confirmed(node, 0) || (!is_behind && lead_ms == time->lead_ms)) {
+        time->off_since_ms = 0;
+        return;
+    }
+    if (!is_proven(node)) {
+        return;
+    }
+    time->off_since_ms = 0;
+    if (is_behind) {
+        copy_time_step(node, cluster_ms);
+    }
+    if (lead_ms != time->lead_ms) {
+        log_event(LOG_WARN, "leaderless_lead_changed", "ms=%llu", (unsigned long long)lead_ms);
+        time->lead_ms = lead_ms;
+    }
+}

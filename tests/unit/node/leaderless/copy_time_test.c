@@ -1,0 +1,141 @@
+/* The time of leaderless shards follows a majority of wall clocks, and no minority. */
+#include "harness/loose_world.h"
+#include "node/node_private.h"
+
+#define HOUR_MS INT64_C(3600000)
+
+static int64_t real_ms(void)
+{
+    return (int64_t)(WORLD_WALL_MS + world.now_ms);
+}
+
+static void shift_all(int64_t ahead_ms)
+{
+    for (node_id id = 1; id <= world.count; id++) {
+        world.places[id].wall_ahead_ms = ahead_ms;
+    }
+}
+
+static int64_t run(node_id at, enum op op, uint32_t flags, int64_t a)
+{
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
+    const struct request request = {.op = op,
+                                    .flags = flags,
+                                    .a = a,
+                                    .level = LEVEL_QUORUM,
+                                    .keyspace = loose,
+                                    .args = args,
+                                    .arg_count = op == OP_SET ? 2 : 1};
+    struct token token = {0}; /* A forwarded write returns its version only with one. */
+    struct answer asked = {.request.token = &token};
+    answer_ask(&world, at, &asked, request, 10000);
+    answer_wait(&world, &asked);
+    REQUIRE(asked.item.kind != REPLY_ERROR);
+    const int64_t result = op == OP_SET ? (int64_t)asked.request.version.hlc : asked.item.integer;
+    answer_deinit(&asked);
+    return result;
+}
+
+/* Through every node; versions grow from *version on. */
+static void expect_time(int64_t ahead_ms, int64_t *version)
+{
+    for (node_id at = 1; at <= world.count; at++) {
+        const int64_t at_ms = real_ms() + ahead_ms + 60000;
+        const int64_t written = run(at, OP_SET, REQUEST_EXPIRES | REQUEST_ABSOLUTE, at_ms);
+        REQUIRE(written > *version);
+        *version = written;
+        const node_id other = 1 + at % (node_id)world.count;
+        const int64_t left_ms = run(other, OP_TTL, 0, 1);
+        REQUIRE(left_ms > 55000 && left_ms < 60500);
+        REQUIRE(run(other, OP_TTL, REQUEST_ABSOLUTE, 1) == at_ms);
+    }
+}
+
+static void restart_all(void)
+{
+    for (node_id id = 1; id <= world.count; id++) {
+        world_crash(&world, id, 0);
+    }
+    for (node_id id = 1; id <= world.count; id++) {
+        root_start(&world, id);
+    }
+    root_run_for(&world, 4000);
+}
+
+TEST(time_follows_all_clocks_forward_and_back_and_versions_grow)
+{
+    static const int64_t AHEAD_MS[] = {3 * HOUR_MS, 7300, -HOUR_MS, 5 * HOUR_MS};
+    for (size_t nodes = 1; nodes <= 5; nodes += 2) {
+        loose_open(nodes, nodes < 3 ? 1 : 3, 2);
+        int64_t version = 0;
+        for (size_t i = 0; i < 4; i++) {
+            expect_time(world.places[1].wall_ahead_ms, &version);
+            shift_all(AHEAD_MS[i]);
+            root_run_for(&world, 2000);
+        }
+        shift_all(0);
+        root_run_for(&world, 2000);
+        restart_all();
+        expect_time(0, &version);
+        shift_all(-HOUR_MS); /* Before the nodes can notice. */
+        restart_all();
+        expect_time(-HOUR_MS, &version);
+        EXPECT(hlc_to_ms((hlc_time)version) > WORLD_WALL_MS + 5 * HOUR_MS);
+        loose_close();
+    }
+}
+
+TEST(a_key_that_has_expired_stays_gone_when_the_clocks_are_set_back)
+{
+    loose_open(3, 3, 1);
+    (void)run(1, OP_SET, REQUEST_EXPIRES, HOUR_MS);
+    shift_all(2 * HOUR_MS);
+    root_run_for(&world, 2000);
+    EXPECT(run(2, OP_TTL, 0, 1) == -2);
+    shift_all(0);
+    root_run_for(&world, 2000);
+    EXPECT(run(3, OP_TTL, 0, 1) == -2);
+    loose_close();
+}
+
+TEST(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    world.places[1].wall_ahead_ms = HOUR_MS;
+    root_run_for(&world, 2000);
+    expect_time(0, &version);
+    for (node_id id = 1; id <= 3; id++) {
+        world_crash(&world, id, 0);
+    }
+    world.places[1].wall_ahead_ms = 5 * HOUR_MS;
+    for (node_id id = 1; id <= 3; id++) {
+        root_start(&world, id);
+        root_run_for(&world, id == 1 ? 5000 : 0);
+    }
+    root_run_for(&world, 4000);
+    const int64_t left_ms = run(2, OP_TTL, 0, 1);
+    EXPECT(left_ms > 45000 && left_ms < 55000);
+    loose_close();
+}
+
+/* Only node 1 sees the majority before the clocks are set back. */
+TEST(nodes_follow_one_that_has_stepped)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    copy_time_step(loose_node(1), loose_node(1)->copies.time_ahead_ms + HOUR_MS);
+    root_run_for(&world, 3000);
+    expect_time(0, &version);
+    for (node_id id = 1; id <= 3; id++) {
+        const struct copy_time *time = &loose_node(id)->copy_time;
+        EXPECT(time->lead_ms == HOUR_MS && !time->is_stepping);
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
+          CASE(a_key_that_has_expired_stays_gone_when_the_clocks_are_set_back),
+          CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
+          CASE(nodes_follow_one_that_has_stepped))
