@@ -5,6 +5,30 @@
 #define HOUR_MS       INT64_C(3600000)
 #define DRIFT_PPM_MAX 100000
 
+static void set_wrong(struct host *host, int64_t wrong_ms)
+{
+    host->clock.wall_hour_ms = wrong_ms;
+    if (wrong_ms > 0) {
+        timekeeping_set_ahead(host->world, host->id);
+    }
+}
+
+/* All follow one time server, which is wrong for a while. */
+static void step_all(struct world *world)
+{
+    struct prng *prng = &world->prng;
+    const int64_t size_ms = (int64_t)draw_log_uniform(prng, 2000, HOUR_MS);
+    const int64_t wrong_ms = prng_chance(prng, 2, 3) ? size_ms : -size_ms;
+    const uint64_t takes_us = fault_draw_length(world);
+    world_trace(world, "all wall clocks are %lld ms ahead for %llu ms", (long long)wrong_ms,
+                (unsigned long long)(takes_us / MILLISECOND));
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        world->hosts[id].clock.wall_offset_ms = 0;
+        set_wrong(&world->hosts[id], wrong_ms);
+        fault_ends_after(world, FAULT_CLOCK, takes_us, id);
+    }
+}
+
 /* Most steps are small and stay; one of an hour, as after a wrong time zone, is put right. */
 void fault_clock(struct world *world)
 {
@@ -16,8 +40,10 @@ void fault_clock(struct world *world)
     const int64_t step_ms =
         (int64_t)prng_below(&world->prng, 80000) - 40000 - clock->wall_offset_ms / 2;
     if (prng_chance(&world->prng, 1, 8)) {
-        clock->wall_hour_ms = prng_chance(&world->prng, 1, 2) ? HOUR_MS : -HOUR_MS;
+        set_wrong(host, prng_chance(&world->prng, 1, 2) ? HOUR_MS : -HOUR_MS);
         fault_ends_after(world, FAULT_CLOCK, fault_draw_length(world), host->id);
+    } else if (prng_chance(&world->prng, 1, 6)) {
+        step_all(world);
     } else {
         clock->wall_offset_ms += step_ms;
     }
@@ -26,6 +52,7 @@ void fault_clock(struct world *world)
 void fault_clock_end(struct world *world, uint64_t node)
 {
     world->hosts[node].clock.wall_hour_ms = 0;
+    world->timekeeping.corrected_at_us = world->now_us;
 }
 
 void fault_clock_freeze(struct world *world)

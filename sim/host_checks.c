@@ -283,6 +283,7 @@ static void check_node(struct host *host, bool is_healthy)
                          sim_engine_digest(host->engine, group));
         }
     }
+    timekeeping_check(host);
     check_load(&world->violation, host->id, &limits, &load);
 }
 

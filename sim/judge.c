@@ -289,6 +289,7 @@ void judge_run(struct world *world)
         for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
             judge_expired(world, group);
         }
+        timekeeping_judge(world);
         check_maps_committed(&world->maps);
         judge_states(world);
         judge_history(world);

@@ -34,6 +34,7 @@
 #include "sim/silent.h"
 #include "sim/steward.h"
 #include "sim/teller.h"
+#include "sim/timekeeping.h"
 #include "sim/trace.h"
 #include "sim/workload.h"
 
@@ -112,6 +113,7 @@ struct world {
     uint32_t closing_done;
     struct tally tally;
     struct history *history;
+    struct timekeeping timekeeping;
     struct expiring expiring;
     struct buf closings[WORKLOAD_KEYS_MAX * WORKLOAD_CLASSES]; /* Results of closing reads. */
     struct local_read *local_reads;                            /* Owned. */
