@@ -234,6 +234,45 @@ static const char *address_of(const json_t *node)
     return json_string_value(json_object_get(json_object_get(node, "addresses"), "http"));
 }
 
+/* The number of the node that answers at that address; -1 when it has no cluster, 0 when it does
+ * not say. */
+static int64_t number_at(const struct doctor *doctor, const char *address)
+{
+    struct http_answer answer;
+    char error[FINDING_SIZE];
+    if (http_get(address, "/status", doctor->client->timeout_ms, &answer, error, sizeof error) !=
+        Q_OK) {
+        return 0;
+    }
+    const struct bytes body = buf_bytes(&answer.body);
+    json_t *status = json_loadb((const char *)body.data, body.size, 0, NULL);
+    const bool has_cluster = cluster_number(status, "map_version") > 0;
+    const bool is_status = json_is_integer(json_object_get(status, "map_version"));
+    const int64_t number = has_cluster ? cluster_number(status, "self") : is_status ? -1 : 0;
+    json_decref(status);
+    buf_deinit(&answer.body);
+    return number;
+}
+
+/* A node on a new directory has the address of the one that it replaces. False: it is such a one.
+ */
+static bool check_identity(struct doctor *doctor, int64_t number, const char *address)
+{
+    const int64_t there = number_at(doctor, address);
+    if (there < 0) {
+        find(doctor, number, "answers", WRONG,
+             "a node without a cluster answers at %.200s: this node's data directory was lost or "
+             "replaced; /readyz there says what it waits for",
+             address);
+    } else if (there != 0 && there != number) {
+        find(doctor, number, "answers", WRONG,
+             "node %lld answers at %.200s in its place: stop no other node until this one's "
+             "replicas have moved; if they have no majority, see quorate recover",
+             (long long)there, address);
+    }
+    return there == 0 || there == number;
+}
+
 static void check_node(struct doctor *doctor, const json_t *nodes, const json_t *node)
 {
     const int64_t number = cluster_number(node, "number");
@@ -243,6 +282,13 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     if (address == NULL || !fetch(doctor, address, &page, error)) {
         find(doctor, number, "answers", WRONG, "%.200s: start it, or look at its log and network",
              error);
+        return;
+    }
+    char scratch[24];
+    const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
+    const bool is_leaving = strcmp(cluster_field(node, "member", scratch), "removing") == 0;
+    if ((is_unheard || is_leaving) && !check_identity(doctor, number, address)) {
+        buf_deinit(&page.text);
         return;
     }
     check_loop(doctor, number, &page);
@@ -328,9 +374,12 @@ static void check_cluster(struct doctor *doctor, json_t *status)
         const json_t *node = json_array_get(nodes, i);
         const char *state = json_string_value(json_object_get(node, "state"));
         if (state != NULL && strcmp(state, "unreachable") == 0) {
+            char scratch[24];
             find(
                 doctor, cluster_number(node, "number"), "peers", WRONG,
-                "the asked node does not hear it: it is down, or port 7482 between them is closed");
+                "the asked node does not hear it: it is down, or its peer address %.200s cannot be "
+                "reached",
+                cluster_field(json_object_get(node, "addresses"), "peer", scratch));
         } else {
             learn_leaders(doctor, status, node);
         }

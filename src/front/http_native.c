@@ -1,8 +1,8 @@
 /* The native interface: its table of routes, and the pages that say how the node is.
  *
  * GET or HEAD of /livez (the process and its loop run), /readyz?level=linearizable|local (this
- * level can be served here and now), /status (the cluster as this node sees it), /metrics and
- * /version.
+ * level can be served here and now, and the node has caught up: node/readiness.h), /status (the
+ * cluster as this node sees it), /metrics and /version.
  */
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
@@ -16,6 +16,7 @@
 #include "front/http_routes.h"
 #include "front/http_scan.h"
 #include "front/metrics.h"
+#include "node/readiness.h"
 #include "node/reply.h"
 #include "node/sight.h"
 
@@ -64,8 +65,12 @@ static void on_ready(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item;
     const bool read = reply_read(&r, &item);
-    if (read && item.kind == REPLY_STATUS) {
-        const bool local = http->level == LEVEL_LOCAL;
+    const bool local = http->level == LEVEL_LOCAL;
+    const bool serves = read && item.kind == REPLY_STATUS;
+    char reason[READINESS_TEXT_SIZE];
+    if (serves && !node_is_ready(http->session->front->node, local, reason)) {
+        answer_not_ready(http, "catching up", bytes_of_text(reason));
+    } else if (serves) {
         http_answer(http, 200,
                     bytes_of_text(local ? "{\"ready\":true,\"level\":\"local\"}\n"
                                         : "{\"ready\":true,\"level\":\"linearizable\"}\n"));

@@ -160,6 +160,12 @@ static void print_known(struct buf *out, const struct overview *overview)
         buf_append_format(out, ", %zu %s moving", overview->moving,
                           overview->moving == 1 ? "group is" : "groups are");
     }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].replaces != NODE_NONE) {
+            buf_append_format(out, ", node %u is replacing node %u", map->nodes[i].id,
+                              map->nodes[i].replaces);
+        }
+    }
     print_spare(out, overview);
 }
 
@@ -382,8 +388,9 @@ static json_t *make_listener(const struct front_listener *listener)
 }
 
 /* Replicas on their way to other nodes; null when all are where they are to be. */
-static json_t *make_moves(const struct node *node)
+static json_t *make_moves(const struct overview *overview)
 {
+    const struct node *node = overview->front->node;
     const struct node_moves moves = node_moves(node);
     struct node_move_status status;
     if (moves.since_ms == 0) {
@@ -395,6 +402,9 @@ static json_t *make_moves(const struct node *node)
     (void)json_object_set_new(json, "done", http_json_of_count(moves.done));
     (void)json_object_set_new(json, "left", http_json_of_count(left));
     http_json_set_time(json, moves.since_ms, moves.done, left);
+    if (overview->spare < 0) { /* Without a majority the moves may never end. */
+        (void)json_object_set_new(json, "seconds_left", json_null());
+    }
     return json;
 }
 
@@ -438,7 +448,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
     (void)json_object_set_new(root, "map_group", map_group);
-    (void)json_object_set_new(root, "moves", make_moves(front->node));
+    (void)json_object_set_new(root, "moves", make_moves(&overview));
     (void)json_object_set_new(root, "leaderless", make_copies(front->node));
     (void)json_object_set_new(root, "handed_over", make_handed_over(front->node));
     (void)json_object_set_new(root, "listeners", listeners);

@@ -77,7 +77,7 @@ bool causality_is_here(const struct replica *replica, const struct node_request 
 {
     const struct node *node = replica->node;
     if (!is_causal_read(request) || request_is_remote(request) || request->turned_away > 0 ||
-        snapshot_is_installing(replica) || replica->fence.is_up) {
+        snapshot_is_installing(replica) || replica->fence.is_up || replica_is_filling(replica)) {
         return false;
     }
     const struct cluster_keyspace *keyspace = keyspace_of(node, replica->group);

@@ -107,6 +107,9 @@ void request_inspect(struct node *node, struct node_request *request)
         if (!forward_send(node, request, to)) {
             request_refuse(node, request, "CLUSTERDOWN", "the node cannot be reached");
         }
+    } else if ((copy != NULL && copy->is_new) || (replica != NULL && replica_is_filling(replica))) {
+        request_refuse(node, request, "TRYAGAIN",
+                       "the node's replica of the shard is still filling");
     } else if (copy != NULL) {
         answer_from_copy(copy, request);
     } else if (replica != NULL) {

@@ -16,6 +16,7 @@
 #include "base/cursor.h"
 #include "node/join_message.h"
 #include "node/map_change.h"
+#include "node/readiness.h"
 
 #define JOIN_ASK_EVERY_MS 500
 #define JOIN_SILENCE_MS   3000
@@ -37,6 +38,7 @@ struct joining {
     struct map_change ready;
     uint64_t report_at_ms;
     bool is_reporting; /* `ready` is under way. */
+    struct readiness readiness;
 };
 
 /* Of a node without a cluster that was told to join one. Q_OK; Q_EINVAL with a text. */

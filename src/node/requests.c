@@ -355,7 +355,7 @@ void request_start(struct node *node, struct node_request *request)
     if (request->request.op == OP_INSPECT) {
         request_inspect(node, request);
     } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
-               !request_is_write(request)) {
+               !request_is_write(request) && !replica_is_filling(replica)) {
         request_read_local(replica, request);
     } else {
         dispatch(node, request);

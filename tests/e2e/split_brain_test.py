@@ -2,7 +2,6 @@
 """Nodes that restart with empty directories never found a second cluster beside a survivor."""
 import http.client
 import json
-import os
 import shutil
 import signal
 import time
@@ -10,7 +9,6 @@ import time
 from harness import (QUORATE, Process, Serve, case, contains, equal, expect, free_base_port,
                      http_get, main, new_directory, resp, wait_until)
 
-LONG = os.environ.get("QUORATE_LONG") == "1"
 # A majority founds a cluster 2 s after it has met: absence has to be watched for longer.
 OBSERVE_S = 3
 MAJORITY = ["--bootstrap", "majority", "--shards", "2"]
@@ -106,11 +104,11 @@ def sharded_restart(gap_s):
             process.kill()
 
 
-if LONG:
-    @case("profile sharded: two of three nodes restarted empty, together or apart, take no writes")
-    def sharded():
-        sharded_restart(0)
-        sharded_restart(3)
+@case("profile sharded: two of three nodes restarted empty, together or apart, take no writes",
+      long_only=True)
+def sharded():
+    sharded_restart(0)
+    sharded_restart(3)
 
 
 if __name__ == "__main__":

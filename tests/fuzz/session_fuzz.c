@@ -15,6 +15,7 @@
 #include "node/events.h"
 #include "node/leaderless/conflicts.h"
 #include "node/map_change.h"
+#include "node/readiness.h"
 #include "node/reply.h"
 #include "node/resharding.h"
 #include "node/sight.h"
@@ -318,6 +319,13 @@ bool node_is_alive(const struct node *node, node_id id)
 {
     (void)node;
     return id < 3;
+}
+
+bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE])
+{
+    (void)node;
+    out_reason[0] = '\0';
+    return is_local;
 }
 
 bool node_sees_majority(const struct node *node)

@@ -5,6 +5,7 @@
 #include "node/copy_status.h"
 #include "node/events.h"
 #include "node/leaderless/conflicts.h"
+#include "node/readiness.h"
 #include "node/resharding.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 #include "unit/front/fake_upgrade.h"
@@ -111,6 +112,14 @@ bool node_sees_majority(const struct node *node)
         count += node_may_answer(node, voters->nodes[i]);
     }
     return 2 * count > voters->count;
+}
+
+bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE])
+{
+    (void)is_local;
+    const char *reason = node->not_ready != NULL ? node->not_ready : "";
+    memcpy(out_reason, reason, strlen(reason) + 1);
+    return node->not_ready == NULL;
 }
 
 void node_ask_silent(struct node *node)

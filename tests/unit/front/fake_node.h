@@ -46,6 +46,7 @@ struct node {
     size_t group_count;
     uint64_t lags[16][NODES_MAX + 1]; /* By place of the group, and id. */
     size_t asked_silent;
+    const char *not_ready; /* Why; NULL = it is ready. */
     /* The last change asked for: NULL once answered or cancelled. */
     struct map_change *change;
     struct buf command; /* Encoded. */

@@ -106,6 +106,13 @@ TEST(readyz_asks_the_node_for_the_level_and_answers_when_it_does)
     EXPECT(strcmp(text_of(json, "error"), "not_ready") == 0);
     EXPECT(strcmp(text_of(json, "detail"), "CLUSTERDOWN no leader") == 0);
     json_decref(json);
+
+    bench->node.not_ready = "node 4 is still joining";
+    bench_send(bench, "GET /readyz HTTP/1.1\r\nHost: a\r\n\r\n");
+    fake_answer_status(&bench->node, 2, "OK");
+    EXPECT(take_answer(bench, &json) == 503);
+    EXPECT(strcmp(text_of(json, "detail"), "node 4 is still joining") == 0);
+    json_decref(json);
     bench_free(bench);
 }
 
