@@ -18,6 +18,14 @@ static const struct profile_setting settings[] = {
     {"checksum-every-ms", "0"}, {"prefer-leader-ms", "0"},
 };
 
+/* The status page shows every partner, and two followers have nothing else to say to each other. */
+#define WATCH_MS 250
+
+static void tune(struct node_options *node)
+{
+    node->watch_ms = WATCH_MS;
+}
+
 static bool fail(const char *what, const char *operand, char *error, size_t error_size)
 {
     (void)snprintf(error, error_size, "profile raft-keys: '%.100s' is no %s", operand, what);
@@ -74,4 +82,5 @@ const struct profile raft_keys_profile = {
     .settings = settings,
     .setting_count = sizeof settings / sizeof settings[0],
     .read = read_start,
+    .tune = tune,
 };

@@ -12,6 +12,7 @@ import pathlib
 import re
 import signal
 import sys
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
@@ -356,6 +357,15 @@ def early():
 def restart(node):
     nodes.start(node)
     nodes.wait_ready([node])
+
+
+@case("followers that have been idle show each other as connected")
+def idle_partners():
+    with Nodes(3, options=["--prefer-leader-ms", "100"]) as here:  # One node leads all groups.
+        here.start_all()
+        time.sleep(8)  # Idleness is the condition: any status request would end it.
+        for page in [here.page(node) for node in here.all_nodes()]:
+            equal([page[name] for name in page if "partner_node_status" in name], [2, 2])
 
 
 @case("kill -9 of the leader: another one in a later term; back, it follows with all data")
