@@ -21,6 +21,10 @@ static bool ask(struct node *node, node_id to)
 void map_heard(struct node *node, node_id from, uint64_t version)
 {
     struct map_exchange *exchange = &node->exchange;
+    struct peer *peer = node_peer(node, from);
+    if (peer != NULL && version > peer->map_version) {
+        peer->map_version = version;
+    }
     if (version > node->view.map->version && node->now_ms >= exchange->ask_at_ms &&
         ask(node, from)) {
         exchange->ask_at_ms = node->now_ms + MAP_ASK_EVERY_MS;

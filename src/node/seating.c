@@ -12,6 +12,10 @@
 /* After one that did, and at the beginning: a turn of its own, whatever else happens. */
 #define SOON_MS 1
 
+/* Between two questions to nodes that lack the final map, and the silence that ends them. */
+#define SPREAD_ASK_MS     10
+#define SPREAD_SILENCE_MS 1000
+
 /* `telling` of changes that are about no shard. */
 #define TELLS_RESHARD (SEATING_SHARDS_MAX + 0)
 #define TELLS_LEAVE   (SEATING_SHARDS_MAX + 1)
@@ -150,6 +154,28 @@ static bool has_let_go(struct seating *seating)
     return false;
 }
 
+/* Asks the nodes that have not shown the final map; the question makes them fetch it. */
+static void wait_for_peers(struct seating *seating)
+{
+    struct node *node = seating->node;
+    bool waits = false;
+    for (size_t i = 0; i < node->peer_count && node->now_ms < seating->deadline_ms; i++) {
+        const struct peer *peer = node->peers[i];
+        const uint64_t since_ms =
+            peer->heard_at_ms > seating->done_at_ms ? peer->heard_at_ms : seating->done_at_ms;
+        if (peer->connected && peer->map_version < seating->done_version &&
+            node->now_ms < since_ms + SPREAD_SILENCE_MS) {
+            liveness_ask(node, peer->id);
+            waits = true;
+        }
+    }
+    if (waits) {
+        seating->again_ms = node->now_ms + SPREAD_ASK_MS;
+    } else {
+        finish(seating, Q_OK, "");
+    }
+}
+
 /* Whatever is to be done next for the map to be as it is wanted. */
 static void go_on(struct seating *seating)
 {
@@ -178,7 +204,9 @@ static void go_on(struct seating *seating)
     }
     bool is_moving = false;
     if (is_told(seating, keyspace->id, &is_moving) && has_let_go(seating) && !is_moving) {
-        finish(seating, Q_OK, "");
+        seating->done_version = map->version;
+        seating->done_at_ms = seating->node->now_ms;
+        wait_for_peers(seating);
     }
 }
 
@@ -188,6 +216,10 @@ static void step(struct seating *seating)
 {
     const struct node *node = seating->node;
     if (seating->is_asking || node->now_ms < seating->again_ms) {
+        return;
+    }
+    if (seating->done_version != 0) {
+        wait_for_peers(seating);
         return;
     }
     const int last = seating->change.result;
@@ -264,6 +296,7 @@ void node_seat(struct node *node, struct seating *seating)
     seating->deadline_ms = node->now_ms + seating->timeout_ms;
     seating->again_ms = node->now_ms + SOON_MS;
     seating->map_version = 0;
+    seating->done_version = 0;
     seating->is_asking = false;
     seating->has_resharded = false;
     seating->change = (struct map_change){.result = Q_OK};

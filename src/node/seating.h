@@ -9,6 +9,9 @@
  * more. Each step looks at the newest map, so it does not matter which node asks, or who else has
  * done a part of it.
  *
+ * It ends when the other nodes have that map too, so that a client may go on at any of them. A node
+ * that is disconnected, or silent for a second, is not waited for.
+ *
  * Whoever finds that another one has changed what was done here gives up: two that want different
  * things would go on for ever.
  *
@@ -44,8 +47,10 @@ struct seating {
     struct list link; /* In node->seatings. */
     struct node *node;
     uint64_t deadline_ms;
-    uint64_t again_ms;    /* After a try that came to nothing. */
-    uint64_t map_version; /* An older map does not know yet what was done. */
+    uint64_t again_ms;     /* After a try that came to nothing. */
+    uint64_t map_version;  /* An older map does not know yet what was done. */
+    uint64_t done_version; /* The map in which all is as wanted; 0 = not yet. */
+    uint64_t done_at_ms;
     bool is_asking;
     bool has_resharded;
     bool has_told[SEATING_SHARDS_MAX]; /* A TARGET for it was taken. */
