@@ -50,6 +50,7 @@ struct caller {
     quorate_callback callback;
     void *context;
     struct answer *answer;
+    bool is_unlimited; /* Requests that fill the handle wait for this one: it is never refused. */
 };
 
 struct request {
@@ -58,6 +59,7 @@ struct request {
     struct encoded_command command;
     struct stream before;    /* Of a transaction: what comes before EXEC, whole commands, */
     size_t before_count;     /* ... and how many. */
+    size_t key_at;           /* Where its first key stands in `before`. */
     const struct name *name; /* NULL: not known to the library. */
     int32_t slot;            /* Of all its keys; SLOT_NONE: of several, or it has none. */
     struct tries tries;

@@ -79,7 +79,8 @@ bool learn_is_same(const struct quorate *db, const struct quorate_reply *reply)
     struct keyspace now = db->keyspace;
     (void)find_keyspace(&now, reply_text(reply), &is_found);
     return is_found && now.number == db->keyspace.number &&
-           now.is_leaderless == db->keyspace.is_leaderless;
+           now.is_leaderless == db->keyspace.is_leaderless &&
+           now.is_fully_ordered == db->keyspace.is_fully_ordered;
 }
 
 /* The scout has done its duty. Its node lives, however long it is silent otherwise. */

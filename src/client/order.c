@@ -2,7 +2,8 @@
  *
  * A node keeps the order of one connection, and halts it after an error that the library would
  * retry. So a request may be sent while earlier ones of its lane are unfinished only if they are
- * all out on the same connection, in order, since that was last resumed. Otherwise it waits.
+ * all out on the same connection, in order, since that was last resumed. Otherwise it waits. A
+ * write also waits for earlier reads: one that is repeated must not see it.
  *
  * A write that was given up in doubt may still be in the socket of a paused node. Before a later
  * write of its lane is sent, Q.OUTCOME withdraws its id.
@@ -28,6 +29,7 @@ struct lane {
     const struct connection *connection;
     uint64_t ticket;
     bool is_blocked;
+    bool has_read;
 };
 
 struct walk {
@@ -52,7 +54,11 @@ static int lane_of(const struct quorate *db, const struct request *request)
     if (request->slot != SLOT_NONE) {
         return lane_of_slot(db, request->slot);
     }
-    return request->name != NULL && request->name->first_key == 0 ? LANE_NONE : LANE_ALL;
+    const struct name *name = request->name;
+    /* The subcommands of these two take a key. */
+    const bool is_keyless = name != NULL && name->first_key == 0 &&
+                            strcmp(name->text, "OBJECT") != 0 && strcmp(name->text, "MEMORY") != 0;
+    return is_keyless ? LANE_NONE : LANE_ALL;
 }
 
 /* ---- writes in doubt ---- */
@@ -91,10 +97,9 @@ void order_note_doubt(struct quorate *db, const struct request *request)
         return;
     }
     if (request->before_count > 0) {
-        struct bytes commands = stream_bytes(&request->before);
-        (void)next_word(&commands); /* MULTI. */
-        (void)next_word(&commands); /* The first command. */
-        add_doubt(db, request, next_word(&commands));
+        const struct bytes before = stream_bytes(&request->before);
+        struct bytes rest = bytes_of(before.data + request->key_at, before.size - request->key_at);
+        add_doubt(db, request, next_word(&rest));
         return;
     }
     const struct name *name = request->name;
@@ -132,7 +137,7 @@ static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request 
     const struct quorate_bytes words[] = {
         quorate_text("Q.OUTCOME"), {doubt->key, doubt->key_size}, quorate_text(doubt->id)};
     const struct command_line line = {.words = words, .count = 3};
-    const struct caller caller = {.callback = on_outcome, .context = doubt};
+    const struct caller caller = {.callback = on_outcome, .context = doubt, .is_unlimited = true};
     struct quorate_options options = QUORATE_OPTIONS_INIT;
     options.request_id = doubt->id; /* So that it leaves no doubt of its own. */
     if (request_begin(db, &line, &options, &caller) != QUORATE_OK) {
@@ -185,6 +190,7 @@ static void lane_add(struct lane *lane, const struct request *request)
         connection != NULL && (lane->connection == NULL ||
                                (lane->connection == connection && lane->ticket < request->ticket));
     lane->is_blocked |= !is_in_order || request->ticket < connection->resumed_at;
+    lane->has_read |= !request->tries.writes;
     lane->connection = connection;
     lane->ticket = request->ticket;
 }
@@ -199,7 +205,8 @@ static void try_to_send(struct quorate *db,
     const struct lane *all = &walk->all;
     const bool is_split =
         own->connection != NULL && all->connection != NULL && own->connection != all->connection;
-    if (!own->is_blocked && !all->is_blocked && !is_split &&
+    const bool awaits_read = request->tries.writes && (own->has_read || all->has_read);
+    if (!own->is_blocked && !all->is_blocked && !is_split && !awaits_read &&
         !awaits_outcomes(db, request, number)) {
         dispatch_request(db, request, own->connection != NULL ? own->connection : all->connection,
                          now_ms);

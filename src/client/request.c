@@ -146,7 +146,8 @@ int request_start(struct quorate *db, struct request *request, const struct call
         request_free(request);
         return handle_fail(db, QUORATE_NO_MEMORY, "out of memory; nothing was sent");
     }
-    if (db->request_count >= REQUESTS_MAX || db->request_bytes >= REQUEST_BYTES_MAX) {
+    if (!caller->is_unlimited &&
+        (db->request_count >= REQUESTS_MAX || db->request_bytes >= REQUEST_BYTES_MAX)) {
         request_free(request);
         return handle_fail(db, QUORATE_BUSY,
                            "%zu requests with %zu bytes are in flight on this handle: call "

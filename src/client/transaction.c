@@ -58,10 +58,14 @@ static int begin(struct quorate *db,
     request->before_count = count + 1;
     stream_command(&request->before, 1);
     stream_word_text(&request->before, "MULTI");
+    const size_t key_position = encode_name_position(commands[0].words, commands[0].count) + 1;
     for (size_t i = 0; i < count; i++) {
         stream_command(&request->before, commands[i].count);
         for (size_t j = 0; j < commands[i].count; j++) {
             const struct quorate_bytes word = commands[i].words[j];
+            if (i == 0 && j == key_position) {
+                request->key_at = stream_bytes(&request->before).size;
+            }
             stream_word(&request->before, bytes_of(word.data, word.size));
         }
     }

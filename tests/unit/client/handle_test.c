@@ -618,6 +618,36 @@ TEST(a_request_that_is_repeated_is_not_overtaken)
     close_nodes();
 }
 
+/* Fails the first GET with an error that the library retries. */
+static size_t loses_a_read(struct fake_server *node,
+                           const struct bytes *words,
+                           size_t count,
+                           char out[FAKE_ANSWER_SIZE])
+{
+    struct seen *seen = node->context;
+    if (bytes_equal_word(words[0], "GET") || bytes_equal_word(words[0], "SET")) {
+        note_words(seen, words, count);
+    }
+    if (bytes_equal_word(words[0], "GET") && seen->losses++ == 0) {
+        return (size_t)snprintf(out, FAKE_ANSWER_SIZE, "-ERR storage: cannot be read\r\n");
+    }
+    return fake_server_usual(node, words, count, out);
+}
+
+TEST(a_read_that_is_repeated_does_not_see_a_later_write)
+{
+    struct seen seen = {0};
+    struct outcome outcomes[2];
+    open_nodes(loses_a_read, &seen);
+    struct quorate *db = open_at(&here);
+    begin(db, "GET", "a", &outcomes[0]);
+    begin(db, "SET", "a", &outcomes[1]);
+    finish(db);
+    EXPECT(strcmp(seen.log, "GET a;GET a;SET a;") == 0);
+    quorate_close(db);
+    close_nodes();
+}
+
 /* Cannot tell what became of INCRBY. */
 static size_t doubts(struct fake_server *node,
                      const struct bytes *words,
@@ -655,7 +685,8 @@ TEST(a_write_in_doubt_is_withdrawn_before_the_next_one)
     close_nodes();
 }
 
-TEST_MAIN(CASE(a_request_that_is_repeated_is_not_overtaken),
+TEST_MAIN(CASE(a_read_that_is_repeated_does_not_see_a_later_write),
+          CASE(a_request_that_is_repeated_is_not_overtaken),
           CASE(a_write_in_doubt_is_withdrawn_before_the_next_one),
           CASE(a_write_whose_answer_is_lost_is_sent_again_with_the_same_id),
           CASE(without_an_id_no_write_is_repeated_not_even_a_set),
