@@ -170,8 +170,7 @@ static bool read_keyspace(struct http_session *http,
         return false;
     }
     const struct cluster_map *map = node_map(http->session->front->node);
-    if (out_keyspace->said.is_fully_ordered && map != NULL &&
-        map->cluster_version < CLUSTER_VERSION_2) {
+    if (out_keyspace->said.is_fully_ordered && map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",
                           "full order needs cluster version 2: upgrade every node, then run "
                           "quorate upgrade finalize",

@@ -25,6 +25,7 @@ struct http_session *http_session_new(struct session *session)
     struct http_session *http = heap_alloc(sizeof *http);
     http->session = session;
     http->dialect = &http_native;
+    session->pipeline.keeps_writes = true;
     http_parser_init(&http->parser, HTTP_BODY_MAX);
     return http;
 }

@@ -25,6 +25,7 @@ void pipeline_deinit(struct pipeline *pipeline, struct node *node)
         heap_free(pipeline->barrier);
     }
     buf_deinit(&pipeline->doubts);
+    heap_free(pipeline->raft_writes);
     *pipeline = (struct pipeline){0};
 }
 

@@ -27,19 +27,22 @@
 
 struct node;
 struct node_request;
+struct token;
 
 /* One connection's ordering state. Zeroed = new. It must not move while requests refer to it. */
 struct pipeline {
     /* After an error that a client would retry, it refuses all requests until pipeline_resume. */
     bool halts_on_error;
+    bool keeps_writes; /* In: its requests share no token, so it remembers their writes itself. */
     bool is_halted;
     bool is_exclusive; /* The one request in a lane has keys of several lanes. */
     uint32_t window;   /* Held requests to release together; restarts at 1 after a rejection. */
     uint64_t id;       /* 0 = not used yet. */
     size_t queued_count;
-    uint64_t map_version;  /* Of the cluster map when the lanes were last empty. */
-    uint64_t progress_ms;  /* When a success last released a held request. */
-    hlc_time newest_write; /* Largest stamp of its acknowledged leaderless writes. */
+    uint64_t map_version;      /* Of the cluster map when the lanes were last empty. */
+    uint64_t progress_ms;      /* When a success last released a held request. */
+    hlc_time newest_write;     /* Largest stamp of its acknowledged leaderless writes. */
+    struct token *raft_writes; /* Owned: its acknowledged writes to Raft shards; NULL = none. */
     struct list backlog;
     struct buf doubts; /* Full order: group_id of each shard that has a write in doubt. */
     struct node_request *barrier; /* Owned: the write that settles the last of them, or NULL. */

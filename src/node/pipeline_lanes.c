@@ -244,12 +244,21 @@ static bool may_start(struct node *node, struct node_request *request, bool can_
     return false;
 }
 
-/* A leaderless write is stamped above what its token has seen, on whichever replica takes it. HTTP
- * clients bring a token of their own with each request, so the pipeline adds its last write. */
+/* HTTP clients bring a token of their own with each request, so the pipeline adds its earlier
+ * writes: a causal read of a Raft shard waits for them, and a leaderless write is stamped above
+ * them on whichever replica takes it. */
 static void update_token(struct node *node, struct node_request *request, bool was_held)
 {
     struct token *token = request->token;
-    if (token == NULL || !is_leaderless(node, request)) {
+    const struct token *written = request->pipeline->raft_writes;
+    if (token == NULL) {
+        return;
+    }
+    if (!is_leaderless(node, request)) {
+        const hlc_time time = written != NULL ? token_raft_time(written, request->group) : 0;
+        if (time != 0 && !request_is_write(request)) {
+            token_need(token, request->group, (struct dot){time, ORIGIN_RAFT});
+        }
         return;
     }
     const hlc_time newest = request->pipeline->newest_write;
@@ -408,6 +417,9 @@ bool lanes_take_back(struct node *node, struct node_request *request)
         next->order.is_stale = true;
         request->pipeline->window = 1;
     }
+    if (place->previous != NULL) {
+        request->pipeline->window = 1;
+    }
     place->is_stale = false;
     place->is_chainable = false;
     return !may_start(node, request, false);
@@ -425,6 +437,20 @@ bool lanes_may_send(const struct node_request *request, node_id to, raft_term te
     }
     return !request_is_write(request) ||
            (previous->order.is_chainable && previous->order.term == term);
+}
+
+static void note_write(struct pipeline *pipeline, const struct node_request *request)
+{
+    const struct dot version = request->version;
+    if (version.origin != ORIGIN_RAFT) {
+        pipeline->newest_write =
+            version.hlc > pipeline->newest_write ? version.hlc : pipeline->newest_write;
+        return;
+    }
+    if (pipeline->raft_writes == NULL) {
+        pipeline->raft_writes = heap_alloc(sizeof *pipeline->raft_writes);
+    }
+    token_need(pipeline->raft_writes, request->group, version);
 }
 
 bool lanes_accept_reply(struct node *node, struct node_request *request, struct bytes reply)
@@ -455,9 +481,8 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
     if (place->next != NULL && place->next->state == REQUEST_HELD) {
         pipeline->progress_ms = node->now_ms;
     }
-    if (request_is_write(request) && request->version.origin != ORIGIN_RAFT &&
-        request->version.hlc > pipeline->newest_write) {
-        pipeline->newest_write = request->version.hlc;
+    if (pipeline->keeps_writes && request_is_write(request) && request->version.hlc != 0) {
+        note_write(pipeline, request);
     }
     return true;
 }

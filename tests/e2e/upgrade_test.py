@@ -81,6 +81,8 @@ def upgrade_and_roll_back(load):
     wait_announced(cluster, 1, [2, 2, None, None])
     expect_refusal(1, [3, 4])
     contains(quorate(cluster, 1, "status")[1], "not finalized")
+    contains(quorate(cluster, 1, "keyspace", "alter", "default", "--order", "full")[2],
+             "upgrade finalize")
     contains(quorate(cluster, 1, "doctor")[1], "quorate upgrade")
     equal(metric(1, "quorate_cluster_version"), 1)
     for node in (3, 4):

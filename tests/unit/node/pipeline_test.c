@@ -327,6 +327,35 @@ TEST(a_halted_pipeline_does_nothing_until_it_is_resumed)
     world_close(&world);
 }
 
+static enum world_verdict starve(struct world *world, const struct world_message *message)
+{
+    const enum peer_message_type type = world_message_type(message);
+    const bool is_raft = type == PEER_RAFT || type == PEER_RAFT_BATCH;
+    return is_raft && message->to == *(const node_id *)world->judge_context ? WORLD_DROP
+                                                                            : WORLD_PASS;
+}
+
+TEST(a_causal_read_without_a_token_sees_the_write_before_it)
+{
+    struct world world;
+    struct client client;
+    struct token token = {0};
+    (void)open_at_follower(&world, &client);
+    client.pipeline.keeps_writes = true;
+    world.judge = starve;
+    world.judge_context = &client.node;
+    answer_wait(&world, append(&client));
+    const struct bytes key = bytes_of_text("log");
+    client.answers[1].request.token = &token;
+    const struct answer *read = submit(
+        &client,
+        (struct request){.op = OP_STRLEN, .level = LEVEL_CAUSAL, .args = &key, .arg_count = 1});
+    answer_wait(&world, read);
+    EXPECT(read->item.kind == REPLY_INTEGER && read->item.integer == 1);
+    client_close(&client);
+    world_close(&world);
+}
+
 TEST(a_cancelled_request_lets_the_next_one_go)
 {
     struct world world;
@@ -417,7 +446,8 @@ TEST(under_full_order_a_write_in_doubt_does_not_land_after_one_in_another_shard)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(under_full_order_a_write_waits_for_one_in_another_shard),
+TEST_MAIN(CASE(a_causal_read_without_a_token_sees_the_write_before_it),
+          CASE(under_full_order_a_write_waits_for_one_in_another_shard),
           CASE(under_full_order_a_write_in_doubt_does_not_land_after_one_in_another_shard),
           CASE(pipelined_writes_to_one_key_are_forwarded_without_waiting),
           CASE(pipelined_writes_at_the_leader_enter_the_log_together),
