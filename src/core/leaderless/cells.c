@@ -336,6 +336,14 @@ bool cells_are_text(const struct cells *cells)
     return cells_next(&r, &cell) && cell.kind == CELL_TEXT && reader_left(&r) == 0;
 }
 
+bool cells_show_only(const struct cells *cells, struct dot write, hlc_time now)
+{
+    size_t siblings = 0;
+    const struct cell sibling = newest_sibling(cells, now, &siblings);
+    const struct dot shown = siblings > 0 ? sibling.dot : cells_shown_dot(cells, now);
+    return siblings <= 1 && dot_compare(shown, write) == 0 && !cells_have_parts(cells);
+}
+
 struct cells_size cells_size_of(const struct cells *cells)
 {
     struct reader r = reader_of(cells->bytes);

@@ -133,6 +133,9 @@ bool cells_have_parts(const struct cells *cells);
 /* It consists of a text, or its deletion, and nothing else. */
 bool cells_are_text(const struct cells *cells);
 
+/* All that reads find at `now` is the string that this write has set. */
+bool cells_show_only(const struct cells *cells, struct dot write, hlc_time now);
+
 /* Bytes of cells. */
 struct cells_size {
     size_t living;

@@ -193,6 +193,20 @@ void token_drop_raft(struct token *token, group_id shard)
     }
 }
 
+void token_drop_origin(struct token *token, group_id shard, origin_id origin)
+{
+    for (size_t i = token->exact_count; i > 0; i--) {
+        if (token->exact[i - 1].shard == shard && token->exact[i - 1].dot.origin == origin) {
+            drop_exact(token, i - 1);
+        }
+    }
+    for (size_t i = token->others_count; i > 0; i--) {
+        if (token->others[i - 1].origin == origin) {
+            drop_other(token, i - 1);
+        }
+    }
+}
+
 hlc_time token_raft_time(const struct token *token, group_id shard)
 {
     hlc_time time = 0;

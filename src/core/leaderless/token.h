@@ -86,6 +86,8 @@ bool token_is_kept(const struct token *token, hlc_time stable);
 /* Forgets what it asks of this raft shard alone; TOKEN_ALL_SHARDS: of all. */
 #define TOKEN_ALL_SHARDS ((group_id)UINT32_MAX)
 void token_drop_raft(struct token *token, group_id shard);
+/* Forgets what it asks of that origin in this shard. */
+void token_drop_origin(struct token *token, group_id shard, origin_id origin);
 /* The time that a replica of this raft shard must have reached; 0 = any. */
 hlc_time token_raft_time(const struct token *token, group_id shard);
 /* It depends on that write, maybe by way of asking for more than was seen. */

@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
+#include "node/machine/versions.h"
 #include "node/reply.h"
 
 /* What came with the chosen version; a record without one when there is none. */
@@ -116,20 +117,34 @@ static void learn(struct round *round, const struct leaderless_record *record)
     }
 }
 
+/* The version that the client is told. A merge can change a value without changing its newest
+ * write, so where several origins have a share in it, a hash of the value stands for the origin. */
+static struct dot version_of(const struct leaderless_record *record, hlc_time now)
+{
+    struct dot version = record->version.dot;
+    struct cells cells;
+    if (!record->is_merged || !cells_read(record->value, &cells) ||
+        (cells.seen.count <= 1 && cells.seen.floor == 0) || cells_show_only(&cells, version, now)) {
+        return version;
+    }
+    version.origin = (origin_id)stored_hash_one(record, now, 1) | UINT32_C(1) << 31;
+    return version;
+}
+
 static void finish(struct round *round)
 {
     struct node *node = round->node;
     const struct leaderless_record record = found(round);
-    const struct dot dot = record.version.dot;
     struct buf reply = {0};
     /* What the client has seen expire must not come back because of a slow clock. */
     const uint64_t wall_ms = copies_wall_ms(node);
     const uint64_t seen_ms = hlc_to_ms(round->token.seen);
-    round_reply(round, &record, wall_ms > seen_ms ? wall_ms : seen_ms, &reply);
+    const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
+    round_reply(round, &record, now_ms, &reply);
     if (version_exists(&record.version)) {
         learn(round, &record);
     }
-    round->request->version = dot;
+    round->request->version = version_of(&record, hlc_from_ms(now_ms));
     if (round->request->seen != NULL) {
         *round->request->seen = round->read.seen;
     }
@@ -145,6 +160,41 @@ static void refuse_unsatisfied(struct round *round)
         "this client has seen writes of node %u that have not come to any replica that can "
         "be reached; ask again later, ask that node, or read with LEVEL one",
         round->read.missing.origin);
+}
+
+/* The missing write is of an origin that has left the shard, and no replica has it: all have
+ * answered, or those that can while its time is stable. The cluster has given it up. */
+static bool is_missing_lost(const struct round *round, const struct holders *holders)
+{
+    const struct read_round *read = &round->read;
+    if (!read->is_short || read->is_chosen || holders_has_origin(holders, read->missing.origin) ||
+        vector_covers(&read->seen, read->missing)) {
+        return false;
+    }
+    const bool is_stable = read->missing.hlc <= round->node->copies.stable.time;
+    for (size_t i = 0; i < holders->count; i++) {
+        bool has_answered = false;
+        for (size_t k = 0; k < read->place_count; k++) {
+            has_answered |=
+                read->places[k].node == holders->members[i].node && read->places[k].answered != 0;
+        }
+        if (!has_answered && (holders->members[i].is_live || !is_stable)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static enum read_outcome judge(struct round *round, const struct holders *holders)
+{
+    const uint64_t now_ms = round->node->now_ms;
+    enum read_outcome outcome = read_round_judge(&round->read, holders, now_ms);
+    while (outcome == READ_WAITS && is_missing_lost(round, holders)) {
+        token_drop_origin(&round->token, round->request->group, round->read.missing.origin);
+        round->read.is_short = false;
+        outcome = read_round_judge(&round->read, holders, now_ms);
+    }
+    return outcome;
 }
 
 bool round_go_on_reading(struct round *round)
@@ -170,9 +220,9 @@ bool round_go_on_reading(struct round *round)
             return false;
         }
     }
-    enum read_outcome outcome = read_round_judge(&round->read, &holders, node->now_ms);
+    enum read_outcome outcome = judge(round, &holders);
     while (outcome == READ_WAITS && ask_next(round, copy, &holders)) {
-        outcome = read_round_judge(&round->read, &holders, node->now_ms);
+        outcome = judge(round, &holders);
     }
     switch (outcome) {
     case READ_DONE: finish(round); return true;

@@ -225,10 +225,16 @@ static bool lacks_past(const struct round *round)
         return false;
     }
     const struct holders holders = copy_holders(round->node, round->request->group);
-    struct dot missing;
-    return round->token.map_version > holders.map_version ||
-           !token_is_covered(&round->token, round->request->group, &holders, &copy->core.applied,
-                             &missing);
+    struct vector missing;
+    token_find_missing(&round->token, round->request->group, &holders, &copy->core.applied,
+                       UINT64_MAX, &missing);
+    bool lacks = round->token.map_version > holders.map_version;
+    for (size_t i = 0; i < missing.count; i++) {
+        /* What is stable and of an origin that has left was lost with it. */
+        lacks = lacks || holders_has_origin(&holders, missing.entries[i].origin) ||
+                missing.entries[i].hlc > round->node->copies.stable.time;
+    }
+    return lacks;
 }
 
 static bool wait_for_past(struct round *round)
