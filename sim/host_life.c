@@ -1,6 +1,7 @@
 /* How a simulated machine and its process begin, stand still, die and end. */
 #include "base/check.h"
 #include "base/err.h"
+#include "node/leaderless/pieces.h"
 #include "sim/process.h"
 #include "sim/world.h"
 
@@ -186,6 +187,9 @@ static bool start_node(struct host *host)
     host->is_in_start = true;
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;
+    if (err == Q_OK && rovers_message_size_max(world) != SIZE_MAX) {
+        pieces_set_limit(host->node, rovers_message_size_max(world));
+    }
     if (err == Q_OK) {
         advertise(host);
         return true;

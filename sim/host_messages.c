@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "node/leaderless/pieces.h"
 #include "node/peer_message.h"
 #include "sim/world.h"
 
@@ -56,6 +57,23 @@ static void check_part_leaving(struct host *host, node_id to, const struct raft_
     }
 }
 
+/* A link drops what does not fit a frame, and whoever needs it never catches up. */
+static void check_sizes(struct host *host, struct reader r)
+{
+    const size_t size_max = rovers_message_size_max(host->world);
+    (void)read_u64(&r);
+    while (reader_left(&r) > 0 && !r.failed) {
+        const size_t size = read_u32(&r);
+        const size_t head = read_u32(&r) == PIECES_GROUP ? PIECES_HEAD_SIZE : 0;
+        (void)read_bytes(&r, size);
+        if (size - (size < head ? size : head) > size_max) {
+            violation_report(&host->world->violation, "bounds",
+                             "node %u sends a leaderless message of %zu bytes; a frame holds %zu",
+                             host->id, size, size_max);
+        }
+    }
+}
+
 void host_check_leaving(struct host *host, node_id to, struct bytes body)
 {
     struct reader r = reader_of(body);
@@ -66,6 +84,9 @@ void host_check_leaving(struct host *host, node_id to, struct bytes body)
     }
     check_header(host, &header);
     host->said_at_us[to] = host->world->now_us;
+    if (header.type == PEER_LEADERLESS && !host->world->options.upgrades) {
+        check_sizes(host, r);
+    }
     if (!is_raft(&header)) {
         return;
     }

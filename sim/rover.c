@@ -15,6 +15,12 @@
 static const char *const LEVELS[] = {"one", "causal", "quorum", "all"};
 static const char *const ORDERED_LEVELS[] = {"local", "causal", "linearizable", "linearizable"};
 
+size_t rovers_message_size_max(const struct world *world)
+{
+    const struct sim_options *options = &world->options;
+    return options->rover_count > 0 && options->seed % 2 == 1 ? 700 : SIZE_MAX;
+}
+
 void rovers_init(struct world *world)
 {
     const struct sim_options *options = &world->options;

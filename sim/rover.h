@@ -72,6 +72,9 @@ struct roving {
     uint32_t closed; /* Keys whose closing read is done. */
 };
 
+/* The rovers' values are small, so in half of their runs a frame is taken to hold no larger message
+ * about a leaderless shard than this; SIZE_MAX in the others. */
+size_t rovers_message_size_max(const struct world *world);
 void rovers_init(struct world *world);
 void rovers_deinit(struct world *world);
 /* EVENT_ROVER, EVENT_ROVER_REQUEST, EVENT_ROVER_TIMEOUT. */

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "core/leaderless/message.h"
 #include "node/copy_status.h"
+#include "node/leaderless/pieces.h"
 #include "node/node.h"
 #include "sim/trace.h"
 
@@ -123,6 +124,11 @@ void trace_copies(struct reader *r, struct buf *out)
         const group_id group = read_u32(r);
         const struct bytes body = read_bytes(r, size);
         struct leaderless_message message;
+        if (group == PIECES_GROUP) {
+            buf_append_format(out, "%s%s", i == 0 ? "" : " + ",
+                              body.size > PIECES_HEAD_SIZE ? "a piece" : "piece taken");
+            continue;
+        }
         buf_append_format(out, "%sshard %u ", i == 0 ? "" : " + ", group);
         if (r->failed ||
             leaderless_message_decode(body, &message, operations, RECORDS_MAX) != Q_OK) {

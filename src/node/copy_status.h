@@ -50,10 +50,12 @@ bool node_copy_key_hash(struct node *node,
 struct copies_summary {
     size_t count;
     uint64_t forgettable;
-    uint64_t comparisons; /* Of a copy with the others, since start, all of it. */
-    uint64_t repairs;     /* Keys that were wrong here, since start. */
-    uint64_t differing;   /* Keys that differ, and no majority agrees. */
-    node_id waits_for;    /* Deletions are kept until this node has had them; NODE_NONE = nobody. */
+    uint64_t comparisons;     /* Of a copy with the others, since start, all of it. */
+    uint64_t repairs;         /* Keys that were wrong here, since start. */
+    uint64_t differing;       /* Keys that differ, and no majority agrees. */
+    uint64_t tombstone_bytes; /* The most in one merged value that are not stable yet. */
+    uint64_t stalled_ms; /* The longest that a state transfer to this node has got no further. */
+    node_id waits_for;   /* Deletions are kept until this node has had them; NODE_NONE = nobody. */
     size_t peer_count;
     struct copy_backlog peers[CLUSTER_NODES_MAX]; /* In order of number. */
 };

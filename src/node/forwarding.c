@@ -13,6 +13,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "node/leaderless/pieces.h"
 #include "node/node_private.h"
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
@@ -306,6 +307,14 @@ void forward_leader_changed(struct node *node, struct route *route, node_id lead
 
 /* ---- the asked side ---- */
 
+/* What a leaderless shard answers may exceed a frame, as its values may. */
+static bool goes_in_pieces(const struct node *node,
+                           const struct remote_request *remote,
+                           size_t size)
+{
+    return pieces_are_needed(node, size) && group_is_leaderless(node, remote->base.group);
+}
+
 static void send_reply(struct node *node,
                        const struct remote_request *remote,
                        enum forward_status status,
@@ -317,7 +326,11 @@ static void send_reply(struct node *node,
         Q_MARK(FORWARD_ORIGIN_GONE);
         return;
     }
-    struct buf *out = node_send_begin(node, remote->origin, PEER_FORWARD_REPLY);
+    const bool is_large = goes_in_pieces(node, remote, reply.size);
+    const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
+    struct buf *out = is_large ? pieces_begin(node, remote->origin, PEER_FORWARD_REPLY, name,
+                                              21 + TOKEN_SIZE_MAX + reply.size)
+                               : node_send_begin(node, remote->origin, PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }
@@ -335,14 +348,16 @@ static void send_reply(struct node *node,
         buf_append_uint(out, remote->token.exact[0].dot.hlc, 8);
     }
     buf_append(out, reply);
-    node_send_end(node, remote->origin);
+    if (!is_large) {
+        node_send_end(node, remote->origin);
+    }
 }
 
 static void remote_done(struct node_request *request, struct bytes reply)
 {
     struct remote_request *remote = remote_of(request);
     struct buf too_big = {0};
-    if (reply.size > FORWARD_REPLY_MAX) {
+    if (reply.size > FORWARD_REPLY_MAX && !goes_in_pieces(request->owner, remote, reply.size)) {
         /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
         reply_error(&too_big, "TOOBIG",
                     "the reply is too large to be passed on by another node; ask for a smaller "

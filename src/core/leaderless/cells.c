@@ -514,6 +514,15 @@ void cells_of_version(const struct version *version, struct bytes text, struct w
     cells_write(w, &cell);
 }
 
+static void write_gone(struct writer *w, struct cell cell, struct dot dot)
+{
+    cell.is_gone = true;
+    cell.text = bytes_of(NULL, 0);
+    cell.expires = 0;
+    cell.dot = dot;
+    cells_write(w, &cell);
+}
+
 /* The counts, members, siblings or fields that the key held. */
 static void replace_all(const struct cells *held,
                         enum cell_kind kind,
@@ -531,11 +540,7 @@ static void replace_all(const struct cells *held,
             cell.replaced_sum = cell.sum;
             cells_write(w, &cell);
         } else if (!cell.is_gone) {
-            cell.is_gone = true;
-            cell.text = bytes_of(NULL, 0);
-            cell.expires = 0;
-            cell.dot = version->dot;
-            cells_write(w, &cell);
+            write_gone(w, cell, version->dot);
         }
     }
 }
@@ -551,27 +556,50 @@ void cells_replace(const struct cells *held,
     replace_all(held, CELL_FIELD, version, w);
 }
 
+/* The sibling that reads show, and those that have expired. */
+static void replace_newest(const struct cells *held, struct dot dot, struct writer *w)
+{
+    size_t count = 0;
+    const struct cell newest = newest_sibling(held, dot.hlc, &count);
+    struct reader r = reader_of(held->bytes);
+    struct cell cell;
+    while (cells_next(&r, &cell)) {
+        if (is_sibling(&cell, 0) &&
+            (has_expired(&cell, dot.hlc) || dot_compare(cell.born, newest.born) == 0)) {
+            write_gone(w, cell, dot);
+        }
+    }
+}
+
+static void replace_some(const struct cells *held,
+                         const struct version *version,
+                         const struct cells_context *context,
+                         struct writer *w)
+{
+    if (context == NULL ? version->is_tombstone : Q_PLANT(SIBLINGUNREAD)) {
+        replace_all(held, CELL_SIBLING, version, w);
+        return;
+    }
+    if (context == NULL) {
+        replace_newest(held, version->dot, w);
+        return;
+    }
+    for (size_t i = 0; i < context->count; i++) {
+        write_gone(w, (struct cell){.kind = CELL_SIBLING, .born = context->dots[i]}, version->dot);
+    }
+}
+
 void cells_replace_siblings(const struct cells *held,
                             const struct version *version,
                             struct bytes text,
                             const struct cells_context *context,
                             struct writer *w)
 {
-    size_t count = 0;
-    const struct cell newest = newest_sibling(held, version->dot.hlc, &count);
-    const struct cells_context shown = {.count = count > 0, .dots = {newest.born}};
-    const struct cells_context *replaced = context != NULL ? context : &shown;
-    const bool takes_all = context == NULL ? version->is_tombstone : Q_PLANT(SIBLINGUNREAD);
     write_head(w, version->dot);
     replace_all(held, CELL_COUNT, version, w);
     replace_all(held, CELL_MEMBER, version, w);
-    if (takes_all && !Q_PLANT(B58)) {
-        replace_all(held, CELL_SIBLING, version, w);
-    }
-    for (size_t i = 0; i < replaced->count && !takes_all && !Q_PLANT(B58); i++) {
-        const struct cell cell = {
-            .kind = CELL_SIBLING, .is_gone = true, .dot = version->dot, .born = replaced->dots[i]};
-        cells_write(w, &cell);
+    if (!Q_PLANT(B58)) {
+        replace_some(held, version, context, w);
     }
     if (!version->is_tombstone) {
         const struct cell cell = {.kind = CELL_SIBLING,

@@ -63,6 +63,12 @@
  * writes from several replicas may exceed it. */
 #define CELLS_SIBLINGS_MAX ((size_t)64)
 
+/* Bytes of the siblings of one key: one reply can show them all. */
+#define CELLS_SIBLINGS_SIZE_MAX ((size_t)63 * 1024 * 1024)
+/* Bytes of the tombstones in one value: each write of the key rewrites them until they are stable.
+ */
+#define CELLS_TOMBSTONES_SIZE_MAX ((size_t)16 * 1024 * 1024)
+
 enum cell_kind {
     CELL_TEXT = 1,
     CELL_COUNT = 2,

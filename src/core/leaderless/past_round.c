@@ -22,6 +22,14 @@ bool past_round_is_due(struct past_round *round, uint64_t now_ms)
     return true;
 }
 
+void past_round_want_values(struct past_round *round)
+{
+    if (!round->wants_values) {
+        round->wants_values = true;
+        round->due_at_ms = 0;
+    }
+}
+
 bool past_round_has(const struct past_round *round, node_id node)
 {
     for (size_t i = 0; i < round->answered_count; i++) {

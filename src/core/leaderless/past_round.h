@@ -29,6 +29,7 @@ struct past_round {
     uint64_t deadline_ms;
     uint64_t map_version; /* Newest that was heard of. */
     uint64_t due_at_ms;   /* When to ask those who have not answered. */
+    bool wants_values;    /* Else versions are enough. */
     struct vector seen;   /* V of all answers together. */
     size_t answered_count;
     node_id answered[REPLICAS_MAX];
@@ -44,6 +45,8 @@ void past_round_begin(struct past_round *round,
                       uint64_t deadline_ms);
 /* True when every live replica that has not answered is to be asked now. */
 bool past_round_is_due(struct past_round *round, uint64_t now_ms);
+/* A version has turned out to be news: those who have not answered are asked for the value. */
+void past_round_want_values(struct past_round *round);
 bool past_round_has(const struct past_round *round, node_id node);
 /* The coordinator has merged what that replica held when its V was `applied`. */
 void past_round_answered(struct past_round *round,

@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moving.h"
+#include "node/leaderless/pieces.h"
 #include "node/leaderless/predecessor.h"
 #include "node/leaderless/rounds.h"
 #include "node/leaderless/successor.h"
@@ -31,6 +32,7 @@ void copies_init(struct node *node)
     copies->scrubs.look_at_ms = UINT64_MAX;
     origin_clock_init(&copies->clock, 0, ORIGIN_CLOCK_DRIFT_MS);
     copies->merging = merging_new();
+    copies->pieces = pieces_new();
     rounds_init(node);
 }
 
@@ -42,6 +44,7 @@ void copies_deinit(struct node *node)
     }
     rounds_deinit(node);
     merging_free(copies->merging);
+    pieces_free(copies->pieces);
     heap_free(copies->operations);
 }
 
@@ -557,12 +560,14 @@ uint64_t copies_deadline(const struct node *node)
     if (!list_is_empty(&copies->talking)) {
         return node->now_ms;
     }
+    const uint64_t pieces_ms = pieces_deadline(node);
     if (copies->count == 0) {
-        return UINT64_MAX;
+        return pieces_ms;
     }
     const uint64_t scrub_ms = scrubs_deadline(node);
     uint64_t at_ms = rounds_deadline(node);
     at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
+    at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
     if (!list_is_empty(&copies->news) && copies->push_at_ms < at_ms) {
         at_ms = copies->push_at_ms > node->now_ms ? copies->push_at_ms : node->now_ms;
     }

@@ -52,6 +52,7 @@ struct transfer;
 struct moving;
 struct filling;
 struct merging;
+struct pieces;
 
 /* The stream of the log that holds the node's clock. */
 #define GROUP_CLOCK ((group_id)UINT32_MAX)
@@ -61,6 +62,13 @@ struct copy_low {
     hlc_time reported;
     hlc_time next;       /* Is reported when ... */
     hlc_time next_after; /* ... all peers have the own writes up to here. */
+};
+
+/* Of a transfer, over all its attempts. */
+struct transfer_progress {
+    uint64_t place;       /* The furthest that was reached, ... */
+    uint64_t moved_at_ms; /* ... and when. */
+    uint64_t tried_at_ms; /* The last question; 0 = the transfer has ended. */
 };
 
 struct copy {
@@ -103,6 +111,7 @@ struct copy {
     hlc_time since;          /* What is written is stamped above: cluster_keyspace.since. */
     raft_index merged_until; /* The last entry whose value merges with others. */
     struct copy_low low;
+    struct transfer_progress progress;
     struct parting parting;
     struct copy_checks checks;
     struct copy_feed feed;
@@ -146,6 +155,7 @@ struct copies {
     struct list talking;                 /* Peers with messages that have not left yet. */
     struct rounds *rounds;               /* Owned. */
     struct merging *merging;             /* Owned. */
+    struct pieces *pieces;               /* Owned. */
     struct origin_operation *operations; /* Owned: scratch for messages. */
     uint32_t fetches;                    /* The last number given to one. */
 };
@@ -245,6 +255,8 @@ struct buf *copy_send(struct node *node,
                       group_id group,
                       const struct leaderless_message *message,
                       size_t tail_size);
+/* Likewise; the caller appends all `size` bytes of the message. */
+struct buf *copy_send_bytes(struct node *node, node_id to, group_id group, size_t size);
 void copy_append_record(struct buf *out, struct bytes record);
 void copies_flush(struct node *node);
 /* Peers and watchers may lack something: they are sent it in this turn. */

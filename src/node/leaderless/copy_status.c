@@ -1,6 +1,8 @@
 #include "node/copy_status.h"
 
 #include "base/check.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/transfer.h"
 #include "node/machine/versions.h"
 #include "node/node_private.h"
 
@@ -105,13 +107,18 @@ static node_id last_to_report(const struct stable *stable)
 void node_copies_summary(const struct node *node, struct copies_summary *out_summary)
 {
     const struct scrubs *scrubs = &node->copies.scrubs;
-    *out_summary = (struct copies_summary){
-        .count = node->copies.count, .comparisons = scrubs->rounds, .repairs = scrubs->repairs};
+    *out_summary = (struct copies_summary){.count = node->copies.count,
+                                           .comparisons = scrubs->rounds,
+                                           .repairs = scrubs->repairs,
+                                           .tombstone_bytes = merging_tombstones_size(node)};
     for (size_t i = 0; i < node->copies.count; i++) {
         struct copy_status status;
         node_copy_status(node, i, &status);
         out_summary->forgettable += status.forgettable;
         out_summary->differing += copy_at(node, i)->checks.differing;
+        const uint64_t stalled_ms = transfer_stalled_ms(copy_at(node, i));
+        out_summary->stalled_ms =
+            stalled_ms > out_summary->stalled_ms ? stalled_ms : out_summary->stalled_ms;
         for (size_t j = 0; j < status.peer_count; j++) {
             add_backlog(out_summary, &status.peers[j]);
         }

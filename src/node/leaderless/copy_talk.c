@@ -6,6 +6,7 @@
 #include "base/plant.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moving.h"
+#include "node/leaderless/pieces.h"
 #include "node/leaderless/predecessor.h"
 #include "node/leaderless/rounds.h"
 #include "node/leaderless/successor.h"
@@ -42,6 +43,7 @@ static void flush_peer(struct node *node, struct peer *peer)
 
 void copies_flush(struct node *node)
 {
+    pieces_turn(node);
     struct list *link = list_first(&node->copies.talking);
     while (link != NULL) {
         flush_peer(node, LIST_ITEM(link, struct peer, said_link));
@@ -49,11 +51,8 @@ void copies_flush(struct node *node)
     }
 }
 
-struct buf *copy_send(struct node *node,
-                      node_id to,
-                      group_id group,
-                      const struct leaderless_message *message,
-                      size_t tail_size)
+/* Where the next message to that peer goes; NULL when it cannot be sent. */
+static struct buf *said_to(struct node *node, node_id to)
 {
     struct peer *peer = node_peer(node, to);
     if (peer == NULL || !peer->connected) {
@@ -62,8 +61,42 @@ struct buf *copy_send(struct node *node,
     if (buf_size(&peer->said) > SAID_SIZE_MAX) {
         flush_peer(node, peer);
     }
+    if (list_is_empty(&peer->said_link)) {
+        list_append(&node->copies.talking, &peer->said_link);
+    }
+    return &peer->said;
+}
+
+/* What a repetition of a message that may be large has in common with it. */
+static struct pieces_name name_of(enum leaderless_message_kind kind,
+                                  group_id group,
+                                  const struct leaderless_message *message)
+{
+    if (kind == LEADERLESS_MSG_STRETCH) {
+        return (struct pieces_name){
+            {kind, (uint64_t)group << 32 | message->stretch.origin, message->stretch.prev}};
+    }
+    if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
+        return (struct pieces_name){{kind, message->number, message->place}};
+    }
+    return (struct pieces_name){{kind, message->request, message->dot.hlc}};
+}
+
+struct buf *copy_send(struct node *node,
+                      node_id to,
+                      group_id group,
+                      const struct leaderless_message *message,
+                      size_t tail_size)
+{
     const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size;
-    struct buf *out = &peer->said;
+    struct buf *out =
+        pieces_are_needed(node, most + tail_size)
+            ? pieces_begin(node, to, PEER_LEADERLESS, name_of(message->kind, group, message),
+                           8 + most + tail_size)
+            : said_to(node, to);
+    if (out == NULL) {
+        return NULL;
+    }
     struct writer w = writer_of(buf_reserve(out, 8 + most), 8 + most);
     uint8_t *size_at = w.at;
     write_u32(&w, 0);
@@ -73,8 +106,15 @@ struct buf *copy_send(struct node *node,
     struct writer size = writer_of(size_at, 4);
     write_u32(&size, (uint32_t)(writer_size(&w) - 8 + tail_size));
     buf_added(out, writer_size(&w));
-    if (list_is_empty(&peer->said_link)) {
-        list_append(&node->copies.talking, &peer->said_link);
+    return out;
+}
+
+struct buf *copy_send_bytes(struct node *node, node_id to, group_id group, size_t size)
+{
+    struct buf *out = said_to(node, to);
+    if (out != NULL) {
+        buf_append_uint(out, size, 4);
+        buf_append_uint(out, group, 4);
     }
     return out;
 }
@@ -524,6 +564,56 @@ static void take_for_copy(struct copy *copy,
     }
 }
 
+/* A repeated question whose large answer is on its way: reading the value again would be wasted. */
+static bool is_being_answered(const struct node *node,
+                              node_id from,
+                              const struct leaderless_message *message)
+{
+    if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
+        return pieces_have(node, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
+    }
+    return message->kind == LEADERLESS_MSG_FETCH &&
+           pieces_have(node, from, name_of(LEADERLESS_MSG_STATE, 0, message));
+}
+
+/* False when it is malformed. */
+static bool take_message(struct node *node, node_id from, group_id group, struct bytes body)
+{
+    struct origin_operation *operations = node->copies.operations;
+    struct leaderless_message message;
+    if (leaderless_message_decode(body, &message, operations, OPERATIONS_MAX) != Q_OK) {
+        return false;
+    }
+    struct copy *copy = node_copy(node, group);
+    if (message.kind == LEADERLESS_MSG_STABLE) {
+        take_stable(node, from, &message);
+    } else if (copy == NULL && message.kind == LEADERLESS_MSG_REPORT && message.applied.count > 0 &&
+               group_is_leaderless(node, group) && !groups_wants_replica(node, group)) {
+        say_nothing_to_pass_on(node, from, group);
+    } else if (copy != NULL && !is_being_answered(node, from, &message)) {
+        take_for_copy(copy, from, &message, operations);
+    }
+    return true;
+}
+
+static void take_piece(struct node *node, node_id from, struct bytes piece)
+{
+    struct buf whole;
+    if (!pieces_receive(node, from, piece, &whole)) {
+        return;
+    }
+    struct reader r = reader_of(buf_bytes(&whole));
+    const uint8_t type = read_u8(&r);
+    if (type == PEER_FORWARD_REPLY) {
+        forward_reply_receive(node, from, &r);
+    } else if (type == PEER_LEADERLESS) {
+        const size_t size = read_u32(&r);
+        const group_id group = read_u32(&r);
+        (void)take_message(node, from, group, read_bytes(&r, size)); /* Nothing follows it. */
+    }
+    buf_deinit(&whole);
+}
+
 void copies_receive(struct node *node, node_id from, struct reader *r)
 {
     struct copies *copies = &node->copies;
@@ -535,20 +625,10 @@ void copies_receive(struct node *node, node_id from, struct reader *r)
         const size_t size = read_u32(r);
         const group_id group = read_u32(r);
         const struct bytes body = read_bytes(r, size);
-        struct leaderless_message message;
-        if (r->failed ||
-            leaderless_message_decode(body, &message, copies->operations, OPERATIONS_MAX) != Q_OK) {
+        if (!r->failed && group == PIECES_GROUP) {
+            take_piece(node, from, body);
+        } else if (r->failed || !take_message(node, from, group, body)) {
             return;
-        }
-        struct copy *copy = node_copy(node, group);
-        if (message.kind == LEADERLESS_MSG_STABLE) {
-            take_stable(node, from, &message);
-        } else if (copy == NULL && message.kind == LEADERLESS_MSG_REPORT &&
-                   message.applied.count > 0 && group_is_leaderless(node, group) &&
-                   !groups_wants_replica(node, group)) {
-            say_nothing_to_pass_on(node, from, group);
-        } else if (copy != NULL) {
-            take_for_copy(copy, from, &message, copies->operations);
         }
     }
 }

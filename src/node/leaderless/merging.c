@@ -15,6 +15,9 @@ struct merging {
     struct buf news;
     struct buf merged;
     struct buf delta;
+    /* The most bytes of tombstones in one value, and when that value was written. */
+    size_t tombstones_size;
+    hlc_time tombstones_time;
 };
 
 struct merging *merging_new(void)
@@ -99,6 +102,22 @@ static void merge_tokens(const struct copy *copy,
     out->has_deps = token_is_kept(&out->deps, copy->node->copies.stable.time);
 }
 
+size_t merging_tombstones_size(const struct node *node)
+{
+    const struct merging *merging = node->copies.merging;
+    return merging->tombstones_time > node->copies.stable.time ? merging->tombstones_size : 0;
+}
+
+static void note_tombstones(struct node *node, const struct cells *cells, hlc_time time)
+{
+    const size_t most = merging_tombstones_size(node);
+    const size_t size = cells->bytes.size > most ? cells_size_of(cells).tombstones : 0;
+    if (size > most) {
+        node->copies.merging->tombstones_size = size;
+        node->copies.merging->tombstones_time = time;
+    }
+}
+
 void merging_store(struct copy *copy,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news)
@@ -114,6 +133,7 @@ void merging_store(struct copy *copy,
                              : before->version.dot;
     cells_describe(&cells, &record.version);
     merge_tokens(copy, before, news, &record);
+    note_tombstones(copy->node, &cells, record.version.dot.hlc);
     Q_MARK(LEADERLESS_MERGED);
     if (!bytes_equal(cells.bytes, held.bytes)) {
         copy_feed_note(copy, &before->version, news, &record.version);
@@ -159,6 +179,18 @@ bool merging_has_parts(struct copy *copy, struct bytes key)
     const bool has_parts = merging_record_has_parts(&stored.record);
     stored_release(&copy->machine, &stored);
     return has_parts;
+}
+
+size_t merging_size_of(struct copy *copy, struct bytes key)
+{
+    struct stored_version stored;
+    const int err = stored_read(&copy->machine, key, &stored);
+    const size_t size = err == Q_OK ? stored.record.value.size : 0;
+    if (err == Q_OK) {
+        stored_release(&copy->machine, &stored);
+    }
+    node_judge_read(copy->node, err);
+    return size;
 }
 
 /* ---- writes ---- */
@@ -319,17 +351,38 @@ static bool add_number(struct round *round,
     return true;
 }
 
-/* What was added on both sides of a partition may be above the limit: that can shrink, not grow. */
-static bool grows_too_large(const struct round *round, const struct cells *held, struct bytes delta)
+static struct cells merge_delta(const struct round *round,
+                                const struct cells *held,
+                                const struct writer *delta)
 {
-    const struct cluster_keyspace *keyspace = keyspace_of(round);
-    const uint64_t size_max = keyspace != NULL ? keyspace->value_size_max : VALUE_SIZE_DEFAULT;
-    if (held->bytes.size + delta.size <= size_max) {
-        return false;
+    const struct cells news = read_sound(bytes_of(delta->start, writer_size(delta)));
+    return merge(round_copy(round), held, &news);
+}
+
+/* False, and the round is over, when the write would take the value past `size_max` or past the
+ * bound on tombstones. What a merge has taken past either can shrink, but not grow. */
+static bool fits(struct round *round,
+                 const struct cells *held,
+                 const struct writer *delta,
+                 size_t size_max,
+                 const char *too_big)
+{
+    const size_t most = held->bytes.size + writer_size(delta);
+    if (most <= size_max && most <= CELLS_TOMBSTONES_SIZE_MAX) {
+        return true;
     }
-    const struct cells news = read_sound(delta);
-    const size_t size = merge(round_copy(round), held, &news).bytes.size;
-    return size > size_max && size > held->bytes.size;
+    const struct cells merged = merge_delta(round, held, delta);
+    const struct cells_size after = cells_size_of(&merged);
+    if (after.living > size_max && after.living > cells_size_of(held).living) {
+        return refuse(round, "TOOBIG", too_big);
+    }
+    if (after.tombstones > CELLS_TOMBSTONES_SIZE_MAX && merged.bytes.size > held->bytes.size &&
+        !round->is_deletion) {
+        return refuse(round, "TOOBIG",
+                      "the key holds 16 MiB of tombstones, which are kept until every node has "
+                      "received them; bring back or remove the node that `quorate status` names");
+    }
+    return true;
 }
 
 static bool change_elements(struct round *round,
@@ -350,12 +403,10 @@ static bool change_elements(struct round *round,
                                   ? cells_change_unseen(held, dot, &change, w)
                                   : cells_change(held, dot, &change, w));
     heap_free(elements);
-    if (grows_too_large(round, held, bytes_of(w->start, writer_size(w)))) {
-        return refuse(round, "TOOBIG",
-                      "the set or hash would have more bytes than a value may have; spread it over "
-                      "several keys, or use a raft keyspace");
-    }
-    return true;
+    const struct cluster_keyspace *keyspace = keyspace_of(round);
+    return fits(round, held, w, keyspace != NULL ? keyspace->value_size_max : VALUE_SIZE_DEFAULT,
+                "the set or hash would have more bytes than a value may have; spread it over "
+                "several keys, or use a raft keyspace");
 }
 
 /* What merging_adds. */
@@ -379,16 +430,27 @@ static bool replace(struct round *round,
                     struct writer *w)
 {
     struct cells_context context;
-    struct cells_context seen;
-    const struct cells_context *replaced = context_of(round, &context);
-    cells_context_of(held, record->version.dot.hlc, &seen);
-    if (seen.count == CELLS_SIBLINGS_MAX && replaced != NULL && replaced->count == 0) {
-        return refuse(round, "ERR",
-                      "the key has 64 siblings: read them with Q.SIBLINGS, and put one in their "
-                      "place with Q.REPLACE");
+    const hlc_time now = record->version.dot.hlc;
+    struct cells_view before;
+    cells_replace_siblings(held, &record->version, record->value, context_of(round, &context), w);
+    cells_view(held, now, &before);
+    if (before.sibling_count >= CELLS_SIBLINGS_MAX) {
+        const struct cells merged = merge_delta(round, held, w);
+        struct cells_view after;
+        cells_view(&merged, now, &after);
+        if (after.sibling_count > before.sibling_count) {
+            return refuse(
+                round, "ERR",
+                "the key has 64 siblings: read them with Q.SIBLINGS, and put one in their "
+                "place with Q.REPLACE");
+        }
     }
-    cells_replace_siblings(held, &record->version, record->value, replaced, w);
-    return true;
+    /* Until values can go in pieces, they have to fit a frame. */
+    const bool has_pieces = node_has_version(round->node, CLUSTER_VERSION_2);
+    return fits(round, held, w,
+                has_pieces ? CELLS_SIBLINGS_SIZE_MAX : FRAME_SIZE_MAX - (size_t)1024 * 1024,
+                "the siblings of the key would have too many bytes: read them with Q.SIBLINGS, and "
+                "put one in their place with Q.REPLACE");
 }
 
 bool merging_write(struct round *round, struct copy *copy, struct leaderless_record *record)

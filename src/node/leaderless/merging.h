@@ -21,6 +21,8 @@ void merging_free(struct merging *merging);
 void merging_store(struct copy *copy,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news);
+/* The most bytes of tombstones that are not stable yet in any one value here. */
+size_t merging_tombstones_size(const struct node *node);
 /* What a replica that has a write says of the key since (write_round_newest). */
 struct dot merging_newest(const struct copy *copy, const struct leaderless_record *record);
 
@@ -29,7 +31,10 @@ bool merging_is_used(const struct copy *copy);
 /* As cells_have_parts: of a record, and of what the state has of a key. */
 bool merging_record_has_parts(const struct leaderless_record *record);
 bool merging_has_parts(struct copy *copy, struct bytes key);
-/* Another replica's whole record has a write that neither the state nor the log has. */
+/* Of the value that the state has of a key. */
+size_t merging_size_of(struct copy *copy, struct bytes key);
+/* Another replica's record, or its head with a key, has a write that neither the state nor the log
+ * has. */
 bool merging_is_news(struct copy *copy, const struct leaderless_record *record);
 
 /* Of a write that was just begun: what its stamp must be above, and whether it is never repeated.

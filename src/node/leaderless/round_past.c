@@ -6,6 +6,9 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
 
+/* Of a larger value only the version is asked for at first: most often the copy has the same. */
+#define SMALL_VALUE_SIZE 4096
+
 /* Of the writes in the client's token, those up to `limit` that neither the copy nor any answer
  * has. What is stable is here, or was lost with its origin; own writes are in the log. */
 static bool find_gap(const struct round *round,
@@ -62,7 +65,7 @@ static bool must_ask(const struct round *round, struct copy *copy)
     return !is_covered(round, copy);
 }
 
-static void begin(struct round *round)
+static void begin(struct round *round, struct copy *copy)
 {
     const struct node *node = round->node;
     const uint64_t deadline_ms = round->request->deadline_ms;
@@ -70,6 +73,7 @@ static void begin(struct round *round)
     const uint64_t silence_ms = node->options.election_max_ms;
     past_round_begin(&round->past, round->level, node->self,
                      node->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
+    round->past.wants_values = merging_size_of(copy, round->key) <= SMALL_VALUE_SIZE;
     round->past_stage = PAST_ASKING;
 }
 
@@ -80,7 +84,7 @@ static void ask(const struct round *round, const struct holders *holders)
         .map_version = round->node->view.map->version,
         .request = round->number,
         .number = 1,
-        .asks = true,
+        .asks = round->past.wants_values,
         .key = round->key,
     };
     for (size_t i = 0; i < holders->count; i++) {
@@ -103,7 +107,7 @@ enum past_outcome round_learn_past(struct round *round,
         if (!must_ask(round, copy)) {
             return PAST_DONE;
         }
-        begin(round);
+        begin(round, copy);
     }
     const enum past_outcome outcome =
         past_round_judge(&round->past, holders, is_covered(round, copy), now_ms);
@@ -121,19 +125,21 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
     if (copy == NULL || round->past_stage != PAST_ASKING || past_round_has(&round->past, from)) {
         return;
     }
+    struct leaderless_record record = {0};
     if (answer->record.size > 0) {
-        struct leaderless_record record;
         const int err = leaderless_record_decode(answer->record, &record);
         Q_CHECK(err == Q_OK); /* The message was decoded. */
+        record.key = round->key;
+    }
+    if (version_exists(&record.version) && merging_is_news(copy, &record)) {
         if (record.is_head) {
+            past_round_want_values(&round->past);
             return;
         }
         /* The write follows it in the log, so nothing has to wait for the disk. */
-        if (merging_is_news(copy, &record)) {
-            Q_MARK(LEADERLESS_PAST_FETCHED);
-            if (!copy_repair(copy, answer->record, NULL)) {
-                return;
-            }
+        Q_MARK(LEADERLESS_PAST_FETCHED);
+        if (!copy_repair(copy, answer->record, NULL)) {
+            return;
         }
     }
     past_round_answered(&round->past, from, answer->map_version, &answer->applied);

@@ -123,8 +123,9 @@ static struct dot version_of(const struct leaderless_record *record, hlc_time no
 {
     struct dot version = record->version.dot;
     struct cells cells;
-    if (!record->is_merged || !cells_read(record->value, &cells) ||
-        (cells.seen.count <= 1 && cells.seen.floor == 0) || cells_show_only(&cells, version, now)) {
+    if (!record->is_merged || version_is_gone(&record->version, now) ||
+        !cells_read(record->value, &cells) || (cells.seen.count <= 1 && cells.seen.floor == 0) ||
+        cells_show_only(&cells, version, now)) {
         return version;
     }
     version.origin = (origin_id)stored_hash_one(record, now, 1) | UINT32_C(1) << 31;

@@ -24,26 +24,43 @@ static struct cells cells_in(const struct leaderless_record *found)
     return cells;
 }
 
-/* The newest first. */
-static void reply_siblings(const struct leaderless_record *found, hlc_time now, struct buf *reply)
+/* The newest first, which is `shown`: what GET returns, with counts added. Of more than a context
+ * or a reply holds, the newest that fit; once they are replaced the next read shows the others. */
+static void reply_siblings(const struct leaderless_record *found,
+                           const struct cells_view *view,
+                           struct bytes shown,
+                           hlc_time now,
+                           struct buf *reply)
 {
     const struct cells cells = cells_in(found);
     struct cells_context context;
-    struct bytes texts[CELLS_SIBLINGS_MAX];
+    struct bytes texts[CELLS_SIBLINGS_MAX] = {{0}};
     char text[CELLS_CONTEXT_TEXT_MAX];
     cells_context_of(&cells, now, &context);
     struct reader r = reader_of(cells.bytes);
     struct cell cell;
     size_t count = 0;
+    size_t size = 0;
     while (count < context.count && cells_next(&r, &cell)) {
         if (cell.kind == CELL_SIBLING && !cell.is_gone &&
             dot_compare(cell.born, context.dots[count]) == 0) {
             texts[count++] = cell.text;
+            size += cell.text.size;
         }
     }
-    reply_array(reply, 1 + count);
+    if (view->kind == CELLS_STRING) {
+        count += count == 0;
+        texts[count - 1] = shown;
+    }
+    size_t first = 0;
+    for (; size > CELLS_SIBLINGS_SIZE_MAX; first++) {
+        size -= texts[first].size;
+    }
+    context.count -= first;
+    memmove(context.dots, context.dots + first, context.count * sizeof context.dots[0]);
+    reply_array(reply, 1 + count - first);
     reply_bulk(reply, bytes_of(text, cells_context_print(&context, text)));
-    while (count > 0) {
+    while (count > first) {
         reply_bulk(reply, texts[--count]);
     }
 }
@@ -83,7 +100,7 @@ void round_reply(const struct round *round,
     } else if (op == OP_GETRANGE) {
         reply_bulk(reply, string_part(text, request));
     } else if (op == OP_SIBLINGS) {
-        reply_siblings(found, hlc_from_ms(now_ms), reply);
+        reply_siblings(found, &view, text, hlc_from_ms(now_ms), reply);
     } else if (merging_kind_for(op) != CELLS_STRING) {
         const struct request whole = round_request(round);
         const struct cells cells = cells_in(found);

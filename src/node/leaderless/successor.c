@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "node/leaderless/pieces.h"
 #include "node/leaderless/predecessor.h"
 #include "node/map_change.h"
 #include "node/node_private.h"
@@ -173,8 +174,9 @@ static void ask(struct copy *copy, struct source *source)
     struct node *node = copy->node;
     const struct cluster_shard *shard = cluster_map_shard(node->view.map, source->group);
     const bool has_left = shard == NULL || !cluster_members_have(&shard->replicas, source->from);
-    const bool gives_up =
-        source->is_asked && (has_left || node->now_ms >= source->since_ms + GIVE_UP_MS);
+    const bool is_silent = node->now_ms >= source->since_ms + GIVE_UP_MS &&
+                           node->now_ms >= pieces_heard_at_ms(node, source->from) + GIVE_UP_MS;
+    const bool gives_up = source->is_asked && (has_left || is_silent);
     if (gives_up || has_left) {
         /* Another one may be behind what the first has said at the beginning. */
         source->from = choose_replica(copy, source);

@@ -15,6 +15,7 @@
 #include "base/plant.h"
 #include "node/leaderless/moving.h"
 #include "node/leaderless/page.h"
+#include "node/leaderless/pieces.h"
 #include "node/leaderless/successor.h"
 #include "node/machine/versions.h"
 #include "node/node_private.h"
@@ -46,6 +47,7 @@ static void ask(struct copy *copy)
         .applied = transfer->known,
     };
     transfer->asked_at_ms = copy->node->now_ms;
+    copy->progress.tried_at_ms = copy->node->now_ms;
     (void)copy_send(copy->node, transfer->from, copy->group, &message, 0);
 }
 
@@ -64,6 +66,9 @@ void transfer_start(struct copy *copy, node_id from)
     copy->transfer->number = ++node->copies.fetches;
     copy->transfer->known = copy->is_new ? (struct vector){0} : copy->core.applied;
     copy->transfer->heard_at_ms = node->now_ms;
+    if (copy->progress.tried_at_ms == 0 || node->now_ms > copy->progress.tried_at_ms + GIVE_UP_MS) {
+        copy->progress = (struct transfer_progress){.moved_at_ms = node->now_ms};
+    }
     ask(copy);
 }
 
@@ -72,6 +77,20 @@ void transfer_stop(struct copy *copy)
     copy->node->copies.transfer_count -= copy->transfer != NULL;
     heap_free(copy->transfer);
     copy->transfer = NULL;
+}
+
+/* A page may be arriving in pieces. */
+static uint64_t or_last_piece(const struct copy *copy, uint64_t at_ms)
+{
+    const uint64_t piece_ms = pieces_heard_at_ms(copy->node, copy->transfer->from);
+    return piece_ms > at_ms ? piece_ms : at_ms;
+}
+
+uint64_t transfer_stalled_ms(const struct copy *copy)
+{
+    return copy->transfer != NULL
+               ? copy->node->now_ms - or_last_piece(copy, copy->progress.moved_at_ms)
+               : 0;
 }
 
 /* Any replica that has everything, but that one. */
@@ -143,7 +162,8 @@ void transfer_turn(struct copy *copy)
     if (successor_is(copy)) {
         return;
     }
-    if (transfer != NULL && node->now_ms >= transfer->heard_at_ms + GIVE_UP_MS) {
+    if (transfer != NULL &&
+        node->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS) {
         give_up(copy);
     } else if (transfer != NULL && node->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS) {
         ask(copy);
@@ -191,6 +211,7 @@ static void finish(struct copy *copy)
     log_event(LOG_INFO, "transfer_ends", "shard=%u from=%u versions=%llu", copy->group,
               copy->transfer->from, (unsigned long long)copy->transfer->count);
     copy_log_jump(copy, &copy->transfer->upto);
+    copy->progress.tried_at_ms = 0;
     if (copy->is_apart && copy->asked_count < REPLICAS_MAX) {
         copy->asked[copy->asked_count++] = copy->transfer->from;
     }
@@ -232,6 +253,10 @@ void transfer_answered(struct copy *copy,
     if (message->next == 0) {
         finish(copy);
         return;
+    }
+    if (message->next > copy->progress.place) {
+        copy->progress.place = message->next;
+        copy->progress.moved_at_ms = node->now_ms;
     }
     transfer->place = message->next;
     ask(copy);

@@ -12,6 +12,8 @@ void transfer_answered(struct copy *copy,
                        const struct leaderless_message *message,
                        const struct origin_operation *records);
 void transfer_turn(struct copy *copy);
+/* For how long the transfer that is under way has got no further, over all its attempts. */
+uint64_t transfer_stalled_ms(const struct copy *copy);
 void transfer_stop(struct copy *copy);
 
 #endif
