@@ -7,7 +7,7 @@ static bool is_by_quorum(const struct erasure_ask *ask)
 
 void erasure_asks(struct erasure *erasure, struct erasure_ask *ask)
 {
-    const uint64_t own = ask->level != CAUSAL_ONE ? erasure->known[ask->client] : 0;
+    const uint64_t own = erasure->known[ask->client];
     switch (ask->deed) {
     case ERASURE_ADD: ask->elements = UINT64_C(1) << erasure->count++; return;
     case ERASURE_REMOVE:

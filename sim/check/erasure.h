@@ -3,7 +3,7 @@
  * read of either shows which additions are in effect.
  *
  * What a removal has to cover is decided here, never by its reply: what its client has added or
- * read, at `causal` and above, and at `quorum` and `all` also what was acknowledged at those levels
+ * read, and at `quorum` and `all` also what was acknowledged at those levels
  * before it was sent.
  *
  * Demanded: a covered element is not shown to the client that removed it, nor to a quorum read

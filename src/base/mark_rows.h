@@ -22,7 +22,6 @@
     X(LEADERLESS_MERGED, "a counter or a set takes something in")                                  \
     X(LEADERLESS_FORESEEN, "a write rests on one that is not applied yet")                         \
     X(LEADERLESS_TAKEN_IN, "a read finds parts of a value at several replicas")                    \
-    X(LEADERLESS_PAST_FETCHED, "a write fetches what its replica lacks of the key")                \
     X(LEADERLESS_COVERED, "a SET or DEL carries a cover for writes that are out of reach")         \
     X(LEADERLESS_REASSEMBLED, "a message that exceeds a frame arrives in pieces")                  \
     X(LEADERLESS_STAMPED_AGAIN, "a write is stamped anew above a newer one")                       \

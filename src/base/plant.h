@@ -1,12 +1,10 @@
 /* Planted bugs: real bugs of other systems that our tests must catch.
  *
- * `if (Q_PLANT(B01)) { wrong thing }`. In ordinary builds Q_PLANT is the constant false and nothing
- * of the plant is left in the binary. A build with QUORATE_PLANTS chooses one at run time
- * (`quorate-sim --plant B01`; test programs: QUORATE_PLANT=B01). The list of plants is this one
- * table: name, what catches it, what it is. Bnn is a row of the catalogue of real bugs, others have
- * a word. What catches it is `sim`, or running the same seeds `twice`, or crashing everywhere
- * (`crash`), or a test program, test_<that name>; scripts/sim_plants.py runs it.
- * docs/internals/sim-plants.md says how long that takes.
+ * `if (Q_PLANT(B01)) { wrong thing }`. In ordinary builds Q_PLANT is the constant false. A build
+ * with QUORATE_PLANTS chooses one at run time (`quorate-sim --plant B01`, or QUORATE_PLANT=B01).
+ * A row is: name (Bnn: from the catalogue of real bugs), what catches it, what it is. What catches
+ * it is `sim`, the same seeds run `twice`, crashing everywhere (`crash`), or the program test_<that
+ * name>; scripts/sim_plants.py runs it, and docs/internals/sim-plants.md says how long that takes.
  */
 #ifndef Q_BASE_PLANT_H
 #define Q_BASE_PLANT_H
@@ -252,6 +250,9 @@
     X(NONDET, twice, "an election timeout follows an address")                                     \
     X(NONDETCLOCK, twice, "the node reads the machine's clock past env")                           \
     X(RAFTBLIND, sim, "a causal read of a raft shard does not look at the client's token")         \
+    X(PASTDROPPED, sim, "a removal ignores the part of its client's past that is out of reach")    \
+    X(PASTUNREAD, sim, "a leaderless write is made from what its own replica has")                 \
+    X(PIECELESS, sim, "a leaderless message that exceeds a frame is sent whole")                   \
     X(PASTLOST, sim, "a value of a raft shard forgets what its writer had seen elsewhere")         \
     X(TOKENDEPS, unit_core_leaderless_random,                                                      \
       "a token takes up what its client has read, but not what that rests on")                     \

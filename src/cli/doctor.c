@@ -17,6 +17,8 @@
 #define SLOW_DISK_S 0.05
 /* Beyond, leaderless keyspaces refuse a node's times (core/leaderless/origin_clock). */
 #define CLOCK_OFF_S 0.5
+/* Two attempts at a state transfer (node/leaderless/transfer.c). */
+#define STALLED_S   10
 #define LAG_MAX     10000
 #define FILES_SHARE 0.8
 #define ROUND_S     0.1
@@ -207,6 +209,18 @@ static void check_replicas(struct doctor *doctor, int64_t node, const struct pag
     }
 }
 
+static void check_transfers(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double stalled_s = metric(page, "quorate_transfer_stalled_seconds");
+    if (stalled_s > STALLED_S) {
+        find(doctor, node, "transfer", WRONG,
+             "the state transfer of a leaderless shard to it has made no progress for %.0f s: "
+             "`transfer_begins` in its log names the shard and the source; check that node's log "
+             "and the network between them",
+             stalled_s);
+    }
+}
+
 /* Of what this node leads, whoever lacks it. */
 static void check_lag(struct doctor *doctor,
                       const json_t *nodes,
@@ -297,6 +311,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     check_time(doctor, number, &page);
     check_files(doctor, number, &page);
     check_replicas(doctor, number, &page);
+    check_transfers(doctor, number, &page);
     check_lag(doctor, nodes, number, &page);
     buf_deinit(&page.text);
 }

@@ -1,7 +1,6 @@
 /* What a write has to know before it is made (core/leaderless/past_round.h). */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/mark.h"
 #include "base/plant.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
@@ -32,8 +31,8 @@ static bool find_gap(const struct round *round,
 bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap)
 {
     const hlc_time limit = token_merged_time(&round->token);
-    return limit > round->node->copies.stable.time && round->level != LEADERLESS_ONE &&
-           !Q_PLANT(PASTDROPPED) && find_gap(round, copy, limit, out_gap);
+    return limit > round->node->copies.stable.time && !Q_PLANT(PASTDROPPED) &&
+           find_gap(round, copy, limit, out_gap);
 }
 
 /* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
@@ -137,7 +136,6 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
             return;
         }
         /* The write follows it in the log, so nothing has to wait for the disk. */
-        Q_MARK(LEADERLESS_PAST_FETCHED);
         if (!copy_repair(copy, answer->record, NULL)) {
             return;
         }

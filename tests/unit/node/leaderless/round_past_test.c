@@ -123,8 +123,8 @@ static void heal(void)
 
 TEST(a_removal_in_a_partition_takes_effect_when_the_past_arrives)
 {
-    for (size_t i = 0; i < SEQUENCE_COUNT; i++) {
-        const struct sequence *sequence = &SEQUENCES[i];
+    for (size_t i = 0; i < 2 * SEQUENCE_COUNT; i++) {
+        const struct sequence *sequence = &SEQUENCES[i % SEQUENCE_COUNT];
         struct token token = {0};
         if (sequence->second.op == OP_SADD) {
             continue;
@@ -133,7 +133,7 @@ TEST(a_removal_in_a_partition_takes_effect_when_the_past_arrives)
         answer.request.token = &token;
         loose_cut_off(3, true);
         (void)run(1, LEVEL_CAUSAL, "key", sequence->first);
-        (void)run(3, LEVEL_CAUSAL, "key", sequence->second);
+        (void)run(3, i < SEQUENCE_COUNT ? LEVEL_CAUSAL : LEVEL_ONE, "key", sequence->second);
         EXPECT(answer.item.kind != REPLY_ERROR);
         heal();
         EXPECT(is(run(2, LEVEL_CAUSAL, "key", sequence->read), sequence->result));
