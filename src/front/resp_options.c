@@ -173,8 +173,9 @@ static const struct option {
 
 /* The options of one command line. */
 struct found {
-    const struct bytes *values[OPTION_COUNT]; /* The last word of each; NULL = not given. */
-    size_t own_count;                         /* Arguments that are left for the command. */
+    bool has[OPTION_COUNT];
+    struct bytes values[OPTION_COUNT]; /* The last word of each. */
+    size_t own_count;                  /* Arguments that are left for the command. */
 };
 
 static enum option_id option_named(struct bytes word)
@@ -203,13 +204,14 @@ static bool find_in_prefix(const struct call *call, struct found *found)
 {
     for (size_t at = 0; at < call->prefix_count;) {
         const enum option_id id = option_named(call->prefix[at]);
-        if (found->values[id] != NULL) {
+        if (found->has[id]) {
             resp_print_error_format(call->out, "ERR", "Q.WITH: %s is given twice",
                                     options[id].name);
             return false;
         }
         at += options[id].width;
-        found->values[id] = &call->prefix[at - 1];
+        found->has[id] = true;
+        found->values[id] = call->prefix[at - 1];
     }
     return true;
 }
@@ -286,10 +288,10 @@ static struct found scan_trailing(const struct call *call, enum option_id exclud
     while (untried > 0) {
         const enum option_id id = (enum option_id)(untried - 1);
         untried--;
-        if (id != excluded && found.values[id] == NULL &&
-            found.own_count >= reserved + options[id].width &&
+        if (id != excluded && !found.has[id] && found.own_count >= reserved + options[id].width &&
             ends_with(call, found.own_count, id)) {
-            found.values[id] = &call->args[found.own_count - 1];
+            found.has[id] = true;
+            found.values[id] = call->args[found.own_count - 1];
             found.own_count -= options[id].width;
             untried = OPTION_COUNT;
         }
@@ -299,9 +301,8 @@ static struct found scan_trailing(const struct call *call, enum option_id exclud
 
 static bool reads_locally(const struct call *call, const struct found *found)
 {
-    const struct bytes *level = found->values[OPTION_LEVEL];
-    if (level != NULL) {
-        return bytes_equal_word(*level, "LOCAL");
+    if (found->has[OPTION_LEVEL]) {
+        return bytes_equal_word(found->values[OPTION_LEVEL], "LOCAL");
     }
     return call->keyspace == NULL || call->keyspace->level == CLUSTER_LEVEL_LOCAL ||
            preferred_level(call) == CLUSTER_LEVEL_LOCAL;
@@ -310,8 +311,8 @@ static bool reads_locally(const struct call *call, const struct found *found)
 static struct found find_trailing(const struct call *call)
 {
     const struct found found = scan_trailing(call, OPTION_COUNT);
-    const bool has_useless_age = found.values[OPTION_MAX_STALE] != NULL &&
-                                 is_variadic(call->command) && !reads_locally(call, &found);
+    const bool has_useless_age =
+        found.has[OPTION_MAX_STALE] && is_variadic(call->command) && !reads_locally(call, &found);
     return has_useless_age ? scan_trailing(call, OPTION_MAX_STALE) : found;
 }
 
@@ -363,14 +364,14 @@ bool resp_options_take(struct call *call)
     }
     call->arg_count = found.own_count;
     for (size_t id = 0; id < OPTION_COUNT; id++) {
-        if (found.values[id] != NULL && !options[id].take(call, *found.values[id])) {
+        if (found.has[id] && !options[id].take(call, found.values[id])) {
             return false;
         }
     }
-    if (found.values[OPTION_LEVEL] == NULL) {
+    if (!found.has[OPTION_LEVEL]) {
         take_default_level(call);
     }
-    if (found.values[OPTION_MAX_STALE] != NULL && call->request.level != LEVEL_LOCAL) {
+    if (found.has[OPTION_MAX_STALE] && call->request.level != LEVEL_LOCAL) {
         resp_print_error_format(call->out, "ERR", "MAXSTALE needs LEVEL local");
         return false;
     }
