@@ -5,11 +5,11 @@
 import contextlib
 import types
 
-from harness import case, contains, equal, expect, main, note
+from harness import case, contains, equal, expect, main
 from model import campaign, plan, shrink
 from model.execution import Failure
 
-SEEDS = [2, 10]
+SEEDS = [3, 23]  # One for each engine; both fail on 0.1.0.
 
 
 def failure_of(execution, steps):
@@ -68,16 +68,15 @@ def coverage():
     expect(sum(config.get("rf", 7) < config["nodes"] for config, _ in plans) > len(plans) / 3)
 
 
-def add_seed(seed):
-    config, steps = plan.draw(seed)
+@case("a key that is named twice in one leaderless MSET or DEL is written in order")
+def repeated_key():
+    config = {"nodes": 3, "engine": "leaderless", "placement": "full", "level": "quorum"}
+    commands = [["MSET", "k0", "40", "k0", "0"], ["GET", "k0"], ["DEL", "k0", "k0"]]
+    campaign.check(config, [[interface, node, *commands] for node in (1, 2, 3)
+                            for interface in ("resp", "pipeline", "library")])
 
-    @case(f"seed {seed} behaves as Redis: {' '.join(map(str, config.values()))}")
-    def check():
-        note(dict(campaign.check(config, steps)))
 
-
-for each in SEEDS:
-    add_seed(each)
+campaign.add_cases(SEEDS)
 
 if __name__ == "__main__":
     main()

@@ -165,7 +165,7 @@ def conflicts():
         contains(table, part)
 
 
-@case("a write that is done in part names its keys as they are")
+@case("a write that is done in part names its keys as they are", long_only=True)
 def partial_write():
     port()
     code, _, err = run([QUORATE, "keyspace", "create", "thin", "--engine", "leaderless", "--rf", 1,

@@ -11,6 +11,7 @@ import sys
 import time
 
 import client_library
+from harness import case, note
 from model import plan, shrink
 from model.cluster import Cluster
 from model.execution import Execution, Failure, start_redis
@@ -49,6 +50,17 @@ def check(config, steps, shrink_limit_s=SHRINK_LIMIT_S):
     if counts["in doubt"] * 10 > counts["compared"]:
         raise AssertionError(f"too many outcomes are unknown: {dict(counts)}")
     return counts
+
+
+def add_cases(seeds):
+    """Registers a test case for each seed."""
+    def run(seed):
+        config, steps = plan.draw(seed)
+        note(config)
+        note(dict(check(config, steps)))
+
+    for seed in seeds:
+        case(f"seed {seed} behaves as Redis")(functools.partial(run, seed))
 
 
 def replay(path):
