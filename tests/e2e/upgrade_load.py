@@ -31,11 +31,23 @@ class Writer(threading.Thread):
         tag = f"{{{i % TAGS}}}"
         commands = [("SET", f"key:{i}", i), ("SET", f"ttl:{i}", i, "PXAT", EXPIRES_AT_MS),
                     ("SET", f"short:{i}", i, "PX", 20), ("SET", f"deleted:{i}", i),
-                    ("SADD", f"{tag}set", i), ("HSET", f"{tag}hash", i, i), ("INCR", "counter")]
+                    ("SADD", f"{tag}set", i), ("HSET", f"{tag}hash", i, i), ("INCR", "counter"),
+                    ("SADD", f"{tag}removed", i), ("HSET", f"{tag}emptied", i, i)]
         if self.keyspace == RAFT:
             commands += [("INCR", f"once:{i}", "REQID", f"{int(time.time() * 1000)}-{i}")] * 2
             commands += [("MULTI",), ("RPUSH", f"{tag}list", i), ("RPUSH", f"{tag}twin", i),
                          ("EXEC",)]
+        return commands
+
+    def removals(self, i):
+        tag = f"{{{i % TAGS}}}"
+        commands = [("DEL", f"deleted:{i}"), ("SREM", f"{tag}removed", i),
+                    ("HDEL", f"{tag}emptied", i)]
+        if self.keyspace == LEADERLESS:
+            # Weaker levels take other paths. Only the comparison of replicas judges these.
+            commands += [(*words, "LEVEL", level) for level in ("one", "causal") for words in (
+                ("SADD", "weak", i), ("SREM", "weak", i), ("SET", f"weak:{i}", i),
+                ("DEL", f"weak:{i}"))]
         return commands
 
     def send(self, client, commands):
@@ -55,8 +67,7 @@ class Writer(threading.Thread):
                     if not self.send(client, [("SELECT", self.keyspace)]):
                         continue
                     self.attempted += 1
-                    if (self.send(client, self.commands(i))
-                            and self.send(client, [("DEL", f"deleted:{i}")])):
+                    if self.send(client, self.commands(i)) and self.send(client, self.removals(i)):
                         self.acknowledged.add(i)
                         self.served_by[node] += 1
             except (OSError, EOFError):
@@ -93,6 +104,9 @@ class Writer(threading.Thread):
             expect(len(rounds) <= count <= self.attempted,
                    f"counted {count}: {len(rounds)} acknowledged, {self.attempted} attempted")
             if self.keyspace == RAFT:
+                # Not leaderless: at cluster version 1, a lagging replica removes only what it has.
+                equal(set(rounds) & set(read_tags("SMEMBERS", "removed")), set(), "removed members")
+                equal(set(rounds) & set(read_tags("HKEYS", "emptied")), set(), "removed fields")
                 equal(set(read_each("GET", "once")), {b"1"}, "writes with a request id")
                 for name in ("list", "twin"):
                     pushed = read_tags("LRANGE", name, 0, -1)
