@@ -249,7 +249,8 @@ static uint64_t run_seed(uint64_t seed, int milliseconds, bool moves)
     world->twice_percent = (uint32_t)prng_between(&world->prng, 0, 20);
     world->options.log_keep_bytes = prng_between(&world->prng, 1, 2) == 1 ? 2048 : 1 << 20;
     world->options.request_timeout_ms = 1500;
-    for (int i = 0; i < milliseconds; i++) {
+    /* Faults may leave no majority for all of a short run. */
+    for (int i = 0; i < milliseconds || (run->done == 0 && i < 10 * milliseconds); i++) {
         for (size_t c = 0; c < CLIENTS; c++) {
             client_step(run, &run->clients[c]);
         }
