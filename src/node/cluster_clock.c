@@ -127,7 +127,7 @@ static void vote(struct node *node)
     struct cluster_clock *clock = &node->clock;
     const int64_t before_ms = clock->offset_ms;
     const struct clock_sample median = find_median(node);
-    const bool own_agrees = clock_sample_agrees(median, clock->wall_offset_ms) || Q_PLANT(OWNCLOCK);
+    const bool own_agrees = clock_sample_agrees(median, clock->wall_offset_ms);
     const int64_t offset_ms = own_agrees ? clock->wall_offset_ms : median.offset_ms;
     if (must_verify_step(node, offset_ms)) {
         clock->is_outvoted = true;
@@ -183,7 +183,7 @@ uint64_t cluster_clock_peek(const struct node *node)
 uint64_t cluster_clock_now(struct node *node)
 {
     const uint64_t wall_ms = read_wall(node);
-    return node->clock.is_outvoted ? cluster_clock_peek(node) : wall_ms;
+    return node->clock.is_outvoted && !Q_PLANT(OWNCLOCK) ? cluster_clock_peek(node) : wall_ms;
 }
 
 bool cluster_clock_is_settled(const struct node *node)
