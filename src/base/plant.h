@@ -125,6 +125,7 @@
     X(CELLSREPLAY, unit_node_leaderless_merging,                                                   \
       "replaying the log forgets deletions inside merged values")                                  \
     X(CELLSFIRST, sim, "a quorum read of a merged value returns one replica's part of it")         \
+    X(COUNTOUTLIVES, sim, "a count outlives the sibling that it was added to")                     \
     X(SIBLINGUNREAD, sim, "a write replaces siblings that its client has not read")                \
     X(COPYOWNPAST, unit_node_leaderless,                                                           \
       "a replica that comes back is not given what it wrote before it left")                       \
@@ -269,8 +270,7 @@
     X(FINALIZEEARLY, sim, "an upgrade is finalized though a member has announced no version")      \
     X(WATCHLOCAL, sim, "WATCH takes the version that this replica has applied")                    \
     X(READLATEACK, sim, "a late answer to an old ReadIndex round confirms the newest one")         \
-    X(SCATTERPARTIAL, sim,                                                                         \
-      "a write to several shards is reported as refused though a part was done")                   \
+    X(SCATTERPARTIAL, sim, "a partly done write to several shards is reported as refused")         \
     X(REFUSEDINDOUBT, sim,                                                                         \
       "the leader's refusal is passed on though an earlier attempt is in doubt")                   \
     X(TAKECLOCK, sim, "a shard that takes keys over does not advance its clock to their time")     \

@@ -165,9 +165,8 @@ unsigned cut_record_format(const json_t *cluster, const json_t *keyspace)
     char scratch[24];
     const bool is_leaderless =
         strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") == 0;
-    return is_leaderless && cluster_number(cluster, "backup_format") >= RECORD_FORMAT_2
-               ? RECORD_FORMAT_2
-               : RECORD_FORMAT_1;
+    return is_leaderless && cluster_number(cluster, "cluster_version") >= 2 ? RECORD_FORMAT_2
+                                                                            : RECORD_FORMAT_1;
 }
 
 static int64_t leader_of(const struct cut_client *cuts, int64_t shard)

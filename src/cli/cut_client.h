@@ -34,8 +34,8 @@ struct cut {
     unsigned format; /* Of the records to ask for; 1 unless the caller sets another. */
 };
 
-/* The record format for a keyspace: 2 for a leaderless one, if the cluster offers that. It does
- * from cluster version 2 on; before, a backup must stay readable by 0.1.0. */
+/* The record format for a keyspace: 2 for a leaderless one from cluster version 2 on. Before
+ * that, a backup must stay readable by 0.1.0. */
 unsigned cut_record_format(const json_t *cluster, const json_t *keyspace);
 
 /* Finds the shard's leader and has it make a cut; tries for some time. Q_OK; Q_EGONE: there is no

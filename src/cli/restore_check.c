@@ -231,11 +231,12 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
                                  sizeof error);
     }
     if (result == Q_EINVAL) {
-        cluster_complain(&restore->request->client,
-                         "keyspace %s has a key with expiring siblings, more than %d siblings or "
-                         "several types, which needs cluster version 2. Nothing was changed: "
-                         "restore into a new cluster of this release, or finalize the upgrade",
-                         cluster_field(keyspace, "name", scratch), REPLACE_SIBLINGS_MAX);
+        cluster_complain(
+            &restore->request->client,
+            "keyspace %s has a key with expiring siblings, more than %d siblings or "
+            "several types, which needs cluster version 2. Nothing was changed: "
+            "restore into a new cluster of this release, or run `quorate upgrade finalize`",
+            cluster_field(keyspace, "name", scratch), REPLACE_SIBLINGS_MAX);
     } else if (result != Q_OK) {
         cluster_complain(&restore->request->client, "%s", error);
     }

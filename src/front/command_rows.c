@@ -381,6 +381,12 @@ const struct command command_rows[] = {
      "Puts a string in the place of the siblings that a context of Q.SIBLINGS names; those that "
      "came later stay beside it. The empty context names none.",
      "key context value", PREPARE(prepare_q_replace)},
+    {"q.restore", -4, WRITE | ADMIN | COMMAND_SINCE_0_2, ONE_KEY, OP_RESTORE, "causality",
+     "Adds a sibling, members or fields to a key of a leaderless keyspace, whatever its type and "
+     "size, and removes nothing else; idempotent. Used by `quorate restore`.",
+     "key STRING position unix-time-milliseconds value | SET member [member ...] | HASH field "
+     "value [field value ...]",
+     PREPARE(prepare_q_restore)},
     {"q.siblings", 2, READ, ONE_KEY, OP_SIBLINGS, "causality",
      "Returns a context for Q.REPLACE and Q.REMOVE, and all strings that were written to a key "
      "without knowledge "

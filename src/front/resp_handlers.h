@@ -107,6 +107,7 @@ bool prepare_plain(struct call *call); /* The arguments behind the name, as they
 bool prepare_scan(struct call *call);
 bool prepare_q_outcome(struct call *call);
 bool prepare_q_replace(struct call *call);
+bool prepare_q_restore(struct call *call);
 bool prepare_memory_usage(struct call *call);
 bool prepare_object_encoding(struct call *call);
 bool prepare_object_refcount(struct call *call);

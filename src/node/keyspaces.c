@@ -124,6 +124,12 @@ static const char *why_not(const struct node *node, const struct request *reques
         return "this keyspace keeps no siblings: make one with quorate keyspace create NAME "
                "--conflicts siblings";
     }
+    if (request->op == OP_RESTORE && keyspace->engine != CLUSTER_ENGINE_LEADERLESS) {
+        return "Q.RESTORE is for leaderless keyspaces";
+    }
+    if (request->op == OP_RESTORE && !node_has_version(node, CLUSTER_VERSION_2)) {
+        return "Q.RESTORE needs cluster version 2: run `quorate upgrade finalize` first";
+    }
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
         const char *why = request_needs_order(request);
         return why == NULL && writes_empty_key(request)

@@ -151,8 +151,17 @@ static const struct {
     [OP_SPOP] = {1, 1},         [OP_SRANDMEMBER] = {1, 1}, [OP_INCRBYFLOAT] = {2, 2},
     [OP_SETRANGE] = {2, 2},     [OP_DELETE_IF] = {2, 2},   [OP_RENAME] = {2, 2},
     [OP_LINDEX] = {1, 1},       [OP_LSET] = {2, 2},        [OP_LTRIM] = {1, 1},
-    [OP_MEMORY] = {1, 1},       [OP_CHANGES] = {1, 2},
+    [OP_MEMORY] = {1, 1},       [OP_CHANGES] = {1, 2},     [OP_RESTORE] = {2, MANY},
 };
+
+static bool restore_fits(const struct request *request)
+{
+    if (request->b == RESTORE_FIELDS) {
+        return request->arg_count % 2 == 1;
+    }
+    return request->b == RESTORE_MEMBERS ||
+           (request->b > 0 && request->b <= RESTORE_POSITION_MAX && request->arg_count == 2);
+}
 
 /* Whoever applies a request indexes its arguments by that, and trusts its numbers. */
 static bool args_fit_op(const struct request *request)
@@ -167,6 +176,9 @@ static bool args_fit_op(const struct request *request)
     }
     if (op == OP_MSET || op == OP_HSET) {
         return count % 2 == (op == OP_HSET ? 1 : 0);
+    }
+    if (op == OP_RESTORE) {
+        return restore_fits(request);
     }
     if (op == OP_OUTCOME) {
         return request->request_id.size > 0;
@@ -338,7 +350,7 @@ const char *request_needs_order(const struct request *request)
                          op == OP_STRLEN || op == OP_GETRANGE || op == OP_MGET || op == OP_TYPE ||
                          op == OP_TTL || op == OP_SCAN || op == OP_DBSIZE || op == OP_SLOT_COUNT ||
                          op == OP_SLOT_KEYS || op == OP_INSPECT || op == OP_CHANGES ||
-                         op == OP_INCRBY || request_merges_as_set(op) ||
+                         op == OP_INCRBY || op == OP_RESTORE || request_merges_as_set(op) ||
                          request_is_about_siblings(op) ||
                          ((op == OP_MSET || request_merges_as_hash(op)) && request->flags == 0);
     return is_fine ? NULL

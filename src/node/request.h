@@ -84,6 +84,7 @@
     X(OP_CHANGES, 122, false)     /* prefix [source]; a = from, b = most; node/change_page.h */    \
     X(OP_ACKNOWLEDGED, 123,                                                                        \
       false)                  /* a = wanted -> other replicas that have all; acknowledged.c */     \
+    X(OP_RESTORE, 95, true)   /* Leaderless: key data...; b = RESTORE_* or position -> OK */       \
     X(OP_HAND_OVER, 70, true) /* A leader's own, see machine/handover.h -> OK */                   \
     X(OP_TAKE, 71, true)      /* From the leader of another shard, likewise -> OK */               \
     X(OP_CLOCK, 80, true)     /* A leader's own, see machine/shard_time.h -> OK */                 \
@@ -151,6 +152,11 @@ enum request_flag {
 #define LIST_NAMES    1 /* `a` of HGETALL: fields, */
 #define LIST_VALUES   2 /* ... their values, each behind its field. */
 #define PICK_ONE      INT64_MIN
+/* `b` of RESTORE: its data are members, or fields with values. Else it is one string, with expiry
+ * as for SET, and `b` is its position among the siblings, from 1. */
+#define RESTORE_MEMBERS      INT64_C(-1)
+#define RESTORE_FIELDS       INT64_C(-2)
+#define RESTORE_POSITION_MAX INT64_C(4294967295)
 /* `b` of CHANGES: waits until there are some from that entry on. */
 #define CHANGES_WAIT 0
 

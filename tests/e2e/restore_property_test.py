@@ -1,16 +1,13 @@
 #!/usr/bin/python3
 """Any backup that verifies restores, whatever bytes it holds: seeded contents of every type in
-both engines, read back from the new cluster and compared with what was written.
-
-With QUORATE_RELEASED_BIN set to a program of release 0.1.0, its servers are restored into as well.
-"""
-# time limit: 600 s
-import os
+both engines, read back from the new cluster and compared with what was written."""
+# time limit: 1200 s
 import random
 import time
 
-from harness import (LONG, QUORATE, SEED, Error, Process, Resp, Serve, Skip, case, contains, encode,
-                     equal, expect, main, new_directory, run, wait_until)
+import released
+from harness import (LONG, QUORATE, SEED, Error, Resp, Serve, case, contains, encode, equal, expect,
+                     main, new_directory, run, wait_until)
 
 KEYSPACES = {0: "raft", 1: "lww", 2: "siblings"}
 TYPES = {"raft": ["string", "list", "set", "hash"],
@@ -154,7 +151,7 @@ def random_contents():
     for seed in range(20 if LONG else 2):
         with Serve(1 + 2 * (seed % 2), options=["--shards", "4"]) as target:
             target.start_all()
-            restore_and_compare(target, draw_contents(seed, False), seed)
+            restore_and_compare(target, draw_contents(seed, True), seed)
 
 
 @case("the empty key, which a leaderless keyspace cannot hold, is refused and harms nothing")
@@ -185,14 +182,10 @@ def largest():
 
 @case("random contents are restored into servers of release 0.1.0")
 def released_target():
-    released = os.environ.get("QUORATE_RELEASED_BIN")
-    if not released:
-        raise Skip("QUORATE_RELEASED_BIN is not set")
     for seed in range(5 if LONG else 1):
-        with Serve(3, options=["--shards", "4"]) as target:
+        with released.Mixed(3, options=["--shards", "4"]) as target:
             for node in target.all_nodes():
-                target.processes[node] = Process([released, *target.command(node)[1:]],
-                                                 target.directory, f"node{node}")
+                target.start_released(node)
             target.wait_ready()
             restore_and_compare(target, draw_contents(seed, False), seed)
 

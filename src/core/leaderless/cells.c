@@ -4,13 +4,16 @@
 #include "base/plant.h"
 #include "core/leaderless/cover.h"
 
-#define GONE 0x80
+#define GONE            0x80
+#define FOLLOWS_SIBLING 0x40
 
 /* ---- bytes ---- */
 
 void cells_write(struct writer *w, const struct cell *cell)
 {
-    write_u8(w, (uint8_t)((unsigned)cell->kind | (cell->is_gone ? GONE : 0)));
+    const unsigned flags =
+        (cell->is_gone ? GONE : 0u) | (cell->follows_sibling ? FOLLOWS_SIBLING : 0u);
+    write_u8(w, (uint8_t)((unsigned)cell->kind | flags));
     write_u32(w, cell->dot.origin);
     write_u64(w, cell->dot.hlc);
     switch (cell->kind) {
@@ -66,6 +69,9 @@ bool cells_next(struct reader *r, struct cell *out_cell)
     }
     const unsigned kind = read_u8(r);
     *out_cell = (struct cell){.kind = kind & ~(unsigned)GONE, .is_gone = (kind & GONE) != 0};
+    if (kind == (CELL_COUNT | FOLLOWS_SIBLING)) {
+        *out_cell = (struct cell){.kind = CELL_COUNT, .follows_sibling = true};
+    }
     out_cell->dot.origin = read_u32(r);
     out_cell->dot.hlc = read_u64(r);
     switch (out_cell->kind) {
@@ -200,14 +206,15 @@ static int64_t add_up_to_limit(int64_t a, int64_t b)
 }
 
 /* When a count expires; 0 = never. It expires with the string that it was added to: the text, or
- * the newest sibling, that had not expired when the count began. */
+ * the newest sibling if it follows one, that had not expired when the count began. */
 static hlc_time count_expiry(const struct cells *cells, const struct cell *count)
 {
     struct reader r = reader_of(cells->bytes);
     struct cell cell;
     hlc_time expires = 0;
     while (cells_next(&r, &cell)) {
-        const bool is_string = cell.kind == CELL_TEXT || cell.kind == CELL_SIBLING;
+        const bool is_string =
+            cell.kind == CELL_TEXT || (cell.kind == CELL_SIBLING && count->follows_sibling);
         if (is_string && !cell.is_gone && (cell.expires == 0 || count->since <= cell.expires)) {
             expires = cell.expires;
         }
@@ -714,7 +721,8 @@ static struct cell own_count(const struct cells *held, origin_id origin)
     return (struct cell){.kind = CELL_COUNT};
 }
 
-bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writer *w)
+bool cells_add(
+    const struct cells *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w)
 {
     struct cell cell = own_count(held, dot.origin);
     if (!is_counted(held, &cell, dot.hlc)) {
@@ -722,6 +730,12 @@ bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writ
         cell.sum = 0;
     }
     cell.dot = dot;
+    if (follows_sibling && !cell.follows_sibling && !Q_PLANT(COUNTOUTLIVES)) {
+        /* Unless it has outlived its sibling under the old rule: then it keeps its value. */
+        struct cell following = cell;
+        following.follows_sibling = true;
+        cell.follows_sibling = is_counted(held, &following, dot.hlc);
+    }
     if (__builtin_add_overflow(cell.sum, by, &cell.sum)) {
         return false;
     }

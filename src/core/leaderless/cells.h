@@ -42,7 +42,8 @@
  *   floor 8, count 1, and as many dots (origin 4, hlc 8): `seen`
  *   cells, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | then
  *     text    expires 8, size 4, value
- *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin
+ *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin; bit 6 of the
+ *             kind: it expires with the sibling that it was added to
  *     member  size 4, name
  *     sibling origin 4, hlc 8: its write; expires 8, size 4, value
  *     field   size 4, name, size 4, value
@@ -82,6 +83,7 @@ enum cell_kind {
 struct cell {
     enum cell_kind kind;
     bool is_gone;         /* Text, member, sibling, field. */
+    bool follows_sibling; /* Count: it expires with a sibling. Cluster version 2. */
     bool spares_siblings; /* Cover. */
     struct dot dot;
     struct bytes name; /* Member, field. */
@@ -212,8 +214,9 @@ void cells_replace(const struct cells *held,
                    const struct version *version,
                    struct bytes text,
                    struct writer *w);
-/* False when the origin's sum would overflow. */
-bool cells_add(const struct cells *held, struct dot dot, int64_t by, struct writer *w);
+/* False when the origin's sum would overflow. `follows_sibling` needs cluster version 2. */
+bool cells_add(
+    const struct cells *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w);
 
 /* A member, or a field with its value. */
 struct cells_element {

@@ -197,7 +197,8 @@ size_t merging_size_of(struct copy *copy, struct bytes key)
 
 bool merging_adds(enum op op)
 {
-    return op == OP_INCRBY || op == OP_SADD || op == OP_SREM || op == OP_HSET || op == OP_HDEL;
+    return op == OP_INCRBY || op == OP_SADD || op == OP_SREM || op == OP_HSET || op == OP_HDEL ||
+           op == OP_RESTORE;
 }
 
 /* By the shard: a request of another node names no keyspace. */
@@ -307,7 +308,9 @@ static int compare_elements(const void *left, const void *right)
 /* Those of a request, ascending, and of each name the last. Returns how many. */
 static size_t sort_elements(const struct request *request, struct cells_element *out_elements)
 {
-    const size_t step = request->op == OP_HSET ? 2 : 1;
+    const bool has_values =
+        request->op == OP_HSET || (request->op == OP_RESTORE && request->b == RESTORE_FIELDS);
+    const size_t step = has_values ? 2 : 1;
     size_t count = 0;
     for (size_t i = 1; i < request->arg_count; i += step) {
         out_elements[count++] = (struct cells_element){
@@ -339,7 +342,10 @@ static bool add_number(struct round *round,
     if (view->kind == CELLS_STRING && !view->is_number) {
         return refuse(round, "ERR", "value is not an integer or out of range");
     }
-    if (__builtin_add_overflow(view->number, by, &round->answer) || !cells_add(held, dot, by, w)) {
+    const bool follows_sibling =
+        keeps_siblings(round) && node_has_version(round->node, CLUSTER_VERSION_2);
+    if (__builtin_add_overflow(view->number, by, &round->answer) ||
+        !cells_add(held, dot, by, follows_sibling, w)) {
         return refuse(round, "ERR", "increment or decrement would overflow");
     }
     if (node_has_version(round->node, CLUSTER_VERSION_2)) {
@@ -409,10 +415,48 @@ static bool change_elements(struct round *round,
                 "several keys, or use a raft keyspace");
 }
 
+/* A restored sibling is named by its position and not by its write, so that a repeat replaces it.
+ * No node has origin 0, and it is older than every sibling that a client writes. */
+static void restore_string(const struct round *round,
+                           const struct cells *held,
+                           struct dot dot,
+                           struct writer *w)
+{
+    const struct cell cell = {.kind = keeps_siblings(round) ? CELL_SIBLING : CELL_TEXT,
+                              .dot = dot,
+                              .born = {.hlc = (hlc_time)round->request->request.b},
+                              .expires = round->expires,
+                              .text = round->value};
+    (void)cells_change(held, dot, &(struct cells_change){0}, w); /* Begins the delta. */
+    cells_write(w, &cell);
+}
+
+/* Puts back what a backup holds: merges can leave any mix of types, of any size. */
+static void restore(struct round *round, const struct cells *held, struct dot dot, struct writer *w)
+{
+    const struct request request = round_request(round);
+    if (request.b > 0) {
+        restore_string(round, held, dot, w);
+        return;
+    }
+    struct cells_element *elements = heap_alloc_raw(request.arg_count * sizeof *elements);
+    const struct cells_change change = {
+        .kind = request.b == RESTORE_FIELDS ? CELL_FIELD : CELL_MEMBER,
+        .elements = elements,
+        .count = sort_elements(&request, elements),
+    };
+    (void)cells_change(held, dot, &change, w); /* How many were new is of no interest. */
+    heap_free(elements);
+}
+
 /* What merging_adds. */
 static bool add(struct round *round, const struct cells *held, struct dot dot, struct writer *w)
 {
     const enum op op = round->request->request.op;
+    if (op == OP_RESTORE) {
+        restore(round, held, dot, w);
+        return true;
+    }
     struct cells_view view;
     cells_view(held, dot.hlc, &view);
     if (view.kind != CELLS_NOTHING && view.kind != merging_kind_for(op)) {

@@ -40,7 +40,7 @@ bool merging_is_news(struct copy *copy, const struct leaderless_record *record);
 /* Of a write that was just begun: what its stamp must be above, and whether it is never repeated.
  */
 void merging_begin(struct round *round);
-/* INCRBY, SADD, SREM, HSET, HDEL: it adds to a value that merges. */
+/* INCRBY, SADD, SREM, HSET, HDEL, RESTORE: it adds to a value that merges. */
 bool merging_adds(enum op op);
 /* It does, or the shard or the client's past has such values: its write has to be made by
  * merging_write. */

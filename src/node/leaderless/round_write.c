@@ -132,7 +132,7 @@ void round_end_write(struct round *round)
 {
     struct buf reply = {0};
     const struct request *request = &round->request->request;
-    if (merging_adds(request->op)) {
+    if (merging_adds(request->op) && request->op != OP_RESTORE) {
         reply_integer(&reply, round->answer);
     } else if (request->op == OP_DEL || (request->flags & REQUEST_SAY_REPLACED) != 0) {
         reply_integer(&reply, round->has_replaced);

@@ -195,7 +195,7 @@ static struct round *round_new(struct node *node, struct node_request *request)
         round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
     }
     round->key = decoded.args[0];
-    if (decoded.op == OP_SET || decoded.op == OP_MSET) {
+    if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_RESTORE) {
         round->value = decoded.args[1];
         round->expires = expiry_of(node, &decoded);
     }

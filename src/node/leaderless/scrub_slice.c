@@ -3,16 +3,13 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/plant.h"
-#include "node/leaderless/merging.h"
 #include "node/leaderless/scrub_parts.h"
 #include "node/machine/versions.h"
 
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now)
 {
-    /* By its cells, too: a row written by 0.1.0 may lack the expiry time of its counter. */
-    struct cells_view view;
-    merging_view(record, now, &view);
-    if (version_is_gone(&record->version, now) || view.kind == CELLS_NOTHING) {
+    const struct version *version = &record->version;
+    if (version_is_gone(version, now)) {
         return 0;
     }
     return Q_PLANT(B61) ? hash_bytes(record->key) : stored_hash_one(record, now, 1);

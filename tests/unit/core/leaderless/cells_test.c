@@ -53,7 +53,7 @@ static struct value add(const struct value *held, struct dot dot, int64_t by)
     static struct value delta;
     const struct cells cells = cells_in(held);
     struct writer w = writer_of(delta.memory, SIZE);
-    REQUIRE(cells_add(&cells, dot, by, &w) && !w.failed);
+    REQUIRE(cells_add(&cells, dot, by, true, &w) && !w.failed);
     delta.size = writer_size(&w);
     return delta;
 }
@@ -191,6 +191,22 @@ TEST(a_count_expires_with_its_sibling)
     EXPECT(view_of(&a, 121).number == 7 && expiry_of(&a) == 0);
 }
 
+TEST(a_count_of_version_1_that_has_outlived_its_sibling_keeps_its_value)
+{
+    static struct value a;
+    static struct value delta;
+    a.size = 0;
+    put_sibling(&a, (struct dot){10, 1}, "100", 100);
+    const struct cells cells = cells_in(&a);
+    struct writer w = writer_of(delta.memory, SIZE);
+    EXPECT(cells_add(&cells, (struct dot){20, 1}, 5, false, &w));
+    delta.size = writer_size(&w);
+    take(&a, &delta, &nothing, 0);
+    EXPECT(view_of(&a, 100).number == 5 && expiry_of(&a) == 0);
+    count(&a, (struct dot){120, 1}, 1);
+    EXPECT(view_of(&a, 121).number == 6 && expiry_of(&a) == 0);
+}
+
 TEST(a_count_does_not_pass_to_an_older_sibling)
 {
     static struct value a;
@@ -237,8 +253,9 @@ TEST(an_origin_whose_sum_is_full_is_told_so)
     take(&a, &most, &nothing, 0);
     const struct cells cells = cells_in(&a);
     struct writer w = writer_of(out.memory, SIZE);
-    EXPECT(!cells_add(&cells, (struct dot){11, 1}, 1, &w));
-    EXPECT(cells_add(&cells, (struct dot){11, 2}, 1, &w)); /* Another one's: shown as the most. */
+    EXPECT(!cells_add(&cells, (struct dot){11, 1}, 1, true, &w));
+    EXPECT(cells_add(&cells, (struct dot){11, 2}, 1, true,
+                     &w)); /* Another one's: shown as the most. */
 }
 
 TEST(malformed_cells_are_refused)
@@ -510,6 +527,7 @@ TEST_MAIN(CASE(what_two_sides_count_is_added_up),
           CASE(a_set_replaces_what_its_replica_had_seen_and_no_more),
           CASE(what_was_added_to_a_text_that_expires_goes_with_it),
           CASE(a_count_expires_with_its_sibling),
+          CASE(a_count_of_version_1_that_has_outlived_its_sibling_keeps_its_value),
           CASE(a_count_does_not_pass_to_an_older_sibling),
           CASE(a_key_lasts_as_long_as_its_longest_lived_sibling),
           CASE(a_text_that_is_no_number_hides_what_others_have_counted_meanwhile),

@@ -103,7 +103,7 @@ static void write_one(struct run *run, size_t at, enum deed deed)
     struct writer w = writer_of(write->delta.memory, SIZE);
     switch (deed) {
     case INCREMENT:
-        REQUIRE(cells_add(&held, dot, 1, &w));
+        REQUIRE(cells_add(&held, dot, 1, false, &w));
         cover_write_history(&held, 0, run->checkpoints_max, &w);
         break;
     case ADD_MEMBER: (void)cells_change(&held, dot, &change, &w); break;
