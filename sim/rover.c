@@ -30,6 +30,7 @@ void rovers_init(struct world *world)
         *rover = (struct rover){.world = world, .number = i};
         prng_init(&rover->prng, hash_bytes_seeded(bytes_of_text("rovers"), options->seed) ^
                                     (uint64_t)options->variation << 40 ^ i);
+        quota_init(&rover->quota, world, i);
         const uint32_t share = options->operation_count / options->client_count + 1;
         rover->deeds_left = share < DEEDS_MAX ? share : DEEDS_MAX;
     }
@@ -159,7 +160,7 @@ static void add_to_shelf(struct rover *rover)
 
 static bool is_ordered(const struct rover *rover)
 {
-    return !rover->is_merging && rover->ask.key >= ROVER_KEYS;
+    return !rover->is_merging && !rover->is_on_quota && rover->ask.key >= ROVER_KEYS;
 }
 
 static void greet(struct rover *rover)
@@ -409,6 +410,21 @@ static void say_deed(struct rover *rover)
                 key, ask->write == 0 ? "" : value, level);
 }
 
+static void take_turn(struct rover *rover)
+{
+    struct world *world = rover->world;
+    rover->is_on_quota = world->phase == PHASE_FIRE && !rover->goes_on && !rover->erasing.goes_on &&
+                         rover->errand == 0 && quota_is_due(&rover->quota, world);
+    if (rover->is_on_quota) {
+        greet(rover);
+        quota_ask(&rover->quota, world, &rover->request);
+        return;
+    }
+    draw_deed(rover);
+    greet(rover);
+    say_deed(rover);
+}
+
 /* ---- the connection ---- */
 
 static node_id choose_host(struct rover *rover)
@@ -522,9 +538,7 @@ void rover_wake(struct rover *rover, const struct event *event)
     }
     buf_clear(&rover->request);
     rover->greetings = 0;
-    draw_deed(rover);
-    greet(rover);
-    say_deed(rover);
+    take_turn(rover);
     rover->replies_due = rover->greetings + 1;
     rover->connection++;
     push(rover, EVENT_ROVER_REQUEST, prng_below(&rover->prng, 500));
@@ -660,6 +674,10 @@ static void end_deed(struct rover *rover, const struct resp_reply *reply)
     struct meta meta;
     world_trace(world, "rover %u <- node %u: %.*s", rover->number, rover->host,
                 (int)reply->text.size, (const char *)reply->text.data);
+    if (rover->is_on_quota) {
+        quota_answered(&rover->quota, world, reply);
+        return;
+    }
     if (reply->kind == RESP_ERROR) {
         return;
     }
@@ -732,7 +750,8 @@ void rover_collect(struct rover *rover)
     session_resume(rover->session);
     if (rover->replies_due == 0) {
         rover->connection++;
-        rover_wake_after(rover, rover->goes_on || rover->erasing.goes_on ? MILLISECOND
-                                                                         : think_time(rover));
+        rover_wake_after(rover, rover->goes_on || rover->erasing.goes_on || rover->is_on_quota
+                                    ? MILLISECOND
+                                    : think_time(rover));
     }
 }

@@ -11,6 +11,7 @@
 #include "sim/check/erasure.h"
 #include "sim/check/merged.h"
 #include "sim/events.h"
+#include "sim/quota.h"
 #include "sim/resp_reader.h"
 
 #define ROVERS_MAX 4
@@ -55,6 +56,8 @@ struct rover {
     struct merged_ask merged_ask;
     bool is_erasing; /* ... or about those that get deleted: */
     struct rover_erasing erasing;
+    bool is_on_quota; /* The turn was given to: */
+    struct quota quota;
     struct buf siblings; /* Owned: what it has read of them last, behind their context. */
     struct buf request;  /* Owned, as those behind it. */
     struct buf joined;
