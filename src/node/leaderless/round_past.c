@@ -32,7 +32,7 @@ bool round_find_gap(const struct round *round, const struct copy *copy, struct c
 {
     const hlc_time limit = token_merged_time(&round->token);
     return limit > round->node->copies.stable.time && !Q_PLANT(PASTDROPPED) &&
-           find_gap(round, copy, limit, out_gap);
+           !Q_PLANT(PASTUNREAD) && find_gap(round, copy, limit, out_gap);
 }
 
 /* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */

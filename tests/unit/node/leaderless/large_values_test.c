@@ -78,6 +78,54 @@ TEST(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network)
     loose_close();
 }
 
+#define MESSAGE_SIZE 64
+
+/* Any stretch of the message whose byte i is id + i, now and then cut off or beyond its end. */
+static void draw_piece(struct prng *prng, uint64_t id, struct buf *out)
+{
+    const uint64_t offset = 16 * prng_below(prng, 5);
+    const uint64_t size = 16 * prng_below(prng, 3);
+    buf_clear(out);
+    buf_append_uint(out, prng_between(prng, 1, 3), 1);
+    buf_append_uint(out, 1, 8);
+    buf_append_uint(out, id, 8);
+    buf_append_uint(out, offset, 8);
+    buf_append_uint(out, loose_node(1)->identity.incarnation, 8);
+    buf_append_uint(out, MESSAGE_SIZE, 8);
+    for (uint64_t i = 0; i < size; i++) {
+        buf_append_uint(out, (id + offset + i) & 255, 1);
+    }
+    if (prng_chance(prng, 1, 8)) {
+        buf_chop_to(out, prng_below(prng, PIECES_HEAD_SIZE));
+    }
+}
+
+TEST(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once)
+{
+    struct prng prng;
+    struct buf piece = {0};
+    uint64_t last_id = 0;
+    prng_init(&prng, 1);
+    loose_open(3, 3, 1);
+    for (uint64_t i = 0; i < 20000; i++) {
+        const uint64_t id = 2 + i / 200 - prng_chance(&prng, 1, 4);
+        struct buf whole;
+        draw_piece(&prng, id, &piece);
+        if (!pieces_receive(loose_node(1), 2, buf_bytes(&piece), &whole)) {
+            continue;
+        }
+        EXPECT(id > last_id && buf_size(&whole) == MESSAGE_SIZE);
+        for (size_t k = 0; k < MESSAGE_SIZE; k++) {
+            EXPECT(buf_bytes(&whole).data[k] == (uint8_t)(id + k));
+        }
+        last_id = id;
+        buf_deinit(&whole);
+    }
+    EXPECT(last_id > 50);
+    buf_deinit(&piece);
+    loose_close();
+}
+
 static uint64_t stalled_ms(node_id at)
 {
     struct copies_summary summary;
@@ -181,6 +229,7 @@ TEST(the_newest_sibling_is_shown_with_what_was_counted_on_it)
 }
 
 TEST_MAIN(CASE(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network),
+          CASE(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once),
           CASE(a_transfer_that_gets_no_further_is_reported_across_its_attempts),
           CASE(tombstones_do_not_count_against_the_size_of_a_set),
           CASE(the_limit_counts_living_siblings_and_more_from_a_merge_can_be_read_and_deleted),
