@@ -124,18 +124,48 @@ static void run_until(struct scenario *scenario,
     }
 }
 
+static void expect_number(struct scenario *scenario, node_id id, node_id number)
+{
+    if (!scenario->violation->found && node_self(node_at(scenario, id)) != number) {
+        violation_report(scenario->violation, "split_brain", "the node at %u is node %u, not %u",
+                         id, node_self(node_at(scenario, id)), number);
+    }
+}
+
+/* A listed node starts after the founding. It, or another one, loses power meanwhile. */
+static void take_seat(struct scenario *scenario, node_id late)
+{
+    const node_id victim = (node_id)prng_between(&scenario->prng, 1, scenario->count);
+    start(scenario, late);
+    run_for(scenario, prng_below(&scenario->prng, 400));
+    power_off(scenario, victim);
+    start(scenario, victim);
+    run_until(scenario, late, is_member, "takes its seat");
+    expect_number(scenario, late, late);
+}
+
 static void form(struct scenario *scenario, node_id survivor)
 {
+    struct prng *prng = &scenario->prng;
+    const bool is_late = scenario->ward.options.boots_by_majority && prng_chance(prng, 1, 2);
     for (node_id id = 1; id <= scenario->count; id++) {
-        start(scenario, id);
+        if (id != survivor || !is_late) {
+            start(scenario, id);
+        }
     }
     for (node_id id = 1; id <= scenario->count; id++) {
-        run_until(scenario, id, is_member, "becomes a member");
+        if (id != survivor || !is_late) {
+            run_until(scenario, id, is_member, "becomes a member");
+        }
     }
-    if (prng_chance(&scenario->prng, 1, 3)) {
+    if (is_late) {
+        take_seat(scenario, survivor);
+    }
+    if (prng_chance(prng, 1, 2)) {
         discard(scenario, survivor);
         start(scenario, survivor);
         run_until(scenario, survivor, is_member, "replaces its lost predecessor");
+        expect_number(scenario, survivor, scenario->count + 1);
     }
 }
 

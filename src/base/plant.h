@@ -4,8 +4,7 @@
  * with QUORATE_PLANTS chooses one at run time (`quorate-sim --plant B01`, or QUORATE_PLANT=B01).
  * A row is: name (Bnn: from the catalogue of real bugs), what catches it, what it is. What catches
  * it is `sim`, the same seeds run `twice`, crashing everywhere (`crash`), or the program test_<that
- * name>; scripts/sim_plants.py runs it, and docs/internals/sim-plants.md says how long that takes.
- */
+ * name>; scripts/sim_plants.py runs it; docs/internals/sim-plants.md says how long it takes. */
 #ifndef Q_BASE_PLANT_H
 #define Q_BASE_PLANT_H
 
@@ -141,6 +140,7 @@
     X(DROPSLEARNER, unit_node_placing, "a move takes a voter out that the target keeps")           \
     X(EMPTYDISK, sim, "an empty disk resumes the identity of the lost one")                        \
     X(FOUNDEARLY, sim, "empty nodes found a cluster before a reachable survivor has answered")     \
+    X(SEATTWICE, sim, "an empty directory takes a seat that was taken before")                     \
     X(REFOUND, sim, "nodes that have heard of an existing cluster found another")                  \
     X(FILLINGREAD, unit_node_readiness, "a replica that is still filling answers local reads")     \
     X(READYEARLY, unit_node_readiness, "a replacement is ready before it holds its replicas")      \

@@ -88,6 +88,7 @@ static int start_boot(struct node *node, char *error, size_t error_size)
         .nonce = node->identity.nonce,
         .map = node->identity.map,
         .by_majority = node->options.boots_by_majority,
+        .voter_count = cluster_voters_wanted(node->list.count),
         .joins_formed = node->options.joins_formed,
     };
     if (config.by_majority && config.map.version == 0) {

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "base/plant.h"
 #include "node/join_message.h"
 #include "node/map_buf.h"
 #include "node/map_change.h"
@@ -276,6 +277,17 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
     return holder;
 }
 
+/* The listed node at that address was absent at the founding, and this is its first directory. */
+static bool may_take_seat(const struct node *node,
+                          const struct cluster_node *holder,
+                          const struct join_wish *asked)
+{
+    return holder != NULL &&
+           (holder->nonce == cluster_vacant_nonce(holder->id) || Q_PLANT(SEATTWICE)) &&
+           holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0 &&
+           node_has_version(node, CLUSTER_VERSION_2);
+}
+
 /* A node that is no member wants to be one. */
 static void let_in(struct node *node, const struct join_wish *asked)
 {
@@ -291,6 +303,13 @@ static void let_in(struct node *node, const struct join_wish *asked)
     const struct cluster_node *old = asked->lost_disk ? holder : NULL;
     if (invitation != NULL && invitation->replaces != NODE_NONE) {
         old = cluster_map_node(map, invitation->replaces);
+    }
+    if ((old == NULL || old == holder) && may_take_seat(node, holder, asked)) {
+        command.kind = CLUSTER_COMMAND_UPDATE;
+        command.made_for = holder->changed;
+        command.node.id = holder->id;
+        run(wish, &command);
+        return;
     }
     if (old != NULL) {
         command.kind = CLUSTER_COMMAND_REPLACE;

@@ -87,8 +87,8 @@ void joining_lost_disk(struct node *node, const struct cluster_address *member)
     strangers_keep(node, member);
     if (is_first) {
         const char *reason = node->options.boots_by_majority
-                                 ? "the cluster formed without it, or its disk was lost: it comes "
-                                   "as a new node"
+                                 ? "the cluster formed without it, or its disk was lost: it takes "
+                                   "its vacant seat, or comes as a new node"
                                  : "its disk was lost: it comes back as a new node";
         log_event(LOG_WARN, "rejoining", "address=\"%s\" member=\"%s\" reason=\"%s\"",
                   node->options.self, member->text, reason);
@@ -103,7 +103,9 @@ static void ask(struct node *node)
     if (node->now_ms < joining->ask_at_ms) {
         return;
     }
-    joining->ask_at_ms = node->now_ms + JOIN_ASK_EVERY_MS;
+    /* A late founder only waits for one change of the map, and its shard may wait for it. */
+    const bool may_be_late = joining->has_lost_disk && node->options.boots_by_majority;
+    joining->ask_at_ms = node->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
     if (joining->contacts.count > 0) {
         struct join_wish wish;
         own_wish(node, &wish);

@@ -457,6 +457,41 @@ def no_quorum():
     equal(trio.put(1, "alone", "yes").status, 201)
 
 
+@case("nodes that start after the founding take their seats, also both of one partition")
+def late_nodes():
+    with Nodes(2) as here:
+        view = range(1, 7)
+        for node in view:
+            here.start(node, view)
+            if node == 4:
+                wait_until(lambda: here.answers(1), SETTLE_S, "four nodes found the cluster")
+            elif node > 4:
+                wait_until(lambda n=node: here.answers(n), SETTLE_S, f"the late node {node}")
+        equal(sorted(here.partitions(6).values()), [[1, 2], [3, 4], [5, 6]])
+        written = [wait_until(lambda k=key: (answer := here.put(1, f"k{k}", "v")).status < 300
+                              and answer, SETTLE_S, f"k{key} is written") for key in range(12)]
+        equal({answer.body["partition_id"] for answer in written}, {0, 1, 2})
+        for key, answer in enumerate(written):
+            equal(value_of(here.get(6, f"k{key}", answer.body["causal_payload"])), "v")
+
+
+@case("when view_update answers, every node has the new view")
+def view_is_known():
+    with Nodes(1) as here:
+        here.form(1, 2, 3)
+        for node in (4, 5, 6):
+            here.start(node)
+            wait_until(lambda n=node: here.ask(n, "GET", "get_partition_id").status == 404,
+                       SETTLE_S, "the idle node answers")
+            added = here.update(1, "add", node)
+            equal(added.status, 200, f"{added.body}")
+            equal(here.ask(node, "GET", "get_partition_id").body.get("partition_id"),
+                  added.body["partition_id"], "at the new node")
+            for other in range(1, node):
+                ids = here.ask(other, "GET", "get_all_partition_ids").body["partition_id_list"]
+                equal(len(ids), node, f"partitions at node {other}")
+
+
 @case("what is wrong with the environment is said at the start")
 def bad_environment():
     good = {"K": "2", "VIEW": "127.0.0.2:8080", "ip_port": "127.0.0.2:8080"}

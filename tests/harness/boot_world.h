@@ -39,6 +39,7 @@ struct world {
     uint64_t loss_percent;
     bool crash_before_storing; /* Now and then. */
     bool by_majority;
+    size_t voter_count;
     struct cluster_list list;
     struct host hosts[NODES_MAX];
     struct flight flights[FLIGHTS_MAX];
@@ -71,6 +72,7 @@ static inline void host_start(struct world *world, size_t i)
                                  .nonce = host->nonce,
                                  .map = host->map,
                                  .by_majority = world->by_majority,
+                                 .voter_count = world->voter_count,
                                  .vote = host->vote,
                                  .existing = host->existing};
     char error[256];

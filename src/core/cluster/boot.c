@@ -424,6 +424,7 @@ int boot_init(struct boot *boot,
         boot->map = config->map;
     } else if (config->by_majority) {
         founding_init(&boot->founding, list->count, id, &config->vote);
+        boot->founding.voter_count = config->voter_count;
     }
     if (!has_map) {
         boot->existing = config->existing;

@@ -81,6 +81,7 @@ struct boot_config {
     uint64_t nonce;             /* Own, random, not 0, stored before boot_init. */
     struct cluster_genesis map; /* As the disk has it; version 0 = none. */
     bool by_majority;
+    size_t voter_count;            /* By majority: founding.voter_count. */
     bool joins_formed;             /* Not listed by a cluster that has formed, it may join that. */
     struct founding_vote vote;     /* By majority: as the disk has it; all zero = none. */
     struct known_cluster existing; /* As the disk has it; all zero = none. */

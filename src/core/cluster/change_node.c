@@ -151,6 +151,28 @@ static struct cluster_node *find_node(struct change *change, node_id id, int *ou
     return NULL;
 }
 
+/* The first directory to claim a vacant seat becomes that member. A later one is refused like any
+ * other directory, so a seat is taken once. */
+static int take_seat(struct change *change, struct cluster_node *node)
+{
+    const struct cluster_node *asked = &change->command->node;
+    if (node->changed != change->command->made_for) {
+        return change_stale(change, "node", node->id, node->changed);
+    }
+    if (node->state == CLUSTER_NODE_REMOVING || asked->first_cell != 0 ||
+        cluster_address_compare(&node->peer, &asked->peer) != 0 ||
+        cluster_map_node_by_nonce(change->map, asked->nonce) != NULL ||
+        left_with(change->map, asked->nonce) != NODE_NONE) {
+        say_node(change, node->id);
+        return change_refuse(change, " has never started, but only a new directory at its address "
+                                     "can take its seat, and only until it is removed");
+    }
+    node->changed = change_begin(change, node->id);
+    node->nonce = asked->nonce;
+    node->zone = asked->zone;
+    return Q_OK;
+}
+
 int change_update(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -158,6 +180,10 @@ int change_update(struct change *change)
     struct cluster_node *node = find_node(change, command->node.id, &result);
     if (node == NULL) {
         return result;
+    }
+    if (node->nonce != command->node.nonce &&
+        (node->nonce == cluster_vacant_nonce(node->id) || Q_PLANT(SEATTWICE))) {
+        return take_seat(change, node);
     }
     if (node->nonce != command->node.nonce) {
         say_node(change, node->id);

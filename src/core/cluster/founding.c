@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "core/cluster/genesis.h"
 #include "core/cluster/version.h"
 
 /* Room for an id below a ballot's number. */
@@ -43,10 +44,12 @@ const struct founding_vote *founding_own(const struct founding *founding)
 /* Of a listed node that was not heard of: one that no directory has. */
 static uint64_t nonce_of_nobody(uint64_t ballot, uint64_t own_nonce, size_t place)
 {
+    if (cluster_nonce_version(own_nonce) >= CLUSTER_VERSION_2) {
+        return cluster_vacant_nonce((node_id)(place + 1));
+    }
+    /* As release 0.1.0: that node can only join as a new member. */
     const uint64_t parts[3] = {ballot, own_nonce, place};
-    /* It must not hold back the cluster version: that node can only join as a new member. */
-    return cluster_nonce_new(hash_bytes(bytes_of(parts, sizeof parts)),
-                             cluster_nonce_version(own_nonce));
+    return cluster_nonce_new(hash_bytes(bytes_of(parts, sizeof parts)), CLUSTER_VERSION_1);
 }
 
 /* The owner of the promised ballot accepts a value in it when a majority has promised it. */
@@ -87,11 +90,14 @@ static bool try_to_accept(struct founding *founding, const uint64_t *known)
 
 bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *known)
 {
+    const size_t voters = founding->voter_count > 0 ? founding->voter_count : founding->count;
+    size_t voters_there = 0;
     size_t there = 0;
     for (size_t i = 0; i < founding->count; i++) {
         there += known[i] != 0 ? 1 : 0;
+        voters_there += known[i] != 0 && i < voters ? 1 : 0;
     }
-    if (!is_majority(founding, there)) {
+    if (!is_majority(founding, there) || 2 * voters_there <= voters) {
         return false;
     }
     if (founding->ready_at_ms == 0) {

@@ -5,8 +5,8 @@
  * Boot from a list waits until all nodes agree (boot.h). With `--bootstrap majority` it does not,
  * and then two groups of nodes might each write a map of their own. So the map is decided on once
  * and for all, by the oldest way there is to do that: Paxos, for a single value, which is the nonce
- * of each listed address. Somebody who was not heard of has a nonce that nobody has; when he comes
- * he is taken for a node whose disk was lost, and let in as a new one (docs/internals/joining.md).
+ * of each listed address. A node that was not heard gets cluster_vacant_nonce, and takes that seat
+ * when it comes (docs/internals/joining.md).
  *
  * Nodes do not send requests and answers but show each other their votes, in every hello:
  *
@@ -53,6 +53,9 @@ struct founding_vote {
 
 struct founding {
     size_t count; /* Listed nodes. */
+    /* So many of the first nodes will vote on the cluster map; 0 = all. A ballot waits for a
+     * majority of them too, or the cluster could never seat the absent ones. */
+    size_t voter_count;
     node_id self;
     struct founding_vote votes[NODES_MAX]; /* Last seen of each, by id - 1; the own one included. */
     uint64_t ready_at_ms;                  /* When a majority was first there; 0 = not yet. */

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "core/cluster/version.h"
 
 #define HOST_SIZE_MAX 255
 #define PORT_MAX      65535
@@ -146,6 +147,11 @@ uint64_t cluster_list_hash(const struct cluster_list *list)
     cluster_list_write(&w, list);
     Q_CHECK(!w.failed);
     return never_zero(hash_bytes(bytes_of(memory, writer_size(&w))));
+}
+
+uint64_t cluster_vacant_nonce(node_id id)
+{
+    return cluster_nonce_new(UINT64_C(0xffffffff00) | id, CLUSTER_VERSION_2);
 }
 
 uint64_t cluster_genesis_id(const struct cluster_genesis *map)

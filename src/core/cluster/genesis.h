@@ -69,6 +69,10 @@ bool cluster_list_same_settings(const struct cluster_list *a, const struct clust
 /* Never 0, so that 0 can mean "none". */
 uint64_t cluster_list_hash(const struct cluster_list *list);
 
+/* The nonce of a listed node that was absent when a majority founded the cluster. No directory has
+ * it, so that member has never voted or acknowledged anything: its seat is vacant. */
+uint64_t cluster_vacant_nonce(node_id id);
+
 /* The cluster id that this map has as map 1: a hash of its addresses and nonces. Never 0. */
 uint64_t cluster_genesis_id(const struct cluster_genesis *map);
 

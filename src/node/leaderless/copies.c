@@ -327,6 +327,24 @@ static void add(struct copy *copy)
     }
 }
 
+/* This node has just taken its vacant seat, and a replica that was seated earlier may have taken
+ * writes. The earliest one never waits, so replicas that are all late do not wait for each other.
+ */
+static bool is_seated_late(const struct copy *copy)
+{
+    const struct node *node = copy->node;
+    const struct cluster_map *map = node->view.map;
+    const struct cluster_members *replicas = &cluster_map_shard(map, copy->group)->replicas;
+    const struct cluster_node *self = cluster_map_node(map, node->self);
+    for (size_t i = 0; i < replicas->count && node->joining.is_invited && !node->booted; i++) {
+        const struct cluster_node *other = cluster_map_node(map, replicas->nodes[i]);
+        if (other->nonce != cluster_vacant_nonce(other->id) && other->changed < self->changed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_of_successor(const struct copy *copy)
 {
     const struct cluster_map *map = copy->node->view.map;
@@ -349,7 +367,7 @@ int copy_start(struct node *node,
         copy->filled = found->state->filled;
     } else {
         /* A replica that comes later is one of the shard's only when it has everything. */
-        copy->is_new = !copy_is_member(copy) || is_of_successor(copy);
+        copy->is_new = !copy_is_member(copy) || is_of_successor(copy) || is_seated_late(copy);
     }
     copy->last = copy->first - 1;
     const raft_index log_first = take_entries(copy, found);

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/prng.h"
 #include "core/cluster/boot.h"
+#include "core/cluster/version.h"
 #include "harness/boot_world.h"
 #include "harness/test.h"
 
@@ -142,6 +143,24 @@ TEST(a_majority_forms_a_cluster_without_the_others)
     }
     world_run_for(&world, 4000);
     EXPECT(strstr(text_of_host(0), "disk was lost or replaced") != NULL && !world.split);
+}
+
+TEST(a_majority_waits_for_a_majority_of_the_maps_voters_and_leaves_seats_vacant)
+{
+    world_init(&world, 6, 7);
+    world.by_majority = true;
+    world.voter_count = 5;
+    world.hosts[0].start_at_ms = UINT64_MAX;
+    world.hosts[1].start_at_ms = UINT64_MAX;
+    world.hosts[2].start_at_ms = 10000;
+    for (size_t i = 0; i < 7; i++) {
+        world.hosts[i].nonce = cluster_nonce_new(world.hosts[i].nonce, CLUSTER_VERSION_2);
+    }
+    world_run_for(&world, 10000);
+    EXPECT(world.cluster_id == 0);
+    world_run_for(&world, 15000);
+    EXPECT(boot_is_done(&world.hosts[2].boot));
+    EXPECT(world.hosts[2].map.nonces[1] == cluster_vacant_nonce(2));
 }
 
 TEST(a_majority_waits_for_nobody_when_all_are_there)
@@ -556,6 +575,7 @@ TEST_MAIN(CASE(a_list_of_one_forms_its_cluster_at_the_first_tick),
           CASE(a_waiting_node_says_every_five_seconds_who_is_missing),
           CASE(two_thousand_random_boots_all_form_one_cluster),
           CASE(a_majority_forms_a_cluster_without_the_others),
+          CASE(a_majority_waits_for_a_majority_of_the_maps_voters_and_leaves_seats_vacant),
           CASE(a_majority_waits_for_nobody_when_all_are_there),
           CASE(two_thousand_random_majorities_never_form_two_clusters),
           CASE(disks_lost_around_the_start_never_make_two_clusters),

@@ -1,0 +1,80 @@
+/* A listed node that starts after a majority has founded the cluster takes its own seat, once. */
+#include "base/err.h"
+#include "harness/loose_world.h"
+#include "node/node_private.h"
+#include "node/sight.h"
+
+static void run_until_member(node_id place)
+{
+    for (int i = 0; i < 20000 && !node_takes_part(loose_node(place)); i++) {
+        world_step(&world);
+    }
+    REQUIRE(node_takes_part(loose_node(place)));
+}
+
+/* Nodes 1 and 2 of three, with a leaderless keyspace on all three. */
+static void open_without_3(uint16_t version_max)
+{
+    world_prepare(&world, 3);
+    world.dials = true;
+    world.options.boots_by_majority = true;
+    world.options.rejoin = true;
+    world.options.version_max = version_max;
+    world_start(&world, 1);
+    world_start(&world, 2);
+    run_until_member(1);
+    world_run_for(&world, 2000);
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
+                                      .made_for = root_map(&world)->version,
+                                      .keyspace = maps_keyspace(1, CLUSTER_PLACEMENT_SLOTS, 1)};
+    command.keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+    command.keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    command.keyspace.floor = CLUSTER_LEVEL_ONE;
+    command.keyspace.replication = 3;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    loose = cluster_map_keyspace_by_number(root_map(&world), 1)->id;
+    world_run_for(&world, 1000);
+    for (int i = 0; i < 10000 && !node_takes_writes(loose_node(1)); i++) {
+        world_step(&world);
+    }
+}
+
+TEST(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not)
+{
+    open_without_3(CLUSTER_VERSION_2);
+    loose_set(1, LEVEL_QUORUM, "k", "early");
+    world_start(&world, 3);
+    while (!loose_node(3)->booted) {
+        REQUIRE(world.now_ms < 60000);
+        world_step(&world);
+    }
+    EXPECT(loose_holds(3, LEVEL_ONE, "k", "early"));
+    run_until_member(3);
+    EXPECT(node_self(loose_node(3)) == 3 && root_map(&world)->node_count == 3);
+    loose_settle();
+
+    const struct cluster_node *seated = cluster_map_node(root_map(&world), 3);
+    struct cluster_command again = {
+        .kind = CLUSTER_COMMAND_UPDATE, .made_for = seated->changed, .node = *seated};
+    again.node.nonce++;
+    EXPECT(root_change(&world, 1, &again) == Q_EINVAL);
+
+    world_crash(&world, 3, 0);
+    world_wipe(&world, 3);
+    world_start(&world, 3);
+    run_until_member(3);
+    EXPECT(node_self(loose_node(3)) == 4);
+    loose_close();
+}
+
+TEST(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one)
+{
+    open_without_3(CLUSTER_VERSION_1);
+    world_start(&world, 3);
+    run_until_member(3);
+    EXPECT(node_self(loose_node(3)) == 4);
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not),
+          CASE(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one))
