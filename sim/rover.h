@@ -52,11 +52,11 @@ struct rover {
     bool goes_on;    /* The next deed is of the other engine, at once: cause and effect. */
     uint32_t errand; /* Another rover has just written that key: it is read next. 0 = none. */
     bool is_deletion;
-    bool is_merging; /* It is about the counter or the set: */
+    bool is_merging;  /* It is about the counter or the set: `merged_ask`. */
+    bool is_erasing;  /* It is about those that get deleted: `erasing`. */
+    bool is_on_quota; /* The turn was given to `quota`. */
     struct merged_ask merged_ask;
-    bool is_erasing; /* ... or about those that get deleted: */
     struct rover_erasing erasing;
-    bool is_on_quota; /* The turn was given to: */
     struct quota quota;
     struct buf siblings; /* Owned: what it has read of them last, behind their context. */
     struct buf request;  /* Owned, as those behind it. */
