@@ -67,6 +67,12 @@ void fault_crash_loop_end(struct world *world, uint64_t what);
 /* It dies now and so many times again soon after each start; CRASHES_FOREVER is a number too. */
 void faults_loop_crashes(struct host *host, uint32_t times);
 
+/* fault_stale.c: */
+void fault_stale_leader(struct world *world);
+void fault_stale_leader_pause(struct world *world, uint64_t what);
+void fault_redeliver(struct world *world);
+void fault_redeliver_end(struct world *world, uint64_t what);
+
 /* fault_forever.c: what stays broken when the rest is healed, if the run is one of those. */
 void faults_stay(struct world *world);
 

@@ -350,6 +350,7 @@ void host_message(struct host *host, struct event *event)
     world_note(world, hash_bytes(frame.body), event->node);
     trace_message(world, host->id, "<-", from, frame.body, "");
     host->heard_at_us[from] = world->now_us;
+    faults_note_frame(host, &frame);
     host_receive(host, &frame);
     host_touch(host);
 }

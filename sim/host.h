@@ -39,6 +39,21 @@ struct host_stop {
     uint64_t down_us; /* How long it stays down then. */
 };
 
+/* The last small requests that were forwarded to a machine, for the fault `redeliver`. */
+#define KEPT_FORWARDS_MAX     8
+#define KEPT_FORWARD_SIZE_MAX 256
+
+struct kept_forward {
+    node_id from;
+    size_t size;
+    uint8_t body[KEPT_FORWARD_SIZE_MAX];
+};
+
+struct kept_forwards {
+    size_t count; /* Of all so far; `frames` is a ring. */
+    struct kept_forward frames[KEPT_FORWARDS_MAX];
+};
+
 /* What a process has to do with one group. */
 struct host_group {
     raft_index saving_index; /* Of the log job: the last entry that it takes ... */
@@ -76,6 +91,9 @@ struct host {
     uint64_t map_least;      /* Its disk has a cluster map of this version. */
     uint64_t copy_applied[SIM_GROUPS_MAX]; /* Entries of leaderless shards that it had durably. */
     struct damage damage;
+    struct kept_forwards recent;
+    struct kept_forwards stale; /* To be delivered again ... */
+    uint64_t stale_for;         /* ... to this incarnation. */
     /* The process; node is NULL while it is down. */
     struct node *node;
     struct env env;
@@ -168,6 +186,10 @@ void host_look_at_recovery(struct host *host);
 void host_check_turn(struct host *host);
 /* Compares its state with the other nodes' when it is at a new index. */
 void host_sample(struct host *host);
+
+/* fault_stale.c: */
+/* Keeps a copy of the frame if it is a forwarded request. */
+void faults_note_frame(struct host *host, const struct frame *frame);
 
 /* host_messages.c: */
 /* A message leaves: what it promises is on this machine's disk. */

@@ -227,10 +227,14 @@ static void check_group(struct host *host, group_id group, const struct raft *ra
                 sim_clock_monotonic_ms(&host->clock, world->now_us));
     check_leader_quorum(oracle, mirror, raft);
     check_match(oracle, mirror, raft);
+    check_handover(oracle, mirror, raft);
     /* A key may get its time to live and be due within one turn. */
     const uint64_t expiring_before = host->groups[group].expiring_keys;
     host->groups[group].expiring_keys = node_expiring_keys(host->node, group);
-    check_ticks(oracle, mirror, raft, expiring_before + host->groups[group].expiring_keys);
+    /* With full order a connection also sends ticks, as barriers behind writes in doubt. */
+    if (!world->steward.has_asked_full_order) {
+        check_ticks(oracle, mirror, raft, expiring_before + host->groups[group].expiring_keys);
+    }
     check_reads(oracle, mirror, raft->read_round_context,
                 node_reads_waiting(host->node, group, mirror->round_sent),
                 node_reads_waiting(host->node, group, raft->read_round_context));

@@ -11,9 +11,6 @@
 
 #define SECOND UINT64_C(1000000)
 
-/* NEEDSWORK: the node does not keep the order of a connection yet. */
-#define DRAWS_PIPELINERS false
-
 const char *fault_name(enum fault_class class)
 {
     static const char *const NAMES[] = {
@@ -126,7 +123,7 @@ static void draw_pipeliners(struct sim_options *out, uint64_t seed)
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("pipeliners"), seed));
     const bool forwards = out->replication > 0 && out->node_count > out->replication;
     const bool is_at_risk = forwards || out->steward_every_us > 0;
-    if (DRAWS_PIPELINERS && prng_chance(&prng, is_at_risk ? 3 : 1, 4)) {
+    if (prng_chance(&prng, is_at_risk ? 3 : 1, 4)) {
         out->pipeliner_count = (uint32_t)prng_between(&prng, 1, 2);
     }
 }
@@ -164,8 +161,10 @@ static void draw_faults(struct sim_options *out, uint64_t seed, struct prng *prn
         /* These often find nothing: no leader, or no disk that may be damaged. */
         const bool is_seldom =
             i == FAULT_RESIGN || i == FAULT_SILENT || fault_is_damage((enum fault_class)i);
-        const uint64_t max_us = (is_seldom ? 5 : 120) * SECOND;
-        const uint64_t of_6 = fault_is_damage((enum fault_class)i) ? 6 : 3;
+        /* These need a leader, or requests that were forwarded. */
+        const bool is_staged = i == FAULT_STALE_LEADER || i == FAULT_REDELIVER;
+        const uint64_t max_us = (is_seldom ? 5 : is_staged ? 30 : 120) * SECOND;
+        const uint64_t of_6 = fault_is_damage((enum fault_class)i) ? 6 : is_staged ? 4 : 3;
         out->fault_interval_us[i] =
             prng_chance(&own, of_6, 6) ? draw_log_uniform(&own, SECOND, max_us) : 0;
     }
@@ -449,6 +448,56 @@ static void make_churning(struct sim_options *out)
     out->request_timeout_ms = 300;
     out->patience_us = 2 * SECOND / 5;
     out->fault_interval_us[FAULT_KILL] = SECOND;
+    /* Keys move between leaders whose clocks differ, by too little to be outvoted. */
+    out->wall_offset_ms_max = 120;
+}
+
+/* Many reads and writes of few keys at leaders that are replaced without knowing it. With other
+ * faults there is seldom a leader for long enough. */
+static void make_deposing(struct sim_options *out)
+{
+    out->node_count = 3;
+    out->client_count = 16;
+    out->operation_count = 4000;
+    out->duration_us = 16 * SECOND;
+    out->patience_us = SECOND / 5;
+    out->switch_percent = 100;
+    out->fault_interval_us[FAULT_STALE_LEADER] = 2 * SECOND;
+}
+
+/* Full queues while connections break: a write in doubt is refused when it is tried again, and a
+ * write to several shards is refused by some of them. */
+static void make_overloaded(struct sim_options *out)
+{
+    out->node_count = 5;
+    out->replication = 3;
+    out->shard_count = 2;
+    out->keys_per_class = 2;
+    out->client_count = 16;
+    out->pipeline_max = 2;
+    out->operation_count = 3000;
+    out->duration_us = 8 * SECOND;
+    out->switch_percent = 100;
+    out->many_percent = 20;
+    out->id_percent = 75;
+    out->parked_max = 8;
+    out->sync_mean_us = 10000;
+    out->fault_interval_us[FAULT_RESET] = SECOND / 50;
+}
+
+/* False for most seeds: they draw all their options. */
+static bool make_scenario(struct sim_options *out, uint64_t seed)
+{
+    switch (seed % 48) {
+    case 19:
+    case 43: make_churning(out); break;
+    case 23: make_deposing(out); break;
+    case 47: make_overloaded(out); break;
+    default: return false;
+    }
+    draw_hot_path(out, seed);
+    draw_pipeliners(out, seed);
+    return true;
 }
 
 void sim_options_draw(struct sim_options *out, uint64_t seed)
@@ -461,10 +510,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     struct prng prng;
     prng_init(&prng, seed);
     sim_options_plain(out, seed);
-    if (seed % 24 == 19) { /* No drawn seed of tests/seeds.txt was one of them. */
-        make_churning(out);
-        draw_hot_path(out, seed);
-        draw_pipeliners(out, seed);
+    if (make_scenario(out, seed)) {
         return;
     }
     out->node_count = NODE_COUNTS[prng_below(&prng, sizeof NODE_COUNTS / sizeof NODE_COUNTS[0])];
@@ -504,6 +550,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_copier(out, seed);
     draw_onlooker(out, seed);
     out->odd_more = true;
+    out->watch_deletes = true;
     draw_rovers(out, seed);
     draw_leases(out, seed);
     draw_pipeliners(out, seed);

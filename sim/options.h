@@ -71,6 +71,7 @@
     X(uint32_t, value_padding_max, "value_padding", 0, 4000, 0, "")                                \
     X(uint32_t, filler_size, "filler", 0, 1000000, 0, "large values, so that snapshots are long")  \
     X(uint32_t, many_percent, "many_percent", 0, 100, 0, "commands on several keys")               \
+    X(uint32_t, id_percent, "id_percent", 0, 100, 0, "writes with a request id; 0 = drawn")        \
     X(uint32_t, odd_percent, "odd_percent", 0, 100, 0, "requests that no history holds")           \
     X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
@@ -109,6 +110,7 @@
     X(bool, log_keep_differs, "log_keep_differs", 0, 1, 0, "some nodes keep more")                 \
     X(bool, lease_differs, "lease_differs", 0, 1, 0, "some starts have half of it, or none")       \
     X(bool, odd_more, "odd_more", 0, 1, 0, "... and those that came later")                        \
+    X(bool, watch_deletes, "watch_deletes", 0, 1, 0, "tellers delete keys that they watch")        \
     X(bool, ids_lag, "ids_lag", 0, 1, 0, "some request ids are of clocks that are wrong")          \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
     X(bool, selftest, "selftest", 0, 1, 0, "drop one acknowledged write (not drawn)")              \
@@ -161,6 +163,8 @@
     X(CLOCK_JITTER, "clock_jitter") /* Readings of a wall clock go back and forth. */              \
     X(CLOCK_DRIFT, "clock_drift")   /* A monotonic clock changes its rate. */                      \
     X(RESIGN, "resign")             /* A leader is asked to hand over. */                          \
+    X(STALE_LEADER, "stale_leader") /* Replies reach a leader after it was deposed. */             \
+    X(REDELIVER, "redeliver")       /* Forwarded requests arrive again after a restart. */         \
     X(DISK_HUNG, "disk_hung")       /* A sync does not come back for a minute or two, or ever. */  \
     X(DISK_READ, "disk_read")       /* Reads fail at a start. */                                   \
     X(ROT, "rot")                   /* A bit of a file flips while its machine is off. */          \

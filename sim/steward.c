@@ -77,6 +77,11 @@ static bool draw_replication(struct world *world,
     *out = (struct cluster_command){
         .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
     out->keyspace.replication = (uint8_t)prng_between(&world->prng, 1, map->node_count);
+    /* The order within a shard holds with either setting, and while it changes. */
+    out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
+                                     map->cluster_version >= CLUSTER_VERSION_2 &&
+                                     prng_chance(&world->prng, 1, 2);
+    world->steward.has_asked_full_order |= out->keyspace.is_fully_ordered;
     return true;
 }
 

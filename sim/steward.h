@@ -17,6 +17,7 @@ struct steward {
     struct map_change change;
     struct rollout rollout;
     bool is_busy;
+    bool has_asked_full_order; /* For any keyspace, ever. */
     uint64_t asked; /* Changes so far, and what became of them. */
     uint64_t done;
     uint64_t stale;

@@ -23,6 +23,7 @@ enum teller_deed {
     DEED_TRANSFER, /* MULTI .. EXEC on all keys of a line. */
     DEED_AUDIT,    /* Reads a line: by MGET, or in a transaction. */
     DEED_ODD,      /* A transaction that must not take effect. */
+    DEED_DELETE,   /* Deletes a key that it watches: the EXEC behind that must fail. */
     DEED_CLOSE     /* The closing reads of a line. */
 };
 

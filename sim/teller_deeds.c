@@ -114,6 +114,20 @@ static void say_odd(struct teller *teller)
     }
 }
 
+/* The key is a new one each time, so that no write in doubt can bring it back. */
+static void say_delete(struct teller *teller)
+{
+    char key[48];
+    (void)snprintf(key, sizeof key, "{t%u}w%u-%u", (unsigned)teller->ticket.line, teller->number,
+                   teller->deeds_left);
+    say(teller, "SET %s 1", key);
+    say(teller, "WATCH %s", key);
+    say(teller, "DEL %s", key);
+    say(teller, "MULTI");
+    say(teller, "DEL %s", key);
+    say(teller, "EXEC");
+}
+
 static void say_close(struct teller *teller)
 {
     const unsigned line = (unsigned)teller->ticket.line;
@@ -131,6 +145,7 @@ void teller_say(struct teller *teller)
     case DEED_TRANSFER: say_transfer(teller); break;
     case DEED_AUDIT: say_audit(teller); break;
     case DEED_ODD: say_odd(teller); break;
+    case DEED_DELETE: say_delete(teller); break;
     case DEED_CLOSE: say_close(teller); break;
     case DEED_NONE: Q_CHECK(false);
     }
@@ -143,6 +158,7 @@ const char *teller_text(const struct teller *teller)
     case DEED_TRANSFER: return "MULTI INCRBY INCRBY INCR RPUSH LRANGE MGET EXEC";
     case DEED_AUDIT: return teller->in_transaction ? "MULTI GET MGET EXEC" : "MGET";
     case DEED_ODD: return "a transaction without effect";
+    case DEED_DELETE: return "SET WATCH DEL MULTI DEL EXEC";
     case DEED_CLOSE: return "MGET LRANGE";
     case DEED_NONE: break;
     }
@@ -191,6 +207,8 @@ void teller_draw(struct teller *teller)
         teller->deed = DEED_AUDIT;
         teller->is_local = kind == 1;
         teller->in_transaction = kind == 2;
+    } else if (kind == 5 && world->options.watch_deletes) {
+        teller->deed = DEED_DELETE;
     } else {
         teller->deed = line < BANK_COUNTERS ? DEED_COUNT : DEED_TRANSFER;
         draw_request_id(teller);
@@ -441,6 +459,23 @@ static void hear_odd(struct teller *teller, uint32_t at, const struct resp_reply
     }
 }
 
+static void hear_delete(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    if (at + 1 < teller->reply_count) {
+        /* Nothing follows unless the key was there, was watched, and was deleted. */
+        const bool is_done = at == 2 ? reply->kind == RESP_INTEGER && reply->integer == 1
+                                     : reply->kind == RESP_STATUS;
+        teller->watch_failed = teller->watch_failed || !is_done;
+        return;
+    }
+    if (!teller->watch_failed && reply->kind == RESP_ARRAY) {
+        violation_report(&teller->world->violation, "bank",
+                         "teller %u: EXEC was applied though a watched key had been deleted",
+                         teller->number);
+    }
+    finish(teller);
+}
+
 static void hear_close(struct teller *teller, uint32_t at, const struct resp_reply *reply)
 {
     struct world *world = teller->world;
@@ -488,6 +523,7 @@ void teller_hear(struct teller *teller, uint32_t at, const struct resp_reply *re
     case DEED_TRANSFER: hear_change(teller, at, reply); break;
     case DEED_AUDIT: hear_audit(teller, at, reply); break;
     case DEED_ODD: hear_odd(teller, at, reply); break;
+    case DEED_DELETE: hear_delete(teller, at, reply); break;
     case DEED_CLOSE: hear_close(teller, at, reply); break;
     case DEED_NONE: Q_CHECK(false);
     }

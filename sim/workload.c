@@ -58,6 +58,9 @@ void workload_init(struct workload *workload, uint64_t seed, const struct sim_op
     workload->class_count = options->ttl_max_ms > 0 ? WORKLOAD_CLASSES : WORKLOAD_CLASSES - 1;
     name_keys(workload, options->shard_count);
     workload->id_percent = (uint32_t)(prng_below(&workload->prng, 4) * 30);
+    if (options->id_percent > 0) {
+        workload->id_percent = options->id_percent;
+    }
     workload->local_percent = (uint32_t)(prng_below(&workload->prng, 3) * 15);
     for (size_t i = 0; i < workload->class_count; i++) {
         workload->class_weight[i] = (uint32_t)prng_between(&workload->prng, 1, 4);

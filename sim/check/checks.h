@@ -68,6 +68,9 @@ void check_ticks(struct oracle *oracle,
                  const struct mirror *mirror,
                  const struct raft *raft,
                  uint64_t expiring);
+/* After a turn: an entry by which a leader takes keys over is stamped above the time of the shard
+ * that gives them. Otherwise their versions would go back, and expired keys could return. */
+void check_handover(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft);
 /* At the end: no node holds a key for longer than `patience_ms` after its time, by the clock of
  * its leader, has come. `next_ms`: the earliest time of its keys. */
 void check_expired(struct violation *violation,

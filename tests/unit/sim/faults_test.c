@@ -376,6 +376,44 @@ static uint64_t pass_pause(struct world *world, void (*fault)(struct world *worl
     return passed;
 }
 
+TEST(a_stale_leader_runs_again_after_it_was_replaced_and_before_it_hears_of_that)
+{
+    uint32_t met = 0;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct world *world = calm_world(3, seed);
+        const node_id leader = leader_of(world);
+        const struct host *host = &world->hosts[leader];
+        fault_stale_leader(world);
+        run_for(world, 101 * MILLISECOND);
+        REQUIRE(paused_host(world) == host);
+        const struct host *other = &world->hosts[leader % 3 + 1];
+        run_for(world, host->paused_until_us - world->now_us + 10 * MILLISECOND);
+        EXPECT(host_raft(host, GROUP_FIRST)->role == RAFT_LEADER);
+        met += host_raft(other, GROUP_FIRST)->hard.term > host_raft(host, GROUP_FIRST)->hard.term;
+        run_for(world, 3 * SECOND);
+        EXPECT(host_raft(other, GROUP_FIRST)->hard.term == host_raft(host, GROUP_FIRST)->hard.term);
+        world_free(world);
+    }
+    EXPECT(met >= 3);
+}
+
+TEST(forwarded_requests_are_delivered_again_to_the_next_process)
+{
+    struct world *world = calm_world(3, 1);
+    world->options.switch_percent = 100;
+    run_for(world, 20 * SECOND);
+    fault_redeliver(world);
+    REQUIRE(count_up(world) == 2);
+    const struct host *host = &world->hosts[1];
+    while (host->node != NULL) {
+        host++;
+    }
+    EXPECT(host->stale.count > 0);
+    run_for(world, 4 * SECOND);
+    EXPECT(host->incarnation == 2 && host->stale.count == 0);
+    world_free(world);
+}
+
 TEST(a_paused_process_finds_its_clock_ahead_a_suspended_one_where_it_was)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
@@ -674,6 +712,8 @@ TEST_MAIN(CASE(a_process_may_stop_itself_only_if_its_disk_has_failed_it),
           CASE(a_process_may_die_within_its_start),
           CASE(a_leader_told_to_stop_hands_over_first),
           CASE(a_rolling_restart_takes_each_node_once_and_one_at_a_time),
+          CASE(a_stale_leader_runs_again_after_it_was_replaced_and_before_it_hears_of_that),
+          CASE(forwarded_requests_are_delivered_again_to_the_next_process),
           CASE(a_paused_process_finds_its_clock_ahead_a_suspended_one_where_it_was),
           CASE(a_pause_can_end_early),
           CASE(a_starved_process_is_away_most_of_the_time),

@@ -1,0 +1,37 @@
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/request.h"
+#include "sim/check/checks.h"
+
+/* The time of the giving shard; 0 for an entry that takes no keys over. */
+static hlc_time giver_time(const struct raft_entry *entry)
+{
+    if (entry->kind != RAFT_ENTRY_COMMAND || entry->payload.size == 0 ||
+        entry->payload.data[0] != OP_TAKE) {
+        return 0;
+    }
+    struct bytes *args = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *args);
+    struct request take;
+    const int err = request_decode(entry->payload, &take, args);
+    heap_free(args);
+    return err == Q_OK ? (hlc_time)take.a : 0;
+}
+
+void check_handover(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft)
+{
+    if (raft->role != RAFT_LEADER) {
+        return;
+    }
+    for (raft_index at = mirror->changed_from; at <= raft->log.last_index; at++) {
+        const struct raft_entry *entry = raft_log_at(&raft->log, at);
+        const hlc_time given = giver_time(entry);
+        if (given > 0 && entry->hlc <= given) {
+            oracle_report(
+                oracle, "handover",
+                "node %u takes keys over with entry %llu at time %llu, and the shard that "
+                "gives them was at %llu",
+                mirror->id, (unsigned long long)at, (unsigned long long)entry->hlc,
+                (unsigned long long)given);
+        }
+    }
+}
