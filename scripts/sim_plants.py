@@ -7,7 +7,7 @@ src/base/plant.h says what catches a plant: the simulator, running the same seed
 comparing their hashes, or a test program. Prints a table: plant, seeds needed (or how else),
 checker or test case that caught it, what the plant is. Exit status 0 when every plant was caught,
 and half of those of the simulator within MEDIAN_MAX seeds; else 1. docs/internals/sim-plants.md
-holds the table of record.
+lists the plants.
 
 --tap prints a test case for each plant instead, and one for the median. --crash asks instead which
 of the plants that a crash can show (CRASH) the enumeration of crash states catches.
