@@ -18,7 +18,7 @@ struct steward {
     struct rollout rollout;
     bool is_busy;
     bool has_asked_full_order; /* For any keyspace, ever. */
-    uint64_t asked; /* Changes so far, and what became of them. */
+    uint64_t asked;            /* Changes so far, and what became of them. */
     uint64_t done;
     uint64_t stale;
     uint64_t refused;
