@@ -235,8 +235,8 @@ void split_brain_judge(uint64_t seed, struct violation *violation)
                                    .election_max_ms = 600,
                                    .request_timeout_ms = 1000,
                                    .value_size_max = VALUE_SIZE_DEFAULT,
-                                   .log_keep_bytes = 64 * 1024,
-                                   .wal_segment_size = 256 * 1024,
+                                   .log_keep_bytes = UINT64_C(64) * 1024,
+                                   .wal_segment_size = UINT64_C(256) * 1024,
                                    .parked_max = 1000};
     for (node_id id = 1; id <= scenario->count; id++) {
         (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
