@@ -200,15 +200,6 @@ if(QUORATE_TESTS OR QUORATE_FUZZ)
   target_link_libraries(q_harness PUBLIC q_node q_store q_wire cmocka)
 endif()
 
-# The client library and the node are never in one program, and may define the same name. lld takes
-# such a name from the first library that has it, whichever one asks for it.
-function(link_client_if_used target source)
-  file(STRINGS ${source} includes REGEX "^#include [\"<](client|quorate)/")
-  if(includes OR source MATCHES "/tests/unit/client/")
-    target_link_libraries(${target} PRIVATE q_client)
-  endif()
-endfunction()
-
 if(QUORATE_TESTS)
   enable_testing()
   add_custom_target(unit_tests COMMENT "every executable of tests/{unit,wire,scenario}")
@@ -227,8 +218,8 @@ if(QUORATE_TESTS)
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     target_compile_definitions(test_${name} PRIVATE
       TEST_SOURCE_DIR="${CMAKE_SOURCE_DIR}/tests")
-    target_link_libraries(test_${name} PRIVATE q_harness q_simlib q_server q_net q_front q_cli)
-    link_client_if_used(test_${name} ${source})
+    target_link_libraries(test_${name} PRIVATE q_harness q_simlib q_server q_net q_front q_cli
+      q_client)
     # tests/harness/failing_heap.h: in these the test decides which allocation fails.
     if(name MATCHES "out_of_memory$")
       target_link_options(test_${name} PRIVATE
@@ -252,8 +243,7 @@ if(QUORATE_TESTS)
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     target_compile_definitions(test_fuzz_${corpus} PRIVATE
       KEPT_INPUTS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus/${corpus}")
-    target_link_libraries(test_fuzz_${corpus} PRIVATE q_harness q_simlib q_front)
-    link_client_if_used(test_fuzz_${corpus} ${source})
+    target_link_libraries(test_fuzz_${corpus} PRIVATE q_harness q_simlib q_front q_client)
     add_dependencies(unit_tests test_fuzz_${corpus})
   endforeach()
   # Programs the end-to-end tests use (load generators, checkers): tests/{chaos,e2e,bench}/*.c

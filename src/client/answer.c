@@ -64,7 +64,7 @@ static void take_reply(struct quorate *db,
         list_remove(&request->link);
         list_append(&connection->held, &request->link);
     } else {
-        request_finish(db, request, QUORATE_OK, reply);
+        request_complete(db, request, QUORATE_OK, reply);
     }
 }
 
@@ -75,7 +75,7 @@ void answer_release(struct quorate *db, struct connection *connection)
     struct list *link = list_first(&connection->held);
     while (link != NULL) {
         struct request *request = LIST_ITEM(link, struct request, link);
-        request_finish(db, request, QUORATE_OK, request->reply);
+        request_complete(db, request, QUORATE_OK, request->reply);
         link = list_first(&connection->held);
     }
 }
@@ -251,7 +251,7 @@ static size_t lose_held(struct quorate *db, struct connection *connection, bool 
             request_again(db, request, 0);
         } else if (is_over) {
             db->lost_token = true;
-            request_finish(db, request, QUORATE_OK, request->reply);
+            request_complete(db, request, QUORATE_OK, request->reply);
         } else {
             kept++;
         }

@@ -274,7 +274,7 @@ static bool may_have_token(struct quorate *db, struct request *request)
         db->lost_token = db->keyspace.has_slots && !db->keyspace.is_leaderless;
         request_explain(request, "a connection broke before its token was taken: read again what "
                                  "matters, then ask for the token again");
-        request_finish(db, request, QUORATE_UNAVAILABLE, NULL);
+        request_complete(db, request, QUORATE_UNAVAILABLE, NULL);
     }
     return false;
 }

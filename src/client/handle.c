@@ -74,8 +74,8 @@ static void end_all(struct quorate *db, struct list *requests)
         const enum verdict verdict =
             verdict_of_deadline(&request->tries, request->connection != NULL);
         request_explain(request, "the handle was closed");
-        request_finish(db, request, verdict == VERDICT_UNKNOWN ? QUORATE_UNKNOWN : QUORATE_CLOSED,
-                       NULL);
+        request_complete(db, request, verdict == VERDICT_UNKNOWN ? QUORATE_UNKNOWN : QUORATE_CLOSED,
+                         NULL);
         link = list_first(requests);
     }
 }

@@ -180,10 +180,10 @@ int request_begin(struct quorate *db,
 /* Waits for a request that was begun with `answer`, as the calls that wait do. */
 int request_await(struct quorate *db, struct answer *answer, struct quorate_reply **out_reply);
 /* It is over: takes it out of wherever it is. Takes over `reply`. */
-void request_finish(struct quorate *db,
-                    struct request *request,
-                    int result,
-                    struct quorate_reply *reply);
+void request_complete(struct quorate *db,
+                      struct request *request,
+                      int result,
+                      struct quorate_reply *reply);
 /* Notes why a try has failed. */
 void request_explain(struct request *request, const char *why);
 /* To be sent again, after so long. */

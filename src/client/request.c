@@ -215,10 +215,10 @@ static void take_back(struct request *request)
     list_remove(&request->link);
 }
 
-void request_finish(struct quorate *db,
-                    struct request *request,
-                    int result,
-                    struct quorate_reply *reply)
+void request_complete(struct quorate *db,
+                      struct request *request,
+                      int result,
+                      struct quorate_reply *reply)
 {
     take_back(request);
     if (request->reply != reply) {
@@ -253,9 +253,9 @@ void request_judge(struct quorate *db, struct request *request, enum verdict ver
     switch (verdict) {
     case VERDICT_AGAIN:
     case VERDICT_MOVED: request_again(db, request, pause_after(request->try_count)); break;
-    case VERDICT_UNKNOWN: request_finish(db, request, QUORATE_UNKNOWN, NULL); break;
-    case VERDICT_GIVE_UP: request_finish(db, request, QUORATE_UNAVAILABLE, NULL); break;
-    case VERDICT_DONE: request_finish(db, request, QUORATE_REFUSED, NULL); break;
+    case VERDICT_UNKNOWN: request_complete(db, request, QUORATE_UNKNOWN, NULL); break;
+    case VERDICT_GIVE_UP: request_complete(db, request, QUORATE_UNAVAILABLE, NULL); break;
+    case VERDICT_DONE: request_complete(db, request, QUORATE_REFUSED, NULL); break;
     }
 }
 
@@ -299,8 +299,8 @@ void requests_refuse_waiting(struct quorate *db, const char *why)
     while (link != NULL) {
         struct request *request = LIST_ITEM(link, struct request, link);
         request_explain(request, why);
-        request_finish(db, request, request->tries.is_in_doubt ? QUORATE_UNKNOWN : QUORATE_REFUSED,
-                       NULL);
+        request_complete(db, request,
+                         request->tries.is_in_doubt ? QUORATE_UNKNOWN : QUORATE_REFUSED, NULL);
         link = list_first(&db->waiting);
     }
 }

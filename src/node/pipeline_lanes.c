@@ -277,7 +277,7 @@ static void start_held(struct node *node, struct node_request *request)
     (void)lanes_extend_deadline(node, request);
     if (may_start(node, request, true)) {
         update_token(node, request, true);
-        request_start(node, request);
+        request_first_try(node, request);
     }
 }
 

@@ -18,7 +18,7 @@ void requests_group_gone(struct node *node, group_id group);
 /* Ends it: nothing was done, unless an earlier attempt is in doubt; the keyspace is gone. */
 void request_refuse_gone(struct node *node, struct node_request *request);
 /* The first attempt of a request that was submitted. */
-void request_start(struct node *node, struct node_request *request);
+void request_first_try(struct node *node, struct node_request *request);
 /* Encodes it anew, with its token as that is now. */
 void request_encode_token(struct node *node, struct node_request *request);
 /* Routes the requests of a list again. */

@@ -349,7 +349,7 @@ void request_route(struct node *node, struct node_request *request)
     }
 }
 
-void request_start(struct node *node, struct node_request *request)
+void request_first_try(struct node *node, struct node_request *request)
 {
     struct replica *replica = node_replica(node, request->group);
     if (request->request.op == OP_INSPECT) {
@@ -464,7 +464,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
         Q_MARK(REQUEST_QUEUE_FULL);
         request_refuse(node, request, "BUSY", "too many requests are in flight on this node");
     } else if (lanes_enter(node, request)) {
-        request_start(node, request);
+        request_first_try(node, request);
     }
 }
 
