@@ -182,6 +182,10 @@ static void set_clock(struct node *node)
                              (int64_t)env->monotonic_ms(env->context);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
     node->copy_time.is_stepping = node->copy_time.saved_is_stepping && least_ms > median_ms;
+    if (set.count > 0 && cluster_clock_is_confirmed(node, 0)) {
+        /* The others' time comes with the lead that they have built up meanwhile. */
+        node->copy_time.lead_ms = copy_time_lead_of(node, median_ms);
+    }
     copies->is_clock_set = true;
     copies->looked_at_ms = node->now_ms;
 }

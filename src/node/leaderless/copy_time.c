@@ -47,15 +47,19 @@ static bool is_proven(struct node *node)
     return false;
 }
 
+uint64_t copy_time_lead_of(struct node *node, int64_t ahead_ms)
+{
+    const int64_t over_ms = ahead_ms - cluster_ahead_ms(node) + LEAD_UNIT_MS / 2;
+    return over_ms > 0 && !Q_PLANT(NOLEAD) ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
+}
+
 void copy_time_follow(struct node *node, int64_t median_ahead_ms)
 {
     struct copy_time *time = &node->copy_time;
     const int64_t cluster_ms = cluster_ahead_ms(node);
     const int64_t own_ms = node->copies.time_ahead_ms;
     const bool is_behind = own_ms < cluster_ms - LEAD_UNIT_MS / 2 && !Q_PLANT(NOSTEP);
-    const int64_t over_ms = median_ahead_ms - cluster_ms + LEAD_UNIT_MS / 2;
-    const uint64_t lead_ms =
-        over_ms > 0 && !Q_PLANT(NOLEAD) ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
+    const uint64_t lead_ms = copy_time_lead_of(node, median_ahead_ms);
     if (!cluster_clock_is_confirmed(node, 0) || (!is_behind && lead_ms == time->lead_ms)) {
         time->off_since_ms = 0;
         return;

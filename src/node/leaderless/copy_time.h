@@ -26,6 +26,8 @@ struct copy_time {
     bool saved_is_stepping;
 };
 
+/* The lead that a common time with that offset from the monotonic clock has. */
+uint64_t copy_time_lead_of(struct node *node, int64_t ahead_ms);
 /* Steps, or finds the lead. `median_ahead_ms`: the median of the nodes' common times, as an offset
  * from the monotonic clock. Does nothing before cluster version 2. */
 void copy_time_follow(struct node *node, int64_t median_ahead_ms);

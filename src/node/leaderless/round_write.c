@@ -37,6 +37,22 @@ static struct payload *make_record(struct round *round, struct copy *copy, hlc_t
     return payload;
 }
 
+/* When a SET's key is to expire; 0 = never. */
+static hlc_time expiry_of(struct node *node, const struct request *request)
+{
+    if ((request->flags & REQUEST_EXPIRES) == 0) {
+        return 0;
+    }
+    const uint64_t now_ms = copies_wall_ms(node);
+    const int64_t from_ms =
+        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? node->copy_time.lead_ms : now_ms);
+    int64_t at_ms = 0;
+    if (__builtin_add_overflow(from_ms, request->a, &at_ms)) {
+        return hlc_from_ms(HLC_MS_MAX);
+    }
+    return hlc_from_ms(at_ms > 0 ? (uint64_t)at_ms : 1);
+}
+
 enum written { WRITTEN, NOT_YET, REFUSED };
 
 /* Logs it under a new stamp, above all that the client has seen and the key has had. NOT_YET: there
@@ -57,6 +73,11 @@ static enum written write_once(struct round *round, struct copy *copy)
     if (!copies_stamp(node, after, &time)) {
         Q_MARK(LEADERLESS_NO_STAMP);
         return NOT_YET;
+    }
+    /* Not earlier: a node that has no stamp to give may not know the time yet. */
+    const struct request *request = &round->request->request;
+    if (!round->is_begun && (request->op == OP_SET || request->op == OP_RESTORE)) {
+        round->expires = expiry_of(node, request);
     }
     struct payload *payload = make_record(round, copy, time);
     if (payload == NULL) {

@@ -162,22 +162,6 @@ static enum leaderless_level level_of(const struct node *node, const struct node
                                            : LEADERLESS_CAUSAL;
 }
 
-/* When a SET's key is to expire; 0 = never. */
-static hlc_time expiry_of(struct node *node, const struct request *request)
-{
-    if ((request->flags & REQUEST_EXPIRES) == 0) {
-        return 0;
-    }
-    const uint64_t now_ms = copies_wall_ms(node);
-    const int64_t from_ms =
-        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? node->copy_time.lead_ms : now_ms);
-    int64_t at_ms = 0;
-    if (__builtin_add_overflow(from_ms, request->a, &at_ms)) {
-        return hlc_from_ms(HLC_MS_MAX);
-    }
-    return hlc_from_ms(at_ms > 0 ? (uint64_t)at_ms : 1);
-}
-
 static struct round *round_new(struct node *node, struct node_request *request)
 {
     struct rounds *rounds = node->copies.rounds;
@@ -197,7 +181,6 @@ static struct round *round_new(struct node *node, struct node_request *request)
     round->key = decoded.args[0];
     if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_RESTORE) {
         round->value = decoded.args[1];
-        round->expires = expiry_of(node, &decoded);
     }
     if (decoded.op == OP_REPLACE && decoded.arg_count == 3) {
         round->value = decoded.args[2];
