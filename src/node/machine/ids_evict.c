@@ -77,6 +77,7 @@ void ids_evict(struct machine *machine, uint64_t id_ms)
         if (machine->time.is_stored) {
             /* The entry's own row is not among those that were read ahead. */
             machine->time.id_scan_ms = ms < id_ms ? ms : id_ms;
+            oldest->is_stale |= id_ms < ms; /* A new read would begin earlier than this one did. */
         }
         buf_trim(&oldest->rows, 8 + order.size);
         oldest->count--;
