@@ -36,9 +36,15 @@ static bool has_taken_over(const struct cluster_map *map,
         (void)snprintf(out_reason, READINESS_TEXT_SIZE, "node %u is still joining", cell->id);
         return false;
     }
+    /* Its predecessor may have died before it had taken over from its own. Ids only grow. */
     size_t left = 0;
-    for (size_t i = 0; i <= map->shard_count && cell->replaces != NODE_NONE; i++) {
-        left += relies_on(map, group_at(map, i), cell->replaces);
+    node_id old = cell->replaces;
+    while (old != NODE_NONE) {
+        for (size_t i = 0; i <= map->shard_count; i++) {
+            left += relies_on(map, group_at(map, i), old);
+        }
+        const struct cluster_node *before = cluster_map_node(map, old);
+        old = before != NULL && before->replaces < old ? before->replaces : NODE_NONE;
     }
     if (left > 0) {
         (void)snprintf(out_reason, READINESS_TEXT_SIZE,
