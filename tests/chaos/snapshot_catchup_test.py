@@ -5,7 +5,7 @@ import random
 import signal
 import time
 
-from chaos import Cluster, Error, Resp, case, encode, equal, expect, main, note, rounds, wait_until
+from chaos import Cluster, Resp, case, encode, equal, expect, main, note, rounds, wait_until
 
 KEEP_BYTES = 65536
 KEYS = 4000
@@ -56,18 +56,20 @@ def wait_same(cluster, node, other):
 
 
 def is_installing(cluster, node):
-    reply = cluster.local_value(node, "GET", "key0")
-    return isinstance(reply, Error) and "installing a snapshot" in str(reply)
+    """By the file that is being installed: a replica that is behind forwards local reads."""
+    with Resp(cluster.resp(node)) as connection:
+        connection.ok("PING")
+    return (cluster.data_directory(node) / "snapshots" / "install").exists()
 
 
-def kill_while_installing(cluster, victim, wanted):
+def kill_while_installing(cluster, victim):
     """Starts the node and kills it in the middle of its installation. False when it was done
-    before it could be hit; `wanted` is what it holds under MARK then."""
+    before it could be hit."""
     process = cluster.start(victim)
 
     def has_news():
-        return (is_installing(cluster, victim) or "snapshot_installed" in process.stderr() or
-                cluster.local_value(victim, "GET", MARK) == wanted)
+        return (is_installing(cluster, victim) or
+                "snapshot_installed" in process.stderr() or cluster.is_ready(victim))
     try:
         wait_until(has_news, CATCH_UP_LIMIT_S, f"node {victim} installs a snapshot")
     except AssertionError:
@@ -91,7 +93,7 @@ def catch_up():
             victim = lead % 3 + 1
             cluster.processes[victim].stop(signal.SIGKILL)
             values = write_all(cluster, cluster.resp(lead), generation)
-            while kill_while_installing(cluster, victim, values[MARK].encode()):
+            while kill_while_installing(cluster, victim):
                 hits += 1
                 if hits % 3 == 0:
                     break
