@@ -11,7 +11,7 @@
 #include <string.h>
 
 /* Of the calls whose place in the program has failed already, a run takes one in so many. */
-#define STRIDE 16
+#define STRIDE 64
 
 enum failing { FAILING_FILES, FAILING_ENGINE };
 

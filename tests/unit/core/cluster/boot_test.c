@@ -4,6 +4,7 @@
 #include "core/cluster/boot.h"
 #include "core/cluster/version.h"
 #include "harness/boot_world.h"
+#include "harness/seeds.h"
 #include "harness/test.h"
 
 #include <stdio.h>
@@ -75,9 +76,9 @@ static void random_boot(uint64_t seed)
     REQUIRE(done && !world.split);
 }
 
-TEST(two_thousand_random_boots_all_form_one_cluster)
+TEST(random_boots_all_form_one_cluster)
 {
-    for (uint64_t seed = 1; seed <= 2000; seed++) {
+    for (uint64_t seed = 1; seed <= seeds_count(400, 2000); seed++) {
         random_boot(seed);
     }
     EXPECT(world.cluster_id != 0);
@@ -232,9 +233,9 @@ static void random_majority(uint64_t seed)
     REQUIRE(!world.split && settled && 2 * done > world.count);
 }
 
-TEST(two_thousand_random_majorities_never_form_two_clusters)
+TEST(random_majorities_never_form_two_clusters)
 {
-    for (uint64_t seed = 1; seed <= 2000; seed++) {
+    for (uint64_t seed = 1; seed <= seeds_count(400, 2000); seed++) {
         random_majority(seed);
     }
     EXPECT(world.cluster_id != 0);
@@ -573,11 +574,11 @@ TEST(random_bytes_never_crash_the_decoder)
 TEST_MAIN(CASE(a_list_of_one_forms_its_cluster_at_the_first_tick),
           CASE(three_nodes_form_one_cluster_soon_after_the_last_start),
           CASE(a_waiting_node_says_every_five_seconds_who_is_missing),
-          CASE(two_thousand_random_boots_all_form_one_cluster),
+          CASE(random_boots_all_form_one_cluster),
           CASE(a_majority_forms_a_cluster_without_the_others),
           CASE(a_majority_waits_for_a_majority_of_the_maps_voters_and_leaves_seats_vacant),
           CASE(a_majority_waits_for_nobody_when_all_are_there),
-          CASE(two_thousand_random_majorities_never_form_two_clusters),
+          CASE(random_majorities_never_form_two_clusters),
           CASE(disks_lost_around_the_start_never_make_two_clusters),
           CASE(a_notice_of_a_member_leads_to_joining_and_a_cut_one_is_refused),
           CASE(different_lists_are_an_error_that_names_both),
