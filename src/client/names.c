@@ -90,6 +90,7 @@ static const struct name names[] = {
     {"Q.OUTCOME", 3, WRITE | OPTIONS, ONE_KEY},
     {"Q.REMOVE", 3, WRITE | OPTIONS, ONE_KEY},
     {"Q.REPLACE", 4, WRITE | OPTIONS, ONE_KEY},
+    {"Q.RESTORE", -4, WRITE | OPTIONS, ONE_KEY},
     {"Q.SIBLINGS", 2, READ | OPTIONS, ONE_KEY},
     {"Q.TOKEN", 1, READ | TOKEN, NO_KEYS},
     {"Q.WATCH", -2, READ, NO_KEYS},

@@ -392,8 +392,8 @@ TEST(closing_a_handle_calls_back_whoever_waits)
     struct outcome unsent;
     open_nodes(silent, NULL);
     struct quorate *db = open_at(&here);
-    begin(db, "GET", "a", &read);
     begin(db, "INCRBY", "a", &write);
+    begin(db, "GET", "a", &read);
     for (int i = 0; i < 50; i++) {
         (void)quorate_poll(db, 1);
         fake_server_serve(&here);

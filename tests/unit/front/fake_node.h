@@ -224,7 +224,9 @@ static inline void bench_free(struct bench *bench)
 
 static inline void bench_send_bytes(struct bench *bench, const void *data, size_t size)
 {
-    memcpy(session_input_reserve(bench->session, size), data, size);
+    if (size > 0) {
+        memcpy(session_input_reserve(bench->session, size), data, size);
+    }
     session_input_added(bench->session, size);
 }
 
