@@ -115,6 +115,16 @@ static void log_if_off(struct cluster_clock *clock)
 /* Deadlines of expiry, and whether a shard is ahead, depend on cluster time. */
 static void touch_leaders(struct node *node)
 {
+    struct cluster_clock *clock = &node->clock;
+    /* A leader that is touched reads the clock: one that jumps at each reading must not keep the
+     * turn from ending. */
+    clock->is_touch_due = clock->touched_at_ms == node->now_ms;
+    if (clock->is_touch_due) {
+        clock->vote_at_ms = node->now_ms + 1;
+        clock->next_at_ms = earlier(clock->next_at_ms, clock->vote_at_ms);
+        return;
+    }
+    clock->touched_at_ms = node->now_ms;
     for (size_t i = 0; i < node->replica_count; i++) {
         if (node->replicas[i]->raft.role == RAFT_LEADER) {
             replica_touch(node->replicas[i]);
@@ -142,7 +152,7 @@ static void vote(struct node *node)
     clock->is_confirmed = majority_agrees(node, offset_ms, 0);
     clock->was_confirmed = clock->was_confirmed || clock->is_confirmed;
     log_if_off(clock);
-    if (distance(before_ms, offset_ms) > CLOCK_TOLERANCE_MS / 2) {
+    if (clock->is_touch_due || distance(before_ms, offset_ms) > CLOCK_TOLERANCE_MS / 2) {
         touch_leaders(node);
     }
 }

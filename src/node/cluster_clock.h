@@ -51,6 +51,8 @@ struct cluster_clock {
     bool was_confirmed;
     bool is_settled;
     bool is_logged_off;
+    bool is_touch_due;      /* Cluster time has moved again since the leaders were told, ... */
+    uint64_t touched_at_ms; /* ... which was then. */
 };
 
 /* Cluster time in ms since 1970. May go back. */
