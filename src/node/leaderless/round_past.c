@@ -31,8 +31,11 @@ static bool find_gap(const struct round *round,
 bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap)
 {
     const hlc_time limit = token_merged_time(&round->token);
-    return limit > round->node->copies.stable.time && !Q_PLANT(PASTDROPPED) &&
-           !Q_PLANT(PASTUNREAD) && find_gap(round, copy, limit, out_gap);
+    if (Q_PLANT(PASTDROPPED)) {
+        return false;
+    }
+    return limit > round->node->copies.stable.time && !Q_PLANT(PASTUNREAD) &&
+           find_gap(round, copy, limit, out_gap);
 }
 
 /* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
