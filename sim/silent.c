@@ -198,6 +198,36 @@ static bool holds_wrong(const struct host *host, const struct silent_row *row)
     return is_wrong;
 }
 
+static struct value_header header_of(struct bytes row, struct dot *out_dot)
+{
+    struct reader r = reader_of(row);
+    struct value_header header;
+    value_header_read(&r, &header);
+    *out_dot = (struct dot){.hlc = header.hlc, .origin = read_u32(&r)};
+    Q_CHECK(!r.failed);
+    return header;
+}
+
+/* The copy counts the lost version as received and still holds an older one: it has taken the state
+ * of the copy that lost it. */
+static bool has_inherited_loss(const struct host *host, const struct silent_row *row)
+{
+    const struct bytes key = buf_bytes(&row->key);
+    struct copy_status status;
+    struct engine_value value;
+    if (!host_copy(host, group_of(key), &status) || !status.is_whole ||
+        engine_get(host->engine, key, &value) != Q_OK) {
+        return false;
+    }
+    struct dot lost;
+    struct dot held;
+    /* A copy keeps a count of its merged values, which a row of the other kind would falsify. */
+    const bool is_same_kind = value_is_merged(header_of(buf_bytes(&row->right), &lost).type) ==
+                              value_is_merged(header_of(value.bytes, &held).type);
+    engine_value_release(host->engine, &value);
+    return is_same_kind && dot_compare(held, lost) < 0 && vector_covers(&status.applied, lost);
+}
+
 static void end(struct world *world, const char *how)
 {
     struct host *host = &world->hosts[world->silent.node];
@@ -226,6 +256,10 @@ void silent_look(struct host *host)
         const bool is_its_own = host->id == silent->node && i + 1 == silent->row_count;
         const bool is_wrong = holds_wrong(host, row);
         if (buf_size(&row->wrong) == 0) {
+            if (silent->node != NODE_NONE && i + 1 == silent->row_count && !is_its_own &&
+                has_inherited_loss(host, row)) {
+                put_right(host, row);
+            }
             continue; /* What is there tells nothing: it may be a part of a value. */
         }
         if (is_its_own && !is_wrong) {

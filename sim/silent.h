@@ -13,7 +13,8 @@
  *
  * A leader that is not found yet may spread the row in a snapshot. What a majority has nobody can
  * find wrong; so the row is put right then, wherever it comes from a snapshot, and the fault has
- * not happened.
+ * not happened. Likewise a lost version is put back into a copy that has missed it by taking the
+ * state of the damaged one: with two wrong copies no majority may agree.
  */
 #ifndef Q_SIM_SILENT_H
 #define Q_SIM_SILENT_H
