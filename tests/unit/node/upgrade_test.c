@@ -38,7 +38,7 @@ static void open_with(uint16_t first, uint16_t second, uint16_t third)
     world.tweak = choose_program;
     world.judge = count_messages;
     root_open(&world);
-    world_run_for(&world, 2 * UPGRADE_ANNOUNCE_EVERY_MS);
+    world_run_for(&world, UINT64_C(2) * UPGRADE_ANNOUNCE_EVERY_MS);
 }
 
 static struct node *node_at(node_id id)
@@ -51,7 +51,7 @@ static void restart_with(node_id id, uint16_t version)
     world_crash(&world, id, 0);
     programs[id] = version;
     root_start(&world, id);
-    world_run_for(&world, 2 * UPGRADE_ANNOUNCE_EVERY_MS);
+    world_run_for(&world, UINT64_C(2) * UPGRADE_ANNOUNCE_EVERY_MS);
 }
 
 static uint16_t directory_version(node_id id)
