@@ -291,7 +291,10 @@ static hlc_time report_copy(struct copy *copy)
             copy_report(copy, holders.members[i].node, asks);
         }
     }
-    return copy->is_new ? 0 : hold_back(copy, leaderless_low(&copy->core, &holders));
+    /* A lost origin no longer holds the stable time back. Its deletions must not be purged before
+     * this copy has fetched them from the other replicas (seed 92000691). */
+    const bool is_incomplete = copy->is_new || copy->is_apart;
+    return is_incomplete ? 0 : hold_back(copy, leaderless_low(&copy->core, &holders));
 }
 
 void copies_report(struct node *node)
