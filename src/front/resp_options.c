@@ -226,8 +226,9 @@ static bool allows_trailing(const struct resp_session *resp)
 
 static bool reads_trailing(const struct call *call)
 {
-    return call->prefix == NULL && command_takes_trailing_options(call->command) &&
-           allows_trailing(call->resp);
+    const int arity = call->command->arity;
+    return call->prefix == NULL && call->arg_count > (size_t)(arity < 0 ? -arity : arity) &&
+           command_takes_trailing_options(call->command) && allows_trailing(call->resp);
 }
 
 /* Takes a list of arbitrary words, which may end like an option. */

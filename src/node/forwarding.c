@@ -21,6 +21,9 @@
 /* Nodes asked one after the other, each named by the one before. */
 #define HOPS_MAX 2
 
+/* What stands before the request in a FORWARD_ORDERED. */
+#define FORWARD_HEAD_MAX 33
+
 /* What a frame carries of a reply, with plenty for its headers. */
 #define FORWARD_REPLY_MAX (FRAME_SIZE_MAX - 128)
 
@@ -59,15 +62,15 @@ raft_term forward_term(const struct node *node, group_id group)
     return here > route->leader_term ? here : route->leader_term;
 }
 
-static void append_order(struct node *node, struct node_request *request, struct buf *out)
+static void write_order(struct node *node, struct node_request *request, struct writer *w)
 {
     const struct node_request *previous = request->order.previous;
     const bool is_write = request_is_write(request);
     request->order.term = is_write ? forward_term(node, request->group) : 0;
     request->order.is_chainable = request->order.term != 0;
-    buf_append_uint(out, request->order.term, 8);
-    buf_append_uint(out, is_write && previous != NULL ? previous->id : 0, 8);
-    buf_append_uint(out, (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS, 1);
+    write_u64(w, request->order.term);
+    write_u64(w, is_write && previous != NULL ? previous->id : 0);
+    write_u8(w, (uint8_t)((request->pipeline->id * 7 + request->group) % FORWARD_STREAMS));
 }
 
 bool forward_send(struct node *node, struct node_request *request, node_id to)
@@ -89,13 +92,16 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     /* A new id each time: a request may be forwarded again after a RETRY. */
     request->id = ++node->last_request_id;
     const uint64_t left = request->deadline_ms - node->now_ms;
-    buf_append_uint(out, request->id, 8);
-    buf_append_uint(out, left * FORWARD_MARGIN_PERCENT / 100, 4);
-    buf_append_uint(out, request->group, 4);
+    const size_t room = FORWARD_HEAD_MAX + request->payload->size;
+    struct writer w = writer_of(buf_reserve(out, room), room);
+    write_u64(&w, request->id);
+    write_u32(&w, (uint32_t)(left * FORWARD_MARGIN_PERCENT / 100));
+    write_u32(&w, request->group);
     if (is_ordered) {
-        append_order(node, request, out);
+        write_order(node, request, &w);
     }
-    buf_append(out, payload_bytes(request->payload));
+    write_bytes(&w, payload_bytes(request->payload));
+    buf_added(out, writer_size(&w));
     node_send_end(node, to);
     request->state = REQUEST_FORWARDED;
     request->forwarded_to = to;

@@ -29,6 +29,11 @@ static size_t place_of(const struct node *node, node_id id)
 
 struct peer *node_peer(const struct node *node, node_id id)
 {
+    /* A forwarded request asks a dozen times. Until a node leaves, ids are places. */
+    const size_t guess = (size_t)id - (id > node->self ? 2 : 1);
+    if (guess < node->peer_count && node->peers[guess]->id == id) {
+        return node->peers[guess];
+    }
     const size_t place = place_of(node, id);
     const bool is_there = place < node->peer_count && node->peers[place]->id == id;
     return is_there ? node->peers[place] : NULL;

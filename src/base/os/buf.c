@@ -89,8 +89,12 @@ void buf_append_format(struct buf *buf, const char *format, ...)
 void buf_append_uint(struct buf *buf, uint64_t value, size_t width)
 {
     uint8_t *room = buf_reserve(buf, width);
-    for (size_t i = 0; i < width; i++) {
-        room[i] = (uint8_t)(value >> (8 * i));
+    if (width == sizeof value) {
+        memcpy(room, &value, sizeof value); /* Little endian, as base/cursor.h. */
+    } else {
+        for (size_t i = 0; i < width; i++) {
+            room[i] = (uint8_t)(value >> (8 * i));
+        }
     }
     buf_added(buf, width);
 }
