@@ -359,11 +359,29 @@ static void run(struct rest *rest)
     }
 }
 
+/* The entry that lets a node go may be in a survivor's log before any replica has applied it. Then
+ * the refusal of that node's directory is right, though the checkers' map still has the node. */
+static bool is_refused_as_leaving(const struct rest *rest, const char *error)
+{
+    for (size_t i = 0; i < rest->count; i++) {
+        const struct cluster_node *node = cluster_map_node(rest->world->maps.map, rest->places[i]);
+        char text[80];
+        (void)snprintf(text, sizeof text, "node %u is that of a node that has left", node->id);
+        if ((node->state == CLUSTER_NODE_DRAINING || node->state == CLUSTER_NODE_REMOVING) &&
+            strstr(error, text) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void recover(struct rest *rest)
 {
     char error[512] = "";
     if (rescue_plan_make(rest->surveys, rest->count, &rest->plan, error, sizeof error) != Q_OK) {
-        violation_report(rest->violation, "rescue", "there is no plan: %s", error);
+        if (!is_refused_as_leaving(rest, error)) {
+            violation_report(rest->violation, "rescue", "there is no plan: %s", error);
+        }
         return;
     }
     const struct node_options options = ward_options(rest);
