@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "node/leaderless/pieces.h"
 #include "node/peer_message.h"
+#include "node/upgrade.h"
 #include "sim/world.h"
 
 /* What a message says of one group. */
@@ -183,6 +184,17 @@ static void check_arrived(struct host *host,
     }
 }
 
+/* A node that knows the upgrade to be finalized drops what comes from a peer that has neither heard
+ * of that nor announced its support. */
+static bool is_refused_by_version(const struct host *host,
+                                  node_id from,
+                                  const struct peer_header *header)
+{
+    const uint16_t required = upgrade_required_version(host->node);
+    return required > CLUSTER_VERSION_1 && header->cluster_version < required &&
+           node_supported_version(host->node, from) < required;
+}
+
 /* A frame about Raft from a member of the cluster. */
 static void receive_raft(struct host *host,
                          const struct frame *frame,
@@ -203,7 +215,9 @@ static void receive_raft(struct host *host,
     uint64_t *newest = &host->incarnation_of[frame->from];
     if (header->from_incarnation >= *newest) { /* Else from a process that is gone. */
         *newest = header->from_incarnation;
-        check_arrived(host, frame->from, parts, before);
+        if (!is_refused_by_version(host, frame->from, header)) {
+            check_arrived(host, frame->from, parts, before);
+        }
     }
 }
 
