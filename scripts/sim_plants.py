@@ -3,7 +3,7 @@
 
 usage: scripts/sim_plants.py [--seeds 2000] [--jobs 2] [--no-build] [--tap] [--crash] [NAME...]
 
-src/base/plant.h says what catches a plant: the simulator, running the same seeds twice and
+src/base/plants.def says what catches a plant: the simulator, running the same seeds twice and
 comparing their hashes, or a test program. Prints a table: plant, seeds needed (or how else),
 checker or test case that caught it, what the plant is. Exit status 0 when every plant was caught,
 and half of those of the simulator within MEDIAN_MAX seeds; else 1. docs/internals/sim-plants.md
@@ -54,9 +54,8 @@ class Plant:
 
 
 def plants():
-    """Every row of Q_PLANT_MAP but NONE."""
-    text = (ROOT / "src" / "base" / "plant.h").read_text(encoding="utf-8")
-    text = text.replace("\\\n", "\n")
+    """Every row of the table but NONE."""
+    text = (ROOT / "src" / "base" / "plants.def").read_text(encoding="utf-8")
     rows = re.findall(r'^\s*X\((\w+), (\w+),\s*"([^"]*)"\)', text, re.MULTILINE)
     return [Plant(*row) for row in rows if row[0] != "NONE"]
 

@@ -62,7 +62,7 @@ static bool set_plant(const struct parser *parser, const char *name)
 {
     static const char *const NAMES[] = {
 #define X(plant, tool, text) #plant,
-        Q_PLANT_MAP(X)
+#include "base/plants.def"
 #undef X
     };
     for (size_t i = 0; i < PLANT_COUNT; i++) {

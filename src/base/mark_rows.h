@@ -7,103 +7,12 @@
 
 #include "base/mark_rows_clock.h"
 #include "base/mark_rows_front.h"
+#include "base/mark_rows_leaderless.h"
+#include "base/mark_rows_raft.h"
 
 #define Q_MARK_MAP(X)                                                                              \
-    /* node/leaderless */                                                                          \
-    X(LEADERLESS_PURGED, "a deletion is forgotten because everybody has it")                       \
-    X(LEADERLESS_JUMPED, "a copy has been given a whole state")                                    \
-    X(LEADERLESS_STREAM_CUT, "operations that a peer lacks are let go of")                         \
-    X(LEADERLESS_STREAM_GONE, "a peer is told that it needs the state")                            \
-    X(LEADERLESS_GAP_MET, "operations come before those that they follow")                         \
-    X(LEADERLESS_AHEAD_MET, "operations come from the future")                                     \
-    X(LEADERLESS_RELAYED, "a replica passes on what another one wrote")                            \
-    X(LEADERLESS_REPAIR, "a version comes by a read or a transfer")                                \
-    X(LEADERLESS_NO_STAMP, "a write waits for a time to stamp it with")                            \
-    X(LEADERLESS_MERGED, "a counter or a set takes something in")                                  \
-    X(LEADERLESS_FORESEEN, "a write rests on one that is not applied yet")                         \
-    X(LEADERLESS_TAKEN_IN, "a read finds parts of a value at several replicas")                    \
-    X(LEADERLESS_COVERED, "a SET or DEL carries a cover for writes that are out of reach")         \
-    X(LEADERLESS_REASSEMBLED, "a message that exceeds a frame arrives in pieces")                  \
-    X(LEADERLESS_STAMPED_AGAIN, "a write is stamped anew above a newer one")                       \
-    X(LEADERLESS_UNAVAILABLE, "too few replicas can be reached for a level")                       \
-    X(LEADERLESS_UNSATISFIED, "nobody who can be reached has what a client has seen")              \
-    X(LEADERLESS_WRITE_UNKNOWN, "too few replicas have confirmed a write in time")                 \
-    X(LEADERLESS_READ_LATE, "too few replicas have answered a read in time")                       \
-    X(LEADERLESS_MOVED, "new replicas of a leaderless shard have all there is")                    \
-    X(LEADERLESS_DRAINED, "a replica that leaves has passed on what it wrote")                     \
-    X(LEADERLESS_APART, "replicas compare what they have of one that was lost")                    \
-    X(LEADERLESS_LEFT_BEHIND, "a replica lacks what one that is gone wrote")                       \
-    X(LEADERLESS_ORIGIN_FORGOTTEN, "a replica that has left needs no place in V any more")         \
-    X(LEADERLESS_CONFLICT, "of two writes at about the same time one is lost")                     \
-    X(SUCCESSOR_TAKES_OVER, "a new shard of a leaderless keyspace has everything")                 \
-    X(SUCCESSOR_UNSEALS, "a keyspace takes writes again because its successor is late")            \
-    X(SUCCESSOR_WALKS_AGAIN, "a successor is too far behind for streams")                          \
-    X(SUCCESSOR_WRITE_WAITS, "a write waits until its keyspace has other shards")                  \
-    X(SCRUB_REPAIRED, "a leaderless copy takes what most others have")                             \
-    /* core/raft */                                                                                \
-    X(RAFT_PRE_VOTE_IGNORED, "a pre-vote is ignored because the leader is alive")                  \
-    X(RAFT_VOTE_IGNORED, "a vote of a higher term is ignored because the leader is alive")         \
-    X(RAFT_VOTE_FORCED, "a transfer's vote is looked at though the leader is alive")               \
-    X(RAFT_PRE_VOTE_STALE_LOG, "a pre-vote is refused for a log shorter than ours")                \
-    X(RAFT_VOTE_STALE_LOG, "a vote is refused for a log shorter than ours")                        \
-    X(RAFT_VOTE_TAKEN, "a vote is refused because it went to another candidate")                   \
-    X(RAFT_VOTE_REPEATED, "a vote is granted once more to the same candidate")                     \
-    X(RAFT_VOTE_REPLY_LATE, "a vote arrives when its election is over")                            \
-    X(RAFT_VOTE_REPLY_DOUBLED, "a second answer of the same voter is not counted")                 \
-    X(RAFT_PRE_VOTE_REPLY_OLD, "a pre-vote arrives that was asked for an earlier term")            \
-    X(RAFT_ELECTION_REFUSED, "a candidate gives up because a quorum said no")                      \
-    X(RAFT_CAMPAIGN_DISK_STUCK, "no campaign is begun because the log device hangs")               \
-    X(RAFT_LEADER_BY_TRANSFER, "a transfer's target becomes leader")                               \
-    X(RAFT_LEADER_INHERITS, "a new leader has entries that are not known to be committed")         \
-    X(RAFT_CHECK_QUORUM, "a leader that hears no quorum steps down")                               \
-    X(RAFT_LEADER_OUTDATED, "a leader hears a higher term")                                        \
-    X(RAFT_CANDIDATE_OUTDATED, "a candidate hears a higher term")                                  \
-    X(RAFT_CANDIDATE_FOLLOWS, "a candidate meets the leader of its own term")                      \
-    X(RAFT_PRE_CANDIDATE_FOLLOWS, "a pre-candidate meets the leader of its term")                  \
-    X(RAFT_OLD_LEADER_TOLD, "a leader of an earlier term is told the present one")                 \
-    X(RAFT_OLD_PRE_CANDIDATE_TOLD, "a pre-candidate of an earlier term is told the present one")   \
-    X(RAFT_OLD_TERM_DROPPED, "a message of an earlier term is dropped without an answer")          \
-    X(RAFT_COMMIT_HELD_BACK, "a quorum holds entries of an earlier term and they do not commit")   \
-    X(RAFT_COMMIT_OLD_TERMS, "an entry of the leader's term commits those of earlier terms")       \
-    X(RAFT_CONFLICT, "a follower cuts a tail that conflicts with its leader's log")                \
-    X(RAFT_CONFLICT_SAVING, "a tail is cut while a save of it is in flight")                       \
-    X(RAFT_APPEND_BELOW_COMMIT, "an append begins before our commit index")                        \
-    X(RAFT_APPEND_HELD, "an append brings nothing that is not held already")                       \
-    X(RAFT_APPEND_OVERLAPS, "an append begins with entries that are held already")                 \
-    X(RAFT_APPEND_GAP, "an append is refused because entries before it are missing")               \
-    X(RAFT_APPEND_MISMATCH, "an append is refused because the entry before it differs")            \
-    X(RAFT_HINT_BELOW_LEADER, "a leader skips entries of its own log that the hint rules out")     \
-    X(RAFT_PROBE_STALE, "a refusal answers an earlier probe")                                      \
-    X(RAFT_REPLICATE_REFUSED, "a follower in REPLICATE refuses an append and is probed")           \
-    X(RAFT_REPLICATE_BROKEN, "a follower in REPLICATE loses its connection and is probed")         \
-    X(RAFT_ACK_OUTDATED, "an acknowledgement of less than what is known is ignored")               \
-    X(RAFT_ACK_RAISED, "an acknowledgement waits for a save and is raised by the next append")     \
-    X(RAFT_SNAPSHOT_OVERTAKEN, "a follower that gets a snapshot catches up by itself")             \
-    X(RAFT_SNAPSHOT_FROM_PROBE, "a probed follower needs a snapshot")                              \
-    X(RAFT_SNAPSHOT_FROM_REPLICATE, "the log is compacted past a follower in REPLICATE")           \
-    X(RAFT_SNAPSHOT_NOT_TO_DEAD, "no snapshot is begun for a follower that says nothing")          \
-    X(RAFT_SNAPSHOT_DONE, "a follower has installed a snapshot and is probed behind it")           \
-    X(RAFT_SNAPSHOT_FAILED, "a snapshot failed and the follower is probed again")                  \
-    X(RAFT_WINDOW_FULL, "an append waits because the window is full")                              \
-    X(RAFT_WINDOW_REOPENED, "a heartbeat reply opens a full window by one")                        \
-    X(RAFT_APPEND_CUT, "an append is cut at its size limit")                                       \
-    X(RAFT_COMMIT_AHEAD_OF_DISK, "entries are committed elsewhere before they are durable here")   \
-    X(RAFT_SAVES_OVERLAP, "a save is emitted while another one is in flight")                      \
-    X(RAFT_READ_RETRIED, "a ReadIndex round is tried again at the next heartbeat")                 \
-    X(RAFT_READ_WAITS_FOR_TERM, "a read waits for the first commit of the leader's term")          \
-    X(RAFT_READ_VOIDED, "a ReadIndex round ends with its leader's term")                           \
-    X(RAFT_READ_SECOND_BEST, "a quorum confirms an older round than the newest")                   \
-    X(RAFT_LEASE_RENEWED, "a no-op is appended to renew a lease")                                  \
-    X(RAFT_LEASE_WAITED, "a new leader has waited until earlier leases were over")                 \
-    X(RAFT_LEASE_RELEASED, "a new leader need not wait: the lease was released for it")            \
-    X(LEASING_CONFIRMS_EARLIER, "a lease confirms a read that was waiting for a round")            \
-    X(RAFT_TRANSFER_WAITS, "a transfer waits until its target has caught up")                      \
-    X(RAFT_TRANSFER_TIMED_OUT, "nothing came of a transfer in time")                               \
-    X(RAFT_TRANSFER_DISK_STUCK, "a leader whose log device hangs hands over")                      \
-    X(RAFT_TRANSFER_FENCED, "a leader whose state is wrong hands over")                            \
-    X(RAFT_NO_SUCCESSOR, "a leader whose log device hangs finds nobody and steps down")            \
-    X(RAFT_PROPOSE_IN_TRANSFER, "a proposal is put off while leadership is handed over")           \
-    X(RAFT_RESTORE_RESETS, "an installed snapshot lies outside the log: it begins anew")           \
+    Q_MARK_LEADERLESS_MAP(X)                                                                       \
+    Q_MARK_RAFT_MAP(X)                                                                             \
     /* core/cluster, core/hlc */                                                                   \
     X(BOOT_FORMED, "all listed nodes agree and the map is made here")                              \
     X(BOOT_ADOPTED, "the map of a node that has it is taken over")                                 \

@@ -14,7 +14,7 @@ __attribute__((constructor)) static void plant_from_env(void)
 {
     static const char *const names[] = {
 #define X(name, tool, text) #name,
-        Q_PLANT_MAP(X)
+#include "base/plants.def"
 #undef X
     };
     const char *wanted = getenv("QUORATE_PLANT");
