@@ -273,11 +273,14 @@ def is_free(port, host="127.0.0.1"):
 
 
 def free_base_port(nodes=3):
-    """A port P such that P + 10 i + {0, 1, 2} are free: below the ephemeral range."""
+    """A port P such that P + 10 i + {0, 1, 2} are free, and the ports 10,000 above them, which
+    profiles use between nodes. All are below the ephemeral range: a client's socket there, also a
+    closed one, makes a bind fail."""
     for _ in range(200):
         # Not from the seed: tests that run at the same time would pick the same ports.
-        base = random.SystemRandom().randrange(12000, 30000, 10)
-        if all(is_free(base + 10 * node + k) for node in range(nodes) for k in range(3)):
+        base = random.SystemRandom().randrange(11000, 21000, 10)
+        if all(is_free(base + 10 * node + k + above)
+               for node in range(nodes) for k in range(3) for above in (0, 10000)):
             return base
     raise AssertionError("no free ports")
 
