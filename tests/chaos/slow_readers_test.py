@@ -1,13 +1,12 @@
 #!/usr/bin/python3
 """Thousands of clients ask for much and read little: memory stays bounded, nobody else is slowed.
 
-Two servers with the same keys: one has the crowd (tests/chaos/slow_crowd.c), the other one nobody.
-A normal load measures both in turn, so that whatever else the machine does hits both, the crowd's
-own work included. Compared are medians of ratios. SLOW_READERS=10000 (`make bench-slow-readers`) is
-the full crowd, against the memory that a server allows by default.
+SLOW_READERS=10000 (`make bench-slow-readers`) is the full crowd (tests/chaos/slow_crowd.c), against
+the memory that a server allows by default. Only that benchmark compares speeds: a normal load
+measures the crowded server and a quiet one in turn, so that whatever else the machine does hits both,
+the crowd's own work included. Compared are medians of ratios.
 """
 # time limit: 1200 s
-# runs alone: it compares the speed of two servers
 import os
 import re
 import statistics
@@ -100,7 +99,12 @@ def bounded():
     expect(peak < allowed, f"{peak} MiB")
 
 
-@case("a normal load beside the crowd is slowed by less than 20 %")
+@case("a normal load beside the crowd is served without an error")
+def served():
+    expect(servers["crowd"].is_running(), "the crowd is gone")
+    note(f"{load(servers['crowded'])[0]:.0f} requests a second")  # load() fails on any error.
+
+
 def not_slowed():
     crowded, quiet = servers["crowded"], start("quiet")
     expect(servers["crowd"].is_running(), "the crowd is gone")
@@ -117,6 +121,11 @@ def not_slowed():
     note(f"{len(faster)} rounds: {slower[0]:.2f} times the requests, {slower[1]:.2f} times p99; "
          f"each {' '.join(f'{a:.2f}/{b:.2f}' for a, b in zip(faster, later))}")
     expect(max(slower) < SLOWER_MAX, slower)
+    expect(quiet.processes[1].stop() == 0, "quiet")
+
+
+if IS_FULL:
+    case("a normal load beside the crowd is slowed by less than 20 %")(not_slowed)
 
 
 @case("who asks for a large value beside the crowd hears BUSY until it has it, then goes first")
@@ -140,8 +149,7 @@ def gone():
     note(crowd.stdout())
     wait_until(lambda: metric(server, "quorate_client_memory_bytes") == 0, 30, "nothing is held")
     expect(resp(server.resp(1), "PING") == "PONG", "the server answers")
-    for name in ("crowded", "quiet"):
-        expect(servers[name].processes[1].stop() == 0, name)
+    expect(server.processes[1].stop() == 0, "crowded")
 
 
 main()
