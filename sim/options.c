@@ -554,6 +554,11 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_rovers(out, seed);
     draw_leases(out, seed);
     draw_pipeliners(out, seed);
+    /* A feed keeps one request for each shard waiting all the time: clients need room besides. */
+    if (out->parked_max < 1000) {
+        out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;
+        out->parked_max += out->cache_every_us > 0 ? out->shard_count : 0;
+    }
     /* Of hundreds of appends that overtake each other nearly all are refused, and each refusal
      * brings as many again (seed 6300676). Connections keep the order; who has none, has few under
      * way. */
