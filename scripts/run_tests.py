@@ -54,6 +54,10 @@ LONG_LIMIT_S = 7200
 # Unit tests below these folders, or that use these calls, depend on real time and must not starve.
 REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
 REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanosleep|alarm)\(")
+# They test the simulator, not the product: only the long run has them under the sanitizers.
+SLOW_SIMULATOR_UNITS = ("unit_sim_check_linear", "unit_sim_crash_crash", "unit_sim_damage",
+                        "unit_sim_faults", "unit_sim_history_random")
+RECENT_SEEDS = 40
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
 
@@ -306,10 +310,8 @@ def build(preset, *targets, lane=Lane.BACKGROUND):
 
 
 def setup_suites(suites, is_long):
-    """What these suites need before any of them starts."""
+    """What these suites need besides the release and debug builds, before any of them starts."""
     groups = {suite.group for suite in suites}
-    if groups - {"unit", "fuzz", "tsan"}:
-        yield build("release", "quorate", "quorate-sim", "libquorate", "tools", lane=Lane.FIRST)
     if "e2e" in groups and is_long:
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
     if any(suite.name == "upgrade_test.py" for suite in suites):
@@ -338,7 +340,7 @@ def tidy_suites(is_quick, is_long):
                     ["scripts/run_tests_self_test.py"], judge_tap, lane=Lane.FOREGROUND)
 
 
-def unit_suites(debug):
+def unit_suites(debug, release):
     """One for each executable that CMakeLists.txt makes of a test or a fuzz target."""
     tests = ROOT / "tests"
     sources = [path for place in ("unit", "wire", "scenario")
@@ -349,9 +351,10 @@ def unit_suites(debug):
         is_real_time = name.startswith(REAL_TIME_UNITS) or bool(
             REAL_TIME_CALLS.search(source.read_text()))
         limit_s = SCRIPT_LIMIT_S if is_real_time else BACKGROUND_LIMIT_S
-        yield Suite("unit", name, [f"build/debug/tests/test_{name}"], judge_tap,
+        built = release if name in SLOW_SIMULATOR_UNITS and not is_full else debug
+        yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
                     LONG_LIMIT_S if is_full else limit_s,
-                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=debug)
+                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=built)
 
 
 def sim_suites(is_quick, is_long, debug):
@@ -363,8 +366,13 @@ def sim_suites(is_quick, is_long, debug):
                 judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
     yield Suite("sim", "marks that one seed does not reach are named",
                 [sim, "--seeds", 1, "--require-marks"], judge_unreached)
-    yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
-                judge_sim(0), takes_s=60)
+    if is_long:
+        yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
+                    judge_sim(0), takes_s=150)
+    else:
+        recent = f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS}"
+        yield Suite("sim", f"the last {RECENT_SEEDS} seeds that failed",
+                    ["bash", "-c", f"{sim} --seeds-file <({recent})"], judge_sim(0), takes_s=40)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
                 [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
                 takes_s=30)
@@ -436,9 +444,10 @@ def script_suites(group, is_long):
 def suites_of(groups, options):
     """The chosen suites, behind the builds that they need."""
     debug = build("debug")
+    release = build("release", lane=Lane.FIRST)
     makers = {
         "tidy": lambda: tidy_suites(options.quick, options.long),
-        "unit": lambda: unit_suites(debug),
+        "unit": lambda: unit_suites(debug, release),
         "sim": lambda: sim_suites(options.quick, options.long, debug),
         "e2e": lambda: script_suites("e2e", options.long),
         "dialects": lambda: script_suites("dialects", options.long),
@@ -450,9 +459,13 @@ def suites_of(groups, options):
     }
     suites = [suite for group, maker in makers.items() if group in groups for suite in maker()
               if re.search(options.only, f"{suite.group}: {suite.name}")]
-    targets = [pathlib.Path(suite.command[0]).name for suite in suites if suite.needs is debug]
-    debug.command += targets
-    return [*setup_suites(suites, options.long), *([debug] if targets else []), *suites]
+    if {suite.group for suite in suites} - {"unit", "fuzz", "tsan"}:
+        release.command += ["quorate", "quorate-sim", "libquorate", "tools"]
+    for suite in suites:
+        if suite.needs is not None:
+            suite.needs.command.append(pathlib.Path(suite.command[0]).name)
+    builds = [one for one in (release, debug) if one.command[-1] != one.name]  # It has targets.
+    return [*builds, *setup_suites(suites, options.long), *suites]
 
 
 def run_all(runner, suites):

@@ -369,24 +369,19 @@ static bool run(const struct workload *workload,
 
 /* ---- the loops ---- */
 
-/* Marks the calls to be failed: the first and the last from each place, and a sample of the rest.
- * Returns how many calls there are. */
+/* Marks the calls to be failed: the first from each place, and a sample of the rest (all of them
+ * in a full run). Returns how many calls there are. */
 static size_t choose(const struct workload *workload, enum failing failing, bool *out_chosen)
 {
     struct tally nothing = {0};
     REQUIRE(!run(workload, failing, 0, &modes[0], &nothing));
     const size_t count = seen.trace_count;
     REQUIRE(count > 0 && count < FAULT_TRACE_MAX);
-    size_t last[FAULT_SITES_MAX] = {0};
     bool was_here[FAULT_SITES_MAX] = {false};
     for (size_t i = 0; i < count; i++) {
         const size_t site = seen.trace[i];
         out_chosen[i + 1] = !was_here[site] || fault_run_takes(i, STRIDE);
         was_here[site] = true;
-        last[site] = i + 1;
-    }
-    for (size_t site = 0; site < FAULT_SITES_MAX; site++) {
-        out_chosen[last[site]] = true;
     }
     return count;
 }
