@@ -21,6 +21,7 @@ test_packages=(
     redis-server redis-tools libhiredis-dev nodejs npm curl
     ruby-redis libredis-perl php-cli php-redis
     strace iproute2 e2fsprogs util-linux mount procps python3-yaml
+    nginx haproxy
 )
 test_long_packages=(
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
@@ -87,7 +88,8 @@ if [ "$(id -u)" != 0 ]; then
     "${as_root[@]}" true || fail "packages are missing and sudo was refused"
 fi
 
-# redis-server and etcd start a daemon when they are installed, on ports that tests and users want.
+# redis-server, etcd, nginx and haproxy start a daemon when they are installed, on ports that tests
+# and users want.
 # policy-rc.d is Debian's way to say no; one that is there already is left alone.
 guard=/usr/sbin/policy-rc.d
 guard_is_ours=
