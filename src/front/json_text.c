@@ -2,6 +2,8 @@
 
 #include "base/utf8.h"
 
+#include <stdio.h>
+
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD. */
 
 /* Each value but the first stands behind one of these, unless that is in a string. */
@@ -9,7 +11,7 @@ static size_t count_values(struct bytes text)
 {
     size_t count = 1;
     bool is_in_string = false;
-    for (size_t i = 0; i < text.size; i++) {
+    for (size_t i = 0; i < text.size && count <= JSON_TEXT_VALUES_MAX; i++) {
         const uint8_t c = text.data[i];
         if (is_in_string && c == '\\') {
             i++;
@@ -22,11 +24,42 @@ static size_t count_values(struct bytes text)
     return count;
 }
 
+/* Why jansson refuses a text that is JSON. */
+static const char *reason_of(enum json_error_code code)
+{
+    return code == json_error_duplicate_key      ? "duplicate member name"
+           : code == json_error_numeric_overflow ? "number out of range"
+           : code == json_error_stack_overflow   ? "too many levels of nesting"
+           : code == json_error_null_character || code == json_error_null_byte_in_key
+               ? "unsupported \\u0000"
+               : "unpaired surrogate, or neither object nor array,";
+}
+
+json_t *json_text_parse(struct bytes text, size_t flags, struct json_fault *out_fault)
+{
+    if (count_values(text) > JSON_TEXT_VALUES_MAX) {
+        out_fault->is_limit = true;
+        (void)snprintf(out_fault->text, sizeof out_fault->text, "more than %d JSON values",
+                       JSON_TEXT_VALUES_MAX);
+        return NULL;
+    }
+    if (!json_scan(text, NULL, 0, out_fault)) {
+        return NULL;
+    }
+    json_error_t error;
+    json_t *json = json_loadb((const char *)text.data, text.size, flags, &error);
+    if (json == NULL) {
+        out_fault->is_limit = json_error_code(&error) == json_error_stack_overflow;
+        (void)snprintf(out_fault->text, sizeof out_fault->text, "%s before byte %d",
+                       reason_of(json_error_code(&error)), error.position);
+    }
+    return json;
+}
+
 json_t *json_text_load(struct bytes text, size_t flags)
 {
-    return count_values(text) <= JSON_TEXT_VALUES_MAX
-               ? json_loadb((const char *)text.data, text.size, flags, NULL)
-               : NULL;
+    struct json_fault fault;
+    return json_text_parse(text, flags, &fault);
 }
 
 bool json_text_is_sound(struct bytes text)
@@ -85,6 +118,19 @@ void json_text_print(struct buf *out, struct bytes text)
         }
     }
     buf_append_text(out, "\"");
+}
+
+bool json_text_print_stored(struct buf *out, struct bytes stored)
+{
+    struct json_fault fault;
+    if (json_scan(stored, NULL, 0, &fault)) {
+        buf_append(out, stored);
+    } else if (json_text_is_sound(stored)) {
+        json_text_print(out, stored);
+    } else {
+        return false;
+    }
+    return true;
 }
 
 json_t *json_text_of(struct bytes text)

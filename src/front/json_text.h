@@ -4,14 +4,17 @@
 #ifndef Q_FRONT_JSON_TEXT_H
 #define Q_FRONT_JSON_TEXT_H
 
-#include "base/os/buf.h"
+#include "front/json_scan.h"
 
 #include <jansson.h>
 
 /* Values in one text: each takes some 100 to 200 bytes of memory, and may take two of the text. */
 #define JSON_TEXT_VALUES_MAX 200000
 
-/* As json_loadb; NULL also when there are more values in it. */
+/* As json_loadb, but a text with more values is refused before any of the tree is built. NULL fills
+ * `out_fault`. The caller owns the result. */
+json_t *json_text_parse(struct bytes text, size_t flags, struct json_fault *out_fault);
+/* The same for a caller that does not report the reason. */
 json_t *json_text_load(struct bytes text, size_t flags);
 
 /* Whether it is UTF-8, which JSON text can hold as it is. */
@@ -22,7 +25,11 @@ bool json_text_is_sound(struct bytes text);
  * byte. */
 void json_text_print(struct buf *out, struct bytes text);
 
-/* The same as a string of jansson's, which the caller owns. */
+/* Appends a stored value for a dialect whose values are JSON: JSON as it is, other text as a
+ * string. False, with nothing appended, when it is not UTF-8. */
+bool json_text_print_stored(struct buf *out, struct bytes stored);
+
+/* What json_text_print prints, as a string of jansson's, which the caller owns. */
 json_t *json_text_of(struct bytes text);
 
 #endif
