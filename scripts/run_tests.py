@@ -370,9 +370,10 @@ def sim_suites(is_quick, is_long, debug):
         yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
                     judge_sim(0), takes_s=150)
     else:
-        recent = f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS}"
+        recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
+                  f" && {sim} --seeds-file build/recent-seeds.txt")
         yield Suite("sim", f"the last {RECENT_SEEDS} seeds that failed",
-                    ["bash", "-c", f"{sim} --seeds-file <({recent})"], judge_sim(0), takes_s=40)
+                    ["bash", "-c", recent], judge_sim(0), takes_s=40)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
                 [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
                 takes_s=30)

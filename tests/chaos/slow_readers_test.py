@@ -3,8 +3,8 @@
 
 SLOW_READERS=10000 (`make bench-slow-readers`) is the full crowd (tests/chaos/slow_crowd.c), against
 the memory that a server allows by default. Only that benchmark compares speeds: a normal load
-measures the crowded server and a quiet one in turn, so that whatever else the machine does hits both,
-the crowd's own work included. Compared are medians of ratios.
+measures the crowded server and a quiet one in turn, so that whatever else the machine does hits
+both, the crowd's own work included. Compared are medians of ratios.
 """
 # time limit: 1200 s
 import os
