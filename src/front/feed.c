@@ -108,6 +108,7 @@ static bool take_places(struct feed *feed, struct bytes text)
 bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position)
 {
     list_init(&feed->link);
+    list_init(&feed->poll_link);
     if (position.size > 0) {
         char cluster[16];
         const size_t size =
@@ -148,6 +149,7 @@ void feed_deinit(struct feed *feed)
         node_cancel(feed->front->node, &feed->request);
     }
     list_remove(&feed->link);
+    list_remove(&feed->poll_link);
     feed->state = FEED_IDLE;
     buf_deinit(&feed->found);
     buf_deinit(&feed->prefix);
@@ -281,6 +283,15 @@ void feed_woken(struct feed *feed, struct bytes error)
     feed->at = 0;
     follow_map(feed);
     step(feed);
+}
+
+void feed_stop_waiting(struct feed *feed)
+{
+    feed->wait_ms = 0;
+    if (feed->state == FEED_WAITING) {
+        list_remove(&feed->link);
+        finish(feed, (struct bytes){0});
+    }
 }
 
 void feed_go(struct feed *feed)

@@ -56,10 +56,11 @@ struct feed {
     bool asks_leader; /* The replica here would not answer: it is being replaced, say. */
     bool is_stepping; /* An answer that comes meanwhile is looked at afterwards. */
     bool is_answered;
-    uint64_t woken;    /* By the hub, when it had had so many answers; 0 = not since feed_go. */
-    bool has_news;     /* WAITING: there is something for it. */
-    struct buf answer; /* Owned. */
-    struct list link;  /* WAITING: in the hub. */
+    uint64_t woken;        /* By the hub, when it had had so many answers; 0 = not since feed_go. */
+    bool has_news;         /* WAITING: there is something for it. */
+    struct buf answer;     /* Owned. */
+    struct list link;      /* WAITING: in the hub. */
+    struct list poll_link; /* In a session's long polls, if it is one (front/long_poll.h). */
 };
 
 /* `feed` has its In part, the rest is zero. An empty `position` means from now on. False: that is
@@ -67,6 +68,8 @@ struct feed {
 bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position);
 /* Reads what there is from where the last time ended. */
 void feed_go(struct feed *feed);
+/* It waits for no change any more: `done` is called now, or when the shards have answered. */
+void feed_stop_waiting(struct feed *feed);
 /* Ends it, whatever it is doing; `done` is not called. */
 void feed_deinit(struct feed *feed);
 /* Where the next feed_go begins. */

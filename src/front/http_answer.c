@@ -10,6 +10,7 @@ static void print_head(struct http_session *http, struct http_head *head)
     struct buf *out = &http->session->output;
     const size_t head_max = HTTP_HEAD_PRINTED_MAX + buf_size(&http->headers);
     struct writer w = writer_of(buf_reserve(out, head_max), head_max);
+    http->close_after = http->close_after || http->is_last;
     head->close = http->close_after;
     head->more = buf_bytes(&http->headers);
     http_print_head(&w, head);

@@ -6,8 +6,10 @@
 #include "front/http_answer.h"
 #include "front/http_causal.h"
 #include "front/http_options.h"
+#include "front/http_overflow.h"
 #include "front/http_refusal.h"
 #include "front/http_value.h"
+#include "front/long_poll.h"
 #include "front/version_text.h"
 
 #define STREAM_TYPE "text/event-stream"
@@ -169,6 +171,10 @@ void http_changes_read(struct http_session *http, const struct http_words *words
         heap_free(changes);
         return;
     }
+    if (!http_overflow_admits_wait(http, &changes->feed.wait_ms)) {
+        abandon(&changes->errand);
+        return;
+    }
     http_await(http, &changes->errand);
-    feed_go(&changes->feed);
+    long_poll_go(http->session, &changes->feed);
 }

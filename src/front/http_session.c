@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "front/http_change.h"
 #include "front/http_cut.h"
+#include "front/http_overflow.h"
 #include "front/metrics.h"
 #include "front/request_level.h"
 
@@ -44,6 +45,7 @@ void http_session_free(struct http_session *http)
     } else if (http->is_waiting) {
         node_cancel(http->session->front->node, &http->node_request);
     }
+    http_overflow_release(http);
     buf_deinit(&http->headers);
     buf_deinit(&http->held);
     buf_deinit(&http->kept);
@@ -170,7 +172,11 @@ void http_session_process(struct http_session *http)
         }
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
         http->close_after = !http->request.keep_alive;
-        http->dialect->serve(http);
+        http->is_last =
+            http->is_overflow || (http->session->is_finishing && consumed == buf_size(input));
+        if (http_overflow_admits(http)) {
+            http->dialect->serve(http);
+        }
         if (http->session->login.is_waiting) {
             hold_request(http, consumed);
         } else {
@@ -182,13 +188,15 @@ void http_session_process(struct http_session *http)
     }
 }
 
-void http_session_probe(struct http_session *http)
+bool http_session_probe(struct http_session *http)
 {
     /* An errand that goes on may be in the middle of its answer, and writes by itself. */
     const bool has_begun = http->errand != NULL && http->errand->go_on != NULL;
-    if (http->is_waiting && !has_begun && http->request.minor > 0) {
-        buf_append_text(&http->session->output, go_on);
+    if (!http->is_waiting || has_begun || http->request.minor == 0) {
+        return false;
     }
+    buf_append_text(&http->session->output, go_on);
+    return true;
 }
 
 size_t http_session_memory(const struct http_session *http)

@@ -44,6 +44,9 @@ struct http_session {
     bool is_head;               /* Of the request being answered: no body. */
     bool close_after;           /* Close when it is answered. */
     bool is_closing;            /* Answered with close: read nothing more. */
+    bool is_last;               /* The server wants to close: say so, unless the head has left. */
+    bool is_overflow;           /* front/http_overflow.h */
+    bool is_overflow_counted;   /* In front->overflow_requests. */
     bool is_older;              /* The dialect `sharded`: the request is in older words. */
     enum level level;           /* The probe asked for. */
     uint64_t began_us;          /* By metrics_begin. */
@@ -55,8 +58,8 @@ struct http_session *http_session_new(struct session *session);
 void http_session_free(struct http_session *http);
 /* Serves the session's input as far as it goes. */
 void http_session_process(struct http_session *http);
-/* As session_probe. */
-void http_session_probe(struct http_session *http);
+/* As session_probe. False: there are no such words now. */
+bool http_session_probe(struct http_session *http);
 /* What it holds beside the session's input and output. */
 size_t http_session_memory(const struct http_session *http);
 bool http_session_is_full(const struct http_session *http);

@@ -1,6 +1,6 @@
 /* Q.WATCH: what has changed, from a position on. */
 #include "base/os/heap.h"
-#include "front/feed.h"
+#include "front/long_poll.h"
 #include "front/resp_causal.h"
 #include "front/resp_errand.h"
 #include "front/resp_handlers.h"
@@ -49,7 +49,7 @@ static void on_done(struct feed *feed, struct bytes error)
 
 static void run(struct resp_errand *base)
 {
-    feed_go(&LIST_ITEM(base, struct feed_errand, base)->feed);
+    long_poll_go(base->slot->resp->session, &LIST_ITEM(base, struct feed_errand, base)->feed);
 }
 
 /* FROM position, COUNT count, WAIT ms; false after printing an error. */

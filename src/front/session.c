@@ -5,6 +5,7 @@
 #include "front/acl/resp_access.h"
 #include "front/dialects/ring_session.h"
 #include "front/http_session.h"
+#include "front/long_poll.h"
 #include "front/resp_session.h"
 #include "front/session_private.h"
 #include "node/causal.h"
@@ -56,6 +57,7 @@ struct session *session_new(struct front *front,
     struct session *session = heap_alloc(sizeof *session);
     join_front(session, front);
     session->kind = kind;
+    list_init(&session->long_polls);
     session->started_at_ms = front->env->monotonic_ms(front->env->context);
     (void)snprintf(session->peer, sizeof session->peer, "%s", peer);
     session->wake = wake;
@@ -233,7 +235,8 @@ bool session_is_busy(const struct session *session)
     }
     switch (session->kind) {
     case SESSION_RESP:
-        return session->resp->slot_count > 0 || subscriptions_are_there(session->resp);
+        return session->resp->slot_count > 0 ||
+               (!session->is_finishing && subscriptions_are_there(session->resp));
     case SESSION_HTTP: return session->http->is_waiting;
     case SESSION_RING: return session->ring->is_waiting;
     }
@@ -248,9 +251,29 @@ bool session_is_mid_command(const struct session *session)
 
 void session_probe(struct session *session)
 {
-    if (session->kind == SESSION_HTTP) {
-        http_session_probe(session->http);
+    if (session->kind != SESSION_HTTP || !http_session_probe(session->http)) {
+        long_polls_end(session);
     }
+}
+
+void session_finish(struct session *session)
+{
+    session->is_finishing = true;
+    if (session->kind == SESSION_HTTP && buf_size(&session->input) == 0) {
+        session->http->is_last = true;
+    }
+    long_polls_end(session);
+}
+
+void session_set_overflow(struct session *session)
+{
+    Q_CHECK(session->kind == SESSION_HTTP);
+    session->http->is_overflow = true;
+}
+
+bool session_is_polling(const struct session *session)
+{
+    return !list_is_empty(&session->long_polls);
 }
 
 uint64_t session_cluster(const struct session *session)

@@ -66,6 +66,9 @@ struct front {
     uint64_t next_session_id; /* From 1. */
     size_t session_count;
     uint64_t commands_processed;
+    /* Requests on overflow connections (front/http_overflow.h): under way, and refused so far. */
+    size_t overflow_requests;
+    uint64_t overflow_refused;
     struct metrics *metrics; /* Borrowed; NULL = nothing is timed. */
     struct fair_share share; /* Of what is under way in the node. */
     size_t queued_bytes;     /* Of all open transactions: watched keys and queued commands. */
@@ -129,8 +132,16 @@ bool session_wants_close(const struct session *session);
 /* True when a command is only partly there: the owner may time out silent clients. */
 bool session_is_mid_command(const struct session *session);
 /* The client sends no more. If it waits for an answer, and there are words that mean nothing to it,
- * they are in the output now: sent to one that has gone they bring a reset. */
+ * they are in the output now: sent to one that has gone they bring a reset. Where there are no such
+ * words, its long polls are answered. */
 void session_probe(struct session *session);
+/* The transport is to end soon. Long polls are answered, subscriptions are not waited for, and HTTP
+ * answers the last request that it has read with `Connection: close`. */
+void session_finish(struct session *session);
+/* An HTTP session came past the limit of connections (front/http_overflow.h). */
+void session_set_overflow(struct session *session);
+/* True: it waits in a long poll. */
+bool session_is_polling(const struct session *session);
 /* True: commands were read whose replies are not in the output yet. */
 bool session_is_busy(const struct session *session);
 

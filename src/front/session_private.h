@@ -22,8 +22,11 @@ struct session {
     char peer[SESSION_PEER_SIZE];
     void (*wake)(void *context, struct session *session);
     void *context;
-    bool is_reading; /* Inside session_input_added: the owner looks at the output by itself. */
-    bool is_killed;  /* Close at once, whatever is in flight. */
+    bool is_reading;   /* Inside session_input_added: the owner looks at the output by itself. */
+    bool is_killed;    /* Close at once, whatever is in flight. */
+    bool is_finishing; /* session_finish was called. */
+    bool ends_long_polls;
+    struct list long_polls; /* Feeds; borrowed (front/long_poll.h). */
     /* Owned. */
     struct login login;
     struct pipeline pipeline;

@@ -8,6 +8,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 /* How long a client may take to hang up after we did. */
@@ -32,7 +33,7 @@ static const struct connection_limits *limits_of(const struct connection *connec
     return &connection->listener->options.limits;
 }
 
-static size_t unwritten(const struct connection *connection)
+size_t connection_unwritten(const struct connection *connection)
 {
     size_t size = connection->is_writing ? buf_size(&connection->writing) : 0;
     if (connection->session != NULL) {
@@ -42,8 +43,23 @@ static size_t unwritten(const struct connection *connection)
     return size;
 }
 
+bool connection_has_unread_input(const struct connection *connection)
+{
+    uv_os_fd_t fd = -1;
+    int size = 0;
+    return uv_fileno((const uv_handle_t *)&connection->socket, &fd) == 0 &&
+           ioctl(fd, FIONREAD, &size) == 0 && size > 0;
+}
+
+uint64_t connection_active_ms(const struct connection *connection)
+{
+    return connection->heard_ms > connection->moved_ms ? connection->heard_ms
+                                                       : connection->moved_ms;
+}
+
 static void tell_owner_closed(struct connection *connection)
 {
+    admission_release(connection);
     if (connection->session != NULL) {
         void *session = connection->session;
         connection->session = NULL;
@@ -155,6 +171,14 @@ void connection_wake(struct connection *connection)
     }
 }
 
+void connection_finish(struct connection *connection)
+{
+    if (connection->session != NULL && owner_of(connection)->finish != NULL) {
+        owner_of(connection)->finish(connection->session);
+    }
+    connection_wake(connection);
+}
+
 /* Less is left than a turn of the loop may bring. */
 static bool is_short_of_memory(const struct connection *connection)
 {
@@ -192,6 +216,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
     }
     connection->heard_ms = clock_monotonic_ms();
     connection->has_moved = true;
+    admission_touch(connection);
     owner_of(connection)->added(connection->session, (size_t)size);
     connection_wake(connection);
     if (is_short_of_memory(connection)) {
@@ -236,6 +261,7 @@ static void on_written(uv_write_t *request, int status)
     }
     connection->moved_ms = clock_monotonic_ms();
     connection->has_moved = true;
+    admission_touch(connection);
     connection_wake(connection);
 }
 
@@ -267,6 +293,7 @@ static bool write_output(struct connection *connection, struct buf *output)
         return false;
     }
     connection->moved_ms = clock_monotonic_ms(); /* Or begins to wait only now. */
+    admission_touch(connection);
     if (written > 0) {
         connection->has_moved = true;
         buf_trim(output, (size_t)written);
@@ -307,6 +334,16 @@ static bool push(struct connection *connection, void *session)
     return true;
 }
 
+/* The listener drains, and no further request of this client is expected. */
+static bool is_drained(const struct connection *connection)
+{
+    const uint32_t linger_ms = limits_of(connection)->linger_ms;
+    return connection->listener->is_draining &&
+           (linger_ms == 0 ||
+            (clock_monotonic_ms() >= connection_active_ms(connection) + linger_ms &&
+             !connection_has_unread_input(connection)));
+}
+
 static void flush(struct loop_work *work)
 {
     struct connection *connection = LIST_ITEM(work, struct connection, work);
@@ -323,14 +360,14 @@ static void flush(struct loop_work *work)
     if (connection->is_closing) {
         return;
     }
-    const size_t left = unwritten(connection);
+    const size_t left = connection_unwritten(connection);
     if (left > limits_of(connection)->output_max) {
         connection->listener->stats.slow_closed++;
         log_event(LOG_WARN, "client_closed", "reason=\"too much unread output\" bytes=%zu", left);
         connection_close(connection);
         return;
     }
-    const bool is_last = connection->is_finished || connection->listener->is_draining;
+    const bool is_last = connection->is_finished || is_drained(connection);
     if (left == 0 && (owner->wants_close(session) || (is_last && !owner->is_busy(session)))) {
         leave(connection);
         return;
@@ -395,7 +432,10 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
         connection_close(connection);
         return;
     }
-    if (unwritten(connection) > 0) {
+    if (is_drained(connection)) {
+        connection_wake(connection);
+    }
+    if (connection_unwritten(connection) > 0) {
         if (now_ms - connection->moved_ms >= limits->stall_ms) {
             listener->stats.slow_closed++;
             log_event(LOG_WARN, "client_closed", "reason=\"does not read its replies\"");
@@ -431,8 +471,7 @@ static void set_options(struct connection *connection)
     }
 }
 
-/* Says why, as far as the socket takes it at once, and hangs up. */
-static void refuse(struct connection *connection)
+void connection_refuse(struct connection *connection)
 {
     struct listener *listener = connection->listener;
     listener->stats.refused++;
@@ -475,8 +514,8 @@ void connection_accept(struct listener *listener, int fd)
     listener->stats.accepted++;
     connection->heard_ms = clock_monotonic_ms();
     connection->moved_ms = connection->heard_ms;
-    if (listener->stats.open > listener->options.limits.connections_max) {
-        refuse(connection);
+    if (!admission_admit(connection)) {
+        connection_refuse(connection);
         return;
     }
     set_options(connection);
@@ -488,9 +527,12 @@ void connection_accept(struct listener *listener, int fd)
     connection->session =
         listener->options.owner.opened(listener->options.owner.context, connection, peer);
     if (connection->session == NULL) {
-        refuse(connection);
+        connection_refuse(connection);
         return;
     }
     listener->stats.serving++;
+    if (connection->pool == &listener->overflow) {
+        listener->options.owner.overflowed(connection->session);
+    }
     start_reading(connection);
 }

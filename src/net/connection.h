@@ -53,6 +53,13 @@ struct connection_owner {
      * say what means nothing, if there is such a thing here, and who has gone answers with a
      * reset. NULL: there is no such thing. */
     void (*probe)(void *session);
+    /* The connection is to end soon: answer long polls now, and announce the end with the last
+     * answer. NULL: there are no such things. */
+    void (*finish)(void *session);
+    /* Needed with overflow_max only. True: it waits in a long poll, which `finish` would end. */
+    bool (*is_polling)(void *session);
+    /* Likewise; follows `opened`. It came past the limit, and is to end after one request. */
+    void (*overflowed)(void *session);
     /* The connection is gone; called once for each `opened` that was not NULL. */
     void (*closed)(void *session);
 };

@@ -14,6 +14,8 @@
 
 /* Clients connecting at once before the kernel turns them away; the kernel caps it at somaxconn. */
 #define BACKLOG 1024
+/* How often a draining listener looks for connections that have lingered long enough. */
+#define DRAIN_SWEEP_MS 50
 
 struct connection_limits connection_limits_default(void)
 {
@@ -137,6 +139,8 @@ int listener_new(struct loop *loop,
     listener->loop = loop;
     listener->options = *options;
     list_init(&listener->connections);
+    list_init(&listener->regular.by_activity);
+    list_init(&listener->overflow.by_activity);
     int result = uv_tcp_init_ex(loop_uv(loop), &listener->socket, where.ss_family);
     (void)uv_timer_init(loop_uv(loop), &listener->sweep);
     listener->handles = 2;
@@ -174,13 +178,33 @@ void listener_stop(struct listener *listener)
     }
 }
 
+/* Closing the socket would reset the clients that the kernel has accepted for it. */
+static void accept_backlog(struct listener *listener)
+{
+    uv_os_fd_t socket = -1;
+    if (listener->stopped || uv_fileno((const uv_handle_t *)&listener->socket, &socket) != 0) {
+        return;
+    }
+    for (int i = 0; i < BACKLOG; i++) {
+        const int fd = accept4(socket, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (fd < 0) {
+            return;
+        }
+        connection_accept(listener, fd);
+    }
+}
+
 void listener_drain(struct listener *listener)
 {
+    if (listener->options.limits.linger_ms > 0) {
+        accept_backlog(listener);
+        (void)uv_timer_start(&listener->sweep, sweep, DRAIN_SWEEP_MS, DRAIN_SWEEP_MS);
+    }
     listener_stop(listener);
     listener->is_draining = true;
     for (struct list *link = listener->connections.next; link != &listener->connections;
          link = link->next) {
-        connection_wake(LIST_ITEM(link, struct connection, link));
+        connection_finish(LIST_ITEM(link, struct connection, link));
     }
 }
 

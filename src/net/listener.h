@@ -15,6 +15,14 @@ struct connection_limits {
     uint32_t idle_ms;         /* Closed when silent for so long; 0 = never. */
     uint32_t keepalive_s;     /* TCP keep-alive: finds clients whose machine is gone. */
     uint32_t sweep_ms;        /* How often the limits above are looked at. */
+    /* Connections past connections_max that get one request each. With any, idle connections and
+     * long polls give way to new clients once they were inactive for evict_after_ms
+     * (admission.c). */
+    size_t overflow_max;
+    uint32_t evict_after_ms;
+    /* While the listener drains, a connection is read until it was inactive for so long: a client
+     * that is about to send a request gets an answer, which tells it of the end. */
+    uint32_t linger_ms;
 };
 
 /* What a server for many small requests wants. */
@@ -42,6 +50,7 @@ struct listener_stats {
     uint64_t refused;       /* One too many, or the owner did not want it. */
     uint64_t slow_closed;   /* Did not read its replies. */
     uint64_t silent_closed; /* Idle, or half a request. */
+    uint64_t evicted;       /* Idle, or in a long poll, when a new client needed the place. */
     uint64_t memory_closed; /* Had to go because the budget was used up. */
 };
 
@@ -56,7 +65,8 @@ int listener_new(struct loop *loop,
 void listener_adopt(struct listener *listener, int fd);
 /* Accepts nobody any more; the connections stay. */
 void listener_stop(struct listener *listener);
-/* As stop; and the connections read nothing more, answer what they have read, and end. */
+/* As stop; and the connections read nothing more (but see linger_ms), answer what they have read,
+ * long polls at once, and end. */
 void listener_drain(struct listener *listener);
 /* Closes the socket and all connections; frees itself within the next turns of the loop. NULL is
  * fine. */

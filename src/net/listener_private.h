@@ -1,9 +1,14 @@
-/* What listener.c and connection.c know of each other. */
+/* What listener.c, connection.c and admission.c know of each other. */
 #ifndef Q_NET_LISTENER_PRIVATE_H
 #define Q_NET_LISTENER_PRIVATE_H
 
 #include "base/budget.h"
 #include "net/listener.h"
+
+struct connection_pool {
+    struct list by_activity; /* The one that was inactive longest is first. */
+    size_t count;
+};
 
 struct listener {
     uv_tcp_t socket;
@@ -11,6 +16,8 @@ struct listener {
     struct loop *loop;
     struct listener_options options;
     struct list connections;
+    struct connection_pool regular; /* Both are used with overflow_max only. */
+    struct connection_pool overflow;
     struct listener_stats stats;
     size_t handles; /* Of its own, not yet closed: socket and timer. */
     uint16_t port;
@@ -26,6 +33,8 @@ struct connection {
     struct loop_work work;
     struct list link; /* In listener->connections. */
     struct listener *listener;
+    struct connection_pool *pool; /* Where it counts; NULL = nowhere. */
+    struct list pool_link;
     void *session;      /* The owner's; NULL once it was told `closed`. */
     struct buf writing; /* Owned. What uv_write has in hand while is_writing. */
     struct budget_holder held;
@@ -44,5 +53,23 @@ struct connection {
 
 /* Frees the listener when nothing of it is left. */
 void listener_release(struct listener *listener);
+
+/* Output that the kernel has not taken yet. */
+size_t connection_unwritten(const struct connection *connection);
+/* Input that the kernel holds. */
+bool connection_has_unread_input(const struct connection *connection);
+/* When something last came or left. */
+uint64_t connection_active_ms(const struct connection *connection);
+/* As connection_owner's `finish`. */
+void connection_finish(struct connection *connection);
+/* Says why, as far as the socket takes it at once, and hangs up. */
+void connection_refuse(struct connection *connection);
+
+/* Finds a place for a new connection, perhaps by evicting another. False: there is none. */
+bool admission_admit(struct connection *connection);
+/* Something came or left. */
+void admission_touch(struct connection *connection);
+/* Gives its place up, if it has one. */
+void admission_release(struct connection *connection);
 
 #endif

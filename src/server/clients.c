@@ -1,9 +1,15 @@
 /* Connections of clients are sessions: net's table of functions, filled by front's. */
 #include "base/err.h"
 #include "base/os/log.h"
+#include "front/http_overflow.h"
 #include "server/server_private.h"
 
 #include <stdio.h>
+
+/* A client that reuses its connection sooner keeps it, however many others want one. */
+#define HTTP_EVICT_AFTER_MS 1000
+/* Enough for a client that sends request after request to send the next one. */
+#define HTTP_LINGER_MS 500
 
 void clients_wake(void *context, struct session *session)
 {
@@ -93,6 +99,21 @@ static void probe(void *session)
     session_probe(session);
 }
 
+static void finish(void *session)
+{
+    session_finish(session);
+}
+
+static bool is_polling(void *session)
+{
+    return session_is_polling(session);
+}
+
+static void overflowed(void *session)
+{
+    session_set_overflow(session);
+}
+
 static void closed(void *session)
 {
     session_free(session);
@@ -126,8 +147,22 @@ struct connection_owner clients_owner(
         .is_mid_command = is_mid_command,
         .is_busy = is_busy,
         .probe = probe,
+        .finish = finish,
+        .is_polling = is_polling,
+        .overflowed = overflowed,
         .closed = closed,
     };
+}
+
+struct connection_limits clients_limits(enum session_kind kind)
+{
+    struct connection_limits limits = connection_limits_default();
+    if (kind == SESSION_HTTP) {
+        limits.overflow_max = HTTP_OVERFLOW_MAX;
+        limits.evict_after_ms = HTTP_EVICT_AFTER_MS;
+        limits.linger_ms = HTTP_LINGER_MS;
+    }
+    return limits;
 }
 
 static int open_door(struct server *server,
@@ -140,7 +175,7 @@ static int open_door(struct server *server,
     struct listener_options options = {
         .address = *address,
         .awaits_address = server->config.profile != NULL,
-        .limits = connection_limits_default(),
+        .limits = clients_limits(door->kind),
         .refusal = bytes_of_text(refusal_of(door->kind)),
         .owner = clients_owner(door, opened),
         .budget = &server->client_memory,

@@ -38,7 +38,7 @@ static double open_files(void)
 /* Connections that this node did not want, or no longer. */
 static void print_closed(struct server *server, struct buf *out)
 {
-    struct listener_stats all = {0};
+    struct listener_stats all = {.refused = server->front.overflow_refused};
     const char *name = NULL;
     size_t place = 0;
     for (struct door *door = server_door_at(server, place, &name); door != NULL;
@@ -48,15 +48,17 @@ static void print_closed(struct server *server, struct buf *out)
         all.refused += stats.refused;
         all.slow_closed += stats.slow_closed;
         all.silent_closed += stats.silent_closed;
+        all.evicted += stats.evicted;
     }
     metrics_family(out, "quorate_clients_closed_total", "counter",
                    "Connections of clients that this node closed: one too many, did not read its "
-                   "replies, or silent.");
+                   "replies, silent, or evicted for a new client.");
     buf_append_format(out,
                       "quorate_clients_closed_total{reason=\"limit\"} %" PRIu64 "\n"
                       "quorate_clients_closed_total{reason=\"slow\"} %" PRIu64 "\n"
-                      "quorate_clients_closed_total{reason=\"silent\"} %" PRIu64 "\n",
-                      all.refused, all.slow_closed, all.silent_closed);
+                      "quorate_clients_closed_total{reason=\"silent\"} %" PRIu64 "\n"
+                      "quorate_clients_closed_total{reason=\"evicted\"} %" PRIu64 "\n",
+                      all.refused, all.slow_closed, all.silent_closed, all.evicted);
 }
 
 static void print_table(const struct server *server, struct buf *out)

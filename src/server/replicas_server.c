@@ -169,7 +169,7 @@ static int listen_to_clients(struct replicas_server *server,
     replicas_dialect_init(&server->dialect);
     struct listener_options options = {
         .address = config->listen,
-        .limits = connection_limits_default(),
+        .limits = clients_limits(SESSION_HTTP),
         .refusal = bytes_of_text("HTTP/1.1 503 Service Unavailable\r\n"
                                  "Content-Length: 0\r\nConnection: close\r\n\r\n"),
         .owner = clients_owner(server, opened),

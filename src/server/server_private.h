@@ -88,6 +88,8 @@ struct server {
 /* The owner of a listener; `open` returns a session. */
 struct connection_owner clients_owner(
     void *context, void *(*open)(void *context, struct connection *connection, const char *peer));
+/* Of a listener for such sessions. */
+struct connection_limits clients_limits(enum session_kind kind);
 /* For session_new, with the connection as its context. */
 void clients_wake(void *context, struct session *session);
 /* Opens them all, and has the node tell where they are. */

@@ -1,0 +1,102 @@
+/* Which connections a listener with an overflow allowance keeps when it is at its limit.
+ *
+ * A newcomer takes the place of the connection that has been inactive longest, if that one is idle
+ * or waits in a long poll. A connection that was active within `evict_after_ms` keeps its place:
+ * its client may be sending a request, and could not tell whether that was carried out. Without a
+ * victim the newcomer becomes an overflow connection, which is good for one request.
+ */
+#include "base/os/clock.h"
+#include "net/listener_private.h"
+
+static struct connection *connection_at(struct list *link)
+{
+    return LIST_ITEM(link, struct connection, pool_link);
+}
+
+static void join(struct connection_pool *pool, struct connection *connection)
+{
+    connection->pool = pool;
+    list_append(&pool->by_activity, &connection->pool_link);
+    pool->count++;
+}
+
+void admission_release(struct connection *connection)
+{
+    if (connection->pool != NULL) {
+        list_remove(&connection->pool_link);
+        connection->pool->count--;
+        connection->pool = NULL;
+    }
+}
+
+void admission_touch(struct connection *connection)
+{
+    if (connection->pool != NULL) {
+        list_remove(&connection->pool_link);
+        list_append(&connection->pool->by_activity, &connection->pool_link);
+    }
+}
+
+/* Nothing is owed to its client, and no request is about to be read. */
+static bool is_idle(const struct connection *connection)
+{
+    return !connection->listener->options.owner.is_busy(connection->session) &&
+           connection_unwritten(connection) == 0 && !connection_has_unread_input(connection);
+}
+
+static bool evict_regular(struct listener *listener)
+{
+    const struct connection_owner *owner = &listener->options.owner;
+    const uint64_t now_ms = clock_monotonic_ms();
+    struct list *all = &listener->regular.by_activity;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct connection *connection = connection_at(link);
+        if (now_ms < connection_active_ms(connection) + listener->options.limits.evict_after_ms) {
+            return false;
+        }
+        if (owner->is_polling(connection->session)) {
+            admission_release(connection);
+            connection_finish(connection);
+            return true;
+        }
+        if (is_idle(connection)) {
+            connection_close(connection);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The victim has had no request served, so the refusal is its answer. */
+static bool evict_overflow(struct listener *listener)
+{
+    struct list *all = &listener->overflow.by_activity;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        if (is_idle(connection_at(link))) {
+            connection_refuse(connection_at(link));
+            return true;
+        }
+    }
+    return false;
+}
+
+bool admission_admit(struct connection *connection)
+{
+    struct listener *listener = connection->listener;
+    const struct connection_limits *limits = &listener->options.limits;
+    if (limits->overflow_max == 0) {
+        return listener->stats.open <= limits->connections_max;
+    }
+    if (listener->regular.count >= limits->connections_max && evict_regular(listener)) {
+        listener->stats.evicted++;
+    }
+    if (listener->regular.count < limits->connections_max) {
+        join(&listener->regular, connection);
+        return true;
+    }
+    if (listener->overflow.count >= limits->overflow_max && !evict_overflow(listener)) {
+        return false;
+    }
+    join(&listener->overflow, connection);
+    return true;
+}

@@ -1,0 +1,251 @@
+#!/usr/bin/python3
+# takes: 15 s
+"""Rolling restarts behind the nginx and HAProxy configurations of packaging/.
+
+Only the addresses of those files are replaced. Clients repeat a request, with its id, after an
+error, as the HTTP guide tells them to; how often they had to is reported.
+"""
+import collections
+import http.client
+import json
+import os
+import re
+import shutil
+import threading
+import time
+import urllib.parse
+
+from harness import (LONG, ROOT, Process, Serve, Skip, case, equal, expect, free_base_port,
+                     http_get, main, note, resp, wait_until)
+
+ROUNDS = 10 if LONG else 1
+LIMIT_S = 60
+PAUSE_S = 0.002 if LONG else 0.02  # Between a client's requests.
+CHANGES = "/v1/cluster/keyspaces/default/changes"
+
+
+def find_program(name):
+    path = shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin")
+    if path is None:
+        raise Skip(f"{name} is not installed")
+    return path
+
+
+def localized(name, cluster, port):
+    """The packaged file with the test's addresses. The proxy gets `port` and the one after it."""
+    def server(match):
+        node = int(match[1])
+        own = cluster.http(node) if match[2] == "7481" else cluster.resp(node)
+        return f"127.0.0.1:{own}" + (f" check port {cluster.http(node)}" if match[3] else "")
+    text = (ROOT / "packaging" / name).read_text()
+    text = re.sub(r"10\.0\.0\.(\d):(748[01])( check port 7481)?", server, text)
+    text = re.sub(r"(listen|bind) :?8080", rf"\1 127.0.0.1:{port}", text)
+    text = text.replace("bind :6379", f"bind 127.0.0.1:{port + 1}")
+    expect(not re.search(r"10\.0\.0|\b(748\d|8080|6379)\b", text), f"an address is left: {text}")
+    path = cluster.directory / name
+    path.write_text(text)
+    return path
+
+
+def start_nginx(cluster, port):
+    directory = cluster.directory
+    temporary = "".join(f"{kind}_temp_path {directory}/{kind};"
+                        for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (directory / "main.conf").write_text(
+        f"daemon off; master_process off; pid {directory}/nginx.pid; error_log stderr; events {{}}"
+        f"http {{ access_log off; {temporary} include {localized('nginx.conf', cluster, port)}; }}")
+    return Process([find_program("nginx"), "-e", "stderr", "-p", directory, "-c",
+                    directory / "main.conf"], directory, "nginx")
+
+
+def start_haproxy(cluster, port):
+    return Process([find_program("haproxy"), "-db", "-f", localized("haproxy.cfg", cluster, port)],
+                   cluster.directory, "haproxy")
+
+
+class Client(threading.Thread):
+    """Calls `step` again and again, on one kept connection to the proxy."""
+
+    def __init__(self, port):
+        super().__init__(daemon=True)
+        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=LIMIT_S)
+        self.repeated = collections.Counter()
+        self.steps = 0
+        self.stopping = False
+        self.failure = None
+
+    def ask(self, method, path, body=None):
+        """The body of the 200 that the request gets in the end."""
+        headers = {}
+        if method != "GET":
+            headers = {"Idempotency-Key": f"{int(time.time() * 1000)}-{os.urandom(8).hex()}",
+                       "Content-Type": "application/octet-stream"}
+
+        def attempt():
+            try:
+                self.connection.request(method, path, body, headers)
+                response = self.connection.getresponse()
+                answer = response.read()
+            except (OSError, http.client.HTTPException) as error:
+                self.connection.close()
+                self.repeated[type(error).__name__] += 1
+                return None
+            if response.status in (502, 503, 504):
+                self.repeated[response.status] += 1
+                return None
+            equal(response.status, 200, f"{method} {path}: {answer}")
+            return (answer,)
+        return wait_until(attempt, LIMIT_S, f"an answer to {method} {path}")[0]
+
+    def run(self):
+        try:
+            while not self.stopping:
+                self.step()
+                self.steps += 1
+                time.sleep(PAUSE_S)
+        except Exception as error:  # Raised again in the main thread.
+            self.failure = error
+
+    def check(self):
+        if self.failure is not None:
+            raise self.failure
+        return True
+
+    def finish(self):
+        self.stopping = True
+        self.join(2 * LIMIT_S)
+        self.check()
+        expect(not self.is_alive(), "a client hangs")
+
+
+class Writer(Client):
+    def step(self):
+        self.ask("PUT", f"/v1/default/key/{self.steps}", str(self.steps))
+
+
+class Counter(Client):
+    """A lost increment and one that is carried out twice both show in the next number."""
+
+    def step(self):
+        answer = json.loads(self.ask("POST", "/v1/default/counter?increment=1"))
+        equal(answer["number"], self.steps + 1, "the counter")
+
+
+class Reader(Client):
+    def __init__(self, port, writer):
+        super().__init__(port)
+        self.writer = writer
+
+    def step(self):
+        last = self.writer.steps - 1
+        if last >= 0:
+            equal(int(self.ask("GET", f"/v1/default/key/{last}")), last, "an acknowledged write")
+
+
+class Poller(Client):
+    """Follows the keys with a prefix. Its polls outlast the test unless they are answered."""
+
+    def __init__(self, port, prefix):
+        super().__init__(port)
+        self.prefix = prefix
+        self.position = json.loads(self.ask("GET", CHANGES))["position"]
+        self.keys = set()
+        self.has_missed = False
+
+    def step(self):
+        query = urllib.parse.urlencode({"from": self.position, "prefix": self.prefix,
+                                        "wait": 30000})
+        page = json.loads(self.ask("GET", f"{CHANGES}?{query}"))
+        self.position = page["position"]
+        self.has_missed |= page["missed"]
+        self.keys |= {change["key"] for change in page["changes"]}
+        self.stopping |= f"{self.prefix}end" in self.keys
+
+
+def wait_for_progress(clients):
+    for client, steps in [(client, client.steps) for client in clients]:
+        wait_until(lambda: client.check() and client.steps >= steps + 5, 2 * LIMIT_S,
+                   f"the {type(client).__name__} goes on")
+
+
+def serves_without_errors(port):
+    """Enough requests for each node to have its turn twice."""
+    return all(http_get(port, "/v1/default/counter")[0] == 200 for _ in range(6))
+
+
+def restart_under_load(cluster, port):
+    writer, counter = Writer(port), Counter(port)
+    busy = [writer, counter, Reader(port, writer)]
+    pollers = [Poller(port, "key/"), *(Poller(port, "quiet/") for _ in range(3))]
+    for client in busy + pollers:
+        client.start()
+    wait_for_progress(busy)
+    for node in list(cluster.all_nodes()) * ROUNDS:
+        equal(cluster.processes[node].stop(limit_s=LIMIT_S), 0)
+        wait_until(lambda: serves_without_errors(port), LIMIT_S, f"the proxy avoids node {node}")
+        wait_for_progress(busy)
+        cluster.start(node)
+        cluster.wait_ready([node])
+        wait_for_progress(busy)
+    for client in busy:
+        client.finish()
+    for prefix in ("key/", "quiet/"):
+        writer.ask("PUT", f"/v1/default/{prefix}end", "end")
+    written = {f"key/{number}" for number in range(writer.steps)}
+    for poller in pollers:
+        poller.join(2 * LIMIT_S)
+        poller.finish()
+    equal([poller.keys for poller in pollers[1:]], [{"quiet/end"}] * 3)
+    # The last change of another shard may come after the end mark.
+    follower = pollers[0]
+    while not follower.has_missed and not written <= follower.keys:
+        known = len(follower.keys)
+        began = time.monotonic()
+        follower.step()
+        expect(len(follower.keys) > known or time.monotonic() - began < 25, "changes are missing")
+    for number in range(writer.steps):
+        equal(int(writer.ask("GET", f"/v1/default/key/{number}")), number)
+    equal(int(writer.ask("GET", "/v1/default/counter")), counter.steps)
+    repeated = sum((client.repeated for client in busy + pollers), collections.Counter())
+    note(f"{3 * ROUNDS} restarts, {writer.steps + counter.steps} acknowledged writes, "
+         f"repeated by clients: {dict(repeated)}")
+
+
+def check_requests_pass_unchanged(cluster, port):
+    client = Client(port)
+    value = os.urandom(1500000)  # Above nginx's default limit.
+    client.ask("PUT", "/v1/default/a//b%2Fc%20d", value)
+    expect(client.ask("GET", "/v1/default/a//b%2Fc%20d") == value, "the value differs")
+    wait_until(lambda: resp(cluster.resp(1), "STRLEN", "a//b/c d") == len(value), LIMIT_S,
+               "the key is as the client wrote it")
+
+
+def run_behind(start_proxy, also=lambda port: None):
+    with Serve(3, ["--shards", "2"]) as cluster:
+        cluster.start_all()
+        port = free_base_port(1)
+        proxy = start_proxy(cluster, port)
+        try:
+            wait_until(lambda: expect(proxy.is_running(), proxy.stderr) or
+                       http_get(port, "/livez")[0] == 200, LIMIT_S, "the proxy serves")
+            restart_under_load(cluster, port)
+            check_requests_pass_unchanged(cluster, port)
+            also(port)
+        finally:
+            proxy.kill()
+
+
+@case("a rolling restart behind nginx loses no acknowledged write")
+def behind_nginx():
+    run_behind(start_nginx)
+
+
+@case("a rolling restart behind HAProxy loses no acknowledged write")
+def behind_haproxy():
+    def redis_port(port):
+        wait_until(lambda: resp(port + 1, "GET", "key/0") == b"0", LIMIT_S, "Redis clients pass")
+    run_behind(start_haproxy, redis_port)
+
+
+if __name__ == "__main__":
+    main()
