@@ -144,7 +144,7 @@ def tidy_changed(records):
     return code
 
 
-def selected_after(edits):
+def selected_after(edits, addition="int added;\n"):
     """The files selected in a small tree once `edits` follow its baseline."""
     with tempfile.TemporaryDirectory() as directory:
         root = pathlib.Path(directory).resolve()
@@ -156,7 +156,7 @@ def selected_after(edits):
         lint_baseline.record(root, root.glob("*.[ch]"))
         for name in edits:
             with open(root / name, "a") as file:
-                file.write("\n")
+                file.write(addition)
         chosen = lint_baseline.select(root, sorted(root.glob("*.[ch]")), reached)
         return [path.name for path in chosen]
 
@@ -168,6 +168,9 @@ SELECTIONS = [
     ("a changed header without a source selects one that includes it", ["c.h"], ["a.c"]),
     ("a header that a changed source includes selects no more", ["b.c", "c.h"], ["b.c"]),
     ("a changed .clang-tidy selects everything", [".clang-tidy"], ["a.c", "b.c"]),
+    ("a comment or an include selects nothing", ["b.c"], [], '/* a */\n#include "b.h"\n'),
+    ("a NOLINT comment selects its file", ["b.c"], ["b.c"], "/* NOLINT */\n"),
+    ("a macro selects its file", ["b.c"], ["b.c"], "#define A 1\n"),
 ]
 
 SELF_TEST = [
@@ -202,8 +205,8 @@ def self_test():
             failed += 1
             print("# " + done.stdout.strip().replace("\n", "\n# "))
         print(f"{'ok' if good else 'not ok'} {number} - {name}")
-    for number, (name, edits, wanted) in enumerate(SELECTIONS, len(SELF_TEST) + 1):
-        good = selected_after(edits) == wanted
+    for number, (name, edits, wanted, *addition) in enumerate(SELECTIONS, len(SELF_TEST) + 1):
+        good = selected_after(edits, *addition) == wanted
         failed += not good
         print(f"{'ok' if good else 'not ok'} {number} - {name}")
     return 1 if failed else 0
