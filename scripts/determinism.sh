@@ -75,7 +75,7 @@ judge() {
 # The compilation database names the objects of today; objects of sources long gone may lie about.
 judge_preset() {
     local database=build/$1/compile_commands.json objects=()
-    local rooms='q_(base|core|wire|store|node|front|simlib)|llhttp'
+    local rooms='q_(base|core|wire|store|db|node|front|simlib)|llhttp'
     [ ! -f "$database" ] || mapfile -t objects < <(
         grep -oE " -o CMakeFiles/($rooms)\.dir/[^ ]*\.o" "$database" |
             sed "s|^ -o |build/$1/|" | grep -vE "/($outside)\.c\.o$" | sort

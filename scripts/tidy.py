@@ -24,19 +24,22 @@ ROOMS = {
     "core": ["base/", "core/"],
     "wire": ["base/", "wire/"],
     "store": ["base/", "store/"],
-    "node": ["base/", "core/", "node/", "store/engine.h", "store/file.h", "store/wal.h"],
-    "front": ["base/", "front/", "node/", "wire/"],
+    "db": ["base/", "core/", "db/", "store/engine.h"],
+    "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal.h"],
+    "front": ["base/", "db/", "front/", "node/", "wire/"],
     "net": ["base/", "net/", "wire/frame.h"],
     "cli": ["base/", "cli/", "wire/"],
     "client": ["base/", "client/", "core/cluster/slot.h", "wire/"],
-    "server": ["base/", "core/", "wire/", "store/", "node/", "front/", "net/", "cli/", "server/"],
-    "sim": ["base/", "core/", "wire/", "store/", "node/", "front/", "sim/"],
+    "server": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "net/", "cli/",
+               "server/"],
+    "sim": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "sim/"],
 }
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
 NOT_OF_ROOM = {
     "base": ["base/os/"],
     "core": ["base/os/"],
     "wire": ["base/os/"],
+    "db": ["base/os/clock.h", "base/os/file.h"],
     "node": ["base/os/clock.h", "base/os/file.h"],
     "front": ["base/os/clock.h", "base/os/file.h"],
     # These end the process, which is that of a user of the library.
@@ -58,7 +61,7 @@ LIBRARIES = {
 }
 PURE_HEADERS = {"inttypes.h", "limits.h", "stdalign.h", "stdbool.h", "stddef.h", "stdint.h",
                 "string.h"}
-# node and front know no sockets, no threads, no files and no clock.
+# db, node and front know no sockets, no threads, no files and no clock.
 WORLD_HEADERS = re.compile(r"(pthread|semaphore|threads|unistd|fcntl|poll|signal|time|netdb)\.h"
                            r"|(sys|netinet|arpa|linux)/.*")
 
@@ -199,7 +202,7 @@ def check_system_header(path, room, number, header):
     pure = room in ("core", "wire") or (room == "base" and not path.startswith("src/base/os/"))
     if pure and header not in PURE_HEADERS:
         yield number, "pure-header", f"<{header}> reaches outside; {room} is pure"
-    elif room in ("node", "front") and WORLD_HEADERS.fullmatch(header):
+    elif room in ("db", "node", "front") and WORLD_HEADERS.fullmatch(header):
         yield number, "world-header", f"<{header}> reaches the machine; ask struct env"
 
 
@@ -288,6 +291,7 @@ PLANTS = [
     ("layer", {"src/core/a.c": '#include "base/os/buf.h"\n'}, None),
     ("layer", {"src/wire/a.c": '#include "core/raft/raft.h"\n'}, None),
     ("layer", {"src/store/a.c": '#include "core/raft/raft.h"\n'}, None),
+    ("layer", {"src/db/a.c": '#include "node/node.h"\n'}, None),
     ("layer", {"src/node/a.c": '#include "store/rocks.h"\n'}, None),
     ("layer", {"src/node/a.c": '#include "base/os/clock.h"\n'}, None),
     ("layer", {"src/front/a.c": '#include "core/raft/raft.h"\n'}, None),

@@ -7,7 +7,7 @@
  */
 #include "base/check.h"
 #include "base/err.h"
-#include "node/machine/machine.h"
+#include "db/machine/machine.h"
 #include "sim/world.h"
 
 /* A group of a node before it lost power; its hash is 0 when there is nothing to compare. */

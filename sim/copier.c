@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "core/hlc/hlc.h"
+#include "db/machine/keys.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/copy_time.h"
-#include "node/machine/keys.h"
-#include "node/machine/versions.h"
 #include "sim/draw.h"
 #include "sim/world.h"
 

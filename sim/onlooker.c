@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "node/machine/keys.h"
+#include "db/machine/keys.h"
 #include "sim/atlas.h"
 #include "sim/draw.h"
 #include "sim/world.h"

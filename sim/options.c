@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "core/raft/configuration.h"
-#include "node/machine/machine.h"
+#include "db/machine/machine.h"
 #include "sim/draw.h"
 #include "sim/partitions.h"
 #include "sim/teller.h"

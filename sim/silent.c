@@ -2,10 +2,10 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "db/machine/keys.h"
+#include "db/machine/versions.h"
+#include "db/reply.h"
 #include "node/copy_status.h"
-#include "node/machine/keys.h"
-#include "node/machine/versions.h"
-#include "node/reply.h"
 #include "sim/atlas.h"
 #include "sim/draw.h"
 #include "sim/fault_kinds.h"

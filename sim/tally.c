@@ -1,7 +1,7 @@
 #include "sim/tally.h"
 
 #include "base/hash.h"
-#include "node/machine/keys.h"
+#include "db/machine/keys.h"
 #include "sim/atlas.h"
 #include "sim/world.h"
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
-#include "node/machine/machine.h"
+#include "db/machine/machine.h"
 #include "sim/expiring.h"
 #include "sim/versions.h"
 

@@ -1,6 +1,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/request.h"
+#include "db/request.h"
 #include "sim/check/checks.h"
 
 /* The time of the giving shard; 0 for an entry that takes no keys over. */

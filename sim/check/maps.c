@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "core/cluster/change.h"
-#include "node/request.h"
+#include "db/request.h"
 
 #include <string.h>
 

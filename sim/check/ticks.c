@@ -1,4 +1,4 @@
-#include "node/request.h"
+#include "db/request.h"
 #include "sim/check/checks.h"
 
 static bool is_tick(const struct raft_entry *entry)

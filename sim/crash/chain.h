@@ -9,7 +9,7 @@
 #define Q_SIM_CRASH_CHAIN_H
 
 #include "core/raft/log.h"
-#include "node/machine/machine.h"
+#include "db/machine/machine.h"
 
 #define CRASH_GROUPS_MAX 2 /* From the first group of keys on. */
 #define CRASH_GROUP      ((group_id)1)

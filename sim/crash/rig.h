@@ -10,9 +10,9 @@
 #define Q_SIM_CRASH_RIG_H
 
 #include "core/cluster/boot.h"
+#include "db/reply.h"
 #include "node/node.h"
 #include "node/peer_message.h"
-#include "node/reply.h"
 #include "sim/crash/chain.h"
 #include "sim/crash/ledger.h"
 #include "sim/crash/machine.h"

@@ -11,8 +11,8 @@
 #define Q_FRONT_COMMANDS_H
 
 #include "base/os/buf.h"
+#include "db/request.h"
 #include "front/resp_print.h"
-#include "node/request.h"
 
 #define COMMAND_NAME_MAX 24
 

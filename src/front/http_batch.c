@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/request_id.h"
+#include "db/version_text.h"
 #include "front/http_answer.h"
 #include "front/http_causal.h"
 #include "front/http_options.h"
@@ -9,8 +11,6 @@
 #include "front/http_value.h"
 #include "front/json_text.h"
 #include "front/metrics.h"
-#include "front/request_id.h"
-#include "front/version_text.h"
 #include "node/sight.h"
 
 #include <stdio.h>

@@ -1,16 +1,16 @@
 /* A batch as one transaction: all of it takes effect, or nothing. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/transaction.h"
+#include "db/version_text.h"
 #include "front/http_answer.h"
 #include "front/http_batch.h"
 #include "front/http_causal.h"
 #include "front/http_options.h"
 #include "front/http_refusal.h"
 #include "front/metrics.h"
-#include "front/version_text.h"
 #include "node/routing.h"
 #include "node/sight.h"
-#include "node/transaction.h"
 
 #include <stdio.h>
 
@@ -73,7 +73,7 @@ static void answer_failed(struct http_session *http, size_t place, struct bytes 
     http_answer_error(http, refusal.status, refusal.error, refusal.message, bytes_of_text(detail));
 }
 
-/* [[replies]], or who is to blame: node/transaction.h. */
+/* [[replies]], or who is to blame: db/transaction.h. */
 static void answer(struct atomic *atomic, struct bytes reply)
 {
     struct http_session *http = atomic->http;

@@ -2,13 +2,13 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/version_text.h"
 #include "front/acl/http_access.h"
 #include "front/http_answer.h"
 #include "front/http_batch.h"
 #include "front/http_fields.h"
 #include "front/http_options.h"
 #include "front/json_text.h"
-#include "front/version_text.h"
 
 #include <stdio.h>
 

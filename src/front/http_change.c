@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/http_answer.h"
 #include "front/http_cluster.h"
-#include "node/reply.h"
 #include "node/upgrade.h"
 
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)

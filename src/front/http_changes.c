@@ -1,6 +1,7 @@
 #include "front/http_changes.h"
 
 #include "base/os/heap.h"
+#include "db/version_text.h"
 #include "front/acl/http_access.h"
 #include "front/feed.h"
 #include "front/http_answer.h"
@@ -10,7 +11,6 @@
 #include "front/http_refusal.h"
 #include "front/http_value.h"
 #include "front/long_poll.h"
-#include "front/version_text.h"
 
 #define STREAM_TYPE "text/event-stream"
 /* How long a browser waits before it asks for more. */

@@ -1,7 +1,7 @@
 #include "front/http_condition.h"
 
+#include "db/version_text.h"
 #include "front/http_answer.h"
-#include "front/version_text.h"
 
 /* --- Tags --- */
 

@@ -2,7 +2,7 @@
  * one tells as ETag and Quorate-Version.
  *
  * Of a write the condition goes with the request and is judged where the write is applied, so
- * nobody can write in between (node/machine/condition.c). Of a read it is compared with the version
+ * nobody can write in between (db/machine/condition.c). Of a read it is compared with the version
  * that was read: 304 spares the client a value that it has.
  *
  * A leaderless keyspace cannot judge a write: there every replica takes writes, and none can tell
@@ -11,8 +11,8 @@
 #ifndef Q_FRONT_HTTP_CONDITION_H
 #define Q_FRONT_HTTP_CONDITION_H
 
+#include "db/reply.h"
 #include "front/http_session.h"
-#include "node/reply.h"
 
 /* Takes the conditions of a request for one key: of a write into `request`, of a read into
  * http->kept. False: answered. */

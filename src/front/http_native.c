@@ -4,6 +4,7 @@
  * level can be served here and now, and the node has caught up: node/readiness.h), /status (the
  * cluster as this node sees it), /metrics and /version.
  */
+#include "db/reply.h"
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
 #include "front/http_answer.h"
@@ -17,7 +18,6 @@
 #include "front/http_scan.h"
 #include "front/metrics.h"
 #include "node/readiness.h"
-#include "node/reply.h"
 #include "node/sight.h"
 
 /* A probe must hear quickly that a node is not ready, sooner than orchestrators give up. */

@@ -1,9 +1,9 @@
 #include "front/http_options.h"
 
+#include "db/request_id.h"
 #include "front/acl/directory.h"
 #include "front/http_answer.h"
 #include "front/http_causal.h"
-#include "front/request_id.h"
 #include "front/request_level.h"
 #include "node/sight.h"
 

@@ -2,6 +2,8 @@
 
 #include "base/glob.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
+#include "db/version_text.h"
 #include "front/acl/http_access.h"
 #include "front/http_answer.h"
 #include "front/http_causal.h"
@@ -10,8 +12,6 @@
 #include "front/http_value.h"
 #include "front/json_text.h"
 #include "front/metrics.h"
-#include "front/version_text.h"
-#include "node/reply.h"
 #include "node/scan_cursor.h"
 #include "node/scan_snapshot.h"
 #include "node/sight.h"

@@ -1,10 +1,10 @@
 #include "front/metrics.h"
 
+#include "db/reply.h"
 #include "front/metrics_time.h"
 #include "front/session.h"
 #include "node/copy_status.h"
 #include "node/leaderless/conflicts.h"
-#include "node/reply.h"
 #include "node/sight.h"
 #include "node/upgrade.h"
 

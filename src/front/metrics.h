@@ -6,7 +6,7 @@
 
 #include "base/histogram.h"
 #include "base/os/buf.h"
-#include "node/request.h"
+#include "db/request.h"
 
 #define METRICS_OPS    OP_LIMIT
 #define METRICS_LEVELS (CLUSTER_LEVEL_ALL + 1)
@@ -36,7 +36,7 @@ uint64_t metrics_answered(struct metrics *metrics,
                           enum cluster_level level,
                           uint64_t began_us);
 
-/* What the node answered, in the form of node/reply.h: counted when it is an error. */
+/* What the node answered, in the form of db/reply.h: counted when it is an error. */
 void metrics_judge(struct metrics *metrics, struct bytes reply);
 
 void metrics_print(struct buf *out, const struct front *front);

@@ -2,7 +2,7 @@
 #ifndef Q_FRONT_REQUEST_LEVEL_H
 #define Q_FRONT_REQUEST_LEVEL_H
 
-#include "node/request.h"
+#include "db/request.h"
 #include "node/sight.h"
 
 /* In this keyspace: its engine has it, and its floor allows it. */

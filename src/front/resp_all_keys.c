@@ -1,10 +1,10 @@
 /* KEYS and RANDOMKEY: one SCAN after the other. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/resp_errand.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/reply.h"
 #include "node/routing.h"
 
 /* Looked at by one request, and requests: a client that has more keys is better off with SCAN,

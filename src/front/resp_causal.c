@@ -1,8 +1,8 @@
 #include "front/resp_causal.h"
 
 #include "base/os/heap.h"
+#include "db/version_text.h"
 #include "front/resp_handlers.h"
-#include "front/version_text.h"
 #include "node/causal.h"
 #include "node/sight.h"
 

@@ -1,5 +1,5 @@
 /* Commands on keys of any type, and what the families share. */
-#include "front/request_id.h"
+#include "db/request_id.h"
 #include "front/resp_handlers.h"
 
 /* COUNT is a hint; a larger one would make one loop turn, and one reply, too long. */

@@ -1,8 +1,8 @@
 #include "front/resp_options.h"
 
 #include "base/mark.h"
+#include "db/request_id.h"
 #include "front/acl/directory.h"
-#include "front/request_id.h"
 #include "front/request_level.h"
 #include "front/resp_causal.h"
 #include "front/resp_handlers.h"

@@ -1,7 +1,7 @@
 #include "front/resp_print.h"
 
 #include "base/check.h"
-#include "node/reply.h"
+#include "db/reply.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -46,7 +46,7 @@ enum reply_shape {
     SHAPE_EXEC   /* One reply for each command queued: resp_print_exec. */
 };
 
-/* Prints a reply as node/reply.h encodes it. A malformed one is printed as an error, so that a
+/* Prints a reply as db/reply.h encodes it. A malformed one is printed as an error, so that a
  * client always gets exactly one reply. */
 void resp_print_reply(struct buf *out, int protocol, enum reply_shape shape, struct bytes reply);
 /* The reply to EXEC: an array of `count` replies, each in the shape (enum reply_shape) of its

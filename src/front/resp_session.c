@@ -6,6 +6,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/reply.h"
 #include "front/acl/resp_access.h"
 #include "front/metrics.h"
 #include "front/request_level.h"
@@ -13,7 +14,6 @@
 #include "front/resp_cluster.h"
 #include "front/resp_handlers.h"
 #include "front/resp_options.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 

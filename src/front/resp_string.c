@@ -1,6 +1,6 @@
 /* Commands on strings. */
+#include "db/version_text.h"
 #include "front/resp_handlers.h"
-#include "front/version_text.h"
 
 static void take_key_and_value(struct call *call)
 {

@@ -4,10 +4,10 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/reply.h"
 #include "front/request_level.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/reply.h"
 
 #define WATCHES_FIRST 4
 #define QUEUED_FIRST  16

@@ -4,7 +4,7 @@
  *
  * Nothing of a transaction is known outside of its connection before EXEC. WATCH asks the leader
  * for the versions of its keys; commands behind MULTI are checked and encoded into a queue; EXEC is
- * one request with both (node/transaction.h), and the state machine compares and applies. All keys
+ * one request with both (db/transaction.h), and the state machine compares and applies. All keys
  * are in one hash slot, and so in one shard.
  *
  * A WATCH that was answered by an error watches nothing, and its client may have sent MULTI and
@@ -15,7 +15,7 @@
 #define Q_FRONT_RESP_TRANSACTION_H
 
 #include "base/os/buf.h"
-#include "node/transaction.h"
+#include "db/transaction.h"
 
 struct call;
 struct front;
@@ -60,7 +60,7 @@ struct transaction {
 void transaction_reset(struct transaction *transaction, struct front *front);
 /* Queues a prepared command. False after printing why not. */
 bool transaction_queue(struct transaction *transaction, struct call *call);
-/* The reply to WATCH number `asked`, as node/reply.h has it. */
+/* The reply to WATCH number `asked`, as db/reply.h has it. */
 void transaction_watched_reply(struct transaction *transaction, uint64_t asked, struct bytes reply);
 /* The error in call->out refuses a command's arguments. Where it is WATCH or EXEC, no transaction
  * may come of it: its client may have sent the rest already. */

@@ -8,10 +8,10 @@
 #include "front/resp_wait.h"
 
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/resp_errand.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/reply.h"
 
 #define WAIT_MS_MAX (INT64_C(60) * 60 * 1000)
 

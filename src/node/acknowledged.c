@@ -1,7 +1,7 @@
 /* On how many other replicas everything is that a leader had committed when it was asked: WAIT. */
 #include "base/mark.h"
+#include "db/reply.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 static int64_t count_others(const struct replica *replica, raft_index index)
 {

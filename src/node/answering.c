@@ -7,9 +7,9 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/reply.h"
 #include "node/leaderless/rounds.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 #include <stdarg.h>
 #include <stdio.h>

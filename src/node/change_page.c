@@ -1,6 +1,6 @@
 #include "node/change_page.h"
 
-#include "node/reply.h"
+#include "db/reply.h"
 
 #define HEAD_ITEMS  4
 #define EVENT_ITEMS 4

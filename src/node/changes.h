@@ -20,8 +20,8 @@
 
 #include "base/list.h"
 #include "core/raft/raft.h"
+#include "db/request.h"
 #include "node/change_page.h"
-#include "node/request.h"
 
 struct node;
 struct replica;

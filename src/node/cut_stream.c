@@ -8,9 +8,9 @@
 #include "base/err.h"
 #include "base/plant.h"
 #include "core/hlc/hlc.h"
+#include "db/machine/versions.h"
+#include "db/types/elements.h"
 #include "node/cut_parts.h"
-#include "node/machine/elements.h"
-#include "node/machine/versions.h"
 
 /* What is left of the present slice. */
 struct budget {

@@ -1,5 +1,5 @@
 /* Requests whose keys are not where they were sent: handed over to another shard, or on their way
- * (node/machine/handover.h).
+ * (db/machine/handover.h).
  *
  * Nothing was done, so they are sent on their way again, by what the shard has said of itself. Keys
  * that are on their way arrive within milliseconds; who asks for them waits that long and asks
@@ -9,9 +9,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/reply.h"
+#include "db/transaction.h"
 #include "node/node_private.h"
-#include "node/reply.h"
-#include "node/transaction.h"
 
 /* Until the next try: 2 ms, and twice as long after each, up to 64. */
 #define DOUBLINGS_MAX 6

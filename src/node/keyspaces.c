@@ -1,8 +1,8 @@
 #include "node/keyspaces.h"
 
 #include "base/check.h"
+#include "db/reply.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
 {

@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/reply.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 

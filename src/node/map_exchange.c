@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/mark.h"
-#include "node/map_buf.h"
+#include "db/map_buf.h"
 #include "node/node_private.h"
 #include "node/root.h"
 

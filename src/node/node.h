@@ -18,13 +18,13 @@
 #include "core/cluster/map.h"
 #include "core/leaderless/token.h"
 #include "core/raft/raft.h"
+#include "db/request.h"
 #include "node/env.h"
 #include "node/invite.h"
 #include "node/keyspaces.h"
 #include "node/node_status.h"
 #include "node/own_keyspace.h"
 #include "node/pipeline.h"
-#include "node/request.h"
 #include "node/routing.h"
 #include "store/engine.h"
 #include "store/file.h"
@@ -140,7 +140,7 @@ struct node_options {
 struct node_request {
     struct request request; /* In: borrowed during node_submit only. */
     uint32_t timeout_ms;    /* In: 0 = the node's default. */
-    /* In: called exactly once, maybe from within node_submit; `reply` (node/reply.h) is borrowed
+    /* In: called exactly once, maybe from within node_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
     void *owner; /* In: for the caller. */

@@ -4,9 +4,9 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/reply.h"
+#include "db/transaction.h"
 #include "node/node_private.h"
-#include "node/reply.h"
-#include "node/transaction.h"
 
 #define TAIL_BUCKETS 4096
 /* More than a session has in flight. */

@@ -6,9 +6,9 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "db/reply.h"
 #include "node/map_change.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 /* Between two steps of a group. */
 #define STEP_MS 100

@@ -162,6 +162,10 @@ void forward_leader_changed(struct node *node, struct route *route, node_id lead
 /* The peer restarted or its connection broke: what was forwarded there is in doubt. */
 void forward_peer_lost(struct node *node, node_id peer);
 
+/* inspecting.c: answers OP_INSPECT from the replica here, or sends it to the node that it is for.
+ */
+void request_inspect(struct node *node, struct node_request *request);
+
 /* acknowledged.c: answers OP_ACKNOWLEDGED, at once or when enough replicas have everything up to
  * request->index; then, with what there is, when its time is up. */
 void acknowledged_read(struct replica *replica,

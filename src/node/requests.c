@@ -3,10 +3,10 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/reply.h"
 #include "node/changes.h"
 #include "node/leaderless/rounds.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* As READ_REPLIES_MAX, for what takes long: SCAN looks at thousands of keys. */

@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "core/cluster/map_edit.h"
 #include "core/cluster/processes.h"
-#include "node/map_buf.h"
+#include "db/map_buf.h"
 
 /* ---- the old one ---- */
 

@@ -5,7 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
-#include "node/map_buf.h"
+#include "db/map_buf.h"
 #include "node/rescue.h"
 #include "node/rescue_copies.h"
 #include "node/rescue_map.h"

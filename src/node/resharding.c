@@ -7,9 +7,9 @@
 #include "base/os/log.h"
 #include "base/plant.h"
 #include "core/cluster/slot.h"
+#include "db/reply.h"
 #include "node/map_change.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 /* Of keys in one piece: the time that nobody can write them goes with it. */
 #define PIECE_SIZE ((size_t)256 * 1024)

@@ -1,5 +1,5 @@
 /* What the leader of a shard does while its keyspace is resharded: it hands keys over to the shards
- * that are to have them (node/machine/handover.h).
+ * that are to have them (db/machine/handover.h).
  *
  *   freeze    an entry in the own log: slots up to some end are on their way, nobody changes them
  *   give      their rows go to each shard that takes some, as entries of its log

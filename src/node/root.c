@@ -5,8 +5,8 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "db/map_buf.h"
 #include "node/events.h"
-#include "node/map_buf.h"
 #include "node/node_private.h"
 #include "node/upgrade.h"
 

@@ -1,6 +1,6 @@
 /* SCAN over the groups of a keyspace, one after the other.
  *
- * In hash slots a cursor is a place (node/machine/keys), so it says by itself which group is next.
+ * In hash slots a cursor is a place (db/machine/keys), so it says by itself which group is next.
  * In the other placements every group may have keys at every place: there a cursor is the number of
  * the shard and, in what is left of 63 bits, the place. A group that has nothing more passes on to
  * the next; those without a key that fits are walked through in one call, up to a limit.
@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 #include "node/scan_cursor.h"
 
 /* Groups without a key that fits that one call walks through, ... */

@@ -1,6 +1,6 @@
 /* What a cursor of SCAN is made of, for who has a key to go on from instead of one.
  *
- * In hash slots a cursor is a place (node/machine/keys.h). In the other placements every shard may
+ * In hash slots a cursor is a place (db/machine/keys.h). In the other placements every shard may
  * have keys at every place: there it is the number of the shard in the keyspace and, in what is
  * left of 63 bits, the place.
  */
@@ -8,7 +8,7 @@
 #define Q_NODE_SCAN_CURSOR_H
 
 #include "core/cluster/map.h"
-#include "node/machine/keys.h"
+#include "db/machine/keys.h"
 
 #define SCAN_PLACE_BITS (62 - KEY_PLACE_COARSE_BITS)
 

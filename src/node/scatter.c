@@ -18,8 +18,8 @@
 #include "base/os/heap.h"
 #include "base/plant.h"
 #include "base/utf8.h"
+#include "db/reply.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 

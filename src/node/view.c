@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
-#include "node/map_buf.h"
+#include "db/map_buf.h"
 #include "node/whole_file.h"
 
 void view_init(struct view *view)

@@ -60,7 +60,7 @@ def events():
 @case("every error prefix of the source is on the page of errors, and no other")
 def prefixes():
     used = set()
-    for _, text in sources("front", "node", "wire"):
+    for _, text in sources("db", "front", "node", "wire"):
         used |= set(re.findall(r'(?:error_format|reply_error|request_fail|refuse)\('
                                r'[^";]*?"([A-Z]{2,})"', text))
         used |= set(re.findall(r'"([A-Z]{3,}) [a-z]+ [^"]*"', "\n".join(

@@ -2,8 +2,8 @@
  * back to the same bytes, and whatever a reply holds, a client must be told exactly one thing. */
 #include "base/check.h"
 #include "base/err.h"
+#include "db/request.h"
 #include "front/resp_print.h"
-#include "node/request.h"
 
 #include <stdlib.h>
 

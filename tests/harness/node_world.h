@@ -4,10 +4,10 @@
 #define Q_TESTS_HARNESS_NODE_WORLD_H
 
 #include "base/prng.h"
+#include "db/reply.h"
 #include "harness/temporary_directory.h"
 #include "node/node.h"
 #include "node/peer_message.h"
-#include "node/reply.h"
 
 #define WORLD_NODES_MAX 5
 /* What wall clocks say when the world begins. */

@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "db/reply.h"
 #include "front/dialects/view.h"
 #include "front/http_answer.h"
-#include "node/reply.h"
 
 #define NAME       "partitioned"
 #define PATH       "/kvs"

@@ -17,11 +17,11 @@
  */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/dialects/partitioned.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
 #include "node/causal.h"
-#include "node/reply.h"
 
 #define ALL_MS    800 /* For a request. */
 #define TRY_MS    250 /* For one question. */

@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
-#include "node/reply.h"
 #include "node/sight.h"
 #include "wire/frame.h"
 

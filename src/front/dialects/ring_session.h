@@ -9,9 +9,9 @@
 #ifndef Q_FRONT_DIALECTS_RING_SESSION_H
 #define Q_FRONT_DIALECTS_RING_SESSION_H
 
+#include "db/reply.h"
 #include "front/dialects/ring.h"
 #include "front/session_private.h"
-#include "node/reply.h"
 #include "wire/thrift.h"
 
 struct ring_session;

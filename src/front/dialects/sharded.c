@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
 #include "node/causal.h"
-#include "node/reply.h"
 #include "node/sight.h"
 
 #define KEYS          "/kvs/"

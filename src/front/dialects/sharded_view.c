@@ -1,9 +1,9 @@
 /* What the dialect `sharded` tells of the view and the shards, and the way to their changes. */
+#include "db/reply.h"
 #include "front/dialects/sharded.h"
 #include "front/dialects/view.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 

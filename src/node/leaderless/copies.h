@@ -29,11 +29,11 @@
 #include "core/leaderless/leaderless.h"
 #include "core/leaderless/message.h"
 #include "core/leaderless/stable.h"
+#include "db/machine/machine.h"
 #include "node/leaderless/copy_entry.h"
 #include "node/leaderless/copy_feed.h"
 #include "node/leaderless/parting.h"
 #include "node/leaderless/scrub.h"
-#include "node/machine/machine.h"
 #include "node/payload.h"
 #include "store/wal.h"
 

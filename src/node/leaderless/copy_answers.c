@@ -4,9 +4,9 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/leaderless/write_round.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/rounds.h"
-#include "node/machine/versions.h"
 #include "node/node_private.h"
 
 /* Questions about writes that are on their way; whoever is forgotten asks again. */

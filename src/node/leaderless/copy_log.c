@@ -5,10 +5,10 @@
 #include "base/os/heap.h"
 #include "base/plant.h"
 #include "core/leaderless/write_round.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/rounds.h"
-#include "node/machine/versions.h"
 #include "node/node_private.h"
 
 #define RING_FIRST     16

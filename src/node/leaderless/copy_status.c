@@ -1,9 +1,9 @@
 #include "node/copy_status.h"
 
 #include "base/check.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/transfer.h"
-#include "node/machine/versions.h"
 #include "node/node_private.h"
 
 #include <string.h>

@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moving.h"
 #include "node/leaderless/pieces.h"
@@ -11,7 +12,6 @@
 #include "node/leaderless/rounds.h"
 #include "node/leaderless/successor.h"
 #include "node/leaderless/transfer.h"
-#include "node/machine/versions.h"
 #include "node/node_private.h"
 
 /* Of one stretch, or a single operation. */

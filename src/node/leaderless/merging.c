@@ -5,8 +5,8 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/round_parts.h"
-#include "node/machine/versions.h"
 
 #include <stdlib.h>
 

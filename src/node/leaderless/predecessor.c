@@ -1,8 +1,8 @@
 #include "node/leaderless/predecessor.h"
 
 #include "base/mark.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/page.h"
-#include "node/machine/versions.h"
 #include "node/node_private.h"
 
 /* Looked at for one page. Fewer than for a transfer: a successor on the same node takes them in

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "node/leaderless/round_parts.h"
-#include "node/reply.h"
 
 #include <stdlib.h>
 

@@ -2,10 +2,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/machine/versions.h"
+#include "db/reply.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
-#include "node/machine/versions.h"
-#include "node/reply.h"
 
 /* What came with the chosen version; a record without one when there is none. */
 static struct leaderless_record found(const struct round *round)

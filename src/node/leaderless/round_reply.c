@@ -1,9 +1,9 @@
 /* What a read answers, from the version that was found. */
 #include "base/check.h"
 #include "core/hlc/hlc.h"
+#include "db/machine/machine_private.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
-#include "node/machine/machine_private.h"
 
 static void reply_value(const struct cells_view *view, struct bytes text, struct buf *reply)
 {

@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/plant.h"
+#include "db/reply.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
-#include "node/reply.h"
 
 /* The record of the write, its token settled: what is stable needs no name. NULL: the key is of
  * another type, and the round over. */

@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "node/leaderless/round_parts.h"
-#include "node/reply.h"
 
 #include <stdarg.h>
 #include <stdio.h>

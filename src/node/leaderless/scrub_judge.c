@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/plant.h"
+#include "db/machine/keys.h"
 #include "node/leaderless/scrub_parts.h"
-#include "node/machine/keys.h"
 
 static void read_key(struct opinion *opinion)
 {

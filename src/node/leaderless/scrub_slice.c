@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/plant.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/scrub_parts.h"
-#include "node/machine/versions.h"
 
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now)
 {

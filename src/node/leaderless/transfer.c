@@ -13,11 +13,11 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "db/machine/versions.h"
 #include "node/leaderless/moving.h"
 #include "node/leaderless/page.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/successor.h"
-#include "node/machine/versions.h"
 #include "node/node_private.h"
 
 #define ASK_AGAIN_MS 500

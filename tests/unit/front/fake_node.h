@@ -8,11 +8,11 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/session.h"
 #include "harness/test.h"
 #include "node/cut.h"
 #include "node/map_change.h"
-#include "node/reply.h"
 #include "node/sight.h"
 
 #include <string.h>

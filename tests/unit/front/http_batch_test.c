@@ -1,6 +1,6 @@
 /* front/http_batch: operations from JSON to requests, in their order, and their results. */
+#include "db/transaction.h"
 #include "front/http_batch.h"
-#include "node/transaction.h"
 #include "unit/front/http_bench.h"
 
 static void post(struct bench *bench, const char *target, const char *head, const char *body)

@@ -1,8 +1,8 @@
 /* front/resp_print: each value in both protocols, and nothing a client could mistake for two
  * replies. */
+#include "db/reply.h"
 #include "front/resp_print.h"
 #include "harness/test.h"
-#include "node/reply.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* front/resp_transaction: MULTI, EXEC, DISCARD, WATCH, UNWATCH of one connection. */
 #include "base/os/heap.h"
+#include "db/transaction.h"
 #include "harness/test.h"
-#include "node/transaction.h"
 #include "unit/front/fake_node.h"
 
 #include <stdio.h>

@@ -2,11 +2,11 @@
  * of one is seen in another. */
 #include "base/err.h"
 #include "base/prng.h"
+#include "db/transaction.h"
 #include "harness/cluster_maps.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
 #include "node/node_private.h"
-#include "node/transaction.h"
 
 #include <stdio.h>
 

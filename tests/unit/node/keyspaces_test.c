@@ -1,9 +1,9 @@
 /* node/keyspaces and the cursors of SCAN: where keys are, in every kind of placement. */
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 #include "node/node_private.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 

@@ -1,9 +1,9 @@
 /* A one-node cluster driven by hand: boot, writes, reads, restart. */
 #include "base/err.h"
 #include "base/os/log.h"
+#include "db/reply.h"
 #include "harness/test.h"
 #include "node/node.h"
-#include "node/reply.h"
 
 #include <stdio.h>
 #include <stdlib.h>

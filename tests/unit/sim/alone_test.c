@@ -1,8 +1,8 @@
 /* sim/alone: nodes that find their state again on their own disks, and one that does not. */
 #include "base/err.h"
 #include "base/os/log.h"
+#include "db/machine/keys.h"
 #include "harness/test.h"
-#include "node/machine/keys.h"
 #include "sim/world.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* front/dialects/raft_keys: what is asked of the node, and what each answer becomes. */
+#include "db/transaction.h"
 #include "front/dialects/raft_keys.h"
 #include "harness/test.h"
-#include "node/transaction.h"
 #include "unit/front/fake_node.h"
 
 #include <stdio.h>

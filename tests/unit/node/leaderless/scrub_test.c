@@ -1,10 +1,10 @@
 /* Replicas of a leaderless shard compare what they hold: damage that nothing shows is found and set
  * right, and nothing else is touched. */
+#include "db/machine/keys.h"
 #include "harness/cluster_maps.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
 #include "node/copy_status.h"
-#include "node/machine/keys.h"
 #include "node/node_private.h"
 
 #include <stdio.h>

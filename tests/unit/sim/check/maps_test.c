@@ -1,8 +1,8 @@
 /* sim/check/maps: whose cluster map is right, by what group 0 has committed. */
 #include "base/os/heap.h"
 #include "core/cluster/change.h"
+#include "db/request.h"
 #include "harness/test.h"
-#include "node/request.h"
 #include "sim/check/maps.h"
 
 #define SLOTS 16

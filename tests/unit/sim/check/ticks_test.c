@@ -1,5 +1,5 @@
 /* sim/check: a tick without a reason and a key that stays are noticed. */
-#include "node/request.h"
+#include "db/request.h"
 #include "unit/sim/check/raft_fixture.h"
 
 static void look(struct fixture *fixture, enum raft_role role, uint64_t expiring_before)

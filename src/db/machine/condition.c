@@ -1,0 +1,57 @@
+/* Conditions on the version of a key, and replies that tell it.
+ *
+ * A client that reads, thinks and writes back must not undo what somebody else wrote in between. So
+ * the version that it has read is compared here, where entries are applied one after the other: a
+ * look before the write is proposed would be as late as the client's own.
+ */
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/plant.h"
+#include "db/machine/machine_private.h"
+
+static int read_version(struct machine *machine, struct bytes key, hlc_time *out_version)
+{
+    struct value value;
+    const int err = value_read(machine, key, &value);
+    if (err == Q_OK) {
+        *out_version = value.hlc;
+        value_release(machine, &value);
+    }
+    return err;
+}
+
+static int look(struct machine *machine, const struct request *request, bool *out_holds)
+{
+    hlc_time version = 0;
+    const int err = read_version(machine, request->args[0], &version);
+    *out_holds = version_fits(version, request->b) || Q_PLANT(VERSIONBLIND);
+    Q_MARK_IF(MACHINE_VERSION_DIFFERS, err == Q_OK && !*out_holds);
+    return err;
+}
+
+int condition_operate(struct machine *machine,
+                      operation_fn operation,
+                      const struct request *request,
+                      struct buf *reply)
+{
+    const bool tells = (request->flags & REQUEST_SAY_VERSION) != 0;
+    bool holds = true;
+    int err = (request->flags & REQUEST_IF_VERSION) != 0 ? look(machine, request, &holds) : Q_OK;
+    if (err != Q_OK) {
+        return err;
+    }
+    if (tells) {
+        reply_array(reply, 2);
+    }
+    if (holds) {
+        err = operation(machine, request, reply);
+    } else {
+        reply_nil(reply);
+    }
+    if (err == Q_OK && tells) {
+        hlc_time version = 0;
+        err = read_version(machine, request->args[0], &version);
+        reply_integer(reply, (int64_t)version);
+    }
+    return err;
+}

@@ -1,0 +1,173 @@
+/* Transactions: commands applied one after the other inside one log entry.
+ *
+ * Nothing comes between them, because entries are applied one at a time; a crash leaves all of them
+ * or none, because an entry's effects are never divided between two batches of the engine. A
+ * command that fails (WRONGTYPE ...) does not undo the others, as in Redis, unless that was asked
+ * for. A reply too large to be kept undoes the whole: then nothing was done.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/plant.h"
+#include "db/machine/machine_private.h"
+#include "db/transaction.h"
+
+/* The first watched key that has changed: its place, exec->a when none has, and its version. */
+static int find_changed(struct machine *machine,
+                        const struct request *exec,
+                        size_t *out_place,
+                        hlc_time *out_version)
+{
+    bool holds = true;
+    size_t place = 0;
+    while (place < (size_t)exec->a && holds) {
+        const struct watched watched = transaction_watched(exec, place);
+        struct value value;
+        const int err = value_read(machine, watched.key, &value);
+        if (err != Q_OK) {
+            return err;
+        }
+        *out_version = value.hlc;
+        holds = version_fits(value.hlc, (int64_t)watched.version) ||
+                (Q_PLANT(WATCHDELETE) && value.hlc == 0);
+        value_release(machine, &value);
+        place += holds ? 1 : 0;
+    }
+    *out_place = place;
+    return Q_OK;
+}
+
+static bool is_all_or_none(const struct request *exec)
+{
+    return (exec->flags & REQUEST_ALL_OR_NONE) != 0;
+}
+
+static void reply_changed(const struct request *exec,
+                          size_t place,
+                          hlc_time version,
+                          struct buf *reply)
+{
+    if (is_all_or_none(exec)) {
+        reply_array(reply, 2);
+        reply_integer(reply, (int64_t)place);
+        reply_integer(reply, (int64_t)version);
+    } else {
+        reply_nil(reply);
+    }
+}
+
+/* How far the commands got. */
+struct progress {
+    size_t done;         /* Up to the one that stopped them, or all. */
+    const char *too_big; /* What is too large or too many in sum; NULL = nothing. */
+    struct bytes blamed; /* The reply, an error, for which all are to be undone; in the replies. */
+};
+
+/* The error that a command's reply is, or that SAY_VERSION put an array around; else empty. */
+static struct bytes error_at(const struct buf *reply, size_t at)
+{
+    const struct bytes all = buf_bytes(reply);
+    struct reader r = reader_of(bytes_of(all.data + at, all.size - at));
+    const uint8_t *begin = r.at;
+    struct reply_item item;
+    bool is_read = reply_read(&r, &item);
+    if (is_read && item.kind == REPLY_ARRAY) {
+        begin = r.at;
+        is_read = reply_read(&r, &item);
+    }
+    return is_read && item.kind == REPLY_ERROR ? bytes_of(begin, (size_t)(r.at - begin))
+                                               : bytes_of(NULL, 0);
+}
+
+/* Applies the commands until all are done or one stops them. */
+static int run(struct machine *machine,
+               const struct request *exec,
+               struct buf *reply,
+               struct progress *progress)
+{
+    const size_t before = buf_size(reply);
+    const size_t count = transaction_command_count(exec);
+    struct bytes *spare = machine->args + exec->arg_count;
+    const size_t written = machine->overlay.bytes;
+    size_t pops = 0;
+    *progress = (struct progress){0};
+    reply_array(reply, count);
+    while (progress->done < count && progress->too_big == NULL) {
+        struct request command;
+        int err = request_decode_inner(transaction_command(exec, progress->done), &command, spare,
+                                       REQUEST_ARGS_MAX - exec->arg_count);
+        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        const size_t begin = buf_size(reply);
+        err = machine_operate(machine, &command, reply);
+        if (err != Q_OK) {
+            return err;
+        }
+        if (is_all_or_none(exec)) {
+            progress->blamed = error_at(reply, begin);
+        }
+        if (progress->blamed.size > 0) {
+            return Q_OK;
+        }
+        pops += command.op == OP_SPOP;
+        if (buf_size(reply) - before > WRITE_REPLY_SIZE_MAX) {
+            progress->too_big = "the replies of the transaction would exceed 32 MiB";
+        } else if (machine->overlay.bytes - written > TRANSACTION_WRITES_MAX) {
+            progress->too_big = "the transaction would write more than 128 MiB";
+        } else if (pops > TRANSACTION_POPS_MAX) {
+            progress->too_big = "the transaction has more than 1000 SPOPs";
+        }
+        if (progress->done++ == 0 && Q_PLANT(EXECSPLIT) &&
+            (err = machine_commit(machine)) != Q_OK) {
+            return err;
+        }
+    }
+    return Q_OK;
+}
+
+/* Takes the place of all replies from `before` on. */
+static void reply_blamed(const struct progress *progress, size_t before, struct buf *reply)
+{
+    struct buf error = {0};
+    buf_append(&error, progress->blamed);
+    buf_chop_to(reply, before);
+    reply_array(reply, 2);
+    reply_integer(reply, (int64_t)progress->done);
+    buf_append(reply, buf_bytes(&error));
+    buf_deinit(&error);
+}
+
+int exec_apply(struct machine *machine, const struct request *exec, struct buf *reply)
+{
+    Q_CHECK(exec->args == machine->args);
+    size_t place = 0;
+    hlc_time version = 0;
+    int err = find_changed(machine, exec, &place, &version);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (place < (size_t)exec->a && !Q_PLANT(EXECBLIND)) {
+        Q_MARK(EXEC_WATCH_FAILED);
+        reply_changed(exec, place, version, reply);
+        return Q_OK;
+    }
+    const struct shard_meta meta = machine->meta;
+    const size_t operations = machine->overlay.operation_count;
+    const size_t before = buf_size(reply);
+    struct progress progress;
+    if (is_all_or_none(exec)) {
+        reply_array(reply, 1);
+    }
+    err = run(machine, exec, reply, &progress);
+    if (err != Q_OK || (progress.too_big == NULL && progress.blamed.size == 0)) {
+        return err;
+    }
+    machine->meta = meta;
+    overlay_rewind(&machine->overlay, operations);
+    if (progress.blamed.size > 0) {
+        reply_blamed(&progress, before, reply);
+        return Q_OK;
+    }
+    buf_chop_to(reply, before);
+    reply_error(reply, "TOOBIG", "%s; nothing was done", progress.too_big);
+    return Q_OK;
+}

@@ -1,0 +1,457 @@
+/* What a shard's log does to which keys it has: handover.h has the design. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "core/cluster/slot.h"
+#include "core/hlc/hlc.h"
+#include "db/machine/machine_private.h"
+#include "db/transaction.h"
+
+/* What one entry deletes, and looks at for it, of keys that have gone. */
+#define CLEAN_MAX        1024
+#define CLEAN_VISITS_MAX 8192
+
+/* ---- stored ---- */
+
+int handover_load(struct machine *machine)
+{
+    struct storage_key key;
+    storage_key_handover(&key, machine->group);
+    struct engine_value value;
+    const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
+    if (err != Q_OK) {
+        return err == Q_ENOTFOUND ? Q_OK : err;
+    }
+    struct reader r = reader_of(value.bytes);
+    struct handover loaded = {.index = read_u16(&r), .passed = read_u16(&r)};
+    loaded.frozen = read_u16(&r);
+    loaded.cleaned = read_u64(&r);
+    const struct bytes plan = read_sized(&r);
+    loaded.tables = r.failed ? NULL : handover_tables_take(machine->tables, plan);
+    const size_t shards = loaded.tables != NULL ? loaded.tables->before.shard_count : 0;
+    loaded.received = heap_alloc((shards + 1) * sizeof *loaded.received);
+    const size_t count = read_u16(&r);
+    for (size_t i = 0; i < count && !r.failed; i++) {
+        const uint16_t giver = read_u16(&r);
+        const uint16_t end = read_u16(&r);
+        r.failed = r.failed || giver >= shards;
+        if (!r.failed) {
+            loaded.received[giver] = end;
+        }
+    }
+    const bool is_sound = reader_is_done(&r) && loaded.tables != NULL;
+    engine_value_release(machine->engine, &value);
+    if (!is_sound) {
+        handover_deinit(&loaded);
+        return Q_ECORRUPT;
+    }
+    machine->handover = loaded;
+    return Q_OK;
+}
+
+static void store(struct machine *machine)
+{
+    const struct handover *handover = &machine->handover;
+    struct buf *row = &machine->value;
+    buf_clear(row);
+    buf_append_uint(row, handover->index, 2);
+    buf_append_uint(row, handover->passed, 2);
+    buf_append_uint(row, handover->frozen, 2);
+    buf_append_uint(row, handover->cleaned, 8);
+    const struct bytes plan = buf_bytes(&handover->tables->plan);
+    buf_append_uint(row, plan.size, 4);
+    buf_append(row, plan);
+    const size_t shards = handover->tables->before.shard_count;
+    size_t count = 0;
+    for (size_t i = 0; i < shards; i++) {
+        count += handover->received[i] > 0;
+    }
+    buf_append_uint(row, count, 2);
+    for (size_t i = 0; i < shards; i++) {
+        if (handover->received[i] > 0) {
+            buf_append_uint(row, i, 2);
+            buf_append_uint(row, handover->received[i], 2);
+        }
+    }
+    struct storage_key key;
+    storage_key_handover(&key, machine->group);
+    overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
+}
+
+/* ---- who may be asked ---- */
+
+/* It is this shard's, and not on its way to another one. */
+static bool key_is_usable(void *context, struct bytes key)
+{
+    const struct handover *handover = context;
+    const struct handover_tables *tables = handover->tables;
+    const bool is_on_its_way = slot_of_key(key) < handover->frozen &&
+                               placement_index_of_key(&tables->before, key) == handover->index &&
+                               placement_index_of_key(&tables->after, key) != handover->index;
+    return handover_has(handover, key) && (!is_on_its_way || Q_PLANT(THAWED));
+}
+
+/* Only where slots are what places keys a shard has all of a slot, or nothing. */
+static bool slot_is_usable(const struct handover *handover, uint64_t slot)
+{
+    return handover->tables->before.kind != CLUSTER_PLACEMENT_SLOTS || slot >= SLOT_COUNT ||
+           handover_run_end(handover, (uint16_t)slot) > slot;
+}
+
+static bool is_usable(const struct machine *machine, const struct request *request)
+{
+    struct handover handover = machine->handover;
+    if (request->op == OP_SCAN) {
+        return slot_is_usable(&handover, (uint64_t)request->a >> KEY_PLACE_HASH_BITS);
+    }
+    if (request->op == OP_SLOT_COUNT || request->op == OP_SLOT_KEYS) {
+        return slot_is_usable(&handover, (uint64_t)request->a);
+    }
+    return request_all_keys(request, machine->args + request->arg_count,
+                            REQUEST_ARGS_MAX - request->arg_count, key_is_usable, &handover);
+}
+
+bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
+{
+    if (machine->handover.tables == NULL || is_usable(machine, request)) {
+        return true;
+    }
+    Q_MARK(HANDOVER_ELSEWHERE);
+    reply_elsewhere(reply, (struct reply_elsewhere){.job = handover_job(&machine->handover),
+                                                    .passed = machine->handover.passed});
+    return false;
+}
+
+/* ---- entries ---- */
+
+/* The shard takes part in the reshard of that plan from now on. False, and replied, when it cannot:
+ * the one before is not over here, or the plan is older than what is known. */
+static bool take_part(struct machine *machine, struct bytes plan, uint16_t index, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    struct reader r = reader_of(plan);
+    const uint64_t job = read_u64(&r);
+    if (job != 0 && job == handover_job(handover)) {
+        return true;
+    }
+    struct handover_tables *tables =
+        job > handover_job(handover) ? handover_tables_take(machine->tables, plan) : NULL;
+    if (tables == NULL || (!handover_is_done(handover) && !handover_is_untouched(handover)) ||
+        (index >= tables->before.shard_count && index >= tables->after.shard_count)) {
+        handover_tables_release(tables);
+        reply_error(reply, "STALE", "this is no part of the reshard that is known here");
+        return false;
+    }
+    handover_deinit(handover);
+    handover->tables = tables;
+    handover->index = index;
+    handover->received = heap_alloc(tables->before.shard_count * sizeof *handover->received);
+    store(machine);
+    return true;
+}
+
+/* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
+ * (machine_apply). */
+static int clean(struct machine *machine)
+{
+    struct handover *handover = &machine->handover;
+    const uint64_t end = (uint64_t)handover->passed << KEY_PLACE_HASH_BITS;
+    if (handover->cleaned >= end) {
+        return Q_OK;
+    }
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_at_place(&from, machine->group, handover->cleaned);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    const size_t most = machine->purge_max > 0 ? machine->purge_max : CLEAN_MAX;
+    size_t removed = 0;
+    size_t visited = 0;
+    uint64_t place = 0;
+    uint64_t last_place = KEY_PLACE_END;
+    int err = Q_OK;
+    handover->cleaned = end;
+    while (err == Q_OK && ops->iterator_next(iterator)) {
+        struct bytes key;
+        const bool is_key = storage_key_split(ops->iterator_key(iterator), &place, &key);
+        if (!is_key || place >= end) {
+            break;
+        }
+        /* Keys of one place go together, or the next entry could begin with them for ever. */
+        if ((removed >= most || visited >= CLEAN_VISITS_MAX) && place != last_place) {
+            Q_MARK(HANDOVER_CLEANS_LATER);
+            handover->cleaned = place;
+            break;
+        }
+        visited++;
+        last_place = place;
+        if (!handover_has_gone(handover, key)) {
+            continue;
+        }
+        struct value value;
+        err = value_read_stored(machine, key, &value);
+        if (err == Q_OK && value.exists) {
+            err = key_remove(machine, key, &value);
+            removed++;
+        }
+        value_release(machine, &value);
+    }
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
+    ops->iterator_free(iterator);
+    return err;
+}
+
+int handover_pass(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    const uint64_t passed = (uint64_t)request->b & 0xffff;
+    const uint64_t frozen = (uint64_t)request->b >> 16 & 0xffff;
+    const bool settles = (request->b & HANDOVER_SETTLE) != 0;
+    if (request->arg_count != 1 || passed > frozen || frozen > SLOT_COUNT || request->a < 0 ||
+        request->a >= CLUSTER_SHARDS_MAX) {
+        reply_error(reply, "ERR", "this hands over nothing");
+        return Q_OK;
+    }
+    if (!take_part(machine, request->args[0], (uint16_t)request->a, reply)) {
+        return Q_OK;
+    }
+    /* Who led before may have gone further already. */
+    handover->passed = passed > handover->passed ? (uint16_t)passed : handover->passed;
+    handover->frozen = frozen > handover->frozen ? (uint16_t)frozen : handover->frozen;
+    for (size_t i = 0; settles && i < handover->tables->before.shard_count; i++) {
+        handover->received[i] = SLOT_COUNT;
+    }
+    const int err = clean(machine);
+    store(machine);
+    reply_status(reply, "OK");
+    return err;
+}
+
+/* A row of a key: counted as if it had been written here. */
+static int take_key(struct machine *machine, struct bytes storage_key, struct bytes value)
+{
+    uint64_t place = 0;
+    struct bytes key;
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (r.failed || !storage_key_split(storage_key, &place, &key)) {
+        return Q_EPROTO;
+    }
+    struct value old;
+    const int err = value_read_stored(machine, key, &old);
+    if (err != Q_OK) {
+        return err;
+    }
+    /* An earlier try of this part may have brought it. */
+    machine->meta.list_count += value_has_elements(header.type) && !old.exists;
+    expiry_move(machine, key, old.expires_ms, header.expires_ms);
+    value_release(machine, &old);
+    overlay_put(&machine->overlay, storage_key, value);
+    return Q_OK;
+}
+
+static int take_element(struct machine *machine, struct bytes storage_key, struct bytes value)
+{
+    struct bytes key;
+    if (!storage_key_element_split(storage_key, &key)) {
+        return Q_EPROTO;
+    }
+    overlay_put_member(&machine->overlay, storage_key, value);
+    return Q_OK;
+}
+
+static int take_row(struct machine *machine, struct bytes rest, struct bytes value)
+{
+    struct storage_key key;
+    storage_key_space(&key, machine->group, SPACE_META);
+    key.size--; /* The space comes with the rest. */
+    if (rest.size < 2 || rest.size > sizeof key.data - key.size) {
+        return Q_EPROTO;
+    }
+    memcpy(key.data + key.size, rest.data, rest.size);
+    key.size += rest.size;
+    switch (rest.data[0]) {
+    case SPACE_KEY: return take_key(machine, storage_key_bytes(&key), value);
+    case SPACE_ELEMENT: return take_element(machine, storage_key_bytes(&key), value);
+    case SPACE_ID: return ids_take(machine, storage_key_bytes(&key), value);
+    default: return Q_EPROTO;
+    }
+}
+
+static int take_rows(struct machine *machine, struct bytes rows)
+{
+    struct reader r = reader_of(rows);
+    int err = Q_OK;
+    while (err == Q_OK && reader_left(&r) > 0) {
+        const struct bytes key = read_sized(&r);
+        const struct bytes value = read_sized(&r);
+        err = r.failed ? Q_EPROTO : take_row(machine, key, value);
+    }
+    return err;
+}
+
+uint64_t handover_giver_ms(const struct request *take)
+{
+    const uint64_t stamp_ms = hlc_to_ms((hlc_time)take->a);
+    return stamp_ms > (uint64_t)take->b ? stamp_ms - (uint64_t)take->b : 0;
+}
+
+/* An id that the giver may have evicted is not executed here either. */
+static void take_evicted(struct machine *machine, const struct handover_head *head)
+{
+    machine->oldest_ids.is_stale |= head->id_evicted_ms > machine->meta.id_evicted_ms;
+    if (head->evicted.count == 0) {
+        shard_time_note_evicted(machine, (struct id_range){0, head->id_evicted_ms});
+        return;
+    }
+    shard_time_begin(machine);
+    for (size_t i = 0; i < head->evicted.count; i++) {
+        shard_time_note_evicted(machine, head->evicted.of[i]);
+    }
+}
+
+int handover_take(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    struct handover_head head;
+    if (request->arg_count != 3 || !handover_head_read(request->args[1], &head)) {
+        reply_error(reply, "ERR", "this hands over nothing");
+        return Q_OK;
+    }
+    if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {
+        /* Keys that have expired there would come back here. */
+        reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
+        return Q_OK;
+    }
+    if (!take_part(machine, request->args[0], head.index, reply)) {
+        return Q_OK;
+    }
+    if (head.giver >= handover->tables->before.shard_count) {
+        reply_error(reply, "ERR", "this shard is not known to hand over anything");
+        return Q_OK;
+    }
+    reply_status(reply, "OK");
+    if (head.end <= handover->received[head.giver] && !Q_PLANT(TAKESTWICE)) {
+        Q_MARK(HANDOVER_TAKEN_ALREADY);
+        return Q_OK;
+    }
+    take_evicted(machine, &head);
+    const int err = take_rows(machine, request->args[2]);
+    if (err == Q_EPROTO) {
+        return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
+    }
+    if (head.is_last) {
+        handover->received[head.giver] = head.end;
+        store(machine);
+    }
+    return err;
+}
+
+/* ---- copying ---- */
+
+static bool goes_to(const struct handover *handover, struct bytes key, uint16_t taker)
+{
+    return placement_index_of_key(&handover->tables->before, key) == handover->index &&
+           placement_index_of_key(&handover->tables->after, key) == taker;
+}
+
+/* The key that a row of KEY or ELEMENT is of. */
+static bool key_of_row(struct bytes storage_key, struct bytes *out_key)
+{
+    uint64_t place = 0;
+    return storage_key.data[4] == SPACE_KEY ? storage_key_split(storage_key, &place, out_key)
+                                            : storage_key_element_split(storage_key, out_key);
+}
+
+int handover_copy_rows(struct machine *machine,
+                       uint16_t taker,
+                       size_t size_max,
+                       size_t visits_max,
+                       struct handover_cursor *cursor,
+                       struct buf *out)
+{
+    const struct handover *handover = &machine->handover;
+    const struct engine_ops *ops = machine->engine->ops;
+    struct storage_key to;
+    if (cursor->space == SPACE_META) {
+        cursor->space = SPACE_KEY;
+        storage_key_slot(&cursor->next, machine->group, SPACE_KEY, handover->passed);
+    }
+    storage_key_slot(&to, machine->group, cursor->space, handover->frozen);
+    struct engine_iterator *iterator = ops->iterator_new(
+        machine->engine, NULL, storage_key_bytes(&cursor->next), storage_key_bytes(&to));
+    bool is_full = false;
+    for (size_t visited = 0; !is_full && ops->iterator_next(iterator); visited++) {
+        const struct bytes row = ops->iterator_key(iterator);
+        struct bytes key;
+        if (visited == visits_max || buf_size(out) >= size_max) {
+            is_full = true;
+            memcpy(cursor->next.data, row.data, row.size);
+            cursor->next.size = row.size;
+        } else if (cursor->space == SPACE_ID ||
+                   (key_of_row(row, &key) && goes_to(handover, key, taker))) {
+            const struct bytes value = ops->iterator_value(iterator);
+            buf_append_uint(out, row.size - 4, 4);
+            buf_append(out, bytes_of(row.data + 4, row.size - 4));
+            buf_append_uint(out, value.size, 4);
+            buf_append(out, value);
+        }
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    if (err == Q_OK && !is_full) {
+        cursor->is_at_end = cursor->space == SPACE_ID;
+        cursor->space++;
+        storage_key_slot(&cursor->next, machine->group, cursor->space, handover->passed);
+    }
+    return err;
+}
+
+/* About what a key that goes will take: elements are not looked at. */
+static size_t weight_of(struct bytes key, struct bytes value)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    const uint64_t elements = value_has_elements(header.type) ? read_u64(&r) : 0;
+    return key.size + value.size + (size_t)(r.failed ? 0 : elements) * 64;
+}
+
+int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, uint16_t *out_end)
+{
+    const struct handover *handover = &machine->handover;
+    const struct engine_ops *ops = machine->engine->ops;
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_slot(&from, machine->group, SPACE_KEY, handover->frozen);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    size_t size = 0;
+    size_t visited = 0;
+    *out_end = SLOT_COUNT;
+    while (ops->iterator_next(iterator)) {
+        uint64_t place = 0;
+        struct bytes key;
+        const bool is_key = storage_key_split(ops->iterator_key(iterator), &place, &key);
+        const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
+        if ((size >= size_max || visited >= visits_max) && is_key) {
+            /* Slots are wholes: the first one goes whatever it holds. */
+            *out_end = slot > handover->frozen ? slot : (uint16_t)(slot + 1);
+            break;
+        }
+        visited++;
+        if (is_key && placement_index_of_key(&handover->tables->after, key) != handover->index &&
+            placement_index_of_key(&handover->tables->before, key) == handover->index) {
+            size += weight_of(key, ops->iterator_value(iterator));
+        }
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    return err;
+}

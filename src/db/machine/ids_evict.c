@@ -1,0 +1,85 @@
+/* Forgetting request ids, oldest first.
+ *
+ * Every entry with an id looks at the oldest rows of ID_ORDER, as earlier entries have left them.
+ * An iterator for each would cost several times what the write does, so they are read ahead. When
+ * that happens differs between replicas, and must not show in the state.
+ */
+#include "base/mark.h"
+#include "base/plant.h"
+#include "db/machine/machine_private.h"
+
+/* How many rows one apply may forget, so that no entry pays for a whole backlog. */
+#define EVICTIONS_PER_ENTRY 8
+#define READ_AHEAD_ROWS     64
+
+bool ids_must_read_ahead(const struct machine *machine)
+{
+    const struct oldest_ids *oldest = &machine->oldest_ids;
+    return oldest->count < EVICTIONS_PER_ENTRY || (oldest->is_stale && !Q_PLANT(IDSTALE));
+}
+
+int ids_read_ahead(struct machine *machine)
+{
+    struct storage_key from;
+    struct storage_key to;
+    /* Nothing older is left: starting there skips what was deleted. */
+    const struct shard_time *time = &machine->time;
+    storage_key_id_order_from(&from, machine->group,
+                              time->is_stored ? time->id_scan_ms : machine->meta.id_evicted_ms);
+    storage_key_space(&to, machine->group, SPACE_EXPIRY);
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct oldest_ids *oldest = &machine->oldest_ids;
+    buf_clear(&oldest->rows);
+    oldest->count = 0;
+    oldest->is_stale = false;
+    for (; oldest->count < READ_AHEAD_ROWS && ops->iterator_next(iterator); oldest->count++) {
+        const struct bytes order = ops->iterator_key(iterator);
+        struct reader value = reader_of(ops->iterator_value(iterator));
+        buf_append_uint(&oldest->rows, read_u32(&value), 4);
+        buf_append_uint(&oldest->rows, order.size, 4);
+        buf_append(&oldest->rows, order);
+        oldest->last_ms = storage_key_id_order_ms(order);
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    return err;
+}
+
+static void forget(struct machine *machine, struct bytes order, uint64_t size)
+{
+    struct storage_key row;
+    storage_key_id_of_order(&row, machine->group, order);
+    overlay_delete(&machine->overlay, storage_key_bytes(&row));
+    overlay_delete(&machine->overlay, order);
+    Q_MARK(ID_EVICTED);
+    machine->meta.id_rows--;
+    machine->meta.id_bytes -= size;
+    machine->overlay_has_ids = true;
+}
+
+void ids_evict(struct machine *machine, uint64_t id_ms)
+{
+    const struct shard_meta *meta = &machine->meta;
+    struct oldest_ids *oldest = &machine->oldest_ids;
+    for (size_t i = 0; i < EVICTIONS_PER_ENTRY && oldest->count > 0; i++) {
+        struct reader r = reader_of(buf_bytes(&oldest->rows));
+        const uint64_t size = read_u32(&r);
+        const struct bytes order = read_sized(&r);
+        const uint64_t ms = storage_key_id_order_ms(order);
+        const bool is_over = meta->id_rows > ID_ROWS_MAX || meta->id_bytes > ID_BYTES_MAX;
+        if (!is_over && ms + ID_KEEP_MS >= machine_ms(machine)) {
+            return;
+        }
+        forget(machine, order, size);
+        shard_time_note_evicted(machine, (struct id_range){ms, ms});
+        if (machine->time.is_stored) {
+            /* The entry's own row is not among those that were read ahead. */
+            machine->time.id_scan_ms = ms < id_ms ? ms : id_ms;
+            oldest->is_stale |= id_ms < ms; /* A new read would begin earlier than this one did. */
+        }
+        buf_trim(&oldest->rows, 8 + order.size);
+        oldest->count--;
+    }
+}

@@ -1,0 +1,197 @@
+/* Writes of several keys that are safe to repeat.
+ *
+ * DESIGN
+ *
+ * Between two tries of a DEL or MSET its keys may be parted, or brought together: a reshard moves
+ * hash slots. So each hash slot has a row of the request id, which says what was done to the keys
+ * of that slot alone: how many DEL has removed, or what MSET has replied. A repeat adds up what is
+ * remembered and does the rest, if there is one.
+ */
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "core/cluster/slot.h"
+#include "db/machine/machine_private.h"
+#include "db/reply.h"
+
+struct tries {
+    uint8_t seen[SLOT_COUNT / 8]; /* Hash slots that were looked at ... */
+    uint8_t done[SLOT_COUNT / 8]; /* ... and those with a row. */
+    bool is_withdrawn;            /* Somebody was told that it never happens. */
+    int64_t removed;              /* DEL: by all tries. */
+    struct buf reply;             /* MSET: of the first row found. */
+    struct bytes *left;           /* Arguments of which nothing is remembered. */
+    size_t left_count;
+};
+
+static bool has(const uint8_t *slots, uint16_t slot)
+{
+    return (slots[slot / 8] >> slot % 8 & 1) != 0;
+}
+
+static void add(uint8_t *slots, uint16_t slot)
+{
+    slots[slot / 8] = (uint8_t)(slots[slot / 8] | 1u << slot % 8);
+}
+
+static size_t stride_of(const struct request *request)
+{
+    return request->op == OP_MSET ? 2 : 1;
+}
+
+bool ids_are_many(const struct request *request)
+{
+    return (request->op == OP_MSET || request->op == OP_DEL) &&
+           request->arg_count > stride_of(request);
+}
+
+static int64_t count_in(struct bytes row)
+{
+    struct reader r = reader_of(row);
+    struct reply_item item;
+    return reply_read(&r, &item) && item.kind == REPLY_INTEGER ? item.integer : 0;
+}
+
+static int look_at_slot(struct machine *machine,
+                        const struct request *request,
+                        struct bytes key,
+                        struct tries *tries)
+{
+    struct storage_key row_key;
+    struct value row;
+    storage_key_id(&row_key, machine->group, key, request->request_id);
+    const int err = row_read(machine, storage_key_bytes(&row_key), &row);
+    if (err == Q_OK && row.exists) {
+        add(tries->done, slot_of_key(key));
+        tries->is_withdrawn |= ids_is_withdrawn(row.contents);
+        tries->removed += count_in(row.contents);
+        if (buf_size(&tries->reply) == 0) {
+            buf_append(&tries->reply, row.contents);
+        }
+    }
+    value_release(machine, &row);
+    return err;
+}
+
+static int look_back(struct machine *machine, const struct request *request, struct tries *tries)
+{
+    const size_t stride = stride_of(request);
+    for (size_t i = 0; i < request->arg_count; i += stride) {
+        const uint16_t slot = slot_of_key(request->args[i]);
+        if (!has(tries->seen, slot)) {
+            add(tries->seen, slot);
+            const int err = look_at_slot(machine, request, request->args[i], tries);
+            if (err != Q_OK) {
+                return err;
+            }
+        }
+        for (size_t part = 0; part < stride && !has(tries->done, slot); part++) {
+            tries->left[tries->left_count++] = request->args[i + part];
+        }
+    }
+    return Q_OK;
+}
+
+/* The row of the key's slot counts one more, or one key that was not there. */
+static int count_key(struct machine *machine,
+                     const struct request *request,
+                     struct bytes key,
+                     int64_t removed,
+                     struct tries *tries)
+{
+    struct buf row = {0};
+    struct value before = {0};
+    struct storage_key row_key;
+    int err = Q_OK;
+    storage_key_id(&row_key, machine->group, key, request->request_id);
+    if (has(tries->done, slot_of_key(key))) {
+        err = row_read(machine, storage_key_bytes(&row_key), &before);
+        reply_integer(&row, count_in(before.contents) + removed);
+        overlay_put(&machine->overlay, storage_key_bytes(&row_key), buf_bytes(&row));
+    } else {
+        reply_integer(&row, removed);
+        ids_remember(machine, key, request->request_id, buf_bytes(&row));
+        add(tries->done, slot_of_key(key));
+    }
+    value_release(machine, &before);
+    buf_deinit(&row);
+    return err;
+}
+
+static int delete_left(struct machine *machine,
+                       const struct request *request,
+                       struct tries *tries,
+                       struct buf *reply)
+{
+    int err = Q_OK;
+    for (size_t i = 0; i < tries->left_count && err == Q_OK; i++) {
+        int64_t removed = 0;
+        err = key_delete_one(machine, tries->left[i], &removed);
+        if (err == Q_OK) {
+            err = count_key(machine, request, tries->left[i], removed, tries);
+        }
+        tries->removed += removed;
+    }
+    reply_integer(reply, tries->removed);
+    return err;
+}
+
+static int set_left(struct machine *machine,
+                    const struct request *request,
+                    struct tries *tries,
+                    struct buf *reply)
+{
+    struct request rest = *request;
+    rest.args = tries->left;
+    rest.arg_count = (uint32_t)tries->left_count;
+    const size_t before = buf_size(reply);
+    const int err = machine_operate(machine, &rest, reply);
+    const struct bytes all = buf_bytes(reply);
+    for (size_t i = 0; i < tries->left_count && err == Q_OK; i += 2) {
+        const uint16_t slot = slot_of_key(tries->left[i]);
+        if (!has(tries->done, slot)) {
+            add(tries->done, slot);
+            ids_remember(machine, tries->left[i], request->request_id,
+                         bytes_of(all.data + before, all.size - before));
+        }
+    }
+    return err;
+}
+
+static int do_left(struct machine *machine,
+                   const struct request *request,
+                   struct tries *tries,
+                   struct buf *reply)
+{
+    const bool is_delete = request->op == OP_DEL;
+    const bool is_repeat = buf_size(&tries->reply) > 0;
+    /* MSETNX sets all keys or none, and was asked that once. */
+    if (tries->left_count == 0 || (is_repeat && (request->flags & REQUEST_NX) != 0)) {
+        if (is_delete) {
+            reply_integer(reply, tries->removed);
+        } else {
+            buf_append(reply, buf_bytes(&tries->reply));
+        }
+        return Q_OK;
+    }
+    Q_MARK_IF(ID_HALF_DONE, is_repeat);
+    if (!ids_admit(machine, request->request_id, is_repeat, reply)) {
+        return Q_OK;
+    }
+    return is_delete ? delete_left(machine, request, tries, reply)
+                     : set_left(machine, request, tries, reply);
+}
+
+int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct tries tries = {.left = heap_alloc_raw(request->arg_count * sizeof *tries.left)};
+    int err = look_back(machine, request, &tries);
+    if (tries.is_withdrawn) {
+        ids_reply_withdrawn(reply);
+    } else if (err == Q_OK) {
+        err = do_left(machine, request, &tries, reply);
+    }
+    heap_free(tries.left);
+    buf_deinit(&tries.reply);
+    return err;
+}

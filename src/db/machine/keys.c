@@ -1,0 +1,220 @@
+#include "db/machine/keys.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "core/cluster/slot.h"
+
+static inline void add(struct storage_key *out, struct bytes bytes)
+{
+    Q_CHECK(out->size + bytes.size <= sizeof out->data);
+    if (bytes.size > 0) {
+        memcpy(out->data + out->size, bytes.data, bytes.size);
+        out->size += bytes.size;
+    }
+}
+
+/* Big endian, so that byte order is numeric order. */
+static inline void add_uint(struct storage_key *out, uint64_t value, size_t width)
+{
+    const uint64_t swapped = __builtin_bswap64(value << (64 - 8 * width));
+    add(out, bytes_of(&swapped, width));
+}
+
+uint64_t key_place(struct bytes key)
+{
+    const uint64_t hash = hash_bytes(key) >> (64 - KEY_PLACE_HASH_BITS);
+    return (uint64_t)slot_of_key(key) << KEY_PLACE_HASH_BITS | hash;
+}
+
+void storage_key_space(struct storage_key *out, group_id group, enum space space)
+{
+    out->size = 0;
+    add_uint(out, group, 4);
+    add_uint(out, (uint64_t)space, 1);
+}
+
+void storage_key_meta(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("applied"));
+}
+
+void storage_key_map(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("map"));
+}
+
+void storage_key_gone(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("gone"));
+}
+
+void storage_key_handover(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("handover"));
+}
+
+void storage_key_past(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("past"));
+}
+
+void storage_key_slot(struct storage_key *out, group_id group, enum space space, uint16_t slot)
+{
+    storage_key_space(out, group, slot < SLOT_COUNT ? space : space + 1);
+    if (slot < SLOT_COUNT) {
+        add_uint(out, slot, 2);
+    }
+}
+
+void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place)
+{
+    Q_CHECK(place < KEY_PLACE_END);
+    storage_key_space(out, group, SPACE_KEY);
+    add_uint(out, place, 8);
+}
+
+void storage_key_of(struct storage_key *out, group_id group, struct bytes key)
+{
+    storage_key_at_place(out, group, key_place(key));
+    add(out, key);
+}
+
+void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq)
+{
+    storage_key_space(out, group, SPACE_ELEMENT);
+    add_uint(out, key_place(key), 8);
+    add_uint(out, key.size, 2);
+    add(out, key);
+    add_uint(out, seq, 8);
+}
+
+void storage_key_id(struct storage_key *out,
+                    group_id group,
+                    struct bytes first_key,
+                    struct bytes id)
+{
+    storage_key_space(out, group, SPACE_ID);
+    add_uint(out, slot_of_key(first_key), 2);
+    add(out, id);
+}
+
+void storage_key_id_order_from(struct storage_key *out, group_id group, uint64_t unix_ms)
+{
+    storage_key_space(out, group, SPACE_ID_ORDER);
+    add_uint(out, unix_ms, 8);
+}
+
+void storage_key_id_order(struct storage_key *out,
+                          group_id group,
+                          uint64_t unix_ms,
+                          struct bytes id_key)
+{
+    Q_CHECK(id_key.size > 5);
+    storage_key_id_order_from(out, group, unix_ms);
+    add(out, bytes_of(id_key.data + 5, id_key.size - 5));
+}
+
+void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t unix_ms)
+{
+    storage_key_space(out, group, SPACE_EXPIRY);
+    add_uint(out, unix_ms, 8);
+}
+
+void storage_key_expiry(struct storage_key *out, group_id group, uint64_t unix_ms, struct bytes key)
+{
+    storage_key_expiry_from(out, group, unix_ms);
+    add_uint(out, key_place(key), 8);
+    add(out, key);
+}
+
+static uint64_t uint_at(const uint8_t *at)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < 8; i++) {
+        value = value << 8 | at[i];
+    }
+    return value;
+}
+
+bool storage_key_split(struct bytes storage_key, uint64_t *out_place, struct bytes *out_key)
+{
+    const size_t prefix = 4 + 1 + 8;
+    if (storage_key.size < prefix || storage_key.data[4] != SPACE_KEY) {
+        return false;
+    }
+    *out_place = uint_at(storage_key.data + 5);
+    *out_key = bytes_of(storage_key.data + prefix, storage_key.size - prefix);
+    return true;
+}
+
+bool storage_key_element_split(struct bytes storage_key, struct bytes *out_key)
+{
+    const size_t prefix = 4 + 1 + 8 + 2;
+    const size_t suffix = 8;
+    if (storage_key.size < prefix + suffix || storage_key.data[4] != SPACE_ELEMENT) {
+        return false;
+    }
+    *out_key = bytes_of(storage_key.data + prefix, storage_key.size - prefix - suffix);
+    return true;
+}
+
+uint64_t storage_key_element_number(struct bytes storage_key)
+{
+    Q_CHECK(storage_key.size > 8);
+    return uint_at(storage_key.data + storage_key.size - 8);
+}
+
+uint64_t storage_key_id_order_ms(struct bytes order)
+{
+    Q_CHECK(order.size > 4 + 1 + 8);
+    return uint_at(order.data + 5);
+}
+
+void storage_key_id_of_order(struct storage_key *out, group_id group, struct bytes order)
+{
+    const size_t prefix = 4 + 1 + 8;
+    Q_CHECK(order.size > prefix);
+    storage_key_space(out, group, SPACE_ID);
+    add(out, bytes_of(order.data + prefix, order.size - prefix));
+}
+
+bool storage_key_expiry_split(struct bytes storage_key,
+                              uint64_t *out_unix_ms,
+                              struct bytes *out_key)
+{
+    const size_t prefix = 4 + 1 + 8 + 8;
+    if (storage_key.size < prefix || storage_key.data[4] != SPACE_EXPIRY) {
+        return false;
+    }
+    *out_unix_ms = uint_at(storage_key.data + 5);
+    *out_key = bytes_of(storage_key.data + prefix, storage_key.size - prefix);
+    return true;
+}
+
+void value_header_write(struct writer *w, const struct value_header *header)
+{
+    write_u8(w, header->type);
+    write_u8(w, header->expires_ms != 0 ? VALUE_EXPIRES : 0);
+    write_u64(w, header->hlc);
+    if (header->expires_ms != 0) {
+        write_u64(w, header->expires_ms);
+    }
+}
+
+void value_header_read(struct reader *r, struct value_header *out_header)
+{
+    *out_header = (struct value_header){.type = read_u8(r)};
+    const uint8_t flags = read_u8(r);
+    out_header->hlc = read_u64(r);
+    if (flags == VALUE_EXPIRES) {
+        out_header->expires_ms = read_u64(r);
+    }
+    /* One value has one header: "never" is said by the flag alone. */
+    r->failed = r->failed || flags > VALUE_EXPIRES ||
+                (flags == VALUE_EXPIRES && out_header->expires_ms == 0);
+}

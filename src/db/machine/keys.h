@@ -1,0 +1,137 @@
+/* Where a shard's state lives in the storage engine: the layout of storage keys and values.
+ *
+ * Every storage key starts with [group u32 BE][space u8]:
+ *   - META: the applied index, shard time and counters.
+ *   - KEY: one row for each key, with its value header and contents.
+ *   - ELEMENT: the elements of lists, and the fields of hashes and sets.
+ *   - ID and ID_ORDER: the first reply to each request id, and the ids in order of age.
+ *   - EXPIRY: the keys that expire, in order of time.
+ *
+ * Keys are ordered by hash slot and then by a 48-bit hash, so that a slot can be moved as one range
+ * and SCAN needs no state: its cursor is made of the place it stopped at, 14 + 37 bits of it. Keys
+ * that share those are always returned together. The applied index lives in the same column family
+ * and batch as the data it describes (docs/decisions).
+ *
+ * Each value starts with a header: its type (string, list, hash, set, or one of the leaderless
+ * types), flags, the hlc of the entry that wrote it, and its expiry time if it has one.
+ *
+ * docs/formats/storage.md specifies the bytes of every row.
+ */
+#ifndef Q_DB_MACHINE_KEYS_H
+#define Q_DB_MACHINE_KEYS_H
+
+#include "base/bytes.h"
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "base/limits.h"
+
+#include <stdbool.h>
+
+enum space {
+    SPACE_META = 0,
+    SPACE_KEY = 1,
+    SPACE_ELEMENT = 2,
+    SPACE_ID = 3,
+    SPACE_ID_ORDER = 4,
+    SPACE_EXPIRY = 5,
+    SPACE_END = 6
+};
+
+#define STORAGE_KEY_MAX (KEY_SIZE_MAX + 64)
+
+/* A storage key under construction. */
+struct storage_key {
+    uint8_t data[STORAGE_KEY_MAX];
+    size_t size;
+};
+
+static inline struct bytes storage_key_bytes(const struct storage_key *key)
+{
+    return (struct bytes){.data = key->data, .size = key->size};
+}
+
+/* Where a key stands in the order of SCAN: slot << 48 | hash. Below 2^62. */
+uint64_t key_place(struct bytes key);
+#define KEY_PLACE_END       ((uint64_t)1 << 62)
+#define KEY_PLACE_HASH_BITS 48 /* Below the slot. */
+/* SCAN stops only where a place differs above these bits from the one before, and says nothing of
+ * them: that leaves a cursor room for the number of a shard. A slot has 2^37 such places, so hardly
+ * ever do two keys share one. */
+#define KEY_PLACE_COARSE_BITS 11
+
+void storage_key_meta(struct storage_key *out, group_id group);
+/* Of the cluster map, in group 0. */
+void storage_key_map(struct storage_key *out, group_id group);
+void storage_key_of(struct storage_key *out, group_id group, struct bytes key);
+/* The first possible storage key at a place. */
+void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);
+void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq);
+void storage_key_id(struct storage_key *out,
+                    group_id group,
+                    struct bytes first_key,
+                    struct bytes id);
+void storage_key_id_order(struct storage_key *out,
+                          group_id group,
+                          uint64_t unix_ms,
+                          struct bytes id_key);
+/* The first possible ID_ORDER row of a time. */
+void storage_key_id_order_from(struct storage_key *out, group_id group, uint64_t unix_ms);
+/* Of an ID_ORDER row: the id's time, and the key of its ID row. */
+uint64_t storage_key_id_order_ms(struct bytes order);
+void storage_key_id_of_order(struct storage_key *out, group_id group, struct bytes order);
+/* The row of a key in the order of times; a key that expires has exactly one. */
+void storage_key_expiry(struct storage_key *out,
+                        group_id group,
+                        uint64_t unix_ms,
+                        struct bytes key);
+/* The first possible row of a time. */
+void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t unix_ms);
+/* Says that all rows of a leaderless replica were deleted before it. */
+void storage_key_gone(struct storage_key *out, group_id group);
+/* Of what the shard knows of its keyspace's reshards. */
+void storage_key_handover(struct storage_key *out, group_id group);
+/* Of what the values of the shard rest on elsewhere. */
+void storage_key_past(struct storage_key *out, group_id group);
+/* The first possible row of a hash slot in KEY, ELEMENT or ID; SLOT_COUNT for the end of the space.
+ */
+void storage_key_slot(struct storage_key *out, group_id group, enum space space, uint16_t slot);
+/* The start of a space; SPACE_END for the end of the group. */
+void storage_key_space(struct storage_key *out, group_id group, enum space space);
+/* Takes a KEY storage key apart; the key is borrowed from it. False when malformed. */
+bool storage_key_split(struct bytes storage_key, uint64_t *out_place, struct bytes *out_key);
+/* The key that an ELEMENT row is of. */
+bool storage_key_element_split(struct bytes storage_key, struct bytes *out_key);
+/* Its number; of any ELEMENT row. */
+uint64_t storage_key_element_number(struct bytes storage_key);
+/* Likewise an EXPIRY row. */
+bool storage_key_expiry_split(struct bytes storage_key,
+                              uint64_t *out_unix_ms,
+                              struct bytes *out_key);
+
+#define VALUE_STRING          'S'
+#define VALUE_LIST            'L'
+#define VALUE_HASH            'H'
+#define VALUE_FIELDS          'F' /* A set of a raft keyspace: fields without values (fields.h). */
+#define VALUE_SET             'M' /* Of leaderless keyspaces only (versions.h). */
+#define VALUE_MAP             'D' /* Likewise: a hash. */
+#define VALUE_EXPIRES         1   /* The flag, and all there are. */
+#define VALUE_HEADER_SIZE_MAX 18
+
+/* Whether a value of that type has rows of its own in ELEMENT; its contents begin with their number
+ * (of fields: at least as many as rows), u64. */
+static inline bool value_has_elements(uint8_t type)
+{
+    return type == VALUE_LIST || type == VALUE_HASH || type == VALUE_FIELDS;
+}
+
+struct value_header {
+    uint8_t type;
+    hlc_time hlc;
+    uint64_t expires_ms; /* 0 = never. */
+};
+
+void value_header_write(struct writer *w, const struct value_header *header);
+/* Fails `r` when it is none. */
+void value_header_read(struct reader *r, struct value_header *out_header);
+
+#endif

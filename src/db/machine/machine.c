@@ -1,0 +1,575 @@
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "db/machine/machine_private.h"
+
+/* An SPOP behind more operations has its batch written first. */
+#define POP_OPERATIONS_MAX 500
+
+#define META_SIZE_1   56 /* Of version 1, before keys could expire. */
+#define META_SIZE_2   72 /* Of version 2, before members were in it. */
+#define META_SIZE_MAX (META_SIZE_2 + RAFT_CONFIGURATION_SIZE_MAX)
+
+static void meta_write(const struct shard_meta *meta, struct writer *w)
+{
+    write_u64(w, meta->applied_index);
+    write_u64(w, meta->applied_term);
+    write_u64(w, meta->shard_time);
+    write_u64(w, meta->list_count);
+    write_u64(w, meta->id_rows);
+    write_u64(w, meta->id_bytes);
+    write_u64(w, meta->id_evicted_ms);
+    write_u64(w, meta->expiring_count);
+    write_u64(w, meta->expiring_from_ms);
+    raft_configuration_encode(&meta->members, w);
+}
+
+static bool meta_read(struct bytes in, struct shard_meta *meta)
+{
+    struct reader r = reader_of(in);
+    meta->applied_index = read_u64(&r);
+    meta->applied_term = read_u64(&r);
+    meta->shard_time = read_u64(&r);
+    meta->list_count = read_u64(&r);
+    meta->id_rows = read_u64(&r);
+    meta->id_bytes = read_u64(&r);
+    meta->id_evicted_ms = read_u64(&r);
+    if (in.size == META_SIZE_1) {
+        return true;
+    }
+    meta->expiring_count = read_u64(&r);
+    meta->expiring_from_ms = read_u64(&r);
+    if (in.size == META_SIZE_2) {
+        return true;
+    }
+    return raft_configuration_decode(&r, &meta->members) == Q_OK && reader_is_done(&r);
+}
+
+/* What the engine holds of the shard. */
+static int load(struct machine *machine)
+{
+    struct storage_key key;
+    storage_key_meta(&key, machine->group);
+    struct engine_value value;
+    const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
+    if (err == Q_OK) {
+        const bool well_formed = meta_read(value.bytes, &machine->meta);
+        engine_value_release(machine->engine, &value);
+        if (!well_formed) {
+            return Q_ECORRUPT;
+        }
+    } else if (err != Q_ENOTFOUND) {
+        return err;
+    }
+    const int time_err = shard_time_load(machine);
+    if (time_err != Q_OK) {
+        return time_err;
+    }
+    if (machine->group == CLUSTER_GROUP_ROOT) {
+        return map_load(machine);
+    }
+    int load_err = past_load(machine);
+    load_err = load_err == Q_OK ? handover_load(machine) : load_err;
+    if (load_err != Q_OK) {
+        heap_free(machine->past);
+        machine->past = NULL;
+    }
+    return load_err;
+}
+
+int machine_init_with(struct machine *machine,
+                      struct engine *engine,
+                      group_id group,
+                      struct machine_shared *shared)
+{
+    *machine = (struct machine){
+        .engine = engine, .group = group, .args = shared->args, .tables = &shared->tables};
+    return load(machine);
+}
+
+int machine_init(struct machine *machine, struct engine *engine, group_id group)
+{
+    struct bytes *args = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *args);
+    *machine = (struct machine){.engine = engine, .group = group, .args = args};
+    const int err = load(machine);
+    if (err != Q_OK) {
+        heap_free(args);
+        machine->args = NULL;
+    }
+    machine->owns_args = err == Q_OK;
+    return err;
+}
+
+void machine_deinit(struct machine *machine)
+{
+    overlay_deinit(&machine->overlay);
+    buf_deinit(&machine->value);
+    buf_deinit(&machine->oldest_ids.rows);
+    heap_free(machine->map);
+    heap_free(machine->past);
+    handover_deinit(&machine->handover);
+    if (machine->owns_args) {
+        heap_free(machine->args);
+    }
+    *machine = (struct machine){0};
+}
+
+void machine_borrow(struct machine *machine, struct machine_scratch *scratch)
+{
+    Q_CHECK(machine->overlay.operation_count == 0 && scratch->overlay.operation_count == 0);
+    overlay_deinit(&machine->overlay);
+    buf_deinit(&machine->value);
+    machine->overlay = scratch->overlay;
+    machine->value = scratch->value;
+    *scratch = (struct machine_scratch){0};
+}
+
+void machine_give_back(struct machine *machine, struct machine_scratch *scratch)
+{
+    Q_CHECK(machine->overlay.operation_count == 0);
+    scratch->overlay = machine->overlay;
+    scratch->value = machine->value;
+    machine->overlay = (struct overlay){0};
+    machine->value = (struct buf){0};
+}
+
+void machine_scratch_deinit(struct machine_scratch *scratch)
+{
+    overlay_deinit(&scratch->overlay);
+    buf_deinit(&scratch->value);
+}
+
+void machine_set_members(struct machine *machine, const struct raft_configuration *members)
+{
+    if (raft_configuration_is_none(&machine->meta.members)) {
+        machine->meta.members = *members;
+    }
+}
+
+int row_read_stored(struct machine *machine, struct bytes storage_key, struct value *out_value)
+{
+    const int err = engine_get(machine->engine, storage_key, &out_value->pinned);
+    if (err == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    if (err != Q_OK) {
+        return err;
+    }
+    out_value->exists = true;
+    out_value->is_pinned = true;
+    out_value->contents = out_value->pinned.bytes;
+    return Q_OK;
+}
+
+int row_read(struct machine *machine, struct bytes storage_key, struct value *out_value)
+{
+    *out_value = (struct value){0};
+    switch (overlay_get(&machine->overlay, storage_key, &out_value->contents)) {
+    case OVERLAY_VALUE: out_value->exists = true; return Q_OK;
+    case OVERLAY_DELETED: return Q_OK;
+    case OVERLAY_UNKNOWN: break;
+    }
+    return row_read_stored(machine, storage_key, out_value);
+}
+
+int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
+{
+    struct storage_key storage_key;
+    storage_key_of(&storage_key, machine->group, key);
+    const int err = row_read(machine, storage_key_bytes(&storage_key), out_value);
+    if (err != Q_OK || !out_value->exists) {
+        return err;
+    }
+    struct reader r = reader_of(out_value->contents);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (r.failed) {
+        value_release(machine, out_value);
+        return Q_ECORRUPT;
+    }
+    out_value->type = header.type;
+    out_value->hlc = header.hlc;
+    out_value->expires_ms = header.expires_ms;
+    out_value->contents = bytes_of(r.at, reader_left(&r));
+    return Q_OK;
+}
+
+int value_read(struct machine *machine, struct bytes key, struct value *out_value)
+{
+    int err = value_read_stored(machine, key, out_value);
+    if (err != Q_OK || !out_value->exists || !expiry_is_over(machine, out_value->expires_ms)) {
+        machine->met_hlc = out_value->hlc;
+        return err;
+    }
+    machine->met_hlc = 0;
+    Q_MARK(MACHINE_EXPIRED_MET);
+    if (machine->is_applying) {
+        err = key_remove(machine, key, out_value);
+    }
+    value_release(machine, out_value);
+    return err;
+}
+
+void value_release(struct machine *machine, struct value *value)
+{
+    if (value->is_pinned) {
+        engine_value_release(machine->engine, &value->pinned);
+    }
+    *value = (struct value){0};
+}
+
+void reply_wrong_type(struct buf *reply)
+{
+    Q_MARK(MACHINE_WRONG_TYPE);
+    reply_error(reply, "WRONGTYPE", "Operation against a key holding the wrong kind of value");
+}
+
+/* All that it does is done by any entry: shard time rises, keys go. Or it is not done here: what a
+ * checksum entry asks for is no part of the state. */
+static int tick(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)machine;
+    (void)request;
+    reply_status(reply, "OK");
+    return Q_OK;
+}
+
+/* NULL: it is answered elsewhere, or refused before it comes here. */
+static const operation_fn operations[OP_LIMIT] = {
+    [OP_GET] = string_get,
+    [OP_SET] = string_set,
+    [OP_DEL] = key_delete,
+    [OP_EXISTS] = key_exists,
+    [OP_APPEND] = string_append,
+    [OP_STRLEN] = string_length,
+    [OP_GETRANGE] = string_range,
+    [OP_INCRBY] = string_increment,
+    [OP_MGET] = string_get_many,
+    [OP_MSET] = string_set_many,
+    [OP_RPUSH] = list_push,
+    [OP_LPUSH] = list_push,
+    [OP_LRANGE] = list_range,
+    [OP_LLEN] = list_length,
+    [OP_LPOP] = list_pop,
+    [OP_RPOP] = list_pop,
+    [OP_TYPE] = key_type,
+    [OP_SCAN] = key_scan,
+    [OP_VERSIONS] = key_versions,
+    [OP_INSPECT] = key_inspect,
+    [OP_OUTCOME] = ids_tell_outcome,
+    [OP_EXEC] = exec_apply,
+    [OP_TTL] = key_ttl,
+    [OP_EXPIRE] = key_expire,
+    [OP_PERSIST] = key_persist,
+    [OP_GETEX] = string_get_expire,
+    [OP_GETDEL] = string_get_delete,
+    [OP_CHECKSUM] = tick,
+    [OP_TICK] = tick,
+    [OP_CLOCK] = shard_time_set,
+    [OP_MAP_FOUND] = map_found,
+    [OP_MAP_CHANGE] = map_change,
+    [OP_MAP_VERSION] = map_version,
+    [OP_SLOT_KEYS] = slot_keys,
+    [OP_HAND_OVER] = handover_pass,
+    [OP_TAKE] = handover_take,
+    [OP_HSET] = hash_set,
+    [OP_HMGET] = hash_get_many,
+    [OP_HSTRLEN] = hash_value_size,
+    [OP_HINCRBYFLOAT] = hash_increment,
+    [OP_HINCRBY] = hash_increment,
+    [OP_SADD] = set_add,
+    [OP_SMISMEMBER] = set_has_many,
+    [OP_SRANDMEMBER] = set_pick,
+    [OP_SPOP] = set_pop,
+    [OP_SCARD] = fields_length,
+    [OP_HLEN] = fields_length,
+    [OP_SISMEMBER] = fields_has,
+    [OP_HEXISTS] = fields_has,
+    [OP_SREM] = fields_delete,
+    [OP_HDEL] = fields_delete,
+    [OP_SMEMBERS] = fields_list,
+    [OP_HGETALL] = fields_list,
+    [OP_SSCAN] = fields_scan,
+    [OP_HSCAN] = fields_scan,
+    [OP_INCRBYFLOAT] = string_increment_float,
+    [OP_SETRANGE] = string_set_range,
+    [OP_DELETE_IF] = key_delete_if,
+    [OP_RENAME] = key_rename,
+    [OP_LINDEX] = list_index,
+    [OP_LSET] = list_set,
+    [OP_LTRIM] = list_trim,
+    [OP_MEMORY] = key_memory,
+};
+
+int machine_operate(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const operation_fn operation = operations[request->op];
+    Q_CHECK(operation != NULL);
+    machine->overlay.tag = (uint8_t)request->op;
+    const uint32_t about_version = REQUEST_IF_VERSION | REQUEST_SAY_VERSION;
+    return (request->flags & about_version) != 0
+               ? condition_operate(machine, operation, request, reply)
+               : operation(machine, request, reply);
+}
+
+static int apply_request(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    if (operations[request->op] == NULL || !op_writes(request->op)) {
+        reply_error(reply, "ERR", "this operation cannot be replicated");
+        return Q_OK;
+    }
+    if (!machine_admits(machine, request, reply)) {
+        return Q_OK;
+    }
+    machine->overlay.tag = (uint8_t)request->op;
+    return request->request_id.size == 0 ? machine_operate(machine, request, reply)
+                                         : ids_apply(machine, request, reply);
+}
+
+/* Reading old ids, and removing keys whose time has come or that have gone to another shard, walks
+ * the engine, which must therefore hold the rows of every earlier entry; batch boundaries differ
+ * between replicas and must not show in the state. `request`: NULL when the entry has none. */
+static int prepare(struct machine *machine, const struct request *request, bool purges)
+{
+    const size_t pending = machine->overlay.operation_count;
+    const bool reads_ids =
+        request != NULL && request->request_id.size > 0 && ids_must_read_ahead(machine);
+    const bool forgets = reads_ids && machine->overlay_has_ids && !Q_PLANT(IDBATCH);
+    const bool cleans = request != NULL && request->op == OP_HAND_OVER && pending > 0;
+    /* Each looks through all that the batch has done to its set. */
+    const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX;
+    if (forgets || cleans || pops || (purges && machine->overlay_has_expiry)) {
+        Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
+        Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
+        const int err = machine_commit(machine);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    return reads_ids ? ids_read_ahead(machine) : Q_OK;
+}
+
+/* Skipping an entry that other replicas apply would make this one diverge. The exceptions are the
+ * entries that release 0.1.0 committed and skipped on every replica. `request` is NULL when the
+ * entry could not be decoded. */
+static bool can_apply(struct machine *machine,
+                      const struct raft_entry *entry,
+                      const struct request *request)
+{
+    if (entry->kind != RAFT_ENTRY_COMMAND) {
+        return true;
+    }
+    return request != NULL ? map_can_apply(machine, request)
+                           : request_is_void_transaction(entry->payload, machine->args);
+}
+
+int machine_apply(struct machine *machine,
+                  raft_index index,
+                  const struct raft_entry *entry,
+                  struct buf *reply)
+{
+    Q_CHECK(index == machine->meta.applied_index + 1);
+    Q_CHECK(entry->hlc > machine->meta.shard_time);
+    struct request request = {0};
+    const bool understood = entry->kind == RAFT_ENTRY_COMMAND &&
+                            request_decode(entry->payload, &request, machine->args) == Q_OK;
+    if (!can_apply(machine, entry, understood ? &request : NULL)) {
+        return Q_EPROTO;
+    }
+    const bool purges = expiry_is_due(machine, entry->hlc) && !Q_PLANT(EXPIRYBATCH);
+    const int prepared = prepare(machine, understood ? &request : NULL, purges);
+    if (prepared != Q_OK) {
+        return prepared;
+    }
+    machine->meta.applied_index = index;
+    machine->meta.applied_term = entry->term;
+    machine->meta.shard_time = entry->hlc;
+    machine->entry_hlc = entry->hlc;
+    machine->entry_start = machine->overlay.operation_count;
+    machine->overlay.tag = OP_TICK;
+    if (purges) {
+        const bool is_tick = understood && request.op == OP_TICK;
+        const size_t most = is_tick ? PURGE_PER_TICK : PURGE_PER_ENTRY;
+        const int err = expiry_purge(machine, machine->purge_max > 0 ? machine->purge_max : most);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    if (entry->kind != RAFT_ENTRY_COMMAND) {
+        raft_configuration_apply(&machine->meta.members, entry);
+        reply_status(reply, "OK");
+        return Q_OK;
+    }
+    if (!understood) {
+        reply_error(reply, "ERR", "a log entry could not be understood by this version");
+        return Q_OK;
+    }
+    if (request.token.size > 0) {
+        past_keep(machine, request.token);
+    }
+    machine->is_applying = true;
+    const int err = apply_request(machine, &request, reply);
+    machine->is_applying = false;
+    return err;
+}
+
+bool machine_next_change(const struct machine *machine,
+                         size_t *at,
+                         struct machine_change *out_change)
+{
+    const struct overlay *overlay = &machine->overlay;
+    for (size_t i = machine->entry_start + *at; i < overlay->operation_count; i++) {
+        const struct engine_operation *operation = &overlay->operations[i];
+        uint64_t place = 0;
+        uint8_t op = 0;
+        if (operation->kind == ENGINE_DELETE_RANGE ||
+            !storage_key_split(operation->key, &place, &out_change->key) ||
+            !overlay_tag(overlay, i, &op) || op == OP_TAKE || op == OP_HAND_OVER) {
+            continue;
+        }
+        out_change->op = (enum op)op;
+        out_change->is_gone = operation->kind == ENGINE_DELETE;
+        *at = i + 1 - machine->entry_start;
+        return true;
+    }
+    return false;
+}
+
+static int write_overlay(struct machine *machine)
+{
+    struct overlay *overlay = &machine->overlay;
+    const int err =
+        machine->engine->ops->write(machine->engine, overlay->operations, overlay->operation_count);
+    overlay_clear(overlay);
+    return err;
+}
+
+int machine_commit(struct machine *machine)
+{
+    struct storage_key key;
+    storage_key_meta(&key, machine->group);
+    uint8_t meta[META_SIZE_MAX];
+    machine->overlay_has_ids = false;
+    machine->overlay_has_expiry = false;
+    struct writer w = writer_of(meta, sizeof meta);
+    meta_write(&machine->meta, &w);
+    Q_CHECK(!w.failed);
+    past_store(machine);
+    shard_time_store(machine);
+    if (Q_PLANT(APPLYTWICE)) {
+        /* The index in a batch of its own, one batch late: a crash between the two applies twice.
+         */
+        const int err = write_overlay(machine);
+        const struct engine_operation late = {.kind = ENGINE_PUT,
+                                              .key = storage_key_bytes(&key),
+                                              .value = bytes_of(meta, writer_size(&w))};
+        return err != Q_OK ? err : machine->engine->ops->write(machine->engine, &late, 1);
+    }
+    overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(meta, writer_size(&w)));
+    int err = write_overlay(machine);
+    if (err == Q_OK && Q_PLANT(EXPIRYBATCH) && expiry_is_due(machine, machine->meta.shard_time)) {
+        err = expiry_purge(machine, PURGE_PER_ENTRY);
+        w = writer_of(meta, sizeof meta);
+        meta_write(&machine->meta, &w);
+        overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(meta, writer_size(&w)));
+        err = err == Q_OK ? write_overlay(machine) : err;
+        machine->overlay_has_expiry = false;
+    }
+    return err;
+}
+
+static int say_index(struct machine *machine, struct buf *reply)
+{
+    const int err = machine->read_now_ms > 0
+                        ? machine_last_due(machine, machine->read_now_ms, &machine->read_due_ms)
+                        : Q_OK;
+    if (err == Q_OK) {
+        reply_integer(reply, (int64_t)machine->meta.applied_index);
+    } else {
+        reply_error(reply, "ERR", "storage: %s", err_text(err));
+    }
+    return err;
+}
+
+int machine_read(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    Q_CHECK(machine->overlay.operation_count == 0);
+    Q_CHECK(!op_writes(request->op));
+    const size_t before = buf_size(reply);
+    if (request->op == OP_NOTHING && request->a == MACHINE_SAY_INDEX) {
+        return say_index(machine, reply);
+    }
+    if (operations[request->op] == NULL) {
+        reply_status(reply, "OK");
+        return Q_OK;
+    }
+    if (!machine_admits(machine, request, reply)) {
+        return Q_OK;
+    }
+    const int err = machine_operate(machine, request, reply);
+    if (err != Q_OK) {
+        buf_chop_to(reply, before);
+        reply_error(reply, "ERR", "storage: %s", err_text(err));
+    } else if (buf_size(reply) - before > REPLY_SIZE_MAX) {
+        buf_chop_to(reply, before);
+        reply_error(reply, "TOOBIG", "the reply would exceed 64 MiB; ask for a smaller range");
+    }
+    return err;
+}
+
+int machine_read_at(struct machine *machine,
+                    const struct request *request,
+                    uint64_t now_ms,
+                    struct buf *reply,
+                    uint64_t *out_due_ms)
+{
+    machine->read_now_ms = now_ms;
+    machine->read_due_ms = 0;
+    machine->met_hlc = 0;
+    const int err = machine_read(machine, request, reply);
+    *out_due_ms = machine->read_due_ms;
+    machine->read_now_ms = 0;
+    machine->read_due_ms = 0;
+    return err;
+}
+
+int machine_persisted(struct machine *machine, uint64_t *out_index)
+{
+    struct storage_key key;
+    storage_key_meta(&key, machine->group);
+    struct engine_value value;
+    const int err =
+        machine->engine->ops->get_persisted(machine->engine, storage_key_bytes(&key), &value);
+    if (err == Q_ENOTFOUND) {
+        *out_index = 0;
+        return Q_OK;
+    }
+    if (err != Q_OK) {
+        return err;
+    }
+    struct shard_meta meta;
+    meta_read(value.bytes, &meta);
+    engine_value_release(machine->engine, &value);
+    *out_index = meta.applied_index;
+    return Q_OK;
+}
+
+uint64_t machine_hash(struct machine *machine)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, machine->group, SPACE_META);
+    storage_key_space(&to, machine->group, SPACE_END);
+    struct engine_iterator *iterator = machine->engine->ops->iterator_new(
+        machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    uint64_t hash = 0;
+    while (machine->engine->ops->iterator_next(iterator)) {
+        hash = hash_bytes_seeded(machine->engine->ops->iterator_key(iterator), hash);
+        hash = hash_bytes_seeded(machine->engine->ops->iterator_value(iterator), hash);
+    }
+    machine->engine->ops->iterator_free(iterator);
+    return hash;
+}

@@ -1,0 +1,210 @@
+/* The state machine of one shard: applies log entries to the storage engine and answers reads.
+ *
+ * DESIGN
+ *
+ * Deterministic: state after entry i depends on entries 1..i alone, so every replica holds the
+ * same. Entries are applied into an overlay; machine_commit writes it as one engine batch together
+ * with the applied index, so that a crash leaves a consistent prefix. Reads (machine_read) are
+ * answered from committed state only.
+ *
+ * Exactly once: a request with an idempotency id leaves a row id -> first reply, written with its
+ * effect. Rows expire by shard time (shard_time.h), never by a local clock.
+ *
+ * Expiry: a key whose time is not after shard time is gone, for reads and writes alike, whether its
+ * bytes are still there or not. They are removed while entries are applied: by the operation that
+ * meets them, and by each entry a few more, found by the index in order of time (expiry.c).
+ */
+#ifndef Q_DB_MACHINE_MACHINE_H
+#define Q_DB_MACHINE_MACHINE_H
+
+#include "core/cluster/map.h"
+#include "core/leaderless/token.h"
+#include "core/raft/configuration.h"
+#include "db/machine/handover.h"
+#include "db/machine/keys.h"
+#include "db/machine/overlay.h"
+#include "db/machine/shard_time.h"
+#include "db/reply.h"
+#include "db/request.h"
+
+/* Rows of idempotency ids: how long, how many, how large in sum (docs/reference/limits.md). */
+#define ID_KEEP_MS   ((uint64_t)10 * 60 * 1000)
+#define ID_AHEAD_MS  ((uint64_t)60 * 1000)
+#define ID_ROWS_MAX  ((uint64_t)1 << 20)
+#define ID_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
+/* One reply may not be larger; a client asks for a smaller range then. */
+#define REPLY_SIZE_MAX ((size_t)64 * 1024 * 1024)
+/* A write's reply is also kept with its request id, as one record of a snapshot: it must leave room
+ * in a frame. */
+#define WRITE_REPLY_SIZE_MAX ((size_t)32 * 1024 * 1024)
+/* SCAN returns at most this many keys a call, whatever COUNT says. */
+#define SCAN_COUNT_MAX 10000
+/* ... nor goes on when it has values of so many bytes in sum, or has met so many, wanted or not:
+ * meanwhile the node serves nobody else. */
+#define SCAN_BYTES     ((size_t)1024 * 1024)
+#define SCAN_MET_BYTES ((size_t)16 * 1024 * 1024)
+
+/* As `a` of OP_NOTHING: the reply is the applied index that a read of all keys would see. */
+#define MACHINE_SAY_INDEX 1
+
+/* Keys removed at most because their time has come: by one entry, and by one OP_TICK, which has
+ * nothing else to do. A shard under load removes faster than it can add. */
+#define PURGE_PER_ENTRY 16
+#define PURGE_PER_TICK  1024
+
+/* What is stored under META, little endian in this order, 8 bytes each but the members. */
+struct shard_meta {
+    uint64_t applied_index;
+    uint64_t applied_term;
+    hlc_time shard_time; /* Largest leader stamp applied. */
+    uint64_t list_count; /* Keys holding lists: plain SET needs no read while it is 0. */
+    uint64_t id_rows;
+    uint64_t id_bytes;
+    uint64_t id_evicted_ms; /* Ids at or below this time may have been forgotten. */
+    /* Keys stored that expire: a shard that has none pays nothing for expiry. */
+    uint64_t expiring_count;
+    uint64_t expiring_from_ms; /* None of them before; 0 while there are none. */
+    /* Members of the group as of applied_index; none in a state that is older than this field. */
+    struct raft_configuration members;
+};
+
+/* What machines of one thread share. */
+struct machine_shared {
+    struct bytes *args; /* REQUEST_ARGS_MAX, for decoding: holds nothing between two calls. */
+    struct list tables; /* Of reshards: struct handover_tables. */
+};
+
+/* The first rows of ID_ORDER, read ahead (ids_evict.c). */
+struct oldest_ids {
+    struct buf rows; /* Owned: of each its value u32, the size of its key u32, its key. */
+    size_t count;
+    uint64_t last_ms; /* The time of the last one. */
+    bool is_stale;    /* For the next entry: these may not be the first ones any more. */
+};
+
+struct machine {
+    struct engine *engine; /* Borrowed. */
+    group_id group;
+    struct shard_meta meta;
+    struct shard_time time;
+    struct oldest_ids oldest_ids;
+    struct overlay overlay;
+    bool overlay_has_ids;     /* Rows of request ids are among what is not committed yet. */
+    bool past_has_grown;      /* ... and `past` is not, since it was stored. */
+    struct bytes *args;       /* Scratch of REQUEST_ARGS_MAX for decoding ... */
+    bool owns_args;           /* ... borrowed otherwise. */
+    struct list *tables;      /* Borrowed: where tables of reshards are shared; NULL = nowhere. */
+    struct handover handover; /* Which keys it has. */
+    struct token *past;       /* Owned: what its values rest on elsewhere; NULL = on nothing. */
+    struct buf value;         /* Scratch for values under construction. */
+    hlc_time entry_hlc;       /* Of the entry being applied, ... */
+    size_t entry_start;       /* ... and how many operations the overlay had before it. */
+    hlc_time met_hlc;         /* Of the value that was read last; 0 = there was none. */
+    /* Owned: the cluster map as of the last entry applied; group 0 only, else NULL. Version 0 until
+     * the first entry that says something of it. */
+    struct cluster_map *map;
+    /* Rows of EXPIRY are among what is not committed yet. */
+    bool overlay_has_expiry;
+    /* For tests: keys removed by one entry, a tick or not, or because they have gone to another
+     * shard; 0 = as above. The state depends on it.
+     * Set it after machine_init. */
+    uint32_t purge_max;
+    bool is_applying;     /* What is met beyond its time is removed. */
+    uint64_t read_now_ms; /* Of machine_read_at; 0 = none. */
+    uint64_t read_due_ms;
+    /* Cache of machine_next_expiry, good for one applied index. */
+    raft_index next_expiry_index;
+    uint64_t next_expiry_ms;
+};
+
+/* Reads META. Q_OK or the engine's error. */
+int machine_init(struct machine *machine, struct engine *engine, group_id group);
+/* As machine_init, with what machines may share. Borrowed until machine_deinit. */
+int machine_init_with(struct machine *machine,
+                      struct engine *engine,
+                      group_id group,
+                      struct machine_shared *shared);
+void machine_deinit(struct machine *machine);
+/* The members that the group began with: kept unless the state knows its members itself. From then
+ * on they are part of it, so every replica of a group must be told the same. */
+void machine_set_members(struct machine *machine, const struct raft_configuration *members);
+
+/* Memory for applying, which machines may share: between two batches it holds nothing. Zeroed at
+ * first. */
+struct machine_scratch {
+    struct overlay overlay;
+    struct buf value;
+};
+/* Takes it for a batch, before the first machine_apply, and gives it back after machine_commit. */
+void machine_borrow(struct machine *machine, struct machine_scratch *scratch);
+void machine_give_back(struct machine *machine, struct machine_scratch *scratch);
+void machine_scratch_deinit(struct machine_scratch *scratch);
+
+/* Applies one entry into the overlay; the reply is appended to `reply`. Returns Q_OK;
+ * Q_EPROTO when this program cannot decode the entry: nothing has changed, and no later entry may
+ * be applied; or the engine's error, after which the state is not to be trusted. */
+int machine_apply(struct machine *machine,
+                  raft_index index,
+                  const struct raft_entry *entry,
+                  struct buf *reply);
+/* What the entry that was applied last has done to a key; its batch is not committed. */
+struct machine_change {
+    struct bytes key; /* Borrowed until then. */
+    enum op op;       /* That did it; OP_TICK: the key's time had come. */
+    bool is_gone;
+};
+/* One after the other, from *at 0 on; false when there is none left. Each key comes once. Keys that
+ * go to other shards, or come from there, have not changed. */
+bool machine_next_change(const struct machine *machine,
+                         size_t *at,
+                         struct machine_change *out_change);
+/* Writes what was applied as one batch. */
+int machine_commit(struct machine *machine);
+
+/* True when the shard has the keys that the request is about. Else it was answered that they are
+ * elsewhere (db/reply.h). */
+bool machine_admits(const struct machine *machine,
+                    const struct request *request,
+                    struct buf *reply);
+
+/* Answers a read from committed state; an engine error becomes an error reply, and is returned. Not
+ * OP_DBSIZE or OP_SLOT_COUNT. */
+int machine_read(struct machine *machine, const struct request *request, struct buf *reply);
+/* As machine_read for a leader whose clock says `now_ms`: *out_due_ms is the latest time, of the
+ * keys met, that this clock has passed and shard time has not; 0 = none. The reply then shows a key
+ * that should be gone: read again when shard time has got there. Remaining times are by `now_ms`.
+ */
+int machine_read_at(struct machine *machine,
+                    const struct request *request,
+                    uint64_t now_ms,
+                    struct buf *reply,
+                    uint64_t *out_due_ms);
+/* OP_SCAN in a snapshot that was taken at that shard time, with no reshard since. Q_OK, or the
+ * engine's error and a reply of no use. */
+int machine_scan_snapshot(const struct machine *machine,
+                          struct engine_snapshot *snapshot,
+                          hlc_time shard_time,
+                          const struct request *request,
+                          struct buf *reply);
+/* Shard time in ms since 1970. */
+uint64_t machine_ms(const struct machine *machine);
+/* A time in (shard time, now_ms] by which all keys are gone that `now_ms` has passed; 0 = there is
+ * none of them. Of committed state. Q_OK or the engine's error. */
+int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due_ms);
+/* The earliest time at which a key that is stored goes, UINT64_MAX when none does; of committed
+ * state. Q_OK or the engine's error. */
+int machine_next_expiry(struct machine *machine, uint64_t *out_ms);
+
+/* The storage keys [from, to) of a hash slot. */
+void slot_range(group_id group,
+                uint16_t slot,
+                struct storage_key *out_from,
+                struct storage_key *out_to);
+
+/* Applied index that would be found after a crash now. */
+int machine_persisted(struct machine *machine, uint64_t *out_index);
+
+/* Hash over everything the shard holds, META included. O(n). */
+uint64_t machine_hash(struct machine *machine);
+
+#endif

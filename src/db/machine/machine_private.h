@@ -1,0 +1,187 @@
+/* What the files of the state machine share: typed access to keys, and one function per operation.
+ */
+#ifndef Q_DB_MACHINE_MACHINE_PRIVATE_H
+#define Q_DB_MACHINE_MACHINE_PRIVATE_H
+
+#include "base/decimal.h"
+#include "db/machine/machine.h"
+
+/* A value read through the overlay; release with value_release. */
+struct value {
+    bool exists;
+    uint8_t type;
+    struct bytes contents; /* Behind the header. */
+    hlc_time hlc;
+    uint64_t expires_ms; /* 0 = never. */
+    struct engine_value pinned;
+    bool is_pinned;
+};
+
+/* What is stored, its time come or not. */
+int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value);
+/* A value whose time has come does not exist; while entries are applied it is removed. */
+int value_read(struct machine *machine, struct bytes key, struct value *out_value);
+void value_release(struct machine *machine, struct value *value);
+/* The stored bytes of any storage key, no header expected: contents is the whole. */
+int row_read(struct machine *machine, struct bytes storage_key, struct value *out_value);
+/* The same without what the batch has done; *out_value is all zero before. */
+int row_read_stored(struct machine *machine, struct bytes storage_key, struct value *out_value);
+
+/* Reads a key and replies with its string, nil, or WRONGTYPE. With Q_OK the value is to be
+ * released; else it is the engine's error, and nothing was replied. */
+int string_reply(struct machine *machine,
+                 struct bytes key,
+                 struct value *out_value,
+                 bool *out_is_string,
+                 struct buf *reply);
+/* A string of that expiry; the key's row in EXPIRY is the caller's business. */
+void string_write(struct machine *machine,
+                  struct bytes key,
+                  struct bytes contents,
+                  uint64_t expires_ms);
+/* As string_write with the same contents, for a value of any type. */
+void value_write_expiry(struct machine *machine,
+                        struct bytes key,
+                        const struct value *value,
+                        uint64_t expires_ms);
+/* Removes a key if it exists; `out_removed` is 1 then, else 0. */
+int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_removed);
+/* Removes a key that exists, its elements and its row in EXPIRY included. Q_OK or the engine's
+ * error.
+ */
+int key_remove(struct machine *machine, struct bytes key, const struct value *value);
+void reply_wrong_type(struct buf *reply);
+
+/* Reads the map of group 0. Q_OK, also when there is none yet; Q_ECORRUPT or the engine's error. */
+int map_load(struct machine *machine);
+
+/* Operations: each appends exactly one reply. Q_OK or the engine's error. */
+int string_get(struct machine *machine, const struct request *request, struct buf *reply);
+int string_set(struct machine *machine, const struct request *request, struct buf *reply);
+int string_append(struct machine *machine, const struct request *request, struct buf *reply);
+int string_length(struct machine *machine, const struct request *request, struct buf *reply);
+int string_range(struct machine *machine, const struct request *request, struct buf *reply);
+/* What GETRANGE means of a value. */
+struct bytes string_part(struct bytes value, const struct request *range);
+int string_increment(struct machine *machine, const struct request *request, struct buf *reply);
+int string_increment_float(struct machine *machine,
+                           const struct request *request,
+                           struct buf *reply);
+/* The sum of two decimal numbers, printed; or why there is none: `not_a_number` is said of the
+ * first one. */
+const char *decimal_sum(struct bytes number,
+                        struct bytes delta,
+                        const char *not_a_number,
+                        uint8_t text[DECIMAL_TEXT_MAX],
+                        size_t *out_size);
+int string_set_range(struct machine *machine, const struct request *request, struct buf *reply);
+int string_get_many(struct machine *machine, const struct request *request, struct buf *reply);
+int string_set_many(struct machine *machine, const struct request *request, struct buf *reply);
+int list_push(struct machine *machine, const struct request *request, struct buf *reply);
+int list_pop(struct machine *machine, const struct request *request, struct buf *reply);
+int list_range(struct machine *machine, const struct request *request, struct buf *reply);
+int list_length(struct machine *machine, const struct request *request, struct buf *reply);
+int list_index(struct machine *machine, const struct request *request, struct buf *reply);
+int list_set(struct machine *machine, const struct request *request, struct buf *reply);
+int list_trim(struct machine *machine, const struct request *request, struct buf *reply);
+/* Hashes and sets: fields_* are for both. */
+int hash_set(struct machine *machine, const struct request *request, struct buf *reply);
+int hash_get_many(struct machine *machine, const struct request *request, struct buf *reply);
+int hash_value_size(struct machine *machine, const struct request *request, struct buf *reply);
+int hash_increment(struct machine *machine, const struct request *request, struct buf *reply);
+int set_add(struct machine *machine, const struct request *request, struct buf *reply);
+int set_has_many(struct machine *machine, const struct request *request, struct buf *reply);
+int set_pick(struct machine *machine, const struct request *request, struct buf *reply);
+int set_pop(struct machine *machine, const struct request *request, struct buf *reply);
+int fields_length(struct machine *machine, const struct request *request, struct buf *reply);
+int fields_has(struct machine *machine, const struct request *request, struct buf *reply);
+int fields_delete(struct machine *machine, const struct request *request, struct buf *reply);
+int fields_list(struct machine *machine, const struct request *request, struct buf *reply);
+int fields_scan(struct machine *machine, const struct request *request, struct buf *reply);
+int key_delete(struct machine *machine, const struct request *request, struct buf *reply);
+int key_exists(struct machine *machine, const struct request *request, struct buf *reply);
+int key_rename(struct machine *machine, const struct request *request, struct buf *reply);
+int key_delete_if(struct machine *machine, const struct request *request, struct buf *reply);
+int key_memory(struct machine *machine, const struct request *request, struct buf *reply);
+int key_type(struct machine *machine, const struct request *request, struct buf *reply);
+int key_scan(struct machine *machine, const struct request *request, struct buf *reply);
+int slot_keys(struct machine *machine, const struct request *request, struct buf *reply);
+int key_inspect(struct machine *machine, const struct request *request, struct buf *reply);
+int key_versions(struct machine *machine, const struct request *request, struct buf *reply);
+int exec_apply(struct machine *machine, const struct request *exec, struct buf *reply);
+typedef int (*operation_fn)(struct machine *, const struct request *, struct buf *);
+/* `operation` of a request with REQUEST_IF_VERSION or REQUEST_SAY_VERSION. */
+int condition_operate(struct machine *machine,
+                      operation_fn operation,
+                      const struct request *request,
+                      struct buf *reply);
+/* The one of `request`, which is not OP_DBSIZE or OP_NOTHING, seeing what the overlay holds. */
+int machine_operate(struct machine *machine, const struct request *request, struct buf *reply);
+
+int key_expire(struct machine *machine, const struct request *request, struct buf *reply);
+int key_persist(struct machine *machine, const struct request *request, struct buf *reply);
+int key_ttl(struct machine *machine, const struct request *request, struct buf *reply);
+/* What TTL and its like say of a key that is there; expires_ms 0 = never. */
+int64_t expiry_left(const struct request *request, uint64_t expires_ms, uint64_t now_ms);
+int string_get_expire(struct machine *machine, const struct request *request, struct buf *reply);
+int string_get_delete(struct machine *machine, const struct request *request, struct buf *reply);
+
+/* Expiry (expiry.c). True when the time has come, 0 being never; notes what a leader's clock has
+ * passed for machine_read_at. */
+bool expiry_is_over(struct machine *machine, uint64_t expires_ms);
+/* The time that a request of REQUEST_EXPIRES, or OP_EXPIRE, means; it may have passed. */
+int64_t expiry_of_request(const struct machine *machine, const struct request *request);
+/* Moves a key's row in EXPIRY from one time to another; 0 = none. */
+void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
+/* Whether keys may be due at this shard time: expiry_purge is to be called. */
+bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
+/* Removes up to `limit` keys whose time has come. The engine must hold every row of earlier
+ * entries. */
+int expiry_purge(struct machine *machine, size_t limit);
+
+/* OP_CLOCK (shard_time.h). */
+int shard_time_set(struct machine *machine, const struct request *request, struct buf *reply);
+
+/* Reads which keys the shard has. Q_OK, also when it has all; Q_ECORRUPT or the engine's error. */
+int handover_load(struct machine *machine);
+int handover_pass(struct machine *machine, const struct request *request, struct buf *reply);
+int handover_take(struct machine *machine, const struct request *request, struct buf *reply);
+
+/* What values rest on elsewhere (past.c). Reads it: Q_OK, also when there is nothing; Q_ECORRUPT or
+ * the engine's error. */
+int past_load(struct machine *machine);
+/* The token of a writer, encoded, joins it. */
+void past_keep(struct machine *machine, struct bytes encoded);
+/* Into the overlay, if it has grown since it was stored. */
+void past_store(struct machine *machine);
+
+/* Idempotency ids: does a request that has one, unless an earlier try has done it. */
+int ids_apply(struct machine *machine, const struct request *request, struct buf *reply);
+/* Before an entry with an id: ids_read_ahead is due, with no row of an id left in the overlay. */
+bool ids_must_read_ahead(const struct machine *machine);
+int ids_read_ahead(struct machine *machine);
+/* Forgets a few ids that are out of the window or over the caps. Once for an entry, with the
+ * time of its own id. */
+void ids_evict(struct machine *machine, uint64_t id_ms);
+/* Whether the id's time is in the window in which ids are remembered; a refusal is appended if
+ * not. `is_repeat`: something is remembered of an earlier try. */
+bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply);
+/* Makes the row of the id in the hash slot of `key`, where there is none. */
+void ids_remember(struct machine *machine, struct bytes key, struct bytes id, struct bytes reply);
+/* The same for requests on several keys that may be parted (ids_many.c). */
+bool ids_are_many(const struct request *request);
+int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);
+/* OP_OUTCOME: what became of the write with that id. One that has not come by now never happens. */
+int ids_tell_outcome(struct machine *machine, const struct request *request, struct buf *reply);
+/* What is remembered, and answered, then. */
+void ids_reply_withdrawn(struct buf *reply);
+bool ids_is_withdrawn(struct bytes row);
+/* A row of ID that comes from another shard; one that is there is kept. */
+int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply);
+/* False for a first map or a map command that this program cannot decode. */
+bool map_can_apply(const struct machine *machine, const struct request *request);
+int map_found(struct machine *machine, const struct request *request, struct buf *reply);
+int map_version(struct machine *machine, const struct request *request, struct buf *reply);
+int map_change(struct machine *machine, const struct request *request, struct buf *reply);
+
+#endif

@@ -1,0 +1,116 @@
+/* Group 0's state: the cluster map, one row beside META, and the operations that change it. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "core/cluster/change.h"
+#include "db/machine/machine_private.h"
+#include "db/map_buf.h"
+
+int map_load(struct machine *machine)
+{
+    struct cluster_map *map = heap_alloc(sizeof *map);
+    struct storage_key key;
+    storage_key_map(&key, machine->group);
+    struct engine_value value;
+    int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
+    if (err == Q_OK) {
+        struct cluster_map *scratch = heap_alloc(sizeof *scratch);
+        err = cluster_map_merge(map, value.bytes, scratch) == Q_OK ? Q_OK : Q_ECORRUPT;
+        heap_free(scratch);
+        engine_value_release(machine->engine, &value);
+    }
+    if (err != Q_OK && err != Q_ENOTFOUND) {
+        heap_free(map); /* Nobody ends a machine that did not begin. */
+        return err;
+    }
+    machine->map = map;
+    return Q_OK;
+}
+
+static void store(struct machine *machine)
+{
+    struct storage_key key;
+    storage_key_map(&key, machine->group);
+    buf_clear(&machine->value);
+    map_append(&machine->value, machine->map, 0);
+    overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(&machine->value));
+}
+
+bool map_can_apply(const struct machine *machine, const struct request *request)
+{
+    if (machine->map == NULL) {
+        return true;
+    }
+    if (request->op == OP_MAP_FOUND && machine->map->version == 0) {
+        struct cluster_map *maps = heap_alloc(2 * sizeof *maps);
+        const int err = cluster_map_merge(&maps[0], request->args[0], &maps[1]);
+        heap_free(maps);
+        return err == Q_OK;
+    }
+    struct cluster_command command;
+    if (request->op != OP_MAP_CHANGE || cluster_command_read(request->args[0], &command) == Q_OK) {
+        return true;
+    }
+    /* Release 0.1.0 proposed its commands unchecked, and refused malformed ones when applying. */
+    return machine->map->cluster_version <= CLUSTER_VERSION_1 &&
+           cluster_command_is_of_version_1(request->args[0]);
+}
+
+int map_found(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    if (machine->map == NULL || request->arg_count != 1) {
+        reply_error(reply, "ERR", "only the group of the cluster map takes this");
+        return Q_OK;
+    }
+    if (machine->map->version == 0) {
+        struct cluster_map *scratch = heap_alloc(sizeof *scratch);
+        const int err = cluster_map_merge(machine->map, request->args[0], scratch);
+        heap_free(scratch);
+        Q_CHECK(err == Q_OK); /* map_can_apply has decoded it. */
+        store(machine);
+    }
+    reply_status(reply, "OK");
+    return Q_OK;
+}
+
+int map_change(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct cluster_command command;
+    if (machine->map == NULL || request->arg_count != 1 ||
+        cluster_command_read(request->args[0], &command) != Q_OK) {
+        reply_error(reply, "ERR", "this is no command for the cluster map");
+        return Q_OK;
+    }
+    if (machine->map->version == 0) {
+        reply_error(reply, "TRYAGAIN", "the cluster map is not there yet; nothing was done");
+        return Q_OK;
+    }
+    struct cluster_answer answer;
+    const int err = cluster_map_apply(machine->map, &command, &answer);
+    if (err == Q_ESTALE) {
+        reply_error(reply, "STALE", "%s", answer.text);
+        return Q_OK;
+    }
+    if (err != Q_OK) {
+        reply_error(reply, "REFUSED", "%s", answer.text);
+        return Q_OK;
+    }
+    if (answer.changed) {
+        store(machine);
+    }
+    reply_array(reply, 2);
+    reply_integer(reply, (int64_t)answer.id);
+    reply_integer(reply, (int64_t)machine->map->version);
+    return Q_OK;
+}
+
+int map_version(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    if (machine->map == NULL) {
+        reply_error(reply, "ERR", "only the group of the cluster map takes this");
+    } else {
+        reply_integer(reply, (int64_t)machine->map->version);
+    }
+    return Q_OK;
+}

@@ -1,0 +1,313 @@
+#include "db/machine/overlay.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/os/heap.h"
+
+#include <stdlib.h>
+
+#define BLOCK_SIZE       ((size_t)64 * 1024)
+#define OPERATIONS_FIRST 256
+#define TABLE_FIRST      1024
+
+#define NO_FAMILY UINT32_MAX /* In `older`. */
+
+/* Places of operations, + 1; 0 = none. */
+struct overlay_family {
+    uint32_t newest;  /* Of all in it; 0: this place of the table is free. */
+    uint32_t deleted; /* When it was deleted as a whole for the last time. */
+};
+
+struct overlay_block {
+    struct overlay_block *next;
+    size_t used;
+    size_t size;
+    uint8_t data[];
+};
+
+static const uint8_t *keep(struct overlay *overlay, struct bytes bytes)
+{
+    struct overlay_block *block = overlay->blocks;
+    if (block == NULL || block->size - block->used < bytes.size) {
+        const size_t size = bytes.size > BLOCK_SIZE ? bytes.size : BLOCK_SIZE;
+        block = heap_alloc_raw(sizeof *block + size);
+        block->next = overlay->blocks;
+        block->used = 0;
+        block->size = size;
+        overlay->blocks = block;
+    }
+    uint8_t *at = block->data + block->used;
+    if (bytes.size > 0) {
+        memcpy(at, bytes.data, bytes.size);
+    }
+    block->used += bytes.size;
+    overlay->bytes += bytes.size;
+    return at;
+}
+
+static size_t slot_of(const struct overlay *overlay, struct bytes key)
+{
+    const size_t mask = overlay->table_size - 1;
+    size_t slot = (size_t)hash_bytes(key) & mask;
+    while (overlay->table[slot] != 0 &&
+           !bytes_equal(overlay->operations[overlay->table[slot] - 1].key, key)) {
+        slot = (slot + 1) & mask;
+    }
+    return slot;
+}
+
+static struct bytes family_of(struct bytes key)
+{
+    Q_CHECK(key.size > OVERLAY_MEMBER_SIZE);
+    return bytes_of(key.data, key.size - OVERLAY_MEMBER_SIZE);
+}
+
+/* Its place, or the free one where it would be. */
+static struct overlay_family *find_family(const struct overlay *overlay, struct bytes key)
+{
+    const struct bytes family = family_of(key);
+    const size_t mask = overlay->table_size - 1;
+    size_t slot = (size_t)hash_bytes(family) & mask;
+    for (;; slot = (slot + 1) & mask) {
+        struct overlay_family *found = &overlay->families[slot];
+        if (found->newest == 0 ||
+            bytes_equal(family_of(overlay->operations[found->newest - 1].key), family)) {
+            return found;
+        }
+    }
+}
+
+/* Operation `i` is the newest one of its family. */
+static void link_member(struct overlay *overlay, size_t i)
+{
+    if (overlay->families == NULL) {
+        overlay->families = heap_alloc(overlay->table_size * sizeof *overlay->families);
+    }
+    const struct engine_operation *operation = &overlay->operations[i];
+    struct overlay_family *family = find_family(overlay, operation->key);
+    overlay->family_count += family->newest == 0;
+    overlay->notes[i].older = family->newest;
+    family->newest = (uint32_t)(i + 1);
+    if (operation->kind == ENGINE_DELETE_RANGE) {
+        family->deleted = family->newest;
+    }
+}
+
+/* The newest operation of each key and family; the tables are all zero before. */
+static void fill_tables(struct overlay *overlay)
+{
+    for (size_t i = 0; i < overlay->operation_count; i++) {
+        if (overlay->operations[i].kind != ENGINE_DELETE_RANGE) {
+            overlay->table[slot_of(overlay, overlay->operations[i].key)] = (uint32_t)(i + 1);
+        }
+        if (overlay->notes[i].older != NO_FAMILY) {
+            link_member(overlay, i);
+        }
+    }
+}
+
+static void forget_families(struct overlay *overlay)
+{
+    if (overlay->family_count > 0) {
+        memset(overlay->families, 0, overlay->table_size * sizeof *overlay->families);
+        overlay->family_count = 0;
+    }
+}
+
+static void grow(struct overlay *overlay)
+{
+    if (overlay->operation_count == overlay->operation_capacity) {
+        const size_t capacity =
+            overlay->operation_capacity > 0 ? overlay->operation_capacity * 2 : OPERATIONS_FIRST;
+        overlay->operations =
+            heap_realloc(overlay->operations, capacity * sizeof *overlay->operations);
+        overlay->notes = heap_realloc(overlay->notes, capacity * sizeof *overlay->notes);
+        overlay->operation_capacity = capacity;
+    }
+    if ((overlay->operation_count + 1) * 2 <= overlay->table_size) {
+        return;
+    }
+    overlay->table_size = overlay->table_size > 0 ? overlay->table_size * 2 : TABLE_FIRST;
+    heap_free(overlay->table);
+    heap_free(overlay->families);
+    overlay->families = NULL;
+    overlay->family_count = 0;
+    overlay->table = heap_alloc(overlay->table_size * sizeof *overlay->table);
+    fill_tables(overlay);
+}
+
+static void add(struct overlay *overlay,
+                enum engine_operation_kind kind,
+                struct bytes key,
+                struct bytes value)
+{
+    grow(overlay);
+    const struct engine_operation operation = {
+        .kind = kind,
+        .key = {.data = keep(overlay, key), .size = key.size},
+        .value = {.data = keep(overlay, value), .size = value.size},
+    };
+    overlay->notes[overlay->operation_count] =
+        (struct overlay_note){.older = NO_FAMILY, .tag = overlay->tag};
+    overlay->operations[overlay->operation_count++] = operation;
+    if (kind != ENGINE_DELETE_RANGE) {
+        overlay->table[slot_of(overlay, key)] = (uint32_t)overlay->operation_count;
+    }
+}
+
+void overlay_clear(struct overlay *overlay)
+{
+    struct overlay_block *block = overlay->blocks;
+    /* One ordinary block is kept, so that a steady load allocates nothing. */
+    struct overlay_block *kept = NULL;
+    while (block != NULL) {
+        struct overlay_block *next = block->next;
+        if (kept == NULL && block->size == BLOCK_SIZE) {
+            kept = block;
+        } else {
+            heap_free(block);
+        }
+        block = next;
+    }
+    if (kept != NULL) {
+        kept->next = NULL;
+        kept->used = 0;
+    }
+    overlay->blocks = kept;
+    forget_families(overlay);
+    overlay->operation_count = 0;
+    overlay->bytes = 0;
+    if (overlay->table_size > 0) {
+        memset(overlay->table, 0, overlay->table_size * sizeof *overlay->table);
+    }
+}
+
+void overlay_rewind(struct overlay *overlay, size_t operation_count)
+{
+    Q_CHECK(operation_count <= overlay->operation_count);
+    overlay->operation_count = operation_count;
+    if (overlay->table_size > 0) {
+        forget_families(overlay);
+        memset(overlay->table, 0, overlay->table_size * sizeof *overlay->table);
+        fill_tables(overlay);
+    }
+}
+
+void overlay_deinit(struct overlay *overlay)
+{
+    overlay_clear(overlay);
+    heap_free(overlay->blocks);
+    heap_free(overlay->operations);
+    heap_free(overlay->table);
+    heap_free(overlay->notes);
+    heap_free(overlay->families);
+    *overlay = (struct overlay){0};
+}
+
+void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value)
+{
+    add(overlay, ENGINE_PUT, key, value);
+}
+
+void overlay_delete(struct overlay *overlay, struct bytes key)
+{
+    add(overlay, ENGINE_DELETE, key, (struct bytes){0});
+}
+
+void overlay_delete_range(struct overlay *overlay, struct bytes from, struct bytes to)
+{
+    Q_CHECK(bytes_compare(from, to) < 0);
+    add(overlay, ENGINE_DELETE_RANGE, from, to);
+}
+
+void overlay_put_member(struct overlay *overlay, struct bytes key, struct bytes value)
+{
+    add(overlay, ENGINE_PUT, key, value);
+    link_member(overlay, overlay->operation_count - 1);
+}
+
+void overlay_delete_member(struct overlay *overlay, struct bytes key)
+{
+    add(overlay, ENGINE_DELETE, key, (struct bytes){0});
+    link_member(overlay, overlay->operation_count - 1);
+}
+
+void overlay_delete_family(struct overlay *overlay, struct bytes from, struct bytes to)
+{
+    Q_CHECK(bytes_compare(from, to) < 0 && bytes_equal(family_of(from), family_of(to)));
+    add(overlay, ENGINE_DELETE_RANGE, from, to);
+    link_member(overlay, overlay->operation_count - 1);
+}
+
+/* What an operation, by its place + 1, says of its key. */
+static enum overlay_found say(const struct overlay *overlay,
+                              uint32_t found,
+                              struct bytes *out_value)
+{
+    if (found == 0) {
+        return OVERLAY_UNKNOWN;
+    }
+    const struct engine_operation *operation = &overlay->operations[found - 1];
+    if (operation->kind == ENGINE_DELETE) {
+        return OVERLAY_DELETED;
+    }
+    *out_value = operation->value;
+    return OVERLAY_VALUE;
+}
+
+enum overlay_found overlay_get(const struct overlay *overlay,
+                               struct bytes key,
+                               struct bytes *out_value)
+{
+    return overlay->operation_count == 0
+               ? OVERLAY_UNKNOWN
+               : say(overlay, overlay->table[slot_of(overlay, key)], out_value);
+}
+
+enum overlay_found overlay_get_member(const struct overlay *overlay,
+                                      struct bytes key,
+                                      struct bytes *out_value)
+{
+    if (overlay->family_count == 0) {
+        return OVERLAY_UNKNOWN;
+    }
+    const uint32_t found = overlay->table[slot_of(overlay, key)];
+    const uint32_t deleted = find_family(overlay, key)->deleted;
+    return deleted > found ? OVERLAY_DELETED : say(overlay, found, out_value);
+}
+
+bool overlay_tag(const struct overlay *overlay, size_t i, uint8_t *out_tag)
+{
+    *out_tag = overlay->notes[i].tag;
+    return i + 1 == overlay->operation_count ||
+           overlay->table[slot_of(overlay, overlay->operations[i].key)] == i + 1;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    const struct engine_operation *left = a;
+    const struct engine_operation *right = b;
+    return bytes_compare(left->key, right->key);
+}
+
+bool overlay_family(const struct overlay *overlay, struct bytes key, struct buf *out)
+{
+    if (overlay->family_count == 0) {
+        return false;
+    }
+    const struct overlay_family *family = find_family(overlay, key);
+    const size_t before = buf_size(out);
+    for (uint32_t at = family->newest; at > family->deleted; at = overlay->notes[at - 1].older) {
+        const struct engine_operation *operation = &overlay->operations[at - 1];
+        const bool is_newest = overlay->table[slot_of(overlay, operation->key)] == at;
+        if (is_newest && bytes_compare(operation->key, key) >= 0) {
+            buf_append(out, bytes_of(operation, sizeof *operation));
+        }
+    }
+    const size_t count = (buf_size(out) - before) / sizeof(struct engine_operation);
+    if (count > 1) {
+        qsort(out->data + out->start + before, count, sizeof(struct engine_operation),
+              compare_keys);
+    }
+    return family->deleted != 0;
+}

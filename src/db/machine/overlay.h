@@ -1,0 +1,82 @@
+/* Writes of the batch being applied, readable before they reach the engine.
+ *
+ * Many log entries are applied in one engine batch; a later entry must see what an earlier one
+ * wrote. The overlay keeps every operation in order (for the engine) and the newest value of each
+ * key (for reads).
+ *
+ * Rows of a FAMILY (elements of one list, fields of one hash) can also be walked through, and
+ * deleted all at once. A family is what has the same key but for the last 8 bytes. They must be
+ * written by the functions that say so; elements.h does that for the state machine.
+ */
+#ifndef Q_DB_MACHINE_OVERLAY_H
+#define Q_DB_MACHINE_OVERLAY_H
+
+#include "base/os/buf.h"
+#include "store/engine.h"
+
+struct overlay_block;  /* Memory that lives until the overlay is cleared. */
+struct overlay_family; /* What was written of one. */
+
+struct overlay_note {
+    uint32_t older; /* The operation before in its family. */
+    uint8_t tag;
+};
+
+struct overlay {
+    struct engine_operation *operations; /* Owned; keys and values point into blocks. */
+    size_t operation_count;
+    size_t operation_capacity;
+    uint32_t *table; /* Owned: open addressing, operation index + 1; 0 = free. */
+    size_t table_size;
+    struct overlay_note *notes;      /* Owned: one for each operation. */
+    struct overlay_family *families; /* Owned: open addressing, as large as the table, or NULL. */
+    size_t family_count;
+    struct overlay_block *blocks; /* Owned. */
+    size_t bytes;
+    uint8_t tag; /* What the writer says of the operations to come: for overlay_tag. */
+};
+
+/* A zeroed struct is an empty overlay. */
+void overlay_deinit(struct overlay *overlay);
+void overlay_clear(struct overlay *overlay);
+
+/* Forgets every operation but the first `operation_count`. O(all operations): it is for what is
+ * rare. */
+void overlay_rewind(struct overlay *overlay, size_t operation_count);
+
+void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value);
+void overlay_delete(struct overlay *overlay, struct bytes key);
+/* [from, to): reads do not see it. For what is not read any more before it is put anew. */
+void overlay_delete_range(struct overlay *overlay, struct bytes from, struct bytes to);
+
+#define OVERLAY_MEMBER_SIZE 8 /* Of a key in a family: what makes it differ from the others. */
+/* The same for a key of a family. */
+void overlay_put_member(struct overlay *overlay, struct bytes key, struct bytes value);
+void overlay_delete_member(struct overlay *overlay, struct bytes key);
+/* Deletes the whole family of `from`, its first possible key, by one operation; `to` is its last
+ * one, which is never in use. */
+void overlay_delete_family(struct overlay *overlay, struct bytes from, struct bytes to);
+
+enum overlay_found {
+    OVERLAY_UNKNOWN, /* Ask the engine. */
+    OVERLAY_DELETED,
+    OVERLAY_VALUE
+};
+/* `out_value` is borrowed until the overlay is cleared. */
+enum overlay_found overlay_get(const struct overlay *overlay,
+                               struct bytes key,
+                               struct bytes *out_value);
+/* As overlay_get, for a key of a family: deletions of the whole are seen. */
+enum overlay_found overlay_get_member(const struct overlay *overlay,
+                                      struct bytes key,
+                                      struct bytes *out_value);
+
+/* The tag of an operation that is the newest one on its key; false: another one has followed. */
+bool overlay_tag(const struct overlay *overlay, size_t i, uint8_t *out_tag);
+
+/* The newest operation, put or delete, on each key of the family of `key` that is not below it, in
+ * order of keys: appended to `out` as struct engine_operation, which borrows until the overlay is
+ * cleared. True when what the engine has of the family was deleted. */
+bool overlay_family(const struct overlay *overlay, struct bytes key, struct buf *out);
+
+#endif

@@ -1,0 +1,59 @@
+/* What a hash slot holds: storage keys begin with the slot, so it is one range. */
+#include "base/check.h"
+#include "base/err.h"
+#include "core/cluster/slot.h"
+#include "db/machine/machine_private.h"
+
+/* Keys that are over cost time as well, and one turn of the loop must stay short. */
+#define VISIT_MAX (2 * SCAN_COUNT_MAX)
+
+void slot_range(group_id group,
+                uint16_t slot,
+                struct storage_key *out_from,
+                struct storage_key *out_to)
+{
+    Q_CHECK(slot < SLOT_COUNT);
+    storage_key_at_place(out_from, group, (uint64_t)slot << KEY_PLACE_HASH_BITS);
+    if (slot == SLOT_COUNT - 1) {
+        storage_key_space(out_to, group, SPACE_ELEMENT);
+    } else {
+        storage_key_at_place(out_to, group, (uint64_t)(slot + 1) << KEY_PLACE_HASH_BITS);
+    }
+}
+
+static bool is_there(struct machine *machine, struct bytes value)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    return !expiry_is_over(machine, header.expires_ms);
+}
+
+int slot_keys(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct storage_key from;
+    struct storage_key to;
+    slot_range(machine->group, (uint16_t)request->a, &from, &to);
+    const int64_t count = request->b > SCAN_COUNT_MAX ? SCAN_COUNT_MAX : request->b;
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct buf keys = {0};
+    int64_t found = 0;
+    for (int visited = 0; visited < VISIT_MAX && found < count && ops->iterator_next(iterator);
+         visited++) {
+        uint64_t place = 0;
+        struct bytes key;
+        if (storage_key_split(ops->iterator_key(iterator), &place, &key) &&
+            is_there(machine, ops->iterator_value(iterator))) {
+            reply_bulk(&keys, key);
+            found++;
+        }
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    reply_array(reply, (size_t)found);
+    buf_append(reply, buf_bytes(&keys));
+    buf_deinit(&keys);
+    return err;
+}

@@ -1,0 +1,311 @@
+#include "db/machine/versions.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/plant.h"
+#include "core/hlc/hlc.h"
+
+#define VALUE_TOMBSTONE    'T'
+#define GONE_SINCE_1970_MS 1
+#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 5 + TOKEN_SIZE_MAX)
+
+/* ---- rows ---- */
+
+/* When a version may be forgotten at the earliest, in ms; 0 = never. */
+static uint64_t purge_ms(const struct version *version)
+{
+    if (!version_exists(version) || (!version->is_tombstone && version->expires == 0)) {
+        return 0;
+    }
+    const hlc_time time = version->expires > version->dot.hlc ? version->expires : version->dot.hlc;
+    return hlc_to_ms(time) + 1;
+}
+
+/* Takes a row apart behind its header. */
+static int parse(const struct value *row, struct bytes key, struct leaderless_record *out_record)
+{
+    struct reader r = reader_of(row->contents);
+    const bool is_merged = value_is_merged(row->type);
+    const bool is_tombstone =
+        row->type == VALUE_TOMBSTONE || (is_merged && row->expires_ms == GONE_SINCE_1970_MS);
+    *out_record = (struct leaderless_record){
+        .is_merged = is_merged,
+        .version = {.is_tombstone = is_tombstone,
+                    .expires = is_tombstone ? 0 : hlc_from_ms(row->expires_ms)}};
+    out_record->version.dot.origin = read_u32(&r);
+    out_record->version.dot.hlc = row->hlc;
+    out_record->has_deps = read_u8(&r) == 1;
+    if (out_record->has_deps) {
+        token_decode(&r, &out_record->deps);
+    }
+    out_record->key = key;
+    out_record->value = read_bytes(&r, reader_left(&r));
+    struct cells cells;
+    const bool is_sound = !is_merged || cells_read(out_record->value, &cells);
+    return r.failed || row->hlc == 0 || !is_sound ? Q_ECORRUPT : Q_OK;
+}
+
+void stored_skip_head(struct reader *r)
+{
+    struct token deps;
+    (void)read_u32(r);
+    if (read_u8(r) == 1) {
+        token_decode(r, &deps);
+    }
+}
+
+int stored_read(struct machine *machine, struct bytes key, struct stored_version *out_stored)
+{
+    out_stored->record = (struct leaderless_record){.key = key};
+    int err = value_read_stored(machine, key, &out_stored->row);
+    if (err == Q_OK && out_stored->row.exists) {
+        err = parse(&out_stored->row, key, &out_stored->record);
+        if (err != Q_OK) {
+            value_release(machine, &out_stored->row);
+        }
+    }
+    return err;
+}
+
+void stored_release(struct machine *machine, struct stored_version *stored)
+{
+    value_release(machine, &stored->row);
+}
+
+static uint8_t type_of(const struct leaderless_record *record)
+{
+    struct cells cells;
+    struct cells_view view;
+    if (!record->is_merged) {
+        return record->version.is_tombstone ? VALUE_TOMBSTONE : VALUE_STRING;
+    }
+    const bool is_sound = cells_read(record->value, &cells);
+    Q_CHECK(is_sound);
+    cells_view(&cells, 0, &view);
+    return view.kind == CELLS_SET ? VALUE_SET : view.kind == CELLS_HASH ? VALUE_MAP : VALUE_CELLS;
+}
+
+void stored_write(struct machine *machine,
+                  const struct leaderless_record *record,
+                  const struct leaderless_record *before)
+{
+    const struct version *version = &record->version;
+    const struct value_header header = {
+        .type = type_of(record),
+        .hlc = version->dot.hlc,
+        .expires_ms = version->is_tombstone ? GONE_SINCE_1970_MS : hlc_to_ms(version->expires)};
+    uint8_t head[HEAD_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    value_header_write(&w, &header);
+    write_u32(&w, version->dot.origin);
+    write_u8(&w, record->has_deps);
+    if (record->has_deps) {
+        token_encode(&record->deps, &w);
+    }
+    Q_CHECK(!w.failed);
+    struct buf *row = &machine->value;
+    buf_clear(row);
+    buf_append(row, bytes_of(head, writer_size(&w)));
+    buf_append(row, record->value);
+    struct storage_key key;
+    storage_key_of(&key, machine->group, record->key);
+    overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
+    machine->meta.list_count += record->is_merged;
+    machine->meta.list_count -= before->is_merged;
+    expiry_move(machine, record->key, purge_ms(&before->version), purge_ms(version));
+}
+
+/* ---- forgetting ---- */
+
+/* Leaves nothing of a key that is `before`. */
+static void delete_version(struct machine *machine,
+                           struct bytes key,
+                           const struct leaderless_record *before)
+{
+    struct storage_key row;
+    storage_key_of(&row, machine->group, key);
+    overlay_delete(&machine->overlay, storage_key_bytes(&row));
+    machine->meta.list_count -= before->is_merged;
+    expiry_move(machine, key, purge_ms(&before->version), 0);
+}
+
+/* A row of EXPIRY whose time has come. */
+static int forget(struct machine *machine,
+                  struct bytes key,
+                  uint64_t at_ms,
+                  hlc_time stable,
+                  stored_forget_fn tell,
+                  void *context)
+{
+    struct stored_version stored;
+    const int err = stored_read(machine, key, &stored);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool matches = purge_ms(&stored.record.version) == at_ms;
+    if (matches && version_may_be_purged(&stored.record.version, stable, false)) {
+        Q_MARK(LEADERLESS_PURGED);
+        delete_version(machine, key, &stored.record);
+        tell(context, &stored.record);
+    }
+    stored_release(machine, &stored);
+    return matches ? Q_OK : Q_ECORRUPT;
+}
+
+int stored_purge(
+    struct machine *machine, hlc_time stable, size_t limit, stored_forget_fn tell, void *context)
+{
+    struct shard_meta *meta = &machine->meta;
+    const uint64_t stable_ms = hlc_to_ms(stable);
+    if (meta->expiring_count == 0 || meta->expiring_from_ms > stable_ms) {
+        return Q_OK;
+    }
+    const struct engine_ops *ops = machine->engine->ops;
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_expiry_from(&from, machine->group, meta->expiring_from_ms);
+    storage_key_space(&to, machine->group, SPACE_END);
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    uint64_t next_ms = 0;
+    size_t looked_at = 0;
+    int err = Q_OK;
+    while (err == Q_OK && next_ms == 0 && ops->iterator_next(iterator)) {
+        uint64_t ms = 0;
+        struct bytes key;
+        if (!storage_key_expiry_split(ops->iterator_key(iterator), &ms, &key)) {
+            err = Q_ECORRUPT;
+        } else if (ms > stable_ms || looked_at == limit) {
+            next_ms = ms;
+        } else {
+            err = forget(machine, key, ms, stable, tell, context);
+            looked_at++;
+        }
+    }
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
+    ops->iterator_free(iterator);
+    if (err == Q_OK && meta->expiring_count > 0) {
+        meta->expiring_from_ms = next_ms;
+    }
+    return err == Q_OK ? machine_commit(machine) : err;
+}
+
+/* ---- walking ---- */
+
+struct walk {
+    struct engine_iterator *iterator;
+    uint64_t place;
+    struct leaderless_record record;
+};
+
+/* The next key of the walk, taken apart. False at the end, or on *out_err. */
+static bool next_row(struct machine *machine, struct walk *walk, int *out_err)
+{
+    const struct engine_ops *ops = machine->engine->ops;
+    if (!ops->iterator_next(walk->iterator)) {
+        *out_err = ops->iterator_error(walk->iterator);
+        return false;
+    }
+    struct value row = {.exists = true};
+    struct reader r = reader_of(ops->iterator_value(walk->iterator));
+    struct value_header header;
+    struct bytes key;
+    value_header_read(&r, &header);
+    if (r.failed || !storage_key_split(ops->iterator_key(walk->iterator), &walk->place, &key)) {
+        *out_err = Q_ECORRUPT;
+        return false;
+    }
+    row.type = header.type;
+    row.hlc = header.hlc;
+    row.expires_ms = header.expires_ms;
+    row.contents = bytes_of(r.at, reader_left(&r));
+    *out_err = parse(&row, key, &walk->record);
+    return *out_err == Q_OK;
+}
+
+static struct walk walk_from(struct machine *machine, uint64_t place)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_at_place(&from, machine->group, place);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    return (struct walk){.iterator = machine->engine->ops->iterator_new(machine->engine, NULL,
+                                                                        storage_key_bytes(&from),
+                                                                        storage_key_bytes(&to))};
+}
+
+int stored_walk(struct machine *machine,
+                uint64_t *place,
+                const struct vector *known,
+                size_t keys_max,
+                stored_visit_fn visit,
+                void *context)
+{
+    struct walk walk = walk_from(machine, *place);
+    uint64_t last_place = 0;
+    size_t looked_at = 0;
+    bool goes_on = true;
+    int err = Q_OK;
+    *place = 0;
+    while (next_row(machine, &walk, &err)) {
+        /* Keys of one place go together: a cursor cannot point between them. */
+        if ((!goes_on || looked_at >= keys_max) && walk.place != last_place) {
+            *place = walk.place;
+            break;
+        }
+        looked_at++;
+        last_place = walk.place;
+        if (!leaderless_record_is_covered(&walk.record, known)) {
+            goes_on = visit(context, &walk.record) && goes_on;
+        }
+    }
+    machine->engine->ops->iterator_free(walk.iterator);
+    return err;
+}
+
+/* Some replicas have forgotten by now what was taken away from a value that merges, and others have
+ * not; and what one holds as a plain version may be made of cells elsewhere. */
+uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, uint64_t hash)
+{
+    struct cells cells = {0};
+    struct cells_view view = {.text = record->value, .expires = record->version.expires};
+    struct dot dot = record->version.dot;
+    struct cell cell;
+    char number[24];
+    if (record->is_merged) {
+        const bool is_sound = cells_read(record->value, &cells); /* By whoever has read the row. */
+        Q_CHECK(is_sound);
+        cells_view(&cells, now, &view);
+        dot = cells_shown_dot(&cells, now);
+    }
+    const uint64_t parts[] = {dot.hlc, dot.origin, view.expires};
+    const struct bytes text = record->is_merged ? cells_text(&view, number) : view.text;
+    hash = hash_bytes_seeded(record->key, hash);
+    hash = hash_bytes_seeded(bytes_of(parts, sizeof parts), hash);
+    hash = hash_bytes_seeded(Q_PLANT(B62) ? record->value : text, hash);
+    struct reader r = reader_of(cells.bytes);
+    while (cells_next(&r, &cell)) {
+        if (cells_is_element(&cell, now)) {
+            hash = hash_bytes_seeded(cell.name, hash ^ cell.born.hlc ^ cell.kind);
+            hash = hash_bytes_seeded(cell.text, hash);
+        }
+    }
+    return hash;
+}
+
+int stored_hash(struct machine *machine, hlc_time now, uint64_t *out_hash)
+{
+    struct walk walk = walk_from(machine, 0);
+    uint64_t hash = 1; /* Of no keys. */
+    int err = Q_OK;
+    while (next_row(machine, &walk, &err)) {
+        if (!version_is_gone(&walk.record.version, now)) {
+            hash = stored_hash_one(&walk.record, now, hash);
+        }
+    }
+    machine->engine->ops->iterator_free(walk.iterator);
+    *out_hash = hash;
+    return err;
+}

@@ -1,0 +1,125 @@
+#include "db/reply.h"
+
+#include "base/check.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define ERROR_TEXT_MAX 512
+
+static void put_kind(struct buf *out, enum reply_kind kind)
+{
+    buf_append_uint(out, (uint64_t)kind, 1);
+}
+
+static void put_sized(struct buf *out, enum reply_kind kind, struct bytes bytes)
+{
+    Q_CHECK(bytes.size <= UINT32_MAX);
+    put_kind(out, kind);
+    buf_append_uint(out, bytes.size, 4);
+    buf_append(out, bytes);
+}
+
+void reply_nil(struct buf *out)
+{
+    put_kind(out, REPLY_NIL);
+}
+
+void reply_integer(struct buf *out, int64_t value)
+{
+    put_kind(out, REPLY_INTEGER);
+    buf_append_uint(out, (uint64_t)value, 8);
+}
+
+void reply_bulk(struct buf *out, struct bytes value)
+{
+    put_sized(out, REPLY_BULK, value);
+}
+
+void reply_status(struct buf *out, const char *text)
+{
+    put_sized(out, REPLY_STATUS, bytes_of_text(text));
+}
+
+void reply_error(struct buf *out, const char *prefix, const char *format, ...)
+{
+    char text[ERROR_TEXT_MAX];
+    const int prefix_size = snprintf(text, sizeof text, "%s ", prefix);
+    Q_CHECK(prefix_size > 1 && (size_t)prefix_size < sizeof text);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text + prefix_size, sizeof text - (size_t)prefix_size, format, arguments);
+    va_end(arguments);
+    put_sized(out, REPLY_ERROR, bytes_of_text(text));
+}
+
+void reply_array(struct buf *out, size_t count)
+{
+    Q_CHECK(count <= UINT32_MAX);
+    put_kind(out, REPLY_ARRAY);
+    buf_append_uint(out, count, 4);
+}
+
+bool reply_read(struct reader *r, struct reply_item *out_item)
+{
+    if (r->failed || reader_left(r) == 0) {
+        return false;
+    }
+    struct reply_item item = {.kind = (enum reply_kind)read_u8(r)};
+    switch (item.kind) {
+    case REPLY_NIL: break;
+    case REPLY_INTEGER: item.integer = (int64_t)read_u64(r); break;
+    case REPLY_BULK:
+    case REPLY_STATUS:
+    case REPLY_ERROR: item.bytes = read_sized(r); break;
+    case REPLY_ARRAY: item.integer = (int64_t)read_u32(r); break;
+    default: /* A byte from a peer, not an enumerator. */ r->failed = true; break;
+    }
+    if (r->failed) {
+        return false;
+    }
+    *out_item = item;
+    return true;
+}
+
+#define ELSEWHERE "ELSEWHERE "
+
+void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere)
+{
+    /* Both in one number: a map has fewer than 2^48 versions, and there are 2^14 slots. */
+    reply_error(out, "ELSEWHERE", "%llu",
+                (unsigned long long)(elsewhere.job << 15 | elsewhere.passed));
+}
+
+bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere)
+{
+    const struct bytes word = bytes_of_text(ELSEWHERE);
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    int64_t both = 0;
+    if (reply.size == 0 || reply.data[0] != REPLY_ERROR || !reply_read(&r, &item) ||
+        item.bytes.size <= word.size || memcmp(item.bytes.data, word.data, word.size) != 0 ||
+        !bytes_to_int64(bytes_of(item.bytes.data + word.size, item.bytes.size - word.size),
+                        &both)) {
+        return false;
+    }
+    *out_elsewhere =
+        (struct reply_elsewhere){.job = (uint64_t)both >> 15, .passed = (uint16_t)(both & 0x7fff)};
+    return true;
+}
+
+struct bytes reply_error_text(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    const bool is_error = reply.size > 0 && reply.data[0] == REPLY_ERROR && reply_read(&r, &item);
+    return is_error ? item.bytes : bytes_of(NULL, 0);
+}
+
+bool reply_is_error(struct bytes reply, const char *prefix)
+{
+    const struct bytes word = bytes_of_text(prefix);
+    const struct bytes text = reply_error_text(reply);
+    return text.size > word.size && memcmp(text.data, word.data, word.size) == 0 &&
+           text.data[word.size] == ' ';
+}

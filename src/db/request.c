@@ -1,0 +1,376 @@
+#include "db/request.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "core/cluster/slot.h"
+#include "db/transaction.h"
+
+/* Layout: op u8 | level u8 | flags u8 | present u8 | those fields that are present, in the order of
+ * the bits below | argument count u32 | each argument as u32 size, bytes. Fields that are zero are
+ * absent, so that the common request costs 8 bytes in the log besides its arguments. */
+enum present {
+    PRESENT_MAX_STALE = 1,
+    PRESENT_A = 2,
+    PRESENT_B = 4,
+    PRESENT_ID = 8,
+    PRESENT_FLAGS = 16, /* u8: flags from the ninth on. */
+    PRESENT_TOKEN = 32, /* u16 size, bytes. */
+    PRESENT_HIGH = 64   /* u8: flags from the seventeenth on. */
+};
+#define PRESENT_ALL 127U
+#define FLAGS_ALL   0xfffffU
+#define HEAD_SIZE   8U
+
+_Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
+
+static const struct {
+    bool is_known;
+    bool writes;
+} ops[] = {
+#define X(name, number, is_write) [number] = {.is_known = true, .writes = (is_write)},
+    OP_MAP(X)
+#undef X
+};
+
+#define X(name, number, is_write) _Static_assert((number) < OP_LIMIT, "OP_LIMIT is above all");
+OP_MAP(X)
+#undef X
+
+static bool op_is_known(uint8_t op)
+{
+    return op < sizeof ops / sizeof ops[0] && ops[op].is_known;
+}
+
+bool op_writes(enum op op)
+{
+    Q_CHECK(op_is_known((uint8_t)op));
+    return ops[op].writes;
+}
+
+static uint8_t middle_flags(const struct request *request)
+{
+    return (uint8_t)(request->flags >> 8);
+}
+
+static uint8_t high_flags(const struct request *request)
+{
+    return (uint8_t)(request->flags >> 16);
+}
+
+static uint8_t present_of(const struct request *request)
+{
+    uint8_t present = 0;
+    present |= request->max_stale_ms != 0 ? PRESENT_MAX_STALE : 0;
+    present |= request->a != 0 ? PRESENT_A : 0;
+    present |= request->b != 0 ? PRESENT_B : 0;
+    present |= request->request_id.size != 0 ? PRESENT_ID : 0;
+    present |= middle_flags(request) != 0 ? PRESENT_FLAGS : 0;
+    present |= request->token.size != 0 ? PRESENT_TOKEN : 0;
+    present |= high_flags(request) != 0 ? PRESENT_HIGH : 0;
+    return present;
+}
+
+size_t request_encoded_size(const struct request *request)
+{
+    size_t size = HEAD_SIZE;
+    size += request->max_stale_ms != 0 ? 8 : 0;
+    size += request->a != 0 ? 8 : 0;
+    size += request->b != 0 ? 8 : 0;
+    size += request->request_id.size != 0 ? 1 + request->request_id.size : 0;
+    size += middle_flags(request) != 0 ? 1 : 0;
+    size += request->token.size != 0 ? 2 + request->token.size : 0;
+    size += high_flags(request) != 0 ? 1 : 0;
+    for (size_t i = 0; i < request->arg_count; i++) {
+        size += 4 + request->args[i].size;
+    }
+    return size;
+}
+
+void request_encode(const struct request *request, struct writer *w)
+{
+    Q_CHECK(op_is_known((uint8_t)request->op));
+    Q_CHECK((request->flags & ~FLAGS_ALL) == 0 && request->arg_count <= REQUEST_ARGS_MAX);
+    Q_CHECK(request->request_id.size <= REQUEST_ID_SIZE_MAX);
+    write_u8(w, (uint8_t)request->op);
+    write_u8(w, (uint8_t)request->level);
+    write_u8(w, (uint8_t)request->flags);
+    write_u8(w, present_of(request));
+    if (request->max_stale_ms != 0) {
+        write_u64(w, request->max_stale_ms);
+    }
+    if (request->a != 0) {
+        write_u64(w, (uint64_t)request->a);
+    }
+    if (request->b != 0) {
+        write_u64(w, (uint64_t)request->b);
+    }
+    if (request->request_id.size != 0) {
+        write_u8(w, (uint8_t)request->request_id.size);
+        write_bytes(w, request->request_id);
+    }
+    if (middle_flags(request) != 0) {
+        write_u8(w, middle_flags(request));
+    }
+    if (request->token.size != 0) {
+        write_u16(w, (uint16_t)request->token.size);
+        write_bytes(w, request->token);
+    }
+    if (high_flags(request) != 0) {
+        write_u8(w, high_flags(request));
+    }
+    write_u32(w, (uint32_t)request->arg_count);
+    for (size_t i = 0; i < request->arg_count; i++) {
+        write_sized(w, request->args[i]);
+    }
+}
+
+#define MANY REQUEST_ARGS_MAX
+
+/* How many arguments an operation takes (OP_MAP). */
+static const struct {
+    size_t least;
+    size_t most;
+} arities[OP_LIMIT] = {
+    [OP_GET] = {1, 1},          [OP_SET] = {2, 3},         [OP_DEL] = {1, MANY},
+    [OP_EXISTS] = {1, MANY},    [OP_APPEND] = {2, 2},      [OP_STRLEN] = {1, 1},
+    [OP_GETRANGE] = {1, 1},     [OP_INCRBY] = {1, 1},      [OP_MGET] = {1, MANY},
+    [OP_MSET] = {2, MANY},      [OP_RPUSH] = {2, MANY},    [OP_LPUSH] = {2, MANY},
+    [OP_LRANGE] = {1, 1},       [OP_LLEN] = {1, 1},        [OP_LPOP] = {1, 1},
+    [OP_RPOP] = {1, 1},         [OP_TYPE] = {1, 1},        [OP_SADD] = {2, MANY},
+    [OP_SREM] = {2, MANY},      [OP_SMEMBERS] = {1, 1},    [OP_SISMEMBER] = {2, 2},
+    [OP_SCARD] = {1, 1},        [OP_SIBLINGS] = {1, 1},    [OP_REPLACE] = {2, 3},
+    [OP_SCAN] = {0, 1},         [OP_TTL] = {1, 1},         [OP_EXPIRE] = {1, 1},
+    [OP_PERSIST] = {1, 1},      [OP_GETEX] = {1, 1},       [OP_GETDEL] = {1, 1},
+    [OP_OUTCOME] = {1, 1},      [OP_INSPECT] = {1, 1},     [OP_VERSIONS] = {1, MANY},
+    [OP_EXEC] = {1, MANY},      [OP_MAP_FOUND] = {1, 1},   [OP_MAP_CHANGE] = {1, 1},
+    [OP_HAND_OVER] = {1, 1},    [OP_TAKE] = {3, 3},        [OP_CHECKSUM] = {1, 1},
+    [OP_HSET] = {3, MANY},      [OP_HMGET] = {2, MANY},    [OP_HDEL] = {2, MANY},
+    [OP_HLEN] = {1, 1},         [OP_HEXISTS] = {2, 2},     [OP_HSTRLEN] = {2, 2},
+    [OP_HGETALL] = {1, 1},      [OP_HSCAN] = {1, 2},       [OP_HINCRBY] = {2, 2},
+    [OP_HINCRBYFLOAT] = {3, 3}, [OP_SSCAN] = {1, 2},       [OP_SMISMEMBER] = {2, MANY},
+    [OP_SPOP] = {1, 1},         [OP_SRANDMEMBER] = {1, 1}, [OP_INCRBYFLOAT] = {2, 2},
+    [OP_SETRANGE] = {2, 2},     [OP_DELETE_IF] = {2, 2},   [OP_RENAME] = {2, 2},
+    [OP_LINDEX] = {1, 1},       [OP_LSET] = {2, 2},        [OP_LTRIM] = {1, 1},
+    [OP_MEMORY] = {1, 1},       [OP_CHANGES] = {1, 2},     [OP_RESTORE] = {2, MANY},
+};
+
+static bool restore_fits(const struct request *request)
+{
+    if (request->b == RESTORE_FIELDS) {
+        return request->arg_count % 2 == 1;
+    }
+    return request->b == RESTORE_MEMBERS ||
+           (request->b > 0 && request->b <= RESTORE_POSITION_MAX && request->arg_count == 2);
+}
+
+/* Whoever applies a request indexes its arguments by that, and trusts its numbers. */
+static bool args_fit_op(const struct request *request)
+{
+    const size_t count = request->arg_count;
+    if (count < arities[request->op].least || count > arities[request->op].most) {
+        return false;
+    }
+    const enum op op = request->op;
+    if (op == OP_SET) {
+        return (count == 3) == ((request->flags & REQUEST_IFEQ) != 0);
+    }
+    if (op == OP_MSET || op == OP_HSET) {
+        return count % 2 == (op == OP_HSET ? 1 : 0);
+    }
+    if (op == OP_RESTORE) {
+        return restore_fits(request);
+    }
+    if (op == OP_OUTCOME) {
+        return request->request_id.size > 0;
+    }
+    if (op == OP_EXEC) {
+        return transaction_fits(request);
+    }
+    if (op == OP_SLOT_COUNT || op == OP_SLOT_KEYS) {
+        return request->a >= 0 && request->a < SLOT_COUNT;
+    }
+    if (op == OP_HGETALL) {
+        return request->a >= LIST_NAMES && request->a <= (LIST_NAMES | LIST_VALUES);
+    }
+    if (op == OP_CLOCK) {
+        return request->a >= 0 && request->b >= 0;
+    }
+    if (op == OP_SPOP) {
+        return request->a >= 0 || request->a == PICK_ONE;
+    }
+    return op != OP_CHANGES || (request->a >= 0 && request->b >= 0);
+}
+
+/* What is said about versions is about one key. */
+static bool versions_fit(const struct request *request)
+{
+    const uint32_t said = request->flags & (REQUEST_IF_VERSION | REQUEST_SAY_VERSION);
+    const enum op op = request->op;
+    return said == 0 || op == OP_GET || op == OP_SET || op == OP_APPEND || op == OP_INCRBY ||
+           (op == OP_DEL && request->arg_count == 1);
+}
+
+/* A present field must not be zero: one request has one encoding. */
+static void read_present(struct reader *r, struct request *request)
+{
+    const uint8_t present = read_u8(r);
+    if (present > PRESENT_ALL) {
+        r->failed = true;
+        return;
+    }
+    if ((present & PRESENT_MAX_STALE) != 0) {
+        request->max_stale_ms = read_u64(r);
+    }
+    if ((present & PRESENT_A) != 0) {
+        request->a = (int64_t)read_u64(r);
+    }
+    if ((present & PRESENT_B) != 0) {
+        request->b = (int64_t)read_u64(r);
+    }
+    if ((present & PRESENT_ID) != 0) {
+        request->request_id = read_bytes(r, read_u8(r));
+    }
+    if ((present & PRESENT_FLAGS) != 0) {
+        request->flags |= (uint32_t)read_u8(r) << 8;
+    }
+    if ((present & PRESENT_TOKEN) != 0) {
+        request->token = read_bytes(r, read_u16(r));
+    }
+    if ((present & PRESENT_HIGH) != 0) {
+        request->flags |= (uint32_t)read_u8(r) << 16;
+    }
+    if ((request->flags & ~FLAGS_ALL) != 0 || present_of(request) != present ||
+        request->request_id.size > REQUEST_ID_SIZE_MAX) {
+        r->failed = true;
+    }
+}
+
+static int decode(struct bytes in, struct request *out_request, struct bytes *args, size_t args_max)
+{
+    struct reader r = reader_of(in);
+    const uint8_t op = read_u8(&r);
+    const uint8_t level = read_u8(&r);
+    const uint8_t flags = read_u8(&r);
+    if (!op_is_known(op) || level > LEVEL_ALL) {
+        return Q_EPROTO;
+    }
+    struct request request = {.op = (enum op)op, .level = (enum level)level, .flags = flags};
+    read_present(&r, &request);
+    const uint32_t count = read_u32(&r);
+    if (r.failed || count > args_max) {
+        return Q_EPROTO;
+    }
+    for (uint32_t i = 0; i < count && !r.failed; i++) {
+        args[i] = read_sized(&r);
+    }
+    request.args = args;
+    request.arg_count = count;
+    if (!reader_is_done(&r) || !args_fit_op(&request) || !versions_fit(&request)) {
+        return Q_EPROTO;
+    }
+    *out_request = request;
+    return Q_OK;
+}
+
+int request_decode(struct bytes in, struct request *out_request, struct bytes *args)
+{
+    const int err = decode(in, out_request, args, REQUEST_ARGS_MAX);
+    if (err != Q_OK || out_request->op != OP_EXEC) {
+        return err;
+    }
+    const size_t count = out_request->arg_count;
+    return transaction_is_sound(out_request, args + count, REQUEST_ARGS_MAX - count) ? Q_OK
+                                                                                     : Q_EPROTO;
+}
+
+int request_decode_inner(struct bytes in,
+                         struct request *out_request,
+                         struct bytes *args,
+                         size_t args_max)
+{
+    const int err = decode(in, out_request, args, args_max);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool may_be_inside =
+        transaction_takes(out_request->op) && out_request->request_id.size == 0;
+    return may_be_inside ? Q_OK : Q_EPROTO;
+}
+
+bool request_is_void_transaction(struct bytes in, struct bytes *args)
+{
+    struct request exec;
+    if (decode(in, &exec, args, REQUEST_ARGS_MAX) != Q_OK || exec.op != OP_EXEC) {
+        return false;
+    }
+    for (size_t i = 0; i < transaction_command_count(&exec); i++) {
+        struct reader command = reader_of(transaction_command(&exec, i));
+        const uint8_t op = read_u8(&command);
+        if (op == OP_INSPECT || op == OP_OUTCOME || op == OP_SIBLINGS || op == OP_REPLACE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool request_merges_as_set(enum op op)
+{
+    return op == OP_SADD || op == OP_SREM || op == OP_SMEMBERS || op == OP_SISMEMBER ||
+           op == OP_SCARD || op == OP_SSCAN;
+}
+
+bool request_merges_as_hash(enum op op)
+{
+    return op == OP_HSET || op == OP_HDEL || op == OP_HMGET || op == OP_HGETALL || op == OP_HLEN ||
+           op == OP_HEXISTS || op == OP_HSTRLEN || op == OP_HSCAN;
+}
+
+const char *request_needs_order(const struct request *request)
+{
+    const enum op op = request->op;
+    if (request->request_id.size > 0) {
+        return "REQID needs a raft keyspace; in a leaderless one a SET or DEL that is "
+               "repeated may undo a later write";
+    }
+    if ((request->flags & (REQUEST_IF_VERSION | REQUEST_SAY_VERSION)) != 0) {
+        return "a condition on the version of a key needs a raft keyspace: in a leaderless one "
+               "every "
+               "replica takes writes, and none can tell that another one has not";
+    }
+    if (op == OP_SCAN && (request->flags & REQUEST_SCAN_VALUES) != 0) {
+        return "a scan with values needs a raft keyspace: in a leaderless one no replica alone has "
+               "them all; scan the keys, and read each";
+    }
+    const uint32_t set_flags = REQUEST_EXPIRES | REQUEST_ABSOLUTE | REQUEST_SAY_REPLACED;
+    if (op == OP_SET && (request->flags & ~set_flags) != 0) {
+        return "in a leaderless keyspace SET takes EX, PX, EXAT and PXAT only: conditions, GET and "
+               "KEEPTTL need a raft keyspace";
+    }
+    const bool is_fine = op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_EXISTS ||
+                         op == OP_STRLEN || op == OP_GETRANGE || op == OP_MGET || op == OP_TYPE ||
+                         op == OP_TTL || op == OP_SCAN || op == OP_DBSIZE || op == OP_SLOT_COUNT ||
+                         op == OP_SLOT_KEYS || op == OP_INSPECT || op == OP_CHANGES ||
+                         op == OP_INCRBY || op == OP_RESTORE || request_merges_as_set(op) ||
+                         request_is_about_siblings(op) ||
+                         ((op == OP_MSET || request_merges_as_hash(op)) && request->flags == 0);
+    return is_fine ? NULL
+                   : "this command needs an order of writes, and so a raft keyspace; a leaderless "
+                     "one has GET, SET, DEL, MGET, MSET, EXISTS, STRLEN, GETRANGE, INCR, DECR, "
+                     "SADD, SREM, SMEMBERS, HSET, HDEL, HGET, HGETALL, TTL, TYPE, SCAN and DBSIZE";
+}
+
+bool version_fits(hlc_time version, int64_t condition)
+{
+    return condition == VERSION_ANY ? version != 0 : version == (hlc_time)condition;
+}
+
+bool request_is_about_siblings(enum op op)
+{
+    return op == OP_SIBLINGS || op == OP_REPLACE;
+}
+
+bool request_is_about_set(enum op op)
+{
+    return request_merges_as_set(op) || op == OP_SMISMEMBER || op == OP_SPOP ||
+           op == OP_SRANDMEMBER;
+}

@@ -1,0 +1,151 @@
+/* Operations that hashes and sets have in common. */
+#include "base/err.h"
+#include "base/glob.h"
+#include "base/mark.h"
+#include "db/types/fields.h"
+
+/* HSCAN and SSCAN end a page here, whatever COUNT says. */
+#define SCAN_PAGE_SIZE ((size_t)4 * 1024 * 1024)
+
+static int open_fields(struct machine *machine,
+                       const struct request *request,
+                       struct buf *reply,
+                       struct fields *out_fields,
+                       bool *out_usable)
+{
+    const bool is_set = request_is_about_set(request->op);
+    return fields_open(machine, request, is_set ? VALUE_FIELDS : VALUE_HASH, reply, out_fields,
+                       out_usable);
+}
+
+int fields_length(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct fields fields;
+    bool usable = false;
+    const int err = open_fields(machine, request, reply, &fields, &usable);
+    if (err == Q_OK && usable) {
+        reply_integer(reply, (int64_t)fields.count);
+    }
+    return err;
+}
+
+int fields_has(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct fields fields;
+    struct field field;
+    bool usable = false;
+    int err = open_fields(machine, request, reply, &fields, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    err = fields_get(machine, &fields, request->args[1], &field);
+    reply_integer(reply, field.exists);
+    value_release(machine, &field.row);
+    return err;
+}
+
+int fields_delete(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct fields fields;
+    bool usable = false;
+    int err = open_fields(machine, request, reply, &fields, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    const struct fields before = fields;
+    for (size_t i = 1; i < request->arg_count && err == Q_OK; i++) {
+        bool removed = false;
+        err = fields_remove(machine, &fields, request->args[i], &removed);
+    }
+    if (err == Q_OK) {
+        if (fields.count < before.count) {
+            fields_close(machine, &fields, &before);
+        }
+        reply_integer(reply, (int64_t)(before.count - fields.count));
+    }
+    return err;
+}
+
+/* ---- going through them ---- */
+
+struct listing {
+    struct buf *out;
+    size_t start; /* Size of `out` at the beginning. */
+    size_t size_max;
+    uint64_t count;
+    uint64_t count_max; /* Of fields to look at. */
+    int64_t parts;      /* LIST_NAMES, LIST_VALUES. */
+    const struct bytes *pattern;
+    uint64_t looked_at;
+};
+
+static bool list_field(void *context, struct bytes name, struct bytes value)
+{
+    struct listing *listing = context;
+    listing->looked_at++;
+    if (listing->pattern == NULL || glob_matches(*listing->pattern, name, GLOB_EXACT)) {
+        if ((listing->parts & LIST_NAMES) != 0) {
+            reply_bulk(listing->out, name);
+            listing->count++;
+        }
+        if ((listing->parts & LIST_VALUES) != 0) {
+            reply_bulk(listing->out, value);
+            listing->count++;
+        }
+    }
+    return listing->looked_at < listing->count_max &&
+           buf_size(listing->out) - listing->start <= listing->size_max;
+}
+
+int fields_list(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct fields fields;
+    bool usable = false;
+    int err = open_fields(machine, request, reply, &fields, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    const int64_t parts = request->op == OP_SMEMBERS ? LIST_NAMES : request->a;
+    const uint64_t each = parts == (LIST_NAMES | LIST_VALUES) ? 2 : 1;
+    reply_array(reply, fields.count * each);
+    struct listing listing = {.out = reply,
+                              .start = buf_size(reply),
+                              .size_max = REPLY_SIZE_MAX, /* Then it becomes an error. */
+                              .count_max = UINT64_MAX,
+                              .parts = parts};
+    uint64_t next = 0;
+    err = fields_walk(machine, &fields, 0, list_field, &listing, &next);
+    return err == Q_OK && next == 0 && listing.count != fields.count * each ? Q_ECORRUPT : err;
+}
+
+int fields_scan(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct fields fields;
+    bool usable = false;
+    if (request->a < 0 || (uint64_t)request->a >= FIELD_HASH_END) {
+        reply_error(reply, "ERR", "invalid cursor");
+        return Q_OK;
+    }
+    int err = open_fields(machine, request, reply, &fields, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    const int64_t count = request->b > SCAN_COUNT_MAX ? SCAN_COUNT_MAX : request->b;
+    struct buf found = {0};
+    struct listing listing = {.out = &found,
+                              .size_max = SCAN_PAGE_SIZE,
+                              .count_max = count > 0 ? (uint64_t)count : 1,
+                              .parts =
+                                  request->op == OP_SSCAN ? LIST_NAMES : LIST_NAMES | LIST_VALUES,
+                              .pattern = request->arg_count > 1 ? &request->args[1] : NULL};
+    uint64_t next = 0;
+    err = fields_walk(machine, &fields, (uint64_t)request->a, list_field, &listing, &next);
+    Q_MARK_IF(MACHINE_FIELDS_PAGE, next != 0);
+    uint8_t text[20];
+    reply_array(reply, 2);
+    reply_bulk(reply, bytes_of(text, bytes_from_int64((int64_t)next, text)));
+    reply_array(reply, listing.count);
+    buf_append(reply, buf_bytes(&found));
+    buf_deinit(&found);
+    return err;
+}

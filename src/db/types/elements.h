@@ -1,0 +1,55 @@
+/* The rows behind a key that holds more than one thing: elements of a list, fields of a hash,
+ * members of a set. Each has a number, in the order of which they can be walked through.
+ *
+ * All functions see what the batch being applied has done so far (machine/overlay.h).
+ */
+#ifndef Q_DB_TYPES_ELEMENTS_H
+#define Q_DB_TYPES_ELEMENTS_H
+
+#include "db/machine/machine_private.h"
+
+/* Numbers are below it. */
+#define ELEMENT_END UINT64_MAX
+
+/* Reads one; release it with value_release. Q_OK, also when there is none; or the engine's error.
+ */
+int element_read(struct machine *machine,
+                 struct bytes key,
+                 uint64_t number,
+                 struct value *out_element);
+void element_put(struct machine *machine, struct bytes key, uint64_t number, struct bytes value);
+void element_delete(struct machine *machine, struct bytes key, uint64_t number);
+/* How many a value says that it has. */
+uint64_t elements_count(struct bytes contents);
+/* The numbers [from, end) that a value has in use. Walk over these: of a list, the batch may have
+ * deleted others in a way that a walk does not see. */
+void elements_range(const struct value *value, uint64_t *out_from, uint64_t *out_end);
+/* Deletes those numbered [from, end), which are never read again before they are put anew. */
+void elements_delete_part(struct machine *machine, struct bytes key, uint64_t from, uint64_t end);
+/* Deletes all of a key. `count`: how many there are; a few are deleted one by one, because range
+ * deletes slow RocksDB's reads down. Q_OK or the engine's error. */
+int elements_delete(struct machine *machine, struct bytes key, uint64_t count);
+
+/* A walk over those numbered [from, end) as they are at its beginning; they may be changed
+ * meanwhile. */
+struct element_walk {
+    struct machine *machine;
+    uint64_t end;
+    struct buf newer; /* Owned: struct engine_operation. */
+    size_t newer_at;
+    struct engine_iterator *stored; /* Owned; NULL = nothing is left there, or it was deleted. */
+    bool has_stored;                /* It stands on a row that was not visited. */
+    int err;
+};
+
+void element_walk_begin(struct element_walk *walk,
+                        struct machine *machine,
+                        struct bytes key,
+                        uint64_t from,
+                        uint64_t end);
+/* False at the end, or on an error. The value is borrowed until the next call. */
+bool element_walk_next(struct element_walk *walk, uint64_t *out_number, struct bytes *out_value);
+/* Frees it. Q_OK or the engine's error. */
+int element_walk_end(struct element_walk *walk);
+
+#endif

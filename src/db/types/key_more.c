@@ -1,0 +1,193 @@
+/* Operations on whole keys of any type that are rarer: RENAME, DELEX, MEMORY USAGE. */
+#include "base/err.h"
+#include "db/types/elements.h"
+
+/* What a key costs besides its bytes, about: its place in the engine's blocks and index. */
+#define KEY_OVERHEAD     40
+#define ELEMENT_OVERHEAD 40
+/* RENAME copies: what holds more is refused, so that no entry takes long. */
+#define RENAME_ELEMENTS_MAX 10000
+
+/* ---- renaming ---- */
+
+/* Whether all that is behind a key may be copied by one entry. */
+static int elements_fit(struct machine *machine,
+                        struct bytes key,
+                        const struct value *value,
+                        bool *out_fit)
+{
+    *out_fit = true;
+    if (!value->exists || !value_has_elements(value->type)) {
+        return Q_OK;
+    }
+    struct element_walk walk;
+    struct bytes element;
+    uint64_t number = 0;
+    uint64_t end = 0;
+    size_t bytes = 0;
+    *out_fit = elements_count(value->contents) <= RENAME_ELEMENTS_MAX;
+    if (!*out_fit) {
+        return Q_OK;
+    }
+    elements_range(value, &number, &end);
+    element_walk_begin(&walk, machine, key, number, end);
+    while (bytes <= REQUEST_SIZE_MAX && element_walk_next(&walk, &number, &element)) {
+        bytes += element.size;
+    }
+    *out_fit = bytes <= REQUEST_SIZE_MAX;
+    return element_walk_end(&walk);
+}
+
+static int move_elements(struct machine *machine,
+                         struct bytes from,
+                         struct bytes to,
+                         const struct value *value)
+{
+    struct element_walk walk;
+    struct bytes element;
+    uint64_t number = 0;
+    uint64_t end = 0;
+    elements_range(value, &number, &end);
+    element_walk_begin(&walk, machine, from, number, end);
+    while (element_walk_next(&walk, &number, &element)) {
+        element_put(machine, to, number, element);
+    }
+    return element_walk_end(&walk);
+}
+
+/* `value` is what is under `from`; there is nothing under `to`. */
+static int move_key(struct machine *machine,
+                    struct bytes from,
+                    struct bytes to,
+                    const struct value *value)
+{
+    int err = Q_OK;
+    if (value_has_elements(value->type)) {
+        machine->meta.list_count++;
+        err = move_elements(machine, from, to, value);
+    }
+    expiry_move(machine, to, 0, value->expires_ms);
+    value_write_expiry(machine, to, value, value->expires_ms);
+    return err == Q_OK ? key_remove(machine, from, value) : err;
+}
+
+/* Answers what renaming cannot be done; else *out_may. */
+static int may_rename(struct machine *machine,
+                      const struct request *request,
+                      const struct value *value,
+                      struct buf *reply,
+                      bool *out_may)
+{
+    struct value other;
+    bool do_fit = false;
+    int err = elements_fit(machine, request->args[0], value, &do_fit);
+    err = err == Q_OK ? value_read(machine, request->args[1], &other) : err;
+    if (err != Q_OK) {
+        return err;
+    }
+    *out_may = false;
+    if (!value->exists) {
+        reply_error(reply, "ERR", "no such key");
+    } else if ((request->flags & REQUEST_NX) != 0 && other.exists) {
+        reply_nil(reply);
+    } else if (!do_fit) {
+        reply_error(reply, "TOOBIG",
+                    "what holds more than %d elements, or 32 MiB, cannot be renamed",
+                    RENAME_ELEMENTS_MAX);
+    } else {
+        reply_status(reply, "OK");
+        *out_may = !bytes_equal(request->args[0], request->args[1]);
+    }
+    value_release(machine, &other);
+    return Q_OK;
+}
+
+int key_rename(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    bool may = false;
+    int64_t removed = 0;
+    err = may_rename(machine, request, &value, reply, &may);
+    if (err == Q_OK && may) {
+        err = key_delete_one(machine, request->args[1], &removed);
+    }
+    if (err == Q_OK && may) {
+        err = move_key(machine, request->args[0], request->args[1], &value);
+    }
+    value_release(machine, &value);
+    return err;
+}
+
+/* ---- others ---- */
+
+int key_delete_if(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool is_equal = value.exists && bytes_equal(value.contents, request->args[1]);
+    const bool does = value.exists && is_equal != (request->b == CONDITION_NOT);
+    if (value.exists && value.type != VALUE_STRING) {
+        reply_wrong_type(reply);
+    } else {
+        err = does ? key_remove(machine, request->args[0], &value) : Q_OK;
+        reply_integer(reply, does);
+    }
+    value_release(machine, &value);
+    return err;
+}
+
+/* The bytes of all elements of a key, judged by the first ones. */
+static int estimate_elements(struct machine *machine,
+                             struct bytes key,
+                             const struct value *value,
+                             uint64_t count,
+                             uint64_t samples,
+                             uint64_t *out_bytes)
+{
+    struct element_walk walk;
+    struct bytes element;
+    uint64_t number = 0;
+    uint64_t end = 0;
+    uint64_t looked_at = 0;
+    uint64_t bytes = 0;
+    elements_range(value, &number, &end);
+    element_walk_begin(&walk, machine, key, number, end);
+    while (looked_at < samples && element_walk_next(&walk, &number, &element)) {
+        looked_at++;
+        bytes += element.size;
+    }
+    *out_bytes = looked_at > 0 ? bytes / looked_at * count : 0;
+    return element_walk_end(&walk);
+}
+
+int key_memory(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const struct bytes key = request->args[0];
+    struct value value;
+    int err = value_read(machine, key, &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    uint64_t bytes = KEY_OVERHEAD + key.size + value.contents.size;
+    if (value.exists && value_has_elements(value.type)) {
+        const uint64_t count = elements_count(value.contents);
+        const uint64_t samples = request->a > 0 ? (uint64_t)request->a : count;
+        uint64_t elements = 0;
+        err = estimate_elements(machine, key, &value, count, samples, &elements);
+        bytes += elements + count * (ELEMENT_OVERHEAD + key.size);
+    }
+    if (value.exists) {
+        reply_integer(reply, (int64_t)bytes);
+    } else {
+        reply_nil(reply);
+    }
+    value_release(machine, &value);
+    return err;
+}

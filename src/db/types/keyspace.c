@@ -1,0 +1,272 @@
+/* Operations on keys of any type, and SCAN. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/glob.h"
+#include "base/mark.h"
+#include "db/inspection.h"
+#include "db/types/elements.h"
+
+/* SCAN TYPE, and what TYPE says. */
+static const struct type {
+    const char *name;
+    uint32_t scan_flag;
+    uint8_t type;
+} types[] = {
+    {"string", REQUEST_SCAN_STRING, VALUE_STRING}, {"list", REQUEST_SCAN_LIST, VALUE_LIST},
+    {"hash", REQUEST_SCAN_HASH, VALUE_HASH},       {"set", REQUEST_SCAN_SET, VALUE_FIELDS},
+    {"set", REQUEST_SCAN_SET, VALUE_SET},          {"hash", REQUEST_SCAN_HASH, VALUE_MAP},
+};
+
+#define TYPE_COUNT (sizeof types / sizeof types[0])
+
+/* What has no type of its own is shown as a string: versions and counters of leaderless shards. */
+static const struct type *type_of(uint8_t type)
+{
+    size_t i = TYPE_COUNT - 1;
+    while (i > 0 && types[i].type != type) {
+        i--;
+    }
+    return &types[i];
+}
+
+int key_remove(struct machine *machine, struct bytes key, const struct value *value)
+{
+    Q_CHECK(value->exists);
+    int err = Q_OK;
+    if (value_has_elements(value->type)) {
+        machine->meta.list_count--;
+        err = elements_delete(machine, key, elements_count(value->contents));
+    }
+    struct storage_key storage_key;
+    storage_key_of(&storage_key, machine->group, key);
+    overlay_delete(&machine->overlay, storage_key_bytes(&storage_key));
+    expiry_move(machine, key, value->expires_ms, 0);
+    return err;
+}
+
+int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_removed)
+{
+    struct value value;
+    int err = value_read(machine, key, &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    *out_removed = value.exists;
+    if (value.exists) {
+        err = key_remove(machine, key, &value);
+    }
+    value_release(machine, &value);
+    return err;
+}
+
+int key_delete(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    int64_t total = 0;
+    for (size_t i = 0; i < request->arg_count; i++) {
+        int64_t removed = 0;
+        const int err = key_delete_one(machine, request->args[i], &removed);
+        if (err != Q_OK) {
+            return err;
+        }
+        total += removed;
+    }
+    reply_integer(reply, total);
+    return Q_OK;
+}
+
+int key_exists(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    int64_t found = 0;
+    for (size_t i = 0; i < request->arg_count; i++) {
+        struct value value;
+        const int err = value_read(machine, request->args[i], &value);
+        if (err != Q_OK) {
+            return err;
+        }
+        found += value.exists;
+        value_release(machine, &value);
+    }
+    reply_integer(reply, found);
+    return Q_OK;
+}
+
+int key_type(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    const int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    reply_status(reply, value.exists ? type_of(value.type)->name : "none");
+    value_release(machine, &value);
+    return Q_OK;
+}
+
+int key_versions(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    reply_array(reply, request->arg_count);
+    for (size_t i = 0; i < request->arg_count; i++) {
+        struct value value;
+        const int err = value_read(machine, request->args[i], &value);
+        if (err != Q_OK) {
+            return err;
+        }
+        reply_integer(reply, (int64_t)value.hlc);
+        value_release(machine, &value);
+    }
+    return Q_OK;
+}
+
+int key_inspect(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    const int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool has_elements = value.exists && value_has_elements(value.type);
+    struct inspection inspection = {
+        .holds = value.exists ? type_of(value.type)->name : "nothing",
+        .size = has_elements ? elements_count(value.contents) : value.contents.size,
+        .time = value.hlc,
+        .expires_ms = value.expires_ms,
+    };
+    buf_append_format(&inspection.has, "entry %llu",
+                      (unsigned long long)machine->meta.applied_index);
+    inspection_print(&inspection, reply);
+    inspection_deinit(&inspection);
+    value_release(machine, &value);
+    return Q_OK;
+}
+
+static bool scan_wants(struct machine *machine,
+                       const struct request *request,
+                       struct bytes key,
+                       struct bytes value)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (expiry_is_over(machine, header.expires_ms)) {
+        return false;
+    }
+    const uint32_t wanted = request->flags & (REQUEST_SCAN_STRING | REQUEST_SCAN_LIST |
+                                              REQUEST_SCAN_SET | REQUEST_SCAN_HASH);
+    if (wanted != 0 && (wanted & type_of(header.type)->scan_flag) == 0) {
+        return false;
+    }
+    return request->arg_count == 0 || glob_matches(request->args[0], key, GLOB_EXACT);
+}
+
+/* Behind a key: its value and its version. */
+static void reply_scanned(struct bytes stored, struct buf *reply)
+{
+    struct reader r = reader_of(stored);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (header.type == VALUE_STRING) {
+        reply_bulk(reply, bytes_of(r.at, reader_left(&r)));
+    } else {
+        reply_nil(reply);
+    }
+    reply_integer(reply, (int64_t)header.hlc);
+}
+
+/* The end of the run of slots around a place that this shard has: behind it another one is to be
+ * asked. It has all there are, unless its keyspace was resharded. */
+static uint64_t run_end(const struct machine *machine, uint64_t place)
+{
+    const struct handover_tables *tables = machine->handover.tables;
+    if (tables == NULL || tables->before.kind != CLUSTER_PLACEMENT_SLOTS) {
+        return KEY_PLACE_END;
+    }
+    const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
+    return (uint64_t)handover_run_end(&machine->handover, slot) << KEY_PLACE_HASH_BITS;
+}
+
+/* Visits `b` keys from place `a` on, or fewer when they are large, and further to the end of the
+ * last place visited, because the cursor cannot point between two keys of one place. */
+static int scan_in(struct machine *machine,
+                   struct engine_snapshot *snapshot,
+                   const struct request *request,
+                   struct buf *reply)
+{
+    if (request->a < 0 || (uint64_t)request->a >= KEY_PLACE_END) {
+        reply_error(reply, "ERR", "invalid cursor");
+        return Q_OK;
+    }
+    const int64_t count = request->b > SCAN_COUNT_MAX ? SCAN_COUNT_MAX : request->b;
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_at_place(&from, machine->group, (uint64_t)request->a);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator = ops->iterator_new(
+        machine->engine, snapshot, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct buf keys = {0};
+    const bool has_values = (request->flags & REQUEST_SCAN_VALUES) != 0;
+    size_t found = 0;
+    size_t met = 0; /* Bytes. */
+    int64_t visited = 0;
+    const uint64_t end = run_end(machine, (uint64_t)request->a);
+    uint64_t cursor = end < KEY_PLACE_END ? end : 0;
+    uint64_t last_place = 0;
+    while (ops->iterator_next(iterator)) {
+        uint64_t place = 0;
+        struct bytes key;
+        if (!storage_key_split(ops->iterator_key(iterator), &place, &key)) {
+            continue;
+        }
+        if (place >= end) {
+            break;
+        }
+        if (!handover_has(&machine->handover, key)) {
+            continue;
+        }
+        place = place >> KEY_PLACE_COARSE_BITS << KEY_PLACE_COARSE_BITS;
+        const bool is_enough = visited >= count || met >= SCAN_MET_BYTES ||
+                               (has_values && buf_size(&keys) >= SCAN_BYTES);
+        if (is_enough && place != last_place) {
+            Q_MARK(SCAN_STOPS);
+            cursor = place;
+            break;
+        }
+        visited++;
+        met += ops->iterator_value(iterator).size;
+        last_place = place;
+        if (scan_wants(machine, request, key, ops->iterator_value(iterator))) {
+            reply_bulk(&keys, key);
+            found++;
+            if (has_values) {
+                reply_scanned(ops->iterator_value(iterator), &keys);
+            }
+        }
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    uint8_t text[20];
+    reply_array(reply, 2);
+    reply_bulk(reply, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
+    reply_array(reply, has_values ? 3 * found : found);
+    buf_append(reply, buf_bytes(&keys));
+    buf_deinit(&keys);
+    return err;
+}
+
+int key_scan(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return scan_in(machine, NULL, request, reply);
+}
+
+int machine_scan_snapshot(const struct machine *machine,
+                          struct engine_snapshot *snapshot,
+                          hlc_time shard_time,
+                          const struct request *request,
+                          struct buf *reply)
+{
+    struct machine then = {.engine = machine->engine,
+                           .group = machine->group,
+                           .meta = {.shard_time = shard_time},
+                           .handover = machine->handover};
+    return scan_in(&then, snapshot, request, reply);
+}

@@ -1,0 +1,348 @@
+/* Operations on lists.
+ *
+ * A list is one value {count, head, tail} under its key and one row per element, numbered by a
+ * sequence from the middle of 64 bits; [head, tail) are the numbers in use.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "db/types/elements.h"
+
+#define SEQ_MIDDLE ((uint64_t)1 << 63)
+/* Tag and size of an element in a reply. */
+#define REPLY_BULK_OVERHEAD 5
+
+struct list_value {
+    uint64_t count;
+    uint64_t head; /* Number of the first element. */
+    uint64_t tail; /* One past the number of the last. */
+    uint64_t expires_ms;
+    bool exists; /* There is a key: a list, or what the request takes for an empty one. */
+};
+
+static int list_parse(struct bytes contents, struct list_value *out_list)
+{
+    struct reader r = reader_of(contents);
+    out_list->count = read_u64(&r);
+    out_list->head = read_u64(&r);
+    out_list->tail = read_u64(&r);
+    const bool sound = reader_is_done(&r) && out_list->tail - out_list->head == out_list->count;
+    return sound ? Q_OK : Q_ECORRUPT;
+}
+
+static void list_write(struct machine *machine, struct bytes key, const struct list_value *list)
+{
+    uint8_t value[VALUE_HEADER_SIZE_MAX + 24];
+    struct writer w = writer_of(value, sizeof value);
+    const struct value_header header = {
+        .type = VALUE_LIST, .hlc = machine->entry_hlc, .expires_ms = list->expires_ms};
+    value_header_write(&w, &header);
+    write_u64(&w, list->count);
+    write_u64(&w, list->head);
+    write_u64(&w, list->tail);
+    Q_CHECK(!w.failed);
+    struct storage_key storage_key;
+    storage_key_of(&storage_key, machine->group, key);
+    overlay_put(&machine->overlay, storage_key_bytes(&storage_key),
+                bytes_of(value, writer_size(&w)));
+}
+
+/* Reads a key that should hold a list. `out_usable` false: the reply was given (wrong type). An
+ * absent key gives an empty list starting at the middle. */
+static int list_open(struct machine *machine,
+                     const struct request *request,
+                     struct buf *reply,
+                     struct list_value *out_list,
+                     bool *out_usable)
+{
+    struct value value;
+    int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    *out_list = (struct list_value){.head = SEQ_MIDDLE, .tail = SEQ_MIDDLE};
+    const bool is_list = value.exists && value.type == VALUE_LIST;
+    const bool is_empty = value.exists && !is_list && value.contents.size == 0 &&
+                          (request->flags & REQUEST_EMPTY_LIST) != 0;
+    *out_usable = !value.exists || is_list || is_empty;
+    if (!*out_usable) {
+        reply_wrong_type(reply);
+    } else if (is_list) {
+        err = list_parse(value.contents, out_list);
+    }
+    out_list->exists = value.exists;
+    out_list->expires_ms = value.expires_ms;
+    value_release(machine, &value);
+    return err;
+}
+
+int list_push(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const struct bytes key = request->args[0];
+    struct list_value list;
+    bool usable = false;
+    const int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    if (list.count == 0 && (request->flags & REQUEST_XX) != 0) {
+        reply_integer(reply, 0);
+        return Q_OK;
+    }
+    machine->meta.list_count += list.count == 0;
+    for (size_t i = 1; i < request->arg_count; i++) {
+        const bool at_tail = request->op == OP_RPUSH;
+        const uint64_t seq = at_tail ? list.tail++ : --list.head;
+        element_put(machine, key, seq, request->args[i]);
+        list.count++;
+    }
+    list_write(machine, key, &list);
+    reply_integer(reply, (int64_t)list.count);
+    return Q_OK;
+}
+
+static int reply_element(struct machine *machine, struct bytes key, uint64_t seq, struct buf *reply)
+{
+    struct value row;
+    const int err = element_read(machine, key, seq, &row);
+    if (err != Q_OK || !row.exists) {
+        return err == Q_OK ? Q_ECORRUPT : err;
+    }
+    reply_bulk(reply, row.contents);
+    value_release(machine, &row);
+    return Q_OK;
+}
+
+/* Takes one element off either end into the reply. */
+static int pop_one(struct machine *machine,
+                   const struct request *request,
+                   struct list_value *list,
+                   struct buf *reply)
+{
+    Q_CHECK(list->count > 0);
+    const uint64_t seq = request->op == OP_LPOP ? list->head++ : --list->tail;
+    list->count--;
+    const int err = reply_element(machine, request->args[0], seq, reply);
+    if (err == Q_OK) {
+        element_delete(machine, request->args[0], seq);
+    }
+    return err;
+}
+
+/* Whether the reply to a pop of `wanted` elements stays within WRITE_REPLY_SIZE_MAX. Looked at
+ * before anything is taken: what does not fit must change nothing. */
+static int pop_fits(struct machine *machine,
+                    const struct request *request,
+                    const struct list_value *list,
+                    uint64_t wanted,
+                    bool *out_fits)
+{
+    size_t size = 0;
+    for (uint64_t i = 0; i < wanted && size <= WRITE_REPLY_SIZE_MAX; i++) {
+        const uint64_t seq = request->op == OP_LPOP ? list->head + i : list->tail - 1 - i;
+        struct value row;
+        const int err = element_read(machine, request->args[0], seq, &row);
+        if (err != Q_OK) {
+            return err;
+        }
+        size += REPLY_BULK_OVERHEAD + row.contents.size;
+        value_release(machine, &row);
+    }
+    *out_fits = size <= WRITE_REPLY_SIZE_MAX;
+    return Q_OK;
+}
+
+int list_pop(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const struct bytes key = request->args[0];
+    struct list_value list;
+    bool usable = false;
+    int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    if (list.count == 0) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    const bool single = request->a < 0;
+    uint64_t wanted = single ? 1 : (uint64_t)request->a;
+    wanted = wanted > list.count ? list.count : wanted;
+    if (!single) {
+        bool fits = false;
+        err = pop_fits(machine, request, &list, wanted, &fits);
+        if (err != Q_OK) {
+            return err;
+        }
+        if (!fits) {
+            reply_error(reply, "TOOBIG", "the reply would exceed 32 MiB; ask for fewer elements");
+            return Q_OK;
+        }
+        reply_array(reply, wanted);
+    }
+    for (uint64_t i = 0; i < wanted; i++) {
+        err = pop_one(machine, request, &list, reply);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    if (list.count > 0) {
+        list_write(machine, key, &list);
+        return Q_OK;
+    }
+    struct storage_key storage_key;
+    storage_key_of(&storage_key, machine->group, key);
+    overlay_delete(&machine->overlay, storage_key_bytes(&storage_key));
+    expiry_move(machine, key, list.expires_ms, 0);
+    machine->meta.list_count--;
+    return Q_OK;
+}
+
+/* Turns Redis' inclusive, maybe negative bounds into [first, end) of [0, count). */
+static bool range_clamp(const struct request *request,
+                        uint64_t count,
+                        uint64_t *out_first,
+                        uint64_t *out_end)
+{
+    const int64_t size = (int64_t)count;
+    int64_t start = request->a < 0 ? request->a + size : request->a;
+    int64_t stop = request->b < 0 ? request->b + size : request->b;
+    start = start < 0 ? 0 : start;
+    stop = stop >= size ? size - 1 : stop;
+    if (start > stop || start >= size) {
+        return false;
+    }
+    *out_first = (uint64_t)start;
+    *out_end = (uint64_t)stop + 1;
+    return true;
+}
+
+/* Elements [from, end), as far as a reply may go: whoever called replaces what is larger by an
+ * error. */
+static int append_elements(
+    struct machine *machine, struct bytes key, uint64_t from, uint64_t end, struct buf *reply)
+{
+    const size_t limit = machine->is_applying ? WRITE_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
+    const size_t start = buf_size(reply);
+    struct element_walk walk;
+    struct bytes value;
+    uint64_t seq = from;
+    uint64_t found = 0;
+    element_walk_begin(&walk, machine, key, from, end);
+    while (buf_size(reply) - start <= limit && element_walk_next(&walk, &seq, &value)) {
+        reply_bulk(reply, value);
+        found++;
+    }
+    const int err = element_walk_end(&walk);
+    const bool is_whole = found == end - from || buf_size(reply) - start > limit;
+    return err == Q_OK && !is_whole ? Q_ECORRUPT : err;
+}
+
+int list_range(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct list_value list;
+    bool usable = false;
+    const int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    if (!list.exists && (request->flags & REQUEST_EMPTY_LIST) != 0) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    uint64_t first = 0;
+    uint64_t end = 0;
+    if (!range_clamp(request, list.count, &first, &end)) {
+        reply_array(reply, 0);
+        return Q_OK;
+    }
+    reply_array(reply, (size_t)(end - first));
+    return append_elements(machine, request->args[0], list.head + first, list.head + end, reply);
+}
+
+int list_length(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct list_value list;
+    bool usable = false;
+    const int err = list_open(machine, request, reply, &list, &usable);
+    if (err == Q_OK && usable) {
+        reply_integer(reply, (int64_t)list.count);
+    }
+    return err;
+}
+
+/* The number of the element that `a` means, counted from the end when negative; false: there is
+ * none. */
+static bool list_at(const struct list_value *list, int64_t index, uint64_t *out_seq)
+{
+    const int64_t count = (int64_t)list->count;
+    const int64_t place = index < 0 ? index + count : index;
+    *out_seq = list->head + (uint64_t)place;
+    return place >= 0 && place < count;
+}
+
+int list_index(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct list_value list;
+    uint64_t seq = 0;
+    bool usable = false;
+    const int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    if (!list_at(&list, request->a, &seq)) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    return reply_element(machine, request->args[0], seq, reply);
+}
+
+int list_set(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct list_value list;
+    uint64_t seq = 0;
+    bool usable = false;
+    const int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    if (list.count == 0) {
+        reply_error(reply, "ERR", "no such key");
+    } else if (!list_at(&list, request->a, &seq)) {
+        reply_error(reply, "ERR", "index out of range");
+    } else {
+        element_put(machine, request->args[0], seq, request->args[1]);
+        list_write(machine, request->args[0], &list);
+        reply_status(reply, "OK");
+    }
+    return Q_OK;
+}
+
+int list_trim(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const struct bytes key = request->args[0];
+    struct list_value list;
+    bool usable = false;
+    int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    reply_status(reply, "OK");
+    uint64_t first = 0;
+    uint64_t end = 0;
+    if (!range_clamp(request, list.count, &first, &end)) {
+        int64_t removed = 0;
+        return list.count > 0 ? key_delete_one(machine, key, &removed) : Q_OK;
+    }
+    const uint64_t head = list.head + first;
+    const uint64_t tail = list.head + end;
+    if (head == list.head && tail == list.tail) {
+        return Q_OK;
+    }
+    elements_delete_part(machine, key, list.head, head);
+    elements_delete_part(machine, key, tail, list.tail);
+    list.head = head;
+    list.tail = tail;
+    list.count = tail - head;
+    list_write(machine, key, &list);
+    return Q_OK;
+}

@@ -1,0 +1,293 @@
+/* Operations on strings: reading them, and putting them there. string_edit.c changes them. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "db/machine/machine_private.h"
+
+static void write_value(struct machine *machine,
+                        struct bytes key,
+                        const struct value_header *header,
+                        struct bytes contents)
+{
+    struct storage_key storage_key;
+    storage_key_of(&storage_key, machine->group, key);
+    struct buf *value = &machine->value;
+    buf_clear(value);
+    uint8_t head[VALUE_HEADER_SIZE_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    value_header_write(&w, header);
+    Q_CHECK(!w.failed);
+    buf_append(value, bytes_of(head, writer_size(&w)));
+    buf_append(value, contents);
+    overlay_put(&machine->overlay, storage_key_bytes(&storage_key), buf_bytes(value));
+}
+
+void string_write(struct machine *machine,
+                  struct bytes key,
+                  struct bytes contents,
+                  uint64_t expires_ms)
+{
+    const struct value_header header = {
+        .type = VALUE_STRING, .hlc = machine->entry_hlc, .expires_ms = expires_ms};
+    write_value(machine, key, &header, contents);
+}
+
+void value_write_expiry(struct machine *machine,
+                        struct bytes key,
+                        const struct value *value,
+                        uint64_t expires_ms)
+{
+    const struct value_header header = {
+        .type = value->type, .hlc = machine->entry_hlc, .expires_ms = expires_ms};
+    write_value(machine, key, &header, value->contents);
+}
+
+int string_reply(struct machine *machine,
+                 struct bytes key,
+                 struct value *out_value,
+                 bool *out_is_string,
+                 struct buf *reply)
+{
+    *out_is_string = false;
+    const int err = value_read(machine, key, out_value);
+    if (err != Q_OK) {
+        return err;
+    }
+    *out_is_string = out_value->exists && out_value->type == VALUE_STRING;
+    if (*out_is_string) {
+        reply_bulk(reply, out_value->contents);
+    } else if (out_value->exists) {
+        reply_wrong_type(reply);
+    } else {
+        reply_nil(reply);
+    }
+    return Q_OK;
+}
+
+int string_get(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    bool is_string = false;
+    const int err = string_reply(machine, request->args[0], &value, &is_string, reply);
+    if (err == Q_OK) {
+        value_release(machine, &value);
+    }
+    return err;
+}
+
+/* The key would be gone at once. */
+static bool set_is_over(struct machine *machine, const struct request *request)
+{
+    if ((request->flags & REQUEST_EXPIRES) == 0) {
+        return false;
+    }
+    const int64_t time = expiry_of_request(machine, request);
+    return time <= 0 || expiry_is_over(machine, (uint64_t)time);
+}
+
+static bool set_is_plain(struct machine *machine, const struct request *request)
+{
+    const uint32_t looks =
+        REQUEST_NX | REQUEST_XX | REQUEST_RETURN_OLD | REQUEST_IFEQ | REQUEST_KEEP_TTL;
+    return (request->flags & looks) == 0 && machine->meta.list_count == 0 &&
+           machine->meta.expiring_count == 0 && !set_is_over(machine, request);
+}
+
+/* Whether the conditions of a SET hold for the value there now. */
+static bool set_may_write(const struct request *request, const struct value *old)
+{
+    if ((request->flags & REQUEST_NX) != 0 && old->exists) {
+        return false;
+    }
+    if ((request->flags & REQUEST_XX) != 0 && !old->exists) {
+        return false;
+    }
+    if ((request->flags & REQUEST_IFEQ) != 0) {
+        const bool is_equal = old->exists && bytes_equal(old->contents, request->args[2]);
+        return is_equal != (request->b == CONDITION_NOT);
+    }
+    return true;
+}
+
+/* Puts a string in the place of what was there; what would be over at once only removes that. Q_OK
+ * or the engine's error. */
+static int set_write(struct machine *machine,
+                     const struct request *request,
+                     const struct value *old)
+{
+    const struct bytes key = request->args[0];
+    if (set_is_over(machine, request)) {
+        Q_MARK(MACHINE_SET_EXPIRED);
+        return old->exists ? key_remove(machine, key, old) : Q_OK;
+    }
+    uint64_t expires_ms = (request->flags & REQUEST_KEEP_TTL) != 0 ? old->expires_ms : 0;
+    if ((request->flags & REQUEST_EXPIRES) != 0) {
+        expires_ms = (uint64_t)expiry_of_request(machine, request);
+    }
+    uint64_t before_ms = old->expires_ms;
+    if (old->exists && old->type != VALUE_STRING) {
+        Q_MARK(MACHINE_LIST_OVERWRITTEN);
+        const int err = key_remove(machine, key, old);
+        if (err != Q_OK) {
+            return err;
+        }
+        before_ms = 0;
+    }
+    expiry_move(machine, key, before_ms, expires_ms);
+    string_write(machine, key, request->args[1], expires_ms);
+    return Q_OK;
+}
+
+int string_set(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value old = {0};
+    /* While the shard holds no list and nothing that expires a plain SET overwrites whatever is
+     * there without looking. */
+    if (set_is_plain(machine, request)) {
+        reply_status(reply, "OK");
+        return set_write(machine, request, &old);
+    }
+    int err = value_read(machine, request->args[0], &old);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool returns_old = (request->flags & REQUEST_RETURN_OLD) != 0;
+    const bool looks_inside = returns_old || (request->flags & REQUEST_IFEQ) != 0;
+    if (looks_inside && old.exists && old.type != VALUE_STRING) {
+        reply_wrong_type(reply);
+        value_release(machine, &old);
+        return Q_OK;
+    }
+    const bool writes = set_may_write(request, &old);
+    Q_MARK_IF(MACHINE_CONDITION_FAILED, !writes);
+    if (returns_old && old.exists) {
+        reply_bulk(reply, old.contents);
+    } else if (returns_old || !writes) {
+        reply_nil(reply);
+    } else {
+        reply_status(reply, "OK");
+    }
+    if (writes) {
+        err = set_write(machine, request, &old);
+    }
+    value_release(machine, &old);
+    return err;
+}
+
+int string_length(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    const int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (value.exists && value.type != VALUE_STRING) {
+        reply_wrong_type(reply);
+    } else {
+        reply_integer(reply, (int64_t)value.contents.size);
+    }
+    value_release(machine, &value);
+    return Q_OK;
+}
+
+struct bytes string_part(struct bytes value, const struct request *range)
+{
+    const int64_t size = (int64_t)value.size;
+    int64_t start = range->a < 0 ? range->a + size : range->a;
+    int64_t end = range->b < 0 ? range->b + size : range->b;
+    /* Both negative and crossed is empty even where clamping would make them meet (as Redis). */
+    const bool crossed = range->a < 0 && range->b < 0 && range->a > range->b;
+    start = start < 0 ? 0 : start;
+    end = end < 0 ? 0 : end;
+    end = end >= size ? size - 1 : end;
+    return crossed || start > end || size == 0
+               ? bytes_of(NULL, 0)
+               : bytes_of(value.data + start, (size_t)(end - start + 1));
+}
+
+int string_range(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct value value;
+    const int err = value_read(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (value.exists && value.type != VALUE_STRING) {
+        reply_wrong_type(reply);
+        value_release(machine, &value);
+        return Q_OK;
+    }
+    reply_bulk(reply, string_part(value.contents, request));
+    value_release(machine, &value);
+    return Q_OK;
+}
+
+int string_get_many(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    reply_array(reply, request->arg_count);
+    const size_t start = buf_size(reply);
+    for (size_t i = 0; i < request->arg_count; i++) {
+        struct value value;
+        const int err = value_read(machine, request->args[i], &value);
+        if (err != Q_OK) {
+            return err;
+        }
+        if (value.exists && value.type == VALUE_STRING) {
+            reply_bulk(reply, value.contents);
+        } else {
+            reply_nil(reply);
+        }
+        value_release(machine, &value);
+        if (buf_size(reply) - start > REPLY_SIZE_MAX) {
+            return Q_OK; /* machine_read replaces the reply by an error. */
+        }
+    }
+    return Q_OK;
+}
+
+/* Whether any of the keys of key-value pairs is there. */
+static int any_exists(struct machine *machine, const struct request *request, bool *out_exists)
+{
+    *out_exists = false;
+    for (size_t i = 0; i + 1 < request->arg_count && !*out_exists; i += 2) {
+        struct value value;
+        const int err = value_read(machine, request->args[i], &value);
+        if (err != Q_OK) {
+            return err;
+        }
+        *out_exists = value.exists;
+        value_release(machine, &value);
+    }
+    return Q_OK;
+}
+
+int string_set_many(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    bool exists = false;
+    if ((request->flags & REQUEST_NX) != 0) {
+        const int err = any_exists(machine, request, &exists);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    if (exists) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    for (size_t i = 0; i + 1 < request->arg_count; i += 2) {
+        if (machine->meta.list_count > 0 || machine->meta.expiring_count > 0) {
+            struct value old;
+            int err = value_read(machine, request->args[i], &old);
+            if (err == Q_OK && old.exists && (old.type != VALUE_STRING || old.expires_ms != 0)) {
+                err = key_remove(machine, request->args[i], &old);
+            }
+            value_release(machine, &old);
+            if (err != Q_OK) {
+                return err;
+            }
+        }
+        string_write(machine, request->args[i], request->args[i + 1], 0);
+    }
+    reply_status(reply, "OK");
+    return Q_OK;
+}

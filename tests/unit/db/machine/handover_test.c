@@ -1,0 +1,86 @@
+/* db/machine/handing: a shard that gives and one that takes, entry by entry. */
+#include "core/cluster/change.h"
+#include "core/cluster/slot.h"
+#include "harness/cluster_maps.h"
+#include "unit/db/bench.h"
+
+#define GIVER 0
+#define TAKER 2 /* Not there before. */
+
+/* Of a keyspace that goes from two shards to four. */
+static struct buf make_plan(void)
+{
+    static struct cluster_map map;
+    struct cluster_answer answer;
+    struct buf plan = {0};
+    maps_init(&map, 3, 0, 2, 3);
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_RESHARD,
+                                      .made_for = cluster_map_keyspace(&map, 1)->changed,
+                                      .keyspace = *cluster_map_keyspace(&map, 1)};
+    command.keyspace.shard_count = 4;
+    REQUIRE(cluster_map_apply(&map, &command, &answer) == Q_OK);
+    handover_plan(&plan, &map, cluster_map_keyspace(&map, 1));
+    return plan;
+}
+
+/* A key that goes from the one to the other. */
+static struct bytes find_key(struct bytes plan, char *memory, size_t size)
+{
+    struct handover_tables *tables = handover_tables_take(NULL, plan);
+    struct bytes key = {0};
+    for (uint32_t i = 0; key.size == 0; i++) {
+        (void)snprintf(memory, size, "key%u", i);
+        const struct bytes tried = T(memory);
+        if (placement_index_of_key(&tables->before, tried) == GIVER &&
+            placement_index_of_key(&tables->after, tried) == TAKER) {
+            key = tried;
+        }
+    }
+    handover_tables_release(tables);
+    return key;
+}
+
+static struct request set(struct bytes *args, struct bytes key, struct bytes value)
+{
+    args[0] = key;
+    args[1] = value;
+    return (struct request){.op = OP_SET, .args = args, .arg_count = 2};
+}
+
+TEST(a_part_that_comes_again_does_not_undo_what_was_written_since)
+{
+    struct bench giver;
+    struct bench taker;
+    struct buf plan = make_plan();
+    struct buf rows = {0};
+    struct bytes args[2];
+    char memory[16];
+    const struct bytes key = find_key(buf_bytes(&plan), memory, sizeof memory);
+    bench_open(&giver);
+    bench_open(&taker);
+    (void)write_one(&giver, set(args, key, T("1")));
+    const struct request freeze = {
+        .op = OP_HAND_OVER, .a = GIVER, .b = (int64_t)SLOT_COUNT << 16, ARGS(buf_bytes(&plan))};
+    EXPECT(write_one(&giver, freeze).kind == REPLY_STATUS);
+    struct handover_cursor cursor = {0};
+    REQUIRE(handover_copy_rows(&giver.machine, TAKER, 1 << 20, 1000, &cursor, &rows) == Q_OK);
+
+    uint8_t head[HANDOVER_HEAD_SIZE];
+    struct writer w = writer_of(head, sizeof head);
+    handover_head_write(&w,
+                        &(struct handover_head){
+                            .index = TAKER, .giver = GIVER, .end = SLOT_COUNT, .is_last = true});
+    const struct request take = {
+        .op = OP_TAKE, ARGS(buf_bytes(&plan), bytes_of(head, sizeof head), buf_bytes(&rows))};
+    EXPECT(write_one(&taker, take).kind == REPLY_STATUS);
+    EXPECT(is_text(read_one(&taker, (struct request){.op = OP_GET, ARGS(key)}), "1"));
+    EXPECT(write_one(&taker, set(args, key, T("2"))).kind == REPLY_STATUS);
+    EXPECT(write_one(&taker, take).kind == REPLY_STATUS);
+    EXPECT(is_text(read_one(&taker, (struct request){.op = OP_GET, ARGS(key)}), "2"));
+    bench_close(&giver);
+    bench_close(&taker);
+    buf_deinit(&plan);
+    buf_deinit(&rows);
+}
+
+TEST_MAIN(CASE(a_part_that_comes_again_does_not_undo_what_was_written_since))
