@@ -15,6 +15,7 @@
 #include "node/scan_cursor.h"
 #include "node/scan_snapshot.h"
 #include "node/sight.h"
+#include "node/upgrade.h"
 
 #include <stdio.h>
 
@@ -24,6 +25,8 @@
 #define LIMIT_MAX     10000
 /* Keys of which the node is asked for at once, where all are wanted. */
 #define LINES_AT_ONCE 1000
+/* With a prefix, at least so many keys are looked at in one go, however few are wanted. */
+#define FILTERED_AT_ONCE 1000
 
 struct scan {
     struct http_errand errand;
@@ -32,8 +35,10 @@ struct scan {
     struct node_request ask;
     struct request request; /* As each page is asked for, but for the cursor. */
     struct buf pattern;     /* Owned. */
-    struct buf after;       /* Owned: keys up to this one are not told; ... */
-    bool has_after;         /* ... of the first page. */
+    struct buf after;       /* Owned: keys up to this one are not told. */
+    bool has_after;
+    bool has_prefix;
+    bool was_short; /* A page had fewer keys than were wanted. */
     bool has_values;
     bool is_lines;
     bool wants_snapshot;
@@ -44,7 +49,8 @@ struct scan {
     int64_t left; /* Keys that are still wanted. */
     uint64_t began_us;
     uint64_t cursor;
-    struct buf reply; /* Of the node, as long as it is not looked at. */
+    enum scan_order order; /* Of the page that was asked for last. */
+    struct buf reply;      /* Of the node, as long as it is not looked at. */
 };
 
 static void scan_free(struct scan *scan)
@@ -91,33 +97,55 @@ static void print_item(struct buf *out,
     buf_append_text(out, "}");
 }
 
-/* Reads the keys of a page and appends them, each with its separator; returns how many. */
-static int64_t print_items(const struct scan *scan,
-                           struct reader *r,
-                           int64_t count,
-                           struct buf *out)
+/* The cursor from which on a key is found. */
+static uint64_t cursor_of_key(const struct scan *scan, struct bytes key)
 {
-    int64_t told = 0;
+    const struct node *node = scan->http->session->front->node;
+    const struct cluster_shard *shard = NULL;
+    if (scan->order == SCAN_BY_SHARD && node_keyspace(node, scan->request.keyspace) != NULL) {
+        shard =
+            cluster_map_shard(node_map(node), node_group_of_key(node, scan->request.keyspace, key));
+    }
+    return scan_cursor_at(scan->order, shard != NULL ? shard->index : 0, key_place(key));
+}
+
+/* The scan begins at the place of `after`, where that key and others before it may be. */
+static bool was_told(const struct scan *scan, struct bytes key)
+{
+    const struct bytes after = buf_bytes(&scan->after);
+    return scan->has_after && scan_place_of(key) == scan_place_of(after) &&
+           !scan_is_behind(key, after);
+}
+
+/* Reads the keys of a page and appends those that are wanted, each with its separator. Where there
+ * are more, the cursor is moved back to the first of them. */
+static void print_items(struct scan *scan, struct reader *r, int64_t count, struct buf *out)
+{
     struct reply_item key;
+    struct bytes last = {0};
     for (int64_t i = 0; i < count && reply_read(r, &key); i += scan->has_values ? 3 : 1) {
         struct reply_item value = {0};
         struct reply_item version = {0};
         if (scan->has_values && (!reply_read(r, &value) || !reply_read(r, &version))) {
             break;
         }
-        if (scan->has_after && !scan_is_behind(key.bytes, buf_bytes(&scan->after))) {
+        if (was_told(scan, key.bytes)) {
             continue;
         }
-        buf_append_text(out, told > 0 && !scan->is_lines ? "," : "");
+        if (scan->left <= 0 && scan_place_of(key.bytes) != scan_place_of(last)) {
+            scan->cursor = cursor_of_key(scan, key.bytes);
+            break;
+        }
+        buf_append_text(out, buf_size(out) > 0 && !scan->is_lines ? "," : "");
         if (scan->has_values || scan->is_lines) {
             print_item(out, key.bytes, scan->has_values ? &value : NULL, (hlc_time)version.integer);
         } else {
             http_key_print(out, key.bytes);
         }
         buf_append_text(out, scan->is_lines ? "\n" : "");
-        told++;
+        scan->left--;
+        last = key.bytes;
     }
-    return told;
 }
 
 static void print_cursor(struct buf *out, uint64_t cursor)
@@ -158,13 +186,13 @@ static void end_lines(struct scan *scan, const struct bytes *error)
     end(scan);
 }
 
-static void answer_page(struct scan *scan, struct reader *r, int64_t count)
+static void answer_page(struct scan *scan, struct bytes items)
 {
     struct buf body = {0};
     http_causal_tell(scan->http, &scan->ask);
     print_cursor(&body, scan->cursor);
     buf_append_text(&body, scan->has_values ? ",\"items\":[" : ",\"keys\":[");
-    (void)print_items(scan, r, count, &body);
+    buf_append(&body, items);
     buf_append_text(&body, "]}\n");
     http_answer(scan->http, 200, buf_bytes(&body));
     buf_deinit(&body);
@@ -193,6 +221,29 @@ static bool read_page(struct reader *r,
     return item.kind == REPLY_ARRAY;
 }
 
+/* A JSON page is empty only at the end, so that there always is a key to go on behind. False: the
+ * scan is over, and gone. */
+static bool tell_items(struct scan *scan, struct bytes items)
+{
+    if (!scan->is_lines) {
+        const bool goes_on = items.size == 0 && scan->cursor != 0;
+        if (!goes_on) {
+            answer_page(scan, items);
+        }
+        return goes_on;
+    }
+    if (!scan->is_begun) {
+        http_stream_begin(scan->http, LINES_TYPE);
+        scan->is_begun = true;
+    }
+    http_stream_add(scan->http, items);
+    if (scan->cursor == 0 || scan->left <= 0 || scan->http->is_head) {
+        end_lines(scan, NULL);
+        return false;
+    }
+    return true;
+}
+
 /* Looks at the node's answer. False: the scan is over, and gone. */
 static bool take_reply(struct scan *scan)
 {
@@ -210,25 +261,13 @@ static bool take_reply(struct scan *scan)
         end_lines(scan, &error);
         return false;
     }
+    struct buf items = {0};
     scan->cursor = (uint64_t)cursor;
-    if (!scan->is_lines) {
-        answer_page(scan, &r, count);
-        return false;
-    }
-    if (!scan->is_begun) {
-        http_stream_begin(scan->http, LINES_TYPE);
-        scan->is_begun = true;
-    }
-    struct buf lines = {0};
-    scan->left -= print_items(scan, &r, count, &lines);
-    http_stream_add(scan->http, buf_bytes(&lines));
-    buf_deinit(&lines);
-    scan->has_after = false;
-    if (cursor == 0 || scan->left <= 0 || scan->http->is_head) {
-        end_lines(scan, NULL);
-        return false;
-    }
-    return true;
+    print_items(scan, &r, count, &items);
+    scan->was_short = scan->left > 0;
+    const bool goes_on = tell_items(scan, buf_bytes(&items));
+    buf_deinit(&items);
+    return goes_on;
 }
 
 static void on_reply(struct node_request *ask, struct bytes reply);
@@ -236,6 +275,28 @@ static void on_reply(struct node_request *ask, struct bytes reply);
 static bool has_room(const struct scan *scan)
 {
     return buf_size(&scan->http->session->output) < SESSION_OUTPUT_MAX;
+}
+
+/* How many keys the node is to look at. That is the number wanted only while every key is expected
+ * to fit; else a small limit would take one request for every few keys that do not. */
+static int64_t count_to_ask(const struct scan *scan)
+{
+    const int64_t most = scan->is_lines ? LINES_AT_ONCE : LIMIT_MAX;
+    if (scan->was_short || scan->left >= most) {
+        return most;
+    }
+    const int64_t wanted = scan->left + (scan->has_after ? 1 : 0);
+    return scan->has_prefix && wanted < FILTERED_AT_ONCE ? FILTERED_AT_ONCE : wanted;
+}
+
+/* The order in which the node will go on from the cursor. */
+static void note_order(struct scan *scan)
+{
+    const struct node *node = scan->http->session->front->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, scan->request.keyspace);
+    if (keyspace != NULL) {
+        scan->order = scan_order_of(keyspace, node_cluster_version(node), scan->cursor);
+    }
 }
 
 /* Asks for one page. The next one waits for the next turn of the loop, however soon this one comes:
@@ -249,9 +310,10 @@ static void walk(struct scan *scan)
     const struct bytes pattern = buf_bytes(&scan->pattern);
     struct request request = scan->request;
     request.a = (int64_t)scan->cursor;
-    request.b = scan->left < request.b ? scan->left : request.b;
+    request.b = count_to_ask(scan);
     request.args = &pattern;
     request.arg_count = 1;
+    note_order(scan);
     buf_clear(&scan->reply);
     scan->ask = (struct node_request){.request = request,
                                       .timeout_ms = scan->ask.timeout_ms,
@@ -302,29 +364,35 @@ static bool take_prefix(struct scan *scan)
     const size_t room = 2 * buf_size(&prefix) + 1;
     buf_added(&scan->pattern, glob_quote(buf_bytes(&prefix), buf_reserve(&scan->pattern, room)));
     buf_append_text(&scan->pattern, "*");
+    scan->has_prefix = buf_size(&prefix) > 0;
     buf_deinit(&prefix);
     return is_sound;
 }
 
-/* The cursor from which on the key that the client had last is found. */
-static bool take_after(struct scan *scan, const struct cluster_keyspace *keyspace)
+static bool take_after(struct scan *scan)
 {
-    const struct node *node = scan->http->session->front->node;
-    if (!http_query_text(scan->http, "after", &scan->after)) {
+    const bool is_sound = http_query_text(scan->http, "after", &scan->after);
+    scan->has_after = buf_size(&scan->after) > 0;
+    return is_sound;
+}
+
+/* Sets the cursor to the key that the client had last. False: the client has been told why not. */
+static bool begin_after(struct scan *scan, const struct cluster_keyspace *keyspace)
+{
+    if (!scan_order_is_stable(keyspace, node_cluster_version(scan->http->session->front->node))) {
+        http_answer_error(
+            scan->http, 409, "order_changed",
+            "the keyspace has changed and the upgrade of the cluster is not "
+            "finalized, so `after` could skip keys: start again, and page by `cursor`",
+            bytes_of_text(keyspace->name.text));
         return false;
     }
-    scan->has_after = buf_size(&scan->after) > 0;
-    if (scan->has_after) {
-        const struct bytes key = buf_bytes(&scan->after);
-        const struct cluster_shard *shard =
-            cluster_map_shard(node_map(node), node_group_of_key(node, keyspace->id, key));
-        scan->cursor =
-            scan_cursor_of_key(keyspace->placement, shard != NULL ? shard->index : 0, key);
-    }
+    note_order(scan);
+    scan->cursor = cursor_of_key(scan, buf_bytes(&scan->after));
     return true;
 }
 
-static bool take_query(struct scan *scan, const struct cluster_keyspace *keyspace)
+static bool take_query(struct scan *scan)
 {
     const struct http_session *http = scan->http;
     struct bytes accept = {0};
@@ -334,7 +402,7 @@ static bool take_query(struct scan *scan, const struct cluster_keyspace *keyspac
     (void)http_header_find(&http->request, "ACCEPT", &accept);
     scan->is_lines = bytes_equal(accept, bytes_of_text(LINES_TYPE));
     scan->left = scan->is_lines ? INT64_MAX : LIMIT_DEFAULT;
-    if (!take_after(scan, keyspace) || !take_prefix(scan) ||
+    if (!take_after(scan) || !take_prefix(scan) ||
         !http_query_number(http, "limit", 1, INT64_MAX, &scan->left) ||
         !http_query_number(http, "values", 0, INT64_MAX, &values) ||
         !http_query_number(http, "snapshot", 0, INT64_MAX, &snapshot) ||
@@ -342,10 +410,9 @@ static bool take_query(struct scan *scan, const struct cluster_keyspace *keyspac
         (cursor > 0 && scan->has_after)) {
         return false;
     }
-    scan->cursor = scan->has_after ? scan->cursor : (uint64_t)cursor;
+    scan->cursor = (uint64_t)cursor;
     scan->has_values = values > 0;
     scan->wants_snapshot = snapshot > 0;
-    scan->request.b = scan->is_lines ? LINES_AT_ONCE : LIMIT_MAX;
     scan->request.flags = scan->has_values ? REQUEST_SCAN_VALUES : 0;
     return true;
 }
@@ -380,7 +447,8 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     scan->http = http;
     scan->errand = (struct http_errand){.abandon = abandon, .go_on = go_on};
     scan->ask.request.op = OP_SCAN;
-    if (!take_query(scan, keyspace)) {
+    scan->request.keyspace = keyspace->id;
+    if (!take_query(scan)) {
         http_answer_error(
             http, 400, "bad_query",
             "cursor is of the answer before, limit, values and snapshot are numbers, prefix and "
@@ -399,12 +467,12 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     }
     if ((scan->has_values && !http_access_has_prefix(http, "get")) ||
         (scan->wants_snapshot && !may_have_snapshot(scan, keyspace)) ||
+        (scan->has_after && !begin_after(scan, keyspace)) ||
         !http_options_take(http, keyspace, &scan->ask)) {
         scan_free(scan);
         return;
     }
     scan->request.op = OP_SCAN;
-    scan->request.keyspace = keyspace->id;
     scan->request.level = scan->ask.request.level;
     scan->request.max_stale_ms = scan->ask.request.max_stale_ms;
     if (scan->wants_snapshot) {

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "front/resp_causal.h"
 #include "front/resp_errand.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
@@ -18,7 +19,8 @@ struct key_walk {
     struct node *node; /* Borrowed. */
     struct node_request request;
     keyspace_id keyspace;
-    struct buf pattern; /* Owned; RANDOMKEY has none. */
+    struct token *token; /* Borrowed: the session's. */
+    struct buf pattern;  /* Owned; RANDOMKEY has none. */
     bool wants_one;
     bool begins_anew; /* RANDOMKEY came to the end without a key: once more from the beginning. */
     int protocol;
@@ -115,6 +117,7 @@ static void ask_once(struct key_walk *walk)
                                                       .b = PAGE_COUNT,
                                                       .args = &pattern,
                                                       .arg_count = !walk->wants_one},
+                                          .token = walk->token,
                                           .done = on_page,
                                           .owner = walk};
     buf_clear(&walk->answer);
@@ -156,6 +159,7 @@ static struct key_walk *begin(struct call *call)
     walk->base = (struct resp_errand){.run = run, .abandon = abandon};
     walk->node = call->resp->session->front->node;
     walk->keyspace = call->keyspace->id;
+    walk->token = resp_causal_token(call->resp);
     walk->protocol = call->protocol;
     return walk;
 }

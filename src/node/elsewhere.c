@@ -119,6 +119,10 @@ void request_regroup(struct node *node, struct node_request *request)
         return;
     }
     const bool is_one = find_group(&finder, &decoded);
+    if (decoded.op == OP_SCAN && !finder.has_group) {
+        finder.group = request->group;
+        finder.has_group = cluster_map_shard(node->view.map, request->group) != NULL;
+    }
     if (is_one && (!finder.has_group || is_scan_without_shard(node, request))) {
         /* It was about that group itself, which has handed over its keys and gone. */
         request_refuse(node, request, "TRYAGAIN",
@@ -169,6 +173,31 @@ bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
     }
     buf_deinit(&reply);
     return is_away;
+}
+
+bool elsewhere_delays_scan(struct replica *replica, struct node_request *request)
+{
+    struct node *node = replica->node;
+    const struct handover *handover = &replica->machine.handover;
+    if (request->request.op != OP_SCAN || handover->tables == NULL ||
+        handover->tables->before.kind == CLUSTER_PLACEMENT_SLOTS) {
+        return false;
+    }
+    uint64_t known = node->view.map->version;
+    if (request_is_remote(request)) {
+        const struct peer *origin =
+            node_peer(node, LIST_ITEM(request, struct remote_request, base)->origin);
+        known = origin != NULL ? origin->map_version : 0;
+    }
+    if (known >= handover_job(handover)) {
+        return false;
+    }
+    struct buf reply = {0};
+    reply_elsewhere(&reply, (struct reply_elsewhere){.job = handover_job(handover),
+                                                     .passed = handover->passed});
+    request_finish(node, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+    return true;
 }
 
 void elsewhere_turn(struct node *node)

@@ -129,6 +129,9 @@ void request_elsewhere(struct node *node,
 /* True when the replica, which leads, has handed the keys over or is about to: then the request has
  * been sent on its way. */
 bool elsewhere_turns_away(struct replica *replica, struct node_request *request);
+/* True for a SCAN whose node may not know all shards that have keys of this replica's by now: then
+ * it has been told to ask again. */
+bool elsewhere_delays_scan(struct replica *replica, struct node_request *request);
 /* Looks anew for the group of its keys; it must be in no list but `deadlines`. */
 void request_regroup(struct node *node, struct node_request *request);
 void elsewhere_turn(struct node *node);
@@ -189,14 +192,18 @@ struct scan_stop {
     uint64_t base;      /* Its own cursor for a place: base + (place >> shift). */
     unsigned shift;
 };
-/* False: no call of SCAN made that cursor. The keyspace is there. */
+/* Of the orders by place and by shard. False: no call of SCAN made that cursor. The keyspace is
+ * there. */
 bool scan_stop_at(const struct node *node,
                   keyspace_id keyspace,
                   uint64_t cursor,
                   struct scan_stop *out_stop);
 /* Appends what a group has replied at `stop`, with a cursor of the keyspace for its own. */
-void scan_reply_at(const struct scan_stop *stop, struct bytes of_group, struct buf *out);
-/* Takes a SCAN where there are several groups; else false. */
+void scan_reply_at(const struct scan_stop *stop,
+                   const struct request *request,
+                   struct bytes of_group,
+                   struct buf *out);
+/* Takes a SCAN where there are, or may come to be, several groups; else false. */
 bool scan_submit(struct node *node, struct node_request *whole);
 void scan_cancel(struct node *node, struct node_request *whole);
 

@@ -81,7 +81,7 @@ static bool is_own_answer(const struct node_request *request)
 static void read_now(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
-    if (is_turned_away(replica, request)) {
+    if (is_turned_away(replica, request) || elsewhere_delays_scan(replica, request)) {
         return;
     }
     if (!is_own_answer(request)) {

@@ -3,6 +3,9 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/node_private.h"
+#include "node/scan_cursor.h"
+#include "node/scan_page.h"
+#include "node/upgrade.h"
 
 /* Between two looks at whether the replicas have caught up. */
 #define WAIT_MS 5
@@ -192,10 +195,6 @@ static const struct part *part_at(const struct scan_snapshot *snapshot,
                                   uint64_t cursor,
                                   struct scan_stop *out_stop)
 {
-    if (snapshot->part_count == 1) { /* Its cursors are the machine's own. */
-        *out_stop = (struct scan_stop){.place = cursor, .place_end = KEY_PLACE_END};
-        return snapshot->parts;
-    }
     const bool is_cursor = scan_stop_at(snapshot->node, snapshot->keyspace, cursor, out_stop);
     for (size_t i = 0; is_cursor && i < snapshot->part_count; i++) {
         if (snapshot->parts[i].group == out_stop->group) {
@@ -205,28 +204,68 @@ static const struct part *part_at(const struct scan_snapshot *snapshot,
     return NULL;
 }
 
+/* Appends what one shard has from `place` on, or the error of the engine. */
+static void read_part(const struct scan_snapshot *snapshot,
+                      const struct part *part,
+                      uint64_t place,
+                      int64_t count,
+                      struct buf *out)
+{
+    const struct bytes pattern = buf_bytes(&snapshot->pattern);
+    struct request request = snapshot->page->request;
+    request.a = (int64_t)place;
+    request.b = count;
+    request.args = &pattern;
+    const int err = machine_scan_snapshot(&node_replica(snapshot->node, part->group)->machine,
+                                          snapshot->state, part->time, &request, out);
+    if (err != Q_OK) {
+        buf_clear(out);
+        reply_error(out, "ERR", "storage: %s", err_text(err));
+    }
+    node_judge_read(snapshot->node, err);
+}
+
+static void read_merged(const struct scan_snapshot *snapshot, uint64_t place, struct buf *reply)
+{
+    const struct request *request = &snapshot->page->request;
+    const int64_t share = scan_merged_share(request->b, snapshot->part_count);
+    struct scan_page page;
+    scan_page_init(&page, request);
+    bool is_sound = true;
+    for (size_t i = 0; i < snapshot->part_count && is_sound; i++) {
+        buf_clear(reply);
+        read_part(snapshot, &snapshot->parts[i], place, share, reply);
+        is_sound = scan_page_add(&page, buf_bytes(reply));
+    }
+    if (is_sound) {
+        buf_clear(reply);
+        scan_merged_reply(&page, request->b, snapshot->part_count, reply);
+    }
+    scan_page_deinit(&page);
+}
+
+/* `reply` is empty. */
 static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
 {
-    struct request request = snapshot->page->request;
+    const struct node *node = snapshot->node;
+    const struct request *request = &snapshot->page->request;
+    const uint64_t cursor = (uint64_t)request->a;
     struct scan_stop stop;
-    const struct part *part = part_at(snapshot, (uint64_t)request.a, &stop);
+    const bool is_merged = scan_order_of(node_keyspace(node, snapshot->keyspace),
+                                         node_cluster_version(node), cursor) == SCAN_MERGED;
+    if (is_merged && scan_merged_place(cursor, &stop.place)) {
+        read_merged(snapshot, stop.place, reply);
+        return;
+    }
+    const struct part *part = is_merged ? NULL : part_at(snapshot, cursor, &stop);
     if (part == NULL) {
         reply_error(reply, "ERR", "invalid cursor");
         return;
     }
-    const struct bytes pattern = buf_bytes(&snapshot->pattern);
-    request.a = (int64_t)stop.place;
-    request.args = &pattern;
     struct buf found = {0};
-    const int err = machine_scan_snapshot(&node_replica(snapshot->node, part->group)->machine,
-                                          snapshot->state, part->time, &request, &found);
-    if (err == Q_OK) {
-        scan_reply_at(&stop, buf_bytes(&found), reply);
-    } else {
-        reply_error(reply, "ERR", "storage: %s", err_text(err));
-    }
+    read_part(snapshot, part, stop.place, request->b, &found);
+    scan_reply_at(&stop, request, buf_bytes(&found), reply);
     buf_deinit(&found);
-    node_judge_read(snapshot->node, err);
 }
 
 /* Answers the page that waits, if that can be done by now. Who is answered may free it all. */

@@ -36,6 +36,7 @@ struct round {
     struct payload *record; /* Writes: as it was logged last. */
     struct write_round write;
     enum past_stage past_stage;
+    struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
     struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
     /* Last: they are large, and not initialised before they have begun. */
     union {
@@ -49,6 +50,12 @@ bool round_go_on_writing(struct round *round);
 bool round_go_on_reading(struct round *round);
 /* Answers a write that has been made. */
 void round_end_write(struct round *round);
+
+/* round_scan.c: the same of a SCAN, whose read has found the replicas to ask. */
+bool round_go_on_scanning(struct round *round, struct copy *copy);
+void round_scan_free(struct round *round);
+/* Answers from the keys that this copy has: what others may have besides is not looked for. */
+void rounds_read_here(struct copy *copy, struct node_request *request);
 
 /* round_past.c: brings into the copy what the write has to cover, as far as it can be reached. Call
  * it until it is done. */

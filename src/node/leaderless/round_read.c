@@ -206,6 +206,9 @@ bool round_go_on_reading(struct round *round)
     if (copy == NULL) {
         return false;
     }
+    if (round->scan != NULL) {
+        return round_go_on_scanning(round, copy);
+    }
     if (!round->is_begun) {
         if (copy->sealed != 0 && round->level >= LEADERLESS_QUORUM) {
             return false; /* New shards may be in force, and this node has yet to hear of it. */
@@ -224,6 +227,9 @@ bool round_go_on_reading(struct round *round)
     enum read_outcome outcome = judge(round, &holders);
     while (outcome == READ_WAITS && ask_next(round, copy, &holders)) {
         outcome = judge(round, &holders);
+    }
+    if (outcome == READ_DONE && round->request->request.op == OP_SCAN) {
+        return round_go_on_scanning(round, copy);
     }
     switch (outcome) {
     case READ_DONE: finish(round); return true;

@@ -48,6 +48,7 @@ void round_drop(struct node_request *request)
         return;
     }
     request->round = NULL;
+    round_scan_free(round);
     list_remove(&round->link);
     list_remove(&round->id_link);
     payload_unref(round->record);
@@ -167,7 +168,7 @@ static struct round *round_new(struct node *node, struct node_request *request)
     struct rounds *rounds = node->copies.rounds;
     struct request decoded;
     const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK && decoded.arg_count > 0);
+    Q_CHECK(err == Q_OK && (decoded.arg_count > 0 || decoded.op == OP_SCAN));
     struct round *round = heap_alloc_raw(sizeof *round);
     memset(round, 0, offsetof(struct round, read));
     round->node = node;
@@ -178,7 +179,8 @@ static struct round *round_new(struct node *node, struct node_request *request)
     if (node->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
         round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
     }
-    round->key = decoded.args[0];
+    /* A SCAN reads any key, to find replicas that suffice. */
+    round->key = decoded.op == OP_SCAN ? bytes_of("", 1) : decoded.args[0];
     if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_RESTORE) {
         round->value = decoded.args[1];
     }
@@ -251,8 +253,7 @@ static void go_on(struct round *round)
     }
 }
 
-/* Walks over the keys that this copy has: what others may have besides is not looked for. */
-static void read_here(struct copy *copy, struct node_request *request)
+void rounds_read_here(struct copy *copy, struct node_request *request)
 {
     struct node *node = copy->node;
     const enum op op = request->request.op;
@@ -271,10 +272,26 @@ static void read_here(struct copy *copy, struct node_request *request)
     node_judge_read(node, err);
 }
 
-static bool is_about_keys(enum op op)
+static bool needs_round(const struct node *node, const struct node_request *request)
 {
-    return op != OP_SCAN && op != OP_DBSIZE && op != OP_SLOT_COUNT && op != OP_SLOT_KEYS &&
-           op != OP_NOTHING;
+    const enum op op = request->request.op;
+    if (op == OP_SCAN) {
+        return level_of(node, request) != LEADERLESS_ONE;
+    }
+    return op != OP_DBSIZE && op != OP_SLOT_COUNT && op != OP_SLOT_KEYS && op != OP_NOTHING;
+}
+
+/* A SCAN at LEVEL_LOCAL is the question of a round to one replica (round_scan.c), which answers
+ * with what it has, even while it is filled. Nobody can answer in its place. */
+static void take_scan_of_replica(struct node *node, struct node_request *request, struct copy *copy)
+{
+    const bool is_mine = request_is_remote(request) || request->only_to == node->self;
+    if (is_mine && copy != NULL && copies_may_run(node)) {
+        rounds_read_here(copy, request);
+    } else if (is_mine || request->forwarded_to != NODE_NONE ||
+               !forward_send(node, request, request->only_to)) {
+        request_refuse(node, request, "TRYAGAIN", "the replica has gone");
+    }
 }
 
 /* One that was heard lately: the same for all requests of this node, so that it has what their
@@ -303,6 +320,11 @@ static node_id choose_replica(const struct node *node, struct node_request *requ
 void rounds_take(struct node *node, struct node_request *request)
 {
     struct copy *copy = node_copy(node, request->group);
+    if (request->request.op == OP_SCAN && request->request.level == LEVEL_LOCAL &&
+        (request->only_to != NODE_NONE || request_is_remote(request))) {
+        take_scan_of_replica(node, request, copy);
+        return;
+    }
     if (cluster_map_shard(node->view.map, request->group) == NULL && !request_is_remote(request)) {
         request_regroup(node, request); /* Its keyspace has other shards now. */
         return;
@@ -314,10 +336,10 @@ void rounds_take(struct node *node, struct node_request *request)
     if (copy != NULL && copy_may_serve(copy)) {
         if (is_feed) {
             copy_feed_read(copy, request);
-        } else if (is_about_keys(request->request.op)) {
+        } else if (needs_round(node, request)) {
             go_on(round_new(node, request));
         } else {
-            read_here(copy, request);
+            rounds_read_here(copy, request);
         }
         return;
     }

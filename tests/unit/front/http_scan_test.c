@@ -1,5 +1,6 @@
 /* front/http_scan: pages of keys, and lines that come as fast as they are read. */
 #include "front/session.h"
+#include "node/scan_cursor.h"
 #include "unit/front/http_bench.h"
 
 /* A page of `count` keys "k<n>", each with a value of `size` bytes unless that is 0. */
@@ -32,7 +33,7 @@ TEST(a_page_has_keys_and_where_to_go_on)
     struct bench *bench = bench_new(SESSION_HTTP);
     ask(bench, "GET /v1/default?prefix=a%2A+b&limit=7&cursor=5", NULL);
     EXPECT(last_request(bench)->op == OP_SCAN && last_request(bench)->flags == 0);
-    EXPECT(last_request(bench)->a == 5 && last_request(bench)->b == 7);
+    EXPECT(last_request(bench)->a == 5 && last_request(bench)->b == 1000);
     EXPECT(bytes_equal(last_request(bench)->args[0], bytes_of_text("a\\* b*")));
     answer_keys(bench, "99", 2, 0);
     EXPECT(answered(bench, 200, "\r\n\r\n{\"cursor\":\"99\",\"keys\":[\"k0\",\"k1\"]}\n"));
@@ -55,6 +56,31 @@ TEST(a_page_can_begin_behind_a_key)
     EXPECT(last_request(bench)->a > 0);
     answer_keys(bench, "0", 1, 0);
     EXPECT(answered(bench, 200, "\"keys\":[]"));
+    bench_free(bench);
+}
+
+TEST(a_page_is_empty_only_at_the_end)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    ask(bench, "GET /v1/default?after=k0&limit=1", NULL);
+    EXPECT(last_request(bench)->b == 2);
+    answer_keys(bench, "9", 1, 0);
+    session_resume(bench->session);
+    EXPECT(bench->node.submitted == 2 && last_request(bench)->a == 9);
+    answer_keys(bench, "17", 2, 0);
+    EXPECT(answered(bench, 200, "{\"cursor\":\"17\",\"keys\":[\"k1\"]}"));
+    bench_free(bench);
+}
+
+TEST(keys_beyond_the_limit_are_left_for_the_next_page)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    char wanted[100];
+    (void)snprintf(wanted, sizeof wanted, "{\"cursor\":\"%llu\",\"keys\":[\"k0\",\"k1\"]}",
+                   (unsigned long long)scan_place_of(bytes_of_text("k2")));
+    ask(bench, "GET /v1/default?prefix=k&limit=2", NULL);
+    answer_keys(bench, "0", 5, 0);
+    EXPECT(answered(bench, 200, wanted));
     bench_free(bench);
 }
 
@@ -93,7 +119,7 @@ TEST(lines_come_page_by_page_until_there_are_no_more)
     EXPECT(last_request(bench)->b == 3);
     answer_keys(bench, "9", 2, 0);
     session_resume(bench->session);
-    EXPECT(last_request(bench)->b == 1);
+    EXPECT(last_request(bench)->b == 1000);
     answer_keys(bench, "17", 1, 0);
     EXPECT(answered(bench, 200,
                     "\r\n\r\n1a\r\n{\"key\":\"k0\"}\n{\"key\":\"k1\"}\n\r\n"
@@ -174,6 +200,8 @@ TEST(an_older_client_is_sent_lines_up_to_the_end)
 
 TEST_MAIN(CASE(a_page_has_keys_and_where_to_go_on),
           CASE(a_page_can_begin_behind_a_key),
+          CASE(a_page_is_empty_only_at_the_end),
+          CASE(keys_beyond_the_limit_are_left_for_the_next_page),
           CASE(wrong_queries_are_refused),
           CASE(lines_come_page_by_page_until_there_are_no_more),
           CASE(a_client_that_does_not_read_is_sent_no_more),
