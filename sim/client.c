@@ -314,6 +314,8 @@ static void send_slots(struct client *client)
             slot->asked_at_us = world->now_us;
         }
         client->sent[client->sent_count++] = (uint8_t)i;
+        const struct node *node = world->hosts[client->host].node;
+        slot->operation.is_unchecked |= node == NULL || !node_has_version(node, CLUSTER_VERSION_2);
         operation_encode(&slot->operation, &client->request);
         trace_request(client, &slot->operation);
     }
@@ -485,6 +487,14 @@ static void answered(struct client *client, struct slot *slot, const struct resp
     struct operation *operation = &slot->operation;
     struct answer answer;
     world_note(world, hash_bytes(reply->text), (uint64_t)reply->kind << 32 | client->number);
+    if (operation->reuses_id) {
+        if (!operation->is_unchecked) {
+            check_reuse(&world->violation, bytes_of_text(operation->request_id),
+                        reply->kind == RESP_ERROR, reply->text);
+        }
+        slot->state = SLOT_FREE;
+        return;
+    }
     if (!operation_answer(operation, reply, &answer)) {
         violation_report(&world->violation, "protocol", "client %u: %s %s was answered %.*s",
                          client->number, operation_name(operation), operation->key,
@@ -523,6 +533,8 @@ static void answered(struct client *client, struct slot *slot, const struct resp
     settle(client, slot, &answer, reply);
     if (is_first && world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 3)) {
         operation->is_repeat = true; /* Asked again: the same answer, and no second effect. */
+        operation->reuses_id = operation->many.kind == MANY_NONE &&
+                               hash_bytes(bytes_of_text(operation->request_id)) % 4 == 0;
         operation->was_unknown = false;
         operation->attempts = 0;
         slot->state = SLOT_READY;

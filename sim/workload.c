@@ -429,8 +429,24 @@ static void add_level(struct buf *out, const struct operation *operation)
     }
 }
 
+/* A write that no operation uses, and that changes nothing. */
+static void encode_reuse(const struct operation *operation, struct buf *out)
+{
+    buf_append_text(out, "*6\r\n");
+    add_text(out, "SETRANGE");
+    add_text(out, operation->key);
+    add_text(out, "0");
+    add_text(out, "");
+    add_text(out, "REQID");
+    add_text(out, operation->request_id);
+}
+
 void operation_encode(const struct operation *operation, struct buf *out)
 {
+    if (operation->reuses_id) {
+        encode_reuse(operation, out);
+        return;
+    }
     if (operation->oddity > 0) {
         oddity_encode(operation->oddity, out);
         return;

@@ -52,6 +52,8 @@ struct operation {
     enum tally_step tally; /* Not 0: a count of all keys instead. */
     char request_id[64];   /* Empty = none. */
     bool is_repeat;        /* The operation is over; this only asks for its answer again. */
+    bool reuses_id;        /* The repeat is another command with the same id: it must be refused. */
+    bool is_unchecked;     /* An attempt went to a node that adds no fingerprint. */
     bool is_closing;       /* A read of the last phase. */
     enum operation_form form;
     uint32_t ttl_ms;

@@ -62,6 +62,11 @@ void check_repeat(struct violation *violation,
                   struct bytes request_id,
                   struct bytes first,
                   struct bytes repeat);
+/* Another command with the id of one that was done gets an error. */
+void check_reuse(struct violation *violation,
+                 struct bytes request_id,
+                 bool is_error,
+                 struct bytes reply);
 /* After a turn: a leader whose state held no key that expires, neither before nor after it, has not
  * proposed a tick in it. `expiring`: such keys before and after. */
 void check_ticks(struct oracle *oracle,

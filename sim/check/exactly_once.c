@@ -12,3 +12,16 @@ void check_repeat(struct violation *violation,
                      (int)request_id.size, (const char *)request_id.data, (int)first.size,
                      (const char *)first.data, (int)repeat.size, (const char *)repeat.data);
 }
+
+void check_reuse(struct violation *violation,
+                 struct bytes request_id,
+                 bool is_error,
+                 struct bytes reply)
+{
+    if (!is_error) {
+        violation_report(violation, "exactly_once",
+                         "request id %.*s was used for another command, which was answered '%.*s'",
+                         (int)request_id.size, (const char *)request_id.data, (int)reply.size,
+                         (const char *)reply.data);
+    }
+}

@@ -161,6 +161,7 @@
     X(EXEC_WATCH_FAILED, "a transaction finds a watched key changed")                              \
     X(MACHINE_VERSION_DIFFERS, "a write finds its key at another version than it asks for")        \
     X(ID_ANSWERED, "a request id that is known gets its first answer")                             \
+    X(ID_REUSED, "a request id is used again for another operation")                               \
     X(ID_TOO_OLD, "a request id is older than what is kept")                                       \
     X(ID_WITHDRAWN, "a request that has not come is told to never happen")                         \
     X(ID_AHEAD, "a request id is from the future")                                                 \

@@ -13,13 +13,13 @@ enum present {
     PRESENT_A = 2,
     PRESENT_B = 4,
     PRESENT_ID = 8,
-    PRESENT_FLAGS = 16, /* u8: flags from the ninth on. */
-    PRESENT_TOKEN = 32, /* u16 size, bytes. */
-    PRESENT_HIGH = 64   /* u8: flags from the seventeenth on. */
+    PRESENT_FLAGS = 16,       /* u8: flags from the ninth on. */
+    PRESENT_TOKEN = 32,       /* u16 size, bytes. */
+    PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
+    PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
-#define PRESENT_ALL 127U
-#define FLAGS_ALL   0xfffffU
-#define HEAD_SIZE   8U
+#define FLAGS_ALL 0xfffffU
+#define HEAD_SIZE 8U
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
 
@@ -67,6 +67,7 @@ static uint8_t present_of(const struct request *request)
     present |= middle_flags(request) != 0 ? PRESENT_FLAGS : 0;
     present |= request->token.size != 0 ? PRESENT_TOKEN : 0;
     present |= high_flags(request) != 0 ? PRESENT_HIGH : 0;
+    present |= request->fingerprint != 0 ? PRESENT_FINGERPRINT : 0;
     return present;
 }
 
@@ -80,6 +81,7 @@ size_t request_encoded_size(const struct request *request)
     size += middle_flags(request) != 0 ? 1 : 0;
     size += request->token.size != 0 ? 2 + request->token.size : 0;
     size += high_flags(request) != 0 ? 1 : 0;
+    size += request->fingerprint != 0 ? 8 : 0;
     for (size_t i = 0; i < request->arg_count; i++) {
         size += 4 + request->args[i].size;
     }
@@ -117,6 +119,9 @@ void request_encode(const struct request *request, struct writer *w)
     }
     if (high_flags(request) != 0) {
         write_u8(w, high_flags(request));
+    }
+    if (request->fingerprint != 0) {
+        write_u64(w, request->fingerprint);
     }
     write_u32(w, (uint32_t)request->arg_count);
     for (size_t i = 0; i < request->arg_count; i++) {
@@ -202,22 +207,23 @@ static bool args_fit_op(const struct request *request)
 }
 
 /* What is said about versions is about one key. */
+bool request_takes_version(const struct request *request)
+{
+    const enum op op = request->op;
+    return op == OP_GET || op == OP_SET || op == OP_APPEND || op == OP_INCRBY ||
+           (op == OP_DEL && request->arg_count == 1);
+}
+
 static bool versions_fit(const struct request *request)
 {
     const uint32_t said = request->flags & (REQUEST_IF_VERSION | REQUEST_SAY_VERSION);
-    const enum op op = request->op;
-    return said == 0 || op == OP_GET || op == OP_SET || op == OP_APPEND || op == OP_INCRBY ||
-           (op == OP_DEL && request->arg_count == 1);
+    return said == 0 || request_takes_version(request);
 }
 
 /* A present field must not be zero: one request has one encoding. */
 static void read_present(struct reader *r, struct request *request)
 {
     const uint8_t present = read_u8(r);
-    if (present > PRESENT_ALL) {
-        r->failed = true;
-        return;
-    }
     if ((present & PRESENT_MAX_STALE) != 0) {
         request->max_stale_ms = read_u64(r);
     }
@@ -239,7 +245,11 @@ static void read_present(struct reader *r, struct request *request)
     if ((present & PRESENT_HIGH) != 0) {
         request->flags |= (uint32_t)read_u8(r) << 16;
     }
+    if ((present & PRESENT_FINGERPRINT) != 0) {
+        request->fingerprint = read_u64(r);
+    }
     if ((request->flags & ~FLAGS_ALL) != 0 || present_of(request) != present ||
+        (request->fingerprint != 0 && request->request_id.size == 0) ||
         request->request_id.size > REQUEST_ID_SIZE_MAX) {
         r->failed = true;
     }

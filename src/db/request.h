@@ -175,7 +175,10 @@ struct request {
     uint64_t max_stale_ms; /* LEVEL local: refuse when older; 0 = any age. */
     int64_t a;
     int64_t b;
-    struct bytes request_id;  /* Idempotency id, empty = none. */
+    struct bytes request_id; /* Idempotency id, empty = none. */
+    /* Of a write with an id: its operation and keys (node/fingerprint.h); 0 = they are not compared
+     * with those of the id's first request. Cluster version 2. */
+    uint64_t fingerprint;
     struct bytes token;       /* Of whoever asks a leaderless shard of another node; encoded. */
     const struct bytes *args; /* Borrowed. */
     size_t arg_count;
@@ -183,6 +186,8 @@ struct request {
 
 bool op_writes(enum op op);
 
+/* REQUEST_IF_VERSION and REQUEST_SAY_VERSION can be said of it. */
+bool request_takes_version(const struct request *request);
 bool request_is_about_set(enum op op);
 /* Those that sets and hashes of leaderless keyspaces have. */
 bool request_merges_as_set(enum op op);

@@ -143,15 +143,20 @@ struct http_outcome http_outcome_read(struct reader *r, uint32_t flags, struct d
     outcome.is_read = reply_read(r, &outcome.item) && reply_read(r, &told);
     outcome.version =
         (struct dot){.hlc = outcome.is_read ? (hlc_time)told.integer : 0, .origin = ORIGIN_RAFT};
-    outcome.is_refused =
-        outcome.is_read && outcome.item.kind == REPLY_NIL && (flags & REQUEST_IF_VERSION) != 0;
     return outcome;
 }
 
 struct http_outcome http_outcome_of(const struct node_request *request, struct bytes reply)
 {
     struct reader r = reader_of(reply);
-    return http_outcome_read(&r, request->request.flags, request->version);
+    const struct request *asked = &request->request;
+    struct http_outcome outcome = http_outcome_read(&r, asked->flags, request->version);
+    /* A write is nil only when a condition has failed, maybe that of the first try of its id. A
+     * read is nil also when there is no key. */
+    const bool has_failed = op_writes(asked->op) || ((asked->flags & REQUEST_IF_VERSION) != 0 &&
+                                                     !version_fits(outcome.version.hlc, asked->b));
+    outcome.is_refused = outcome.is_read && outcome.item.kind == REPLY_NIL && has_failed;
+    return outcome;
 }
 
 const char *http_condition_why(struct dot version)

@@ -5,6 +5,7 @@
 #include "base/plant.h"
 #include "db/reply.h"
 #include "node/changes.h"
+#include "node/fingerprint.h"
 #include "node/leaderless/rounds.h"
 #include "node/node_private.h"
 
@@ -499,6 +500,10 @@ void node_submit(struct node *node, struct node_request *request)
         }
         request_submit(node, request, request->only_group);
         return;
+    }
+    if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&
+        node_has_version(node, CLUSTER_VERSION_2)) {
+        request->request.fingerprint = request_fingerprint(&request->request, node->args);
     }
     if (!keyspace_admits(node, request) || scatter_submit(node, request) ||
         scan_submit(node, request)) {

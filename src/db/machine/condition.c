@@ -9,7 +9,7 @@
 #include "base/plant.h"
 #include "db/machine/machine_private.h"
 
-static int read_version(struct machine *machine, struct bytes key, hlc_time *out_version)
+int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_version)
 {
     struct value value;
     const int err = value_read(machine, key, &value);
@@ -23,7 +23,7 @@ static int read_version(struct machine *machine, struct bytes key, hlc_time *out
 static int look(struct machine *machine, const struct request *request, bool *out_holds)
 {
     hlc_time version = 0;
-    const int err = read_version(machine, request->args[0], &version);
+    const int err = key_read_version(machine, request->args[0], &version);
     *out_holds = version_fits(version, request->b) || Q_PLANT(VERSIONBLIND);
     Q_MARK_IF(MACHINE_VERSION_DIFFERS, err == Q_OK && !*out_holds);
     return err;
@@ -50,7 +50,7 @@ int condition_operate(struct machine *machine,
     }
     if (err == Q_OK && tells) {
         hlc_time version = 0;
-        err = read_version(machine, request->args[0], &version);
+        err = key_read_version(machine, request->args[0], &version);
         reply_integer(reply, (int64_t)version);
     }
     return err;

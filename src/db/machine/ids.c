@@ -2,12 +2,18 @@
  *
  * An id is `<unix ms>-<name>`. Its time bounds how long it must be remembered: an id older than
  * what is kept is refused, never executed a second time.
+ *
+ * An id whose first request had a fingerprint (node/fingerprint.h) is refused to a request with
+ * another one. Where either has none, the first reply is returned, as in release 0.1.0.
  */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/plant.h"
 #include "db/machine/machine_private.h"
+
+/* First byte of a row with a fingerprint; no reply begins with it. */
+#define ROW_WITH_FINGERPRINT 'F'
 
 static bool id_time(struct bytes id, uint64_t *out_ms)
 {
@@ -57,6 +63,63 @@ bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, s
     return false;
 }
 
+struct id_row id_row_read(struct bytes contents)
+{
+    struct id_row row = {.reply = contents};
+    if (contents.size > 0 && contents.data[0] == ROW_WITH_FINGERPRINT) {
+        struct reader r = reader_of(contents);
+        (void)read_u8(&r);
+        row.fingerprint = read_u64(&r);
+        row.version = read_u64(&r);
+        row.reply = read_bytes(&r, reader_left(&r));
+    }
+    return row;
+}
+
+void id_row_write(const struct id_row *row, struct buf *out)
+{
+    if (row->fingerprint != 0) {
+        buf_append_uint(out, ROW_WITH_FINGERPRINT, 1);
+        buf_append_uint(out, row->fingerprint, 8);
+        buf_append_uint(out, row->version, 8);
+    }
+    buf_append(out, row->reply);
+}
+
+bool ids_is_reused(const struct id_row *row, const struct request *request)
+{
+    return row->fingerprint != 0 && request->fingerprint != 0 &&
+           row->fingerprint != request->fingerprint;
+}
+
+void ids_reply_reused(struct buf *reply)
+{
+    Q_MARK(ID_REUSED);
+    reply_error(reply, "REQIDREUSED",
+                "this request id was used for another operation or key; nothing was done");
+}
+
+/* The first reply, with or without the key's version, as this try asks for it: the two may have
+ * come through different interfaces. Only a reply with a version is an array. */
+static void reply_again(const struct id_row *row, const struct request *request, struct buf *reply)
+{
+    struct reader r = reader_of(row->reply);
+    struct reply_item item = {0};
+    const bool has_version = reply_read(&r, &item) && item.kind == REPLY_ARRAY;
+    const bool wants_version = (request->flags & REQUEST_SAY_VERSION) != 0;
+    if (row->fingerprint == 0 || !request_takes_version(request) || has_version == wants_version) {
+        buf_append(reply, row->reply);
+    } else if (wants_version) {
+        reply_array(reply, 2);
+        buf_append(reply, row->reply);
+        reply_integer(reply, (int64_t)row->version);
+    } else {
+        const uint8_t *from = r.at;
+        (void)reply_read(&r, &item);
+        buf_append(reply, bytes_of(from, (size_t)(r.at - from)));
+    }
+}
+
 /* What is remembered of the request; to be released after Q_OK. */
 static int read_row(struct machine *machine, const struct request *request, struct value *out_row)
 {
@@ -77,11 +140,14 @@ static int lookup(struct machine *machine,
     if (err != Q_OK) {
         return err;
     }
-    if (row.exists && Q_PLANT(B46)) {
+    const struct id_row first = id_row_read(row.contents);
+    if (row.exists && ids_is_reused(&first, request)) {
+        ids_reply_reused(reply);
+    } else if (row.exists && Q_PLANT(B46)) {
         reply_error(reply, "TRYAGAIN", "this request is already being executed");
     } else if (row.exists && !Q_PLANT(B44)) {
         Q_MARK(ID_ANSWERED);
-        buf_append(reply, row.contents);
+        reply_again(&first, request, reply);
     } else {
         *out_answered = !ids_admit(machine, request->request_id, false, reply);
     }
@@ -110,14 +176,20 @@ static void remember(struct machine *machine, struct bytes row_key, uint64_t ms,
     machine->overlay_has_ids = true;
 }
 
-void ids_remember(struct machine *machine, struct bytes key, struct bytes id, struct bytes reply)
+void ids_remember(struct machine *machine,
+                  struct bytes key,
+                  struct bytes id,
+                  const struct id_row *row)
 {
     uint64_t ms = 0;
     const bool well_formed = id_time(id, &ms);
     Q_CHECK(well_formed || Q_PLANT(B44));
-    struct storage_key row;
-    storage_key_id(&row, machine->group, key, id);
-    remember(machine, storage_key_bytes(&row), ms, reply);
+    struct storage_key row_key;
+    struct buf contents = {0};
+    storage_key_id(&row_key, machine->group, key, id);
+    id_row_write(row, &contents);
+    remember(machine, storage_key_bytes(&row_key), ms, buf_bytes(&contents));
+    buf_deinit(&contents);
 }
 
 /* Takes the place of a request that has not come, so that its outcome stays what was told. */
@@ -125,7 +197,8 @@ static void withdraw(struct machine *machine, const struct request *request)
 {
     struct buf row = {0};
     ids_reply_withdrawn(&row);
-    ids_remember(machine, first_key(request), request->request_id, buf_bytes(&row));
+    ids_remember(machine, first_key(request), request->request_id,
+                 &(struct id_row){.reply = buf_bytes(&row)});
     buf_deinit(&row);
 }
 
@@ -153,7 +226,7 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
     reply_array(reply, 2);
     reply_status(reply, is_done ? "done" : is_known ? "never" : "expired");
     if (is_done) {
-        buf_append(reply, row.contents);
+        buf_append(reply, id_row_read(row.contents).reply);
     } else {
         reply_nil(reply);
     }
@@ -188,8 +261,15 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
         return err;
     }
     const struct bytes all = buf_bytes(reply);
-    ids_remember(machine, first_key(request), request->request_id,
-                 bytes_of(all.data + before, all.size - before));
+    struct id_row row = {.fingerprint = request->fingerprint,
+                         .reply = bytes_of(all.data + before, all.size - before)};
+    if (row.fingerprint != 0 && request_takes_version(request)) {
+        err = key_read_version(machine, first_key(request), &row.version);
+    }
+    if (err != Q_OK) {
+        return err;
+    }
+    ids_remember(machine, first_key(request), request->request_id, &row);
     ids_evict(machine, id_ms);
     return Q_OK;
 }

@@ -18,6 +18,7 @@ struct tries {
     uint8_t seen[SLOT_COUNT / 8]; /* Hash slots that were looked at ... */
     uint8_t done[SLOT_COUNT / 8]; /* ... and those with a row. */
     bool is_withdrawn;            /* Somebody was told that it never happens. */
+    bool is_reused;               /* A row is of another request. */
     int64_t removed;              /* DEL: by all tries. */
     struct buf reply;             /* MSET: of the first row found. */
     struct bytes *left;           /* Arguments of which nothing is remembered. */
@@ -63,10 +64,12 @@ static int look_at_slot(struct machine *machine,
     const int err = row_read(machine, storage_key_bytes(&row_key), &row);
     if (err == Q_OK && row.exists) {
         add(tries->done, slot_of_key(key));
-        tries->is_withdrawn |= ids_is_withdrawn(row.contents);
-        tries->removed += count_in(row.contents);
+        const struct id_row first = id_row_read(row.contents);
+        tries->is_withdrawn |= ids_is_withdrawn(first.reply);
+        tries->is_reused |= ids_is_reused(&first, request);
+        tries->removed += count_in(first.reply);
         if (buf_size(&tries->reply) == 0) {
-            buf_append(&tries->reply, row.contents);
+            buf_append(&tries->reply, first.reply);
         }
     }
     value_release(machine, &row);
@@ -99,22 +102,25 @@ static int count_key(struct machine *machine,
                      int64_t removed,
                      struct tries *tries)
 {
-    struct buf row = {0};
+    struct buf count = {0};
     struct value before = {0};
     struct storage_key row_key;
-    int err = Q_OK;
     storage_key_id(&row_key, machine->group, key, request->request_id);
-    if (has(tries->done, slot_of_key(key))) {
-        err = row_read(machine, storage_key_bytes(&row_key), &before);
-        reply_integer(&row, count_in(before.contents) + removed);
-        overlay_put(&machine->overlay, storage_key_bytes(&row_key), buf_bytes(&row));
+    const bool has_row = has(tries->done, slot_of_key(key));
+    const int err = has_row ? row_read(machine, storage_key_bytes(&row_key), &before) : Q_OK;
+    reply_integer(&count, count_in(id_row_read(before.contents).reply) + removed);
+    const struct id_row row = {.fingerprint = request->fingerprint, .reply = buf_bytes(&count)};
+    if (has_row) {
+        struct buf contents = {0};
+        id_row_write(&row, &contents);
+        overlay_put(&machine->overlay, storage_key_bytes(&row_key), buf_bytes(&contents));
+        buf_deinit(&contents);
     } else {
-        reply_integer(&row, removed);
-        ids_remember(machine, key, request->request_id, buf_bytes(&row));
+        ids_remember(machine, key, request->request_id, &row);
         add(tries->done, slot_of_key(key));
     }
     value_release(machine, &before);
-    buf_deinit(&row);
+    buf_deinit(&count);
     return err;
 }
 
@@ -147,12 +153,13 @@ static int set_left(struct machine *machine,
     const size_t before = buf_size(reply);
     const int err = machine_operate(machine, &rest, reply);
     const struct bytes all = buf_bytes(reply);
+    const struct id_row row = {.fingerprint = request->fingerprint,
+                               .reply = bytes_of(all.data + before, all.size - before)};
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i += 2) {
         const uint16_t slot = slot_of_key(tries->left[i]);
         if (!has(tries->done, slot)) {
             add(tries->done, slot);
-            ids_remember(machine, tries->left[i], request->request_id,
-                         bytes_of(all.data + before, all.size - before));
+            ids_remember(machine, tries->left[i], request->request_id, &row);
         }
     }
     return err;
@@ -188,6 +195,8 @@ int ids_apply_many(struct machine *machine, const struct request *request, struc
     int err = look_back(machine, request, &tries);
     if (tries.is_withdrawn) {
         ids_reply_withdrawn(reply);
+    } else if (tries.is_reused) {
+        ids_reply_reused(reply);
     } else if (err == Q_OK) {
         err = do_left(machine, request, &tries, reply);
     }

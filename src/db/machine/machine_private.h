@@ -155,6 +155,9 @@ void past_keep(struct machine *machine, struct bytes encoded);
 /* Into the overlay, if it has grown since it was stored. */
 void past_store(struct machine *machine);
 
+/* The version of a key, 0 when there is none (condition.c). Q_OK or the engine's error. */
+int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_version);
+
 /* Idempotency ids: does a request that has one, unless an earlier try has done it. */
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply);
 /* Before an entry with an id: ids_read_ahead is due, with no row of an id left in the overlay. */
@@ -166,8 +169,22 @@ void ids_evict(struct machine *machine, uint64_t id_ms);
 /* Whether the id's time is in the window in which ids are remembered; a refusal is appended if
  * not. `is_repeat`: something is remembered of an earlier try. */
 bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply);
+/* What is remembered of a request id in one hash slot. */
+struct id_row {
+    uint64_t fingerprint; /* Of its request; 0 = that had none. */
+    hlc_time version;     /* Of the key afterwards; only with a fingerprint. */
+    struct bytes reply;
+};
+struct id_row id_row_read(struct bytes contents);
+void id_row_write(const struct id_row *row, struct buf *out);
+/* The row is of another operation or of other keys than the request; the error to reply then. */
+bool ids_is_reused(const struct id_row *row, const struct request *request);
+void ids_reply_reused(struct buf *reply);
 /* Makes the row of the id in the hash slot of `key`, where there is none. */
-void ids_remember(struct machine *machine, struct bytes key, struct bytes id, struct bytes reply);
+void ids_remember(struct machine *machine,
+                  struct bytes key,
+                  struct bytes id,
+                  const struct id_row *row);
 /* The same for requests on several keys that may be parted (ids_many.c). */
 bool ids_are_many(const struct request *request);
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);
