@@ -30,6 +30,8 @@ def detects():
         failure = failure_of(execution, [["library", 1, ["SADD", "k0", "a"]]])
         equal(failure.step, 1)
         contains(str(failure), "SMEMBERS")
+        failure = failure_of(execution, [["list_begin", "after"], ["list_rest", 1]])
+        contains(str(failure), "lacks [b'k0~1'")
 
 
 @case("a failure is shrunk to the steps that cause it")
@@ -64,7 +66,8 @@ def coverage():
                         ("placement", 5), ("rf", 4)):
         equal(len({config[name] for config, _ in plans if name in config}), count, name)
     equal({step[0] for _, steps in plans for step in steps},
-          {*plan.INTERFACES, "pause", "restart", "replace", "reshard", "split", "rf", "restore"})
+          {*plan.INTERFACES, *plan.PROBES, "pause", "restart", "replace", "reshard", "split", "rf",
+           "restore"})
     expect(sum(config.get("rf", 7) < config["nodes"] for config, _ in plans) > len(plans) / 3)
 
 

@@ -7,6 +7,7 @@ from harness import (IO_LIMIT_S, Error, Process, Resp, free_base_port, need, new
                      wait_until)
 from model import plan
 from model.interfaces import Client
+from model.listing import Listing
 
 # docs/reference/errors.md: nothing was done, and the request may be sent again.
 RETRYABLE = ("CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "CAUSAL")
@@ -14,6 +15,8 @@ RETRYABLE = ("CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "CAUSAL")
 RETRY_LIMIT_S = 45
 TTL_TOLERANCE_S = 3600
 BALLAST_VALUE = "x" * 65536
+FILLER_COUNT = 40  # Keys that only listings see.
+PAGE_SIZE = 7
 READERS = {b"string": ["GET"], b"set": ["SMEMBERS"], b"hash": ["HGETALL"],
            b"list": ["LRANGE", "0", "-1"], b"none": ["EXISTS"]}
 
@@ -72,6 +75,9 @@ class Execution:
         self.names = {}  # The key that stands for each key of the plan.
         self.round = 0
         self.retired = set()
+        self.has_fillers = False
+        self.listing = None
+        self.first_use = None  # Of the last request id: the id, the command as sent, its reply.
 
     def close(self):
         self.client.disconnect()
@@ -112,6 +118,8 @@ class Execution:
         else:
             wanted = self.redis.command(*sent)
         self.counts["compared"] += 1
+        for key in plan.keys_of(sent) if self.listing else []:
+            self.listing.note(key.encode(), self.redis.ok("EXISTS", key))
         if normalized(command, reply) != normalized(command, wanted):
             raise Failure(f"{where}: {' '.join(sent)[:200]!r} returned {reply!r:.300}, "
                           f"Redis {wanted!r:.300}", plan.keys_of(command))
@@ -140,10 +148,87 @@ class Execution:
         for group in [[command] for command in commands] if is_sequential else [commands]:
             self.send(interface, node, group)
 
+    def until_served(self, what, attempt, prefixes=RETRYABLE):
+        """The first result of a repeatable request that is none of these errors."""
+        deadline = time.monotonic() + RETRY_LIMIT_S
+        while prefix_of(reply := attempt()) in prefixes:
+            if time.monotonic() > deadline:
+                raise Failure(f"{what} is still refused after {RETRY_LIMIT_S} s: {reply}")
+            self.cluster.resume_all()
+            time.sleep(0.02)  # Back-off between retries.
+        return reply
+
+    # --- request ids ---
+
+    def send_with_id(self, interface, node, batch_id, sent):
+        return self.until_served(f"{sent} with an id",
+                                 lambda: self.client.send(interface, node, [sent], batch_id)[0],
+                                 (*RETRYABLE, "OUTCOMEUNKNOWN"))
+
+    def id_first(self, interface, node, command):
+        batch_id = f"{int(time.time() * 1000)}-m{self.counts['id_first']}"
+        sent = self.renamed(command)
+        reply = self.send_with_id(interface, node, batch_id, sent)
+        self.judge(f"{interface} at node {node}, with an id", command, sent, reply)
+        self.first_use = (batch_id, sent, reply)
+
+    def id_again(self, interface, node):
+        """Redis does not see the repeat, so a second effect shows in later replies."""
+        if self.first_use:
+            batch_id, sent, first = self.first_use
+            reply = self.send_with_id(interface, node, batch_id, sent)
+            if normalized(sent, reply) != normalized(sent, first):
+                raise Failure(f"{interface} at node {node}: {sent} returned {first!r}, and with "
+                              f"the same id {reply!r}")
+
+    def id_misuse(self, interface, node, command):
+        """Another operation on the first key of the id's request."""
+        if self.first_use:
+            batch_id, sent, _ = self.first_use
+            other = [command[0], sent[1], *command[2:]]
+            reply = self.send_with_id(interface, node, batch_id, other)
+            if prefix_of(reply) != "REQIDREUSED":
+                raise Failure(f"{interface} at node {node}: {other} with the id of {sent} "
+                              f"returned {reply!r}")
+
+    # --- listings ---
+
+    def list_begin(self, way):
+        if not self.has_fillers:
+            fillers = [f"filler{i}" for i in range(FILLER_COUNT)]
+            self.send("pipeline", 1, [["SET", key, "x"] for key in fillers])
+            for key in fillers:
+                del self.names[key]
+            self.has_fillers = True
+        self.listing = Listing(way, self.redis.ok("KEYS", "*"))
+
+    def list_page(self, node):
+        listing = self.listing
+        if listing is None:
+            return
+        page = self.until_served("a page", lambda: self.client.page(
+            listing.way, node, listing.position, PAGE_SIZE))
+        if isinstance(page, Error):
+            raise Failure(f"a page by {listing.way} at node {node}: {page}")
+        listing.add(*page)
+        if listing.is_over:
+            self.listing = None
+            if fault := listing.fault(self.retired):
+                raise Failure(fault)
+
+    def list_rest(self, node):
+        """From node to node."""
+        while self.listing:
+            self.list_page(node)
+            node = node % self.cluster.config["nodes"] + 1
+
     # --- events ---
 
     def event(self, name, *arguments):
         self.counts[name] += 1
+        if name in plan.PROBES:
+            getattr(self, name)(*arguments)
+            return
         if name == "pause":
             node, duration_ms, ballast_count = arguments
             self.cluster.pause(node, duration_ms)
@@ -156,6 +241,7 @@ class Execution:
         getattr(self.cluster, name)(*arguments)
         if name == "restore":
             self.client.token = b""  # A token is good for one cluster.
+            self.first_use = None  # A backup has no request ids.
 
     # --- final contents ---
 
@@ -166,31 +252,24 @@ class Execution:
                 self.send("pipeline", node,
                           [["TYPE", key], ["TTL", key], [reader[0], key, *reader[1:]]])
 
-    def listed_keys(self):
-        cursor, keys = b"0", set()
-        while True:
-            reply, = self.client.send("resp", 1, [["SCAN", cursor, "COUNT", "1000"]])
-            if isinstance(reply, Error):
-                raise ValueError(reply)
-            cursor = reply[0]
-            keys.update(reply[1])
-            if cursor == b"0":
-                return keys - self.retired
+    def compare_listing(self):
+        self.listing = Listing("resp", self.redis.ok("KEYS", "*"))
+        self.list_rest(1)
 
     def compare_contents(self):
         """With the token at once; then, when replication has settled, as a new client."""
         self.compare_keys()
+        self.compare_listing()
         self.cluster.settle()
         self.client.disconnect()
         self.client.token = b""
         self.compare_keys()
-        wanted = set(self.redis.ok("KEYS", "*")) - self.retired
-        # SCAN of a leaderless keyspace is documented to tell what one replica has.
-        wait_until(lambda: self.listed_keys() == wanted, RETRY_LIMIT_S, f"SCAN lists {wanted}")
+        self.compare_listing()
 
     def run(self, steps, with_contents=True):
         """Raises Failure."""
         self.names = {}
+        self.listing = self.first_use = None
         self.round += 1
         index = 0
         try:

@@ -15,7 +15,7 @@ from model.cluster import KEYSPACE, KEYSPACE_NUMBER
 REPLY_LIMIT_S = 30
 HTTP_ERRORS = {"wrong_type": "WRONGTYPE", "not_a_number": "ERR", "needs_raft": "ERR raft keyspace",
                "unavailable": "CLUSTERDOWN", "busy": "BUSY", "causal": "CAUSAL",
-               "unknown": "OUTCOMEUNKNOWN"}
+               "unknown": "OUTCOMEUNKNOWN", "id_reused": "REQIDREUSED"}
 LIBRARY_ERRORS = {lib.UNKNOWN: "OUTCOMEUNKNOWN ", lib.UNAVAILABLE: "CLUSTERDOWN ", lib.REFUSED: ""}
 
 
@@ -55,6 +55,7 @@ class Client:
         self.libquorate = library
         self.token = b""
         self.connections = {}
+        self.batch_id = None
 
     def disconnect(self):
         for connection in self.connections.values():
@@ -66,10 +67,29 @@ class Client:
             self.connections[kind, node] = connect(node)
         return self.connections[kind, node]
 
-    def send(self, interface, node, commands):
-        """The replies to commands that are sent together."""
+    def send(self, interface, node, commands, batch_id=None):
+        """The replies to commands that are sent together. A single one may have a request id: that
+        of the first operation of a batch with `batch_id`, whatever the interface."""
         self.cluster.resume_soon(node)
+        self.batch_id = batch_id
         return getattr(self, interface)(node, commands)
+
+    def request_id(self):
+        return self.batch_id and f"{self.batch_id}_0"
+
+    def page(self, way, node, position, count):
+        """(cursor, keys) as SCAN returns them, or an Error."""
+        if way in ("resp", "library"):
+            return self.send(way, node, [["SCAN", position or b"0", "COUNT", str(count)]])[0]
+        self.cluster.resume_soon(node)
+        query = urllib.parse.urlencode({"limit": count, **({way: position} if position else {})})
+        status, body = self.exchange(node, "GET", f"?{query}", None, "application/json", None)
+        result = json.loads(body)
+        if status != 200:
+            return error_of(result)
+        expect(result["keys"] or result["cursor"] is None, f"no progress: {result}")
+        return ((result["cursor"] or "0").encode(),
+                [urllib.parse.unquote_to_bytes(key) for key in result["keys"]])
 
     # --- RESP ---
 
@@ -81,6 +101,8 @@ class Client:
 
     def pipeline(self, node, commands):
         connection = self.connection("resp", node, self.connect_resp)
+        if self.batch_id:
+            commands = [("Q.WITH", "REQID", self.request_id(), *command) for command in commands]
         lines = [("Q.AFTER", self.token), *commands, ("Q.TOKEN",)]
         connection.send(b"".join(encode(*line) for line in lines))
         accepted, *replies, self.token = [connection.read() for _ in lines]
@@ -91,11 +113,12 @@ class Client:
 
     # --- HTTP ---
 
-    def exchange(self, node, method, path, body, content_type):
+    def exchange(self, node, method, path, body, content_type, request_id):
         connection = self.connection("http", node, lambda node: http.client.HTTPConnection(
             "127.0.0.1", self.cluster.http_port(node), timeout=REPLY_LIMIT_S))
         connection.request(method, f"/v1/{KEYSPACE}{path}", body,
-                           {"Quorate-Token": self.token, "Content-Type": content_type})
+                           {"Quorate-Token": self.token, "Content-Type": content_type,
+                            **({"Idempotency-Key": request_id} if request_id else {})})
         response = connection.getresponse()
         token = response.getheader("Quorate-Token")
         if token is not None:
@@ -109,14 +132,14 @@ class Client:
                         in (("ttl", "ttl"), ("by", "increment")) if member in operation)
         status, body = self.exchange(node, method, f"/{operation['key']}{query}",
                                      operation.get("value", "").encode(),
-                                     "application/octet-stream")
+                                     "application/octet-stream", self.request_id())
         is_value = status == 200 and method == "GET"
         return [reply_of(operation, status, {"value": body} if is_value else json.loads(body))]
 
     def batch(self, node, commands):
         operations = [operation_of(command) for command in commands]
         status, body = self.exchange(node, "POST", "", json.dumps(operations).encode(),
-                                     "application/json")
+                                     "application/json", self.batch_id)
         if status != 200:
             return [error_of(json.loads(body))] * len(commands)
         return [reply_of(operation, result["status"], result) for operation, result
@@ -130,7 +153,8 @@ class Client:
             timeout_ms=REPLY_LIMIT_S * 1000))
         command, = commands
         expect(handle.after(self.token) == lib.OK, handle.error)
-        code, reply = handle.command(*command)
+        fields = {"request_id": self.request_id().encode()} if self.batch_id else {}
+        code, reply = handle.command(*command, **fields)
         if code != lib.OK:
             reply = Error(LIBRARY_ERRORS.get(code, "LIBRARY ") + handle.error())
         code, token = handle.token()

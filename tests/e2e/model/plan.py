@@ -1,10 +1,13 @@
 """A plan is a configuration and a list of steps, all plain JSON and fixed by a seed.
 
-A request step is [interface, node, command, ...]; an event is [name, argument, ...]. Nodes are
-numbered from 1, and a replacement takes over the number of the node that it replaces.
+A request step is [interface, node, command, ...]; an event is [name, argument, ...], and so is each
+of the PROBES that surround an event. Nodes are numbered from 1, and a replacement takes over the
+number of the node that it replaces.
 """
 import json
 import random
+
+from model.listing import WAYS
 
 KEYS = ["k0", "k1", "k2", "k3", "k4/../k0", "k5 ключ"]
 SPLITS = ["k1", "k2", "k3", "k4", "k5"]
@@ -17,6 +20,10 @@ LONG_TTL_S = 100000
 SEQUENTIAL = ("resp", "http", "library")
 INTERFACES = (*SEQUENTIAL, "pipeline", "batch")
 HTTP_COMMANDS = ("GET", "SET", "PSETEX", "DEL", "INCRBY", "APPEND")
+# Steps of listings and of writes with a request id: methods of Execution.
+PROBES = ("list_begin", "list_page", "list_rest", "id_first", "id_again", "id_misuse")
+ID_TEMPLATES = ["SET K V", "INCRBY K N", "APPEND K V", "DEL K", "RPUSH K V", "MSET K V O N",
+                "DEL K O"]
 
 # (weight, template). K is the step's key and O any key; M a member, N a number, V a value.
 COMMON = [
@@ -86,8 +93,11 @@ def draw_command(rng, config, key, family):
     if config["engine"] == "raft" or rng.random() < 0.03:
         templates = COMMON + RAFT_ONLY
     weights = [weight * (6 if text.startswith(family) else 1) for weight, text in templates]
+    return filled(rng, rng.choices(templates, weights)[0][1], key)
+
+
+def filled(rng, template, key):
     choices = {"K": [key], "O": KEYS, "M": MEMBERS, "N": NUMBERS, "V": VALUES}
-    template = rng.choices(templates, weights)[0][1]
     return [rng.choice(choices.get(word, [word])) for word in template.split()]
 
 
@@ -123,16 +133,40 @@ def draw_event(rng, config):
     return rng.choice(events)
 
 
+def draw_probes(rng, config):
+    """The steps before an event, right after it, and after the requests that follow it."""
+    def node():
+        return rng.randint(1, config["nodes"])
+
+    def route(command):
+        http = ["http", "batch"] if fits_http(command) else []
+        return [rng.choice(["resp", "library", *http]), node()]
+
+    before = [["list_begin", rng.choice(WAYS)], *(["list_page", node()] for _ in range(2))]
+    during = [["list_page", node()] for _ in range(2)]
+    after = [["list_rest", node()]]
+    if config["engine"] == "raft":
+        key = rng.choice(KEYS)
+        first = filled(rng, rng.choice(ID_TEMPLATES), key)
+        other = filled(rng, rng.choice([template for template in ID_TEMPLATES[:5]
+                                        if not template.startswith(first[0])]), key)
+        before += [["id_first", *route(first), first], ["id_again", *route(first)]]
+        during += [["id_again", *route(first)], ["id_misuse", *route(other), other]]
+        after += [["id_misuse", *route(other), other], ["id_again", *route(first)]]
+    return before, during, after
+
+
 def draw(seed):
     """(configuration, steps)."""
-    rng = random.Random(seed)
+    rng, probe_rng = random.Random(seed), random.Random(f"probes {seed}")
     config = draw_configuration(rng)
     steps = []
     for phase in range(rng.randint(1, 5)):
-        if phase > 0:
-            steps.append(draw_event(rng, config))
+        before, during, after = draw_probes(probe_rng, config)
+        steps += [*before, *([draw_event(rng, config)] if phase > 0 else []), *during]
         for _ in range(25):
             steps += draw_requests(rng, config)
+        steps += after
     return config, steps
 
 
