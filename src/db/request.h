@@ -176,7 +176,7 @@ struct request {
     int64_t a;
     int64_t b;
     struct bytes request_id; /* Idempotency id, empty = none. */
-    /* Of a write with an id: its operation and keys (node/fingerprint.h); 0 = they are not compared
+    /* Of a write with an id: its operation and keys (db/fingerprint.h); 0 = they are not compared
      * with those of the id's first request. Cluster version 2. */
     uint64_t fingerprint;
     struct bytes token;       /* Of whoever asks a leaderless shard of another node; encoded. */

@@ -3,9 +3,9 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "db/fingerprint.h"
 #include "db/reply.h"
 #include "node/changes.h"
-#include "node/fingerprint.h"
 #include "node/leaderless/rounds.h"
 #include "node/node_private.h"
 

@@ -1,6 +1,6 @@
 /* The order in which SCAN lists a keyspace, and the cursors of each order.
  *
- * Keys are listed by place (node/machine/keys.h). That order does not depend on the shards, so a
+ * Keys are listed by place (db/machine/keys.h). That order does not depend on the shards, so a
  * cursor, or the last key listed, stays valid across reshards (docs/decisions/0052).
  *
  * Release 0.1.0 lists a keyspace that is not placed by slots shard by shard. Its cursors are

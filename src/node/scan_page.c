@@ -1,8 +1,8 @@
 #include "node/scan_page.h"
 
 #include "base/os/heap.h"
-#include "node/machine/machine.h"
-#include "node/reply.h"
+#include "db/machine/machine.h"
+#include "db/reply.h"
 #include "node/scan_cursor.h"
 
 #include <stdlib.h>

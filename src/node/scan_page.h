@@ -7,7 +7,7 @@
 #define Q_NODE_SCAN_PAGE_H
 
 #include "base/os/buf.h"
-#include "node/request.h"
+#include "db/request.h"
 
 /* Of keys and values in a page. Each shard adds about SCAN_BYTES at most. */
 #define SCAN_PAGE_BYTES ((size_t)8 * 1024 * 1024)

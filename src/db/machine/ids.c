@@ -3,7 +3,7 @@
  * An id is `<unix ms>-<name>`. Its time bounds how long it must be remembered: an id older than
  * what is kept is refused, never executed a second time.
  *
- * An id whose first request had a fingerprint (node/fingerprint.h) is refused to a request with
+ * An id whose first request had a fingerprint (db/fingerprint.h) is refused to a request with
  * another one. Where either has none, the first reply is returned, as in release 0.1.0.
  */
 #include "base/check.h"

@@ -7,8 +7,8 @@
  */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "node/leaderless/round_parts.h"
-#include "node/reply.h"
 #include "node/scan_page.h"
 
 /* Keys that one page reads one by one; it ends before the next such key. */

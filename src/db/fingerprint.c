@@ -1,8 +1,8 @@
-#include "node/fingerprint.h"
+#include "db/fingerprint.h"
 
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/transaction.h"
+#include "db/transaction.h"
 
 struct sum {
     uint64_t seed;
