@@ -28,6 +28,7 @@ struct holder {
 
 struct holders {
     uint64_t map_version; /* Of the map they were taken from. */
+    hlc_time stable;      /* Every write up to here is on every replica; 0 = not known. */
     size_t count;
     struct holder members[REPLICAS_MAX];
 };

@@ -274,7 +274,12 @@ void token_find_missing(const struct token *token,
         }
     }
     for (size_t i = 0; i < holders->count && !Q_PLANT(TOKENFLOOR); i++) {
-        want(applied, (struct dot){token->floor, holders->members[i].origin}, limit, out_missing);
+        /* Only replicas in force beat, so V of a node that comes or goes may never reach the floor.
+         * Below the stable time it has written nothing that is missing. */
+        if (holders->members[i].is_now || token->floor > holders->stable) {
+            want(applied, (struct dot){token->floor, holders->members[i].origin}, limit,
+                 out_missing);
+        }
     }
 }
 

@@ -91,7 +91,8 @@ static void add_holder(const struct node *node,
 struct holders copy_holders(const struct node *node, group_id group)
 {
     const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
-    struct holders holders = {.map_version = node->view.map->version};
+    struct holders holders = {.map_version = node->view.map->version,
+                              .stable = node->copies.stable.time};
     if (shard == NULL) {
         return holders;
     }

@@ -7,8 +7,8 @@
  * - replicas {1,2,4}: done.
  *
  * Both steps wait for the same: some have to be heard, together they have the vector `aim`, and the
- * replicas of the target have to reach it. In the first step a majority of the replicas is heard,
- * for whatever a quorum has acknowledged, one of them has; or all but those that are lost. In the
+ * replicas of the target have to reach it. In the first step half of the replicas are heard,
+ * for whatever a majority has acknowledged, one of them has; or all but those that are lost. In the
  * second it is everybody who leaves. Reports count when they were made under the map that began the
  * step: who has it no longer coordinates by the one before.
  *
@@ -162,8 +162,8 @@ static bool have_drained(const struct copy *copy, const struct cluster_shard *sh
     return have || Q_PLANT(COPYUNDRAINED);
 }
 
-/* A majority, or all who are not lost: of a shard with two replicas, one of which will never come
- * back, the other one has whatever there is. */
+/* At least half, which meets every majority; or all who are not lost: of a shard with three
+ * replicas, two of which will never come back, the last one has whatever there is. */
 static bool is_enough(const struct copy *copy, const struct cluster_members *replicas, size_t heard)
 {
     bool are_lost = heard > 0 || copy->node->options.gives_up_lost;
@@ -171,7 +171,7 @@ static bool is_enough(const struct copy *copy, const struct cluster_members *rep
         const node_id id = replicas->nodes[i];
         are_lost = are_lost && (report_of(copy->moving, id) != NULL || is_lost(copy->node, id));
     }
-    return heard > replicas->count / 2 || are_lost;
+    return (heard > 0 && 2 * heard >= replicas->count) || are_lost;
 }
 
 static bool find_aim(const struct copy *copy, const struct cluster_shard *shard)
