@@ -46,6 +46,16 @@ static size_t told_at(const struct host *host, node_id id)
     return at;
 }
 
+/* The next dial is refused if no process runs there. True when the node was told so. */
+static bool tell_if_refused(struct host *host, node_id id, node_id place)
+{
+    if (place == NODE_NONE || host->world->hosts[place].node != NULL) {
+        return false;
+    }
+    node_peer_refused(host->node, id);
+    return true;
+}
+
 static void tell(struct host *host, node_id id, bool connected)
 {
     const size_t at = told_at(host, id);
@@ -71,6 +81,9 @@ void host_tell_links(struct host *host, node_id place, bool connected)
     }
     for (size_t i = 0; i < count; i++) {
         tell(host, ids[i], connected);
+        if (!connected) {
+            (void)tell_if_refused(host, ids[i], place);
+        }
     }
 }
 
@@ -113,6 +126,8 @@ void host_follow_links(struct host *host)
             network_is_connected(&world->network, host->id, place) &&
             told_at(host, link.id) == HOST_LINKS_MAX) {
             tell(host, link.id, true);
+            any = true;
+        } else if (tell_if_refused(host, link.id, place)) {
             any = true;
         }
     }

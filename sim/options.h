@@ -32,6 +32,7 @@
       "silence after which a node gets no replica and loses its vote on the map")                  \
     X(uint32_t, replace_after_ms, "replace_after_ms", 0, 1000000000, 0,                            \
       "... and after which what it holds is made anew elsewhere")                                  \
+    X(bool, replaces_stopped, "replace_stopped", 0, 1, 0, "... at once when its process is down")  \
     X(uint32_t, prefer_after_ms, "prefer_after_ms", 0, 3600000, 0,                                 \
       "a leader hands over to the preferred one")                                                  \
     X(uint32_t, joiner_count, "joiners", 0, 2, 0, "nodes that may join, if there is a steward")    \

@@ -40,6 +40,9 @@ static void *opened(void *context, struct connection *connection, const char *pe
     struct source *source = heap_alloc(sizeof *source);
     source->input = context;
     (void)snprintf(source->address, sizeof source->address, "%s", peer);
+    if (source->input->options.accepted != NULL) {
+        source->input->options.accepted(source->input->options.context);
+    }
     return source;
 }
 

@@ -22,6 +22,8 @@ struct peer_input_options {
     /* A message, borrowed during the call. Its cluster id is the receiver's to judge: a node of
      * another cluster, or of none yet, may have to be answered. */
     void (*receive)(void *context, const struct frame *frame);
+    /* Somebody has connected. May be NULL. */
+    void (*accepted)(void *context);
 };
 
 struct peer_input_stats {

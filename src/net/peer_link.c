@@ -184,6 +184,9 @@ static void on_connected(uv_connect_t *request, int status)
     (void)uv_timer_stop(&link->timer);
     if (status != 0) {
         break_off(link, uv_strerror(status));
+        if (status == UV_ECONNREFUSED && link->options.refused != NULL) {
+            link->options.refused(link->options.context, link->options.peer);
+        }
         return;
     }
     /* These fail only on a socket that is dead already; reading it will tell. */
@@ -305,6 +308,18 @@ void peer_link_close(struct peer_link *link)
         (void)uv_cancel((uv_req_t *)&link->lookup); /* Else on_resolved finds is_closing. */
     } else {
         break_off(link, "shutting down");
+    }
+}
+
+void peer_link_redial(struct peer_link *link)
+{
+    /* Not after a connection that was closed: two nodes that reject each other would spin. */
+    if (link->failures == 0 || link->is_closing) {
+        return;
+    }
+    link->backoff_ms = BACKOFF_FIRST_MS; /* A dial that is under way may have come too early. */
+    if (link->state == LINK_WAITING) {
+        (void)uv_timer_start(&link->timer, dial, 0, 0);
     }
 }
 

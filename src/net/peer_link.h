@@ -5,7 +5,8 @@
  * We write only on connections we dialled and read only on connections we accepted (peer_input), so
  * there is never a question of which of two crossing connections is the right one. A link redials
  * for ever, 50 ms to 500 ms apart with some jitter: a healed partition must be noticed well within
- * an election timeout, and seven nodes redialling at that pace cost nothing.
+ * an election timeout, and seven nodes redialling at that pace cost nothing. A peer that
+ * restarts connects to us first, and the owner then cuts the pause short (peer_link_redial).
  *
  * Messages are sealed in place (wire/frame) into one queue per peer; a turn's messages leave in one
  * write. The queue is bounded: past it, or while there is no connection, a message is lost, which
@@ -37,6 +38,8 @@ struct peer_link_options {
     node_id (*self)(void *context);
     uint64_t (*cluster_id)(void *context);
     void (*changed)(void *context, node_id peer, bool connected);
+    /* A dial was refused: nothing listens at the address. May be NULL. */
+    void (*refused)(void *context, node_id peer);
 };
 
 struct peer_link_stats {
@@ -50,6 +53,9 @@ struct peer_link_stats {
 struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_options *options);
 /* No callback comes after it; frees itself within the next turns of the loop. NULL is fine. */
 void peer_link_close(struct peer_link *link);
+
+/* The peer may be back: if the last dial has failed, the next one is made now. */
+void peer_link_redial(struct peer_link *link);
 
 /* Append the message's body to the result, then call peer_link_end. NULL: it cannot be sent. */
 struct buf *peer_link_begin(struct peer_link *link);

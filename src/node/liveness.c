@@ -201,6 +201,21 @@ void liveness_heard(struct node *node, node_id from, struct reader *r)
     }
 }
 
+void node_peer_refused(struct node *node, node_id id)
+{
+    struct peer *peer = node_peer(node, id);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    if (peer != NULL) {
+        peer->life.refused_at_ms = node->now_ms;
+        node->resume_at_ms = node->now_ms;
+    }
+}
+
+bool peer_is_stopped(const struct peer *peer)
+{
+    return !peer->connected && peer->life.refused_at_ms > peer->heard_at_ms;
+}
+
 void liveness_tick(struct node *node)
 {
     if (node->now_ms < node->lives_at_ms) {

@@ -39,9 +39,10 @@ struct watches {
 
 /* A peer's part. */
 struct peer_life {
-    uint64_t sent_at_ms; /* Last message to it that counts as a sign of life there. */
-    struct list watched; /* Watches of quiet replicas that rest on it. */
-    struct list link;    /* In node->lives when `watched` is not empty. */
+    uint64_t sent_at_ms;    /* Last message to it that counts as a sign of life there. */
+    uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
+    struct list watched;    /* Watches of quiet replicas that rest on it. */
+    struct list link;       /* In node->lives when `watched` is not empty. */
 };
 
 void liveness_init(struct node *node);
@@ -65,6 +66,8 @@ void liveness_say(struct node *node, node_id to);
 void liveness_ask(struct node *node, node_id to);
 /* A sign of life came, which may ask for one. */
 void liveness_heard(struct node *node, node_id from, struct reader *r);
+/* Its address has refused a connection, and it has not been heard since: no process runs there. */
+bool peer_is_stopped(const struct peer *peer);
 /* When liveness_tick will have something to do; UINT64_MAX while no group here is quiet. */
 uint64_t liveness_deadline(const struct node *node);
 

@@ -121,6 +121,8 @@ struct node_options {
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
     bool gives_up_lost;
+    /* A node that refuses connections is given up at once, whatever replace_after_ms says. */
+    bool replaces_stopped;
     /* The nonce of the first cell of its process (core/cluster/processes.h); 0 = it is that one. */
     uint64_t first_cell;
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
@@ -258,6 +260,8 @@ size_t node_link_count(const struct node *node);
 void node_link_at(const struct node *node, size_t place, struct node_link *out_link);
 /* The connection of that link came up or broke. */
 void node_peer_changed(struct node *node, node_id id, bool connected);
+/* A dial of that link was refused: no process listens at its address. */
+void node_peer_refused(struct node *node, node_id id);
 /* The log job ended; `result` of wal_job_write, else wal_job_sync. */
 void node_log_done(struct node *node, int result);
 struct wal *node_wal(struct node *node);

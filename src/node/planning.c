@@ -26,6 +26,7 @@ struct planning {
     uint64_t since_ms;    /* When this node began to lead group 0: till then it asked nobody. */
     uint64_t plan_at_ms;  /* The next plan. */
     uint64_t map_version; /* Of the last. */
+    size_t stopped_count; /* Nodes that it took for stopped. */
     struct planner_view view;
     struct planner_plan plan;
     size_t open_count; /* Of the steps: without an answer. */
@@ -56,6 +57,21 @@ uint32_t node_dead_after_ms(const struct node *node)
     return ms > 0 ? ms : DEAD_AFTER_MS;
 }
 
+static bool is_replaced_at_once(const struct node *node, node_id id)
+{
+    const struct peer *peer = node->options.replaces_stopped ? node_peer(node, id) : NULL;
+    return peer != NULL && peer_is_stopped(peer);
+}
+
+static size_t count_stopped(const struct node *node)
+{
+    size_t count = 0;
+    for (size_t i = 0; node->options.replaces_stopped && i < node->peer_count; i++) {
+        count += peer_is_stopped(node->peers[i]);
+    }
+    return count;
+}
+
 /* How this node sees the cluster. Whoever was not heard since then has been silent since then. */
 static void look_around(const struct node *node, uint64_t since_ms, struct planner_view *out)
 {
@@ -68,7 +84,14 @@ static void look_around(const struct node *node, uint64_t since_ms, struct plann
         .replace_after_ms = replace_ms == 0 || replace_ms > dead_ms ? replace_ms : dead_ms,
         .moves_max = moves_max > 0 ? moves_max : PLANNER_MOVES_DEFAULT,
     };
+    if (node->options.replaces_stopped && replace_ms == 0) {
+        out->replace_after_ms = UINT64_MAX;
+    }
     for (size_t i = 0; i < map->node_count; i++) {
+        if (is_replaced_at_once(node, map->nodes[i].id)) {
+            out->silent_ms[i] = UINT64_MAX;
+            continue;
+        }
         const uint64_t silent_ms = node_silent_ms(node, map->nodes[i].id);
         const uint64_t most_ms = node->now_ms - since_ms;
         out->silent_ms[i] = silent_ms < most_ms ? silent_ms : most_ms;
@@ -114,6 +137,7 @@ static void plan(struct planning *planning)
     look_around(node, planning->since_ms, &planning->view);
     planner_plan(map, &planning->view, &planning->plan);
     planning->map_version = map->version;
+    planning->stopped_count = count_stopped(node);
     struct cluster_command command;
     size_t count = 0;
     for (size_t i = 0; i < found->leave_count && count < PLANNER_TARGETS_MAX; i++) {
@@ -142,7 +166,8 @@ void planning_turn(struct node *node)
         node->planning->plan_at_ms = node->now_ms + PLAN_MS;
     }
     struct planning *planning = node->planning;
-    const bool is_news = node->view.map->version != planning->map_version;
+    const bool is_news = node->view.map->version != planning->map_version ||
+                         count_stopped(node) != planning->stopped_count;
     if (is_news && planning->plan_at_ms > node->now_ms + PLAN_SOON_MS) {
         planning->plan_at_ms = node->now_ms + PLAN_SOON_MS;
     }

@@ -239,6 +239,19 @@ static void ask(struct node *node, node_id to, struct bytes rows)
     }
 }
 
+/* Promises are remembered in memory only, so a stopped peer has nothing to tell. */
+static bool has_heard_all_that_run(const struct replica *replica)
+{
+    const struct resume *resume = &replica->resume;
+    for (size_t i = 0; i < resume->peer_count; i++) {
+        const struct peer *peer = node_peer(replica->node, resume->peers[i]);
+        if (!resume->answered[i] && (peer == NULL || !peer_is_stopped(peer))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Moves one replica on; its questions wait with the peers. */
 static void tick_one(struct replica *replica)
 {
@@ -246,6 +259,9 @@ static void tick_one(struct replica *replica)
     struct resume *resume = &replica->resume;
     node_id to[RESUME_PEERS_MAX];
     const bool was_done = resume->is_done;
+    if (node->now_ms < resume->grace_until_ms && has_heard_all_that_run(replica)) {
+        resume->grace_until_ms = node->now_ms;
+    }
     const size_t count = resume_tick(resume, node->now_ms, to);
     const struct resume_row row = row_found(replica);
     for (size_t i = 0; i < count; i++) {

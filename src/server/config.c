@@ -108,6 +108,14 @@ static const struct option_spec specs[] = {
      "a node silent for so long is replaced: its replicas are made anew on others; 0: never, an "
      "operator does it",
      0, 604800000, NULL},
+    {"replace-stopped", OPTION_SWITCH, false, "false",
+     "a node whose peer port refuses connections is replaced at once; every restart then moves "
+     "replicas",
+     0, 0, NULL},
+    {"give-up-lost", OPTION_SWITCH, false, "false",
+     "a leaderless shard whose replicas are all on dead nodes that are being removed begins "
+     "empty, and its keys are lost; the same on all nodes",
+     0, 0, NULL},
     {"moves-max", OPTION_NUMBER, false, "4", "replicas that come to or leave a node at a time", 1,
      64, NULL},
     {"prefer-leader-ms", OPTION_NUMBER, false, "5000",
@@ -438,6 +446,8 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->checksum_every_ms = (uint32_t)options_number(options, "checksum-every-ms");
     node->dead_after_ms = (uint32_t)options_number(options, "dead-after-ms");
     node->replace_after_ms = (uint32_t)options_number(options, "replace-after-ms");
+    node->replaces_stopped = options_switch(options, "replace-stopped");
+    node->gives_up_lost = options_switch(options, "give-up-lost");
     node->moves_max = (uint32_t)options_number(options, "moves-max");
     node->prefer_after_ms = (uint32_t)options_number(options, "prefer-leader-ms");
     node->reshard_pace = (uint32_t)options_number(options, "reshard-pace");

@@ -29,6 +29,23 @@ static void changed(void *context, node_id peer, bool connected)
     node_peer_changed(server->node, peer, connected);
 }
 
+static void refused(void *context, node_id peer)
+{
+    struct server *server = context;
+    node_peer_refused(server->node, peer);
+}
+
+/* It may be a peer that has restarted, and that is answered only over a link of our own. */
+static void accepted(void *context)
+{
+    const struct server *server = context;
+    for (size_t i = 0; i < server->link_count; i++) {
+        if (server->links[i].link != NULL) {
+            peer_link_redial(server->links[i].link);
+        }
+    }
+}
+
 static void receive(void *context, const struct frame *frame)
 {
     struct server *server = context;
@@ -123,6 +140,7 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
         .self = self,
         .cluster_id = cluster_id,
         .changed = changed,
+        .refused = refused,
     };
     if (!address_parse(wanted->address, &options.address)) {
         /* The node judges addresses before it takes them into its map. */
@@ -214,6 +232,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
         .context = server,
         .self = self,
         .receive = receive,
+        .accepted = accepted,
     };
     const int result =
         peer_input_new(server->loop, &input_options, &server->peer_input, error, error_size);

@@ -277,10 +277,30 @@ static bool is_under_way(const struct planner *planner, const struct cluster_sha
            (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard));
 }
 
+static size_t count_given_up(const struct planner *planner, const struct cluster_members *members)
+{
+    const struct planner_view *view = planner->view;
+    size_t count = 0;
+    for (size_t i = 0; i < members->count && view->replace_after_ms > 0; i++) {
+        count += view->silent_ms[place_of(planner, members, i)] >= view->replace_after_ms;
+    }
+    return count;
+}
+
+/* A leaderless move ends when a majority of its target has the data, and begins with half of the
+ * replicas. This one cannot end, because a replica that was to stay is given up; another can. */
+static bool target_lacks_majority(const struct planner *planner, const struct cluster_shard *shard)
+{
+    return !cluster_members_same(&shard->replicas, &shard->target) &&
+           cluster_shard_is_leaderless(planner->map, shard) && planner_may_place(planner, shard) &&
+           2 * count_given_up(planner, &shard->target) >= shard->target.count &&
+           2 * count_given_up(planner, &shard->replicas) <= shard->replicas.count;
+}
+
 static void repair_shard(struct planner *planner, size_t at)
 {
     const struct cluster_shard *shard = &planner->map->shards[at];
-    const bool is_lost = target_is_lost(planner, shard);
+    const bool is_lost = target_is_lost(planner, shard) || target_lacks_majority(planner, shard);
     if (is_under_way(planner, shard) && !is_lost) {
         return;
     }

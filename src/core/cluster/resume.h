@@ -6,7 +6,7 @@
  * nor acknowledges nor campaigns) until a majority of the voters, itself included, has spoken, and
  * all of them or RESUME_GRACE_MS have passed. A majority costs no availability: without one there
  * is no leader anyway. The grace is for the one who knows: with three nodes the first to answer may
- * be the one that has heard nothing.
+ * be the one that has heard nothing. The caller may end the grace early when the others do not run.
  *
  * An answer is judged by what the directory held at the start, (term t, last index l), against the
  * largest promise (T, i) the other has of an earlier process:

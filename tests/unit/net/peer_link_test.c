@@ -27,6 +27,8 @@ struct pair {
     node_id last_to;
     size_t ups;
     size_t downs;
+    size_t refusals;
+    size_t accepts;
     size_t received;
     size_t received_bytes;
     uint64_t sum;
@@ -55,6 +57,18 @@ static void changed(void *context, node_id peer, bool connected)
     REQUIRE(peer == pair->peer);
     pair->ups += connected;
     pair->downs += !connected;
+}
+
+static void refused(void *context, node_id peer)
+{
+    struct pair *pair = context;
+    REQUIRE(peer == pair->peer);
+    pair->refusals++;
+}
+
+static void accepted(void *context)
+{
+    ((struct pair *)context)->accepts++;
 }
 
 static node_id number_1(void *context)
@@ -89,6 +103,7 @@ static void listen_again(struct pair *pair)
         .self = number_2,
         .context = pair,
         .receive = receive,
+        .accepted = accepted,
     };
     char error[200];
     REQUIRE(peer_input_new(pair->loop, &options, &pair->input, error, sizeof error) == Q_OK);
@@ -111,6 +126,7 @@ static void start_to(struct pair *pair, node_id peer, size_t queue_size_max)
         .context = pair,
         .cluster_id = cluster_of_1,
         .changed = changed,
+        .refused = refused,
     };
     pair->link = peer_link_new(pair->loop, &options);
 }
@@ -254,6 +270,22 @@ TEST(a_link_comes_back_within_a_second_after_its_peer_does)
     stop(&pair);
 }
 
+TEST(a_refused_dial_is_reported_and_can_be_repeated_early)
+{
+    struct pair pair;
+    start(&pair, 0);
+    EXPECT(run_until(&pair, &pair.ups, 1) && run_until(&pair, &pair.accepts, 1));
+    peer_link_redial(pair.link); /* Connected: nothing happens. */
+    EXPECT(pair.refusals == 0);
+    stop_listening(&pair);
+    EXPECT(run_until(&pair, &pair.refusals, 1));
+    listen_again(&pair);
+    peer_link_redial(pair.link);
+    EXPECT(run_until(&pair, &pair.ups, 2) && run_until(&pair, &pair.accepts, 2));
+    EXPECT(pair.downs == 1);
+    stop(&pair);
+}
+
 TEST(messages_carry_the_cluster_id_of_the_moment)
 {
     struct pair pair;
@@ -339,6 +371,7 @@ TEST_MAIN(CASE(messages_small_large_and_empty_arrive_in_order),
           CASE(a_message_on_the_size_limit_arrives_and_one_past_it_is_not_sent),
           CASE(a_full_queue_loses_messages_instead_of_growing),
           CASE(a_link_comes_back_within_a_second_after_its_peer_does),
+          CASE(a_refused_dial_is_reported_and_can_be_repeated_early),
           CASE(messages_carry_the_cluster_id_of_the_moment),
           CASE(a_frame_that_is_corrupt_strange_or_for_another_node_ends_its_connection),
           CASE(a_link_can_be_closed_in_every_state))

@@ -218,6 +218,37 @@ TEST(with_one_node_down_another_takes_part_again_after_the_grace)
     scene_close(&scene);
 }
 
+TEST(the_grace_ends_when_all_that_have_not_answered_refuse_connections)
+{
+    struct scene scene;
+    scene_open(&scene);
+    world_crash(&scene.world, scene.other, 0);
+    world_crash(&scene.world, scene.victim, 0);
+    world_start(&scene.world, scene.victim);
+    world_run_for(&scene.world, RESUME_GRACE_MS / 4);
+    EXPECT(!node_takes_part(victim_of(&scene)));
+    node_peer_refused(scene.world.places[scene.victim].node, scene.other);
+    world_run_for(&scene.world, 10);
+    EXPECT(node_takes_part(victim_of(&scene)));
+    scene_close(&scene);
+}
+
+TEST(a_refusal_does_not_stand_for_an_answer)
+{
+    struct scene scene;
+    scene_open(&scene);
+    world_crash(&scene.world, scene.other, 0);
+    world_crash(&scene.world, scene.leader, 0);
+    world_crash(&scene.world, scene.victim, 0);
+    world_start(&scene.world, scene.victim);
+    world_run_for(&scene.world, 10);
+    node_peer_refused(scene.world.places[scene.victim].node, scene.other);
+    node_peer_refused(scene.world.places[scene.victim].node, scene.leader);
+    world_run_for(&scene.world, 2 * RESUME_GRACE_MS);
+    EXPECT(!node_takes_part(victim_of(&scene)));
+    scene_close(&scene);
+}
+
 TEST(alone_it_never_takes_part)
 {
     struct scene scene;
@@ -410,6 +441,8 @@ TEST_MAIN(CASE(a_directory_that_has_forgotten_acknowledged_entries_is_refused_at
           CASE(the_newest_state_of_the_directory_is_welcome_after_an_old_one_was_refused),
           CASE(after_a_restart_of_all_nodes_nobody_remembers_anything_and_all_take_part_at_once),
           CASE(with_one_node_down_another_takes_part_again_after_the_grace),
+          CASE(the_grace_ends_when_all_that_have_not_answered_refuse_connections),
+          CASE(a_refusal_does_not_stand_for_an_answer),
           CASE(alone_it_never_takes_part),
           CASE(alone_it_takes_part_after_the_grace_if_it_was_told_to),
           CASE(an_old_copy_that_was_told_to_go_on_alone_stops_when_it_hears_others),
