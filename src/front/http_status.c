@@ -342,6 +342,42 @@ static json_t *make_shards(const struct overview *overview, json_t **out_root)
     return shards;
 }
 
+/* A string: it has more digits than a double. */
+static json_t *make_stamp(hlc_time time)
+{
+    return json_sprintf("%llu", (unsigned long long)time);
+}
+
+static json_t *make_vector(const struct copy_status *status)
+{
+    json_t *applied = json_object();
+    json_t *last_write = json_object();
+    for (size_t i = 0; i < status->applied.count; i++) {
+        char origin[16];
+        (void)snprintf(origin, sizeof origin, "%u", status->applied.entries[i].origin);
+        (void)json_object_set_new(applied, origin, make_stamp(status->applied.entries[i].hlc));
+        (void)json_object_set_new(last_write, origin, make_stamp(status->last_writes[i]));
+    }
+    return json_pack("{sososo}", "floor", make_stamp(status->applied.floor), "applied", applied,
+                     "last_write", last_write);
+}
+
+/* The version vector of each complete copy, by shard. */
+static json_t *make_vectors(const struct node *node, size_t count)
+{
+    json_t *vectors = json_object();
+    for (size_t i = 0; i < count; i++) {
+        struct copy_status status;
+        char shard[16];
+        node_copy_status(node, i, &status);
+        (void)snprintf(shard, sizeof shard, "%u", status.group);
+        if (status.is_whole) {
+            (void)json_object_set_new(vectors, shard, make_vector(&status));
+        }
+    }
+    return vectors;
+}
+
 /* Of keyspaces without a leader: who has not got yet what was written here. */
 static json_t *make_copies(const struct node *node)
 {
@@ -370,6 +406,7 @@ static json_t *make_copies(const struct node *node)
     (void)json_object_set_new(json, "differing", http_json_of_count(copies.differing));
     (void)json_object_set_new(json, "waits_for",
                               make_known(copies.waits_for, copies.waits_for != NODE_NONE));
+    (void)json_object_set_new(json, "vectors", make_vectors(node, copies.count));
     return json;
 }
 

@@ -27,6 +27,8 @@ struct copy_status {
     uint64_t unapplied;   /* ... and those that are not in the state yet. */
     uint64_t forgettable; /* Keys that are deleted, or expire, and will be forgotten one day. */
     struct vector applied;
+    /* By place in `applied`: no write of that origin is later here; the rest of V is beats. */
+    hlc_time last_writes[VECTOR_MAX];
     size_t peer_count;
     struct copy_backlog peers[REPLICAS_MAX];
 };

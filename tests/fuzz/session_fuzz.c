@@ -615,6 +615,16 @@ void node_move_status(const struct node *node, struct node_move_status *out_stat
     *out_status = (struct node_move_status){.moving = 2, .misplaced = 1, .planned = 1};
 }
 
+void node_copy_status(const struct node *node, size_t place, struct copy_status *out_status)
+{
+    (void)node;
+    *out_status =
+        (struct copy_status){.group = (group_id)(place + 2),
+                             .is_whole = place == 0,
+                             .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
+                             .last_writes = {7}};
+}
+
 void node_copies_summary(const struct node *node, struct copies_summary *out_summary)
 {
     (void)node;

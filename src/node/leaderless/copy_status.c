@@ -70,6 +70,9 @@ void node_copy_status(const struct node *node, size_t place, struct copy_status 
         .applied = copy->core.applied,
         .peer_count = copy->core.peer_count,
     };
+    for (size_t i = 0; i < copy->core.applied.count; i++) {
+        out_status->last_writes[i] = copy->core.origins[i].logged;
+    }
     for (size_t i = 0; i < copy->core.peer_count; i++) {
         backlog_of(copy, &copy->core.peers[i], &out_status->peers[i]);
     }

@@ -184,6 +184,11 @@ TEST(status_has_the_documented_fields)
     const json_t *backlog = json_array_get(json_object_get(copies, "backlog"), 0);
     EXPECT(json_integer_value(json_object_get(backlog, "node")) == 3);
     EXPECT(json_integer_value(json_object_get(backlog, "writes")) == 12);
+    json_t *vectors = json_loads(
+        "{\"2\":{\"floor\":\"0\",\"applied\":{\"3\":\"9\"},\"last_write\":{\"3\":\"7\"}}}", 0,
+        NULL);
+    EXPECT(json_equal(json_object_get(copies, "vectors"), vectors));
+    json_decref(vectors);
     json_decref(json);
     bench_free(bench);
 }
