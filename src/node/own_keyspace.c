@@ -108,6 +108,10 @@ static void ask(struct node *node, struct own_asking *asking)
         .seats = bytes_of(seats, writer_size(&seat_writer)),
     };
     command.keyspace.replication = CLUSTER_RF_GIVEN;
+    if (command.keyspace.placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
+        !node_has_version(node, CLUSTER_VERSION_2)) {
+        command.keyspace.placement = CLUSTER_PLACEMENT_MOD; /* What nodes of 0.1.0 ask for. */
+    }
     change_map(node, asking, &command);
 }
 

@@ -205,8 +205,9 @@ int change_check_shards(struct change *change, const struct cluster_keyspace *wa
         if (wanted->placement == CLUSTER_PLACEMENT_FULL) {
             return change_refuse(change, " has exactly one shard and no virtual nodes");
         }
-        text_word(&change->text, " has 1 to ");
-        text_number(&change->text, CLUSTER_SHARDS_MAX);
+        const bool has_labels = wanted->placement == CLUSTER_PLACEMENT_RENDEZVOUS;
+        text_word(&change->text, has_labels ? " is leaderless, and has 1 to " : " has 1 to ");
+        text_number(&change->text, has_labels ? PLACEMENT_LABELS : CLUSTER_SHARDS_MAX);
         text_word(&change->text, " shards and ");
         if (wanted->placement != CLUSTER_PLACEMENT_RING) {
             return change_refuse(change, "no virtual nodes");

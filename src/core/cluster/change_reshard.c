@@ -24,11 +24,35 @@ static int check_split(struct change *change,
     return Q_OK;
 }
 
+/* Rendezvous: the splits are the labels of all shards after the reshard, or there are none. */
+static int check_labels(struct change *change)
+{
+    bool is_used[PLACEMENT_LABELS] = {false};
+    struct reader r = reader_of(change->command->splits);
+    struct bytes label;
+    size_t count = 0;
+    bool are_distinct = true;
+    while (change_next_split(&r, &label)) {
+        are_distinct = are_distinct && label.size == 1 && !is_used[label.data[0]];
+        is_used[label.data[0]] = true;
+        count++;
+    }
+    if (reader_is_done(&r) && are_distinct &&
+        (count == 0 || count == change->command->keyspace.shard_count)) {
+        return Q_OK;
+    }
+    return change_refuse(change, "placement rendezvous takes no split points, or a distinct label "
+                                 "of one byte for each shard");
+}
+
 /* Ranges grow by one split point for each new shard. */
 static int check_splits(struct change *change,
                         const struct cluster_keyspace *keyspace,
                         size_t added)
 {
+    if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS) {
+        return check_labels(change);
+    }
     const size_t wanted = keyspace->placement == CLUSTER_PLACEMENT_RANGES ? added : 0;
     struct reader r = reader_of(change->command->splits);
     struct bytes before = {0};

@@ -13,6 +13,7 @@
 #include "base/plant.h"
 #include "core/cluster/change_private.h"
 #include "core/cluster/map_edit.h"
+#include "core/cluster/placement.h"
 
 /* A replica of the successor keeps two vectors for each shard that there was. */
 #define PAIRS_MAX 16384
@@ -33,7 +34,7 @@ int successor_check(struct change *change, const struct cluster_keyspace *keyspa
     return change_refuse(change, " after one reshard; go there in several steps");
 }
 
-/* Ranges that stay begin where they did. */
+/* Ranges that stay begin where they did, and labels stay. */
 static void copy_splits(struct cluster_map *map, keyspace_id from, keyspace_id to)
 {
     for (size_t i = 0; i < map->shard_count; i++) {
@@ -43,6 +44,26 @@ static void copy_splits(struct cluster_map *map, keyspace_id from, keyspace_id t
                 map->shards[k].split = old->split;
             }
         }
+    }
+}
+
+/* Shards from index `first` on get the lowest labels that the earlier ones do not have. */
+static void label_new_shards(struct cluster_map *map, keyspace_id id, uint16_t first)
+{
+    bool is_used[PLACEMENT_LABELS] = {false};
+    size_t lowest = 0;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace != id) {
+            continue;
+        }
+        if (shard->index >= first) {
+            while (is_used[lowest]) {
+                lowest++;
+            }
+            shard->split = (struct cluster_split){.size = 1, .bytes = {(uint8_t)lowest}};
+        }
+        is_used[placement_label(&shard->split, shard->index)] = true;
     }
 }
 
@@ -69,7 +90,11 @@ void successor_begin(struct change *change,
     Q_CHECK(put);
     map_edit_add_shards(map, &successor, 0, is_dead);
     copy_splits(map, id, successor.id);
-    change_set_splits(change, successor.id, shard_count);
+    const bool has_labels = successor.placement == CLUSTER_PLACEMENT_RENDEZVOUS;
+    if (has_labels) {
+        label_new_shards(map, successor.id, shard_count);
+    }
+    change_set_splits(change, successor.id, has_labels ? 0 : shard_count);
     if (successor.replication == CLUSTER_RF_GIVEN) {
         change_set_seats(change, successor.id);
     }

@@ -23,13 +23,14 @@ const char *cluster_placement_text(enum cluster_placement placement)
     case CLUSTER_PLACEMENT_MOD: return "mod";
     case CLUSTER_PLACEMENT_RANGES: return "ranges";
     case CLUSTER_PLACEMENT_FULL: return "full";
+    case CLUSTER_PLACEMENT_RENDEZVOUS: return "rendezvous";
     }
     return "unknown";
 }
 
 bool cluster_placement_parse(struct bytes text, enum cluster_placement *out_placement)
 {
-    for (int i = CLUSTER_PLACEMENT_SLOTS; i <= CLUSTER_PLACEMENT_FULL; i++) {
+    for (int i = CLUSTER_PLACEMENT_SLOTS; i <= CLUSTER_PLACEMENT_RENDEZVOUS; i++) {
         const enum cluster_placement placement = (enum cluster_placement)i;
         if (bytes_equal(text, bytes_of_text(cluster_placement_text(placement)))) {
             *out_placement = placement;

@@ -26,7 +26,9 @@ enum cluster_placement {
     CLUSTER_PLACEMENT_RING,      /* Consistent hashing with virtual nodes. */
     CLUSTER_PLACEMENT_MOD,       /* Hash modulo the number of shards. */
     CLUSTER_PLACEMENT_RANGES,    /* By the bytes of the key, at split points. */
-    CLUSTER_PLACEMENT_FULL       /* One shard. */
+    CLUSTER_PLACEMENT_FULL,      /* One shard. */
+    /* Highest random weight: any shard can be removed. Leaderless; from cluster version 2 on. */
+    CLUSTER_PLACEMENT_RENDEZVOUS
 };
 
 /* Levels of one engine. */

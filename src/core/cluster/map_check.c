@@ -184,14 +184,30 @@ struct row {
     const struct cluster_shard *highest; /* Ranges: the one with the highest first key. */
 };
 
-/* The first range begins with the empty key, no two with the same one, and nothing else has a
- * split. Mostly they ascend; one that came later, into the middle, is compared with all before it.
+static bool label_is_valid(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    const uint16_t label = placement_label(&shard->split, shard->index);
+    for (const struct cluster_shard *other = map->shards; other < shard; other++) {
+        if (other->keyspace == shard->keyspace &&
+            placement_label(&other->split, other->index) == label) {
+            return false;
+        }
+    }
+    return shard->split.size <= 1;
+}
+
+/* The first range begins with the empty key, no two with the same one, and only a label is a split
+ * besides. Mostly they ascend; one that came later, into the middle, is compared with all before
+ * it.
  */
 static bool split_is_valid(const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace,
                            const struct cluster_shard *shard,
                            struct row *row)
 {
+    if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS) {
+        return label_is_valid(map, shard);
+    }
     if (keyspace->placement != CLUSTER_PLACEMENT_RANGES || row->last == NULL) {
         row->highest = shard;
         return shard->split.size == 0;

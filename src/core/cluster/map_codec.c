@@ -298,7 +298,8 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
     out_keyspace->keeps_siblings = engine == ENGINE_WITH_SIBLINGS;
     out_keyspace->engine =
         out_keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS : (enum cluster_engine)engine;
-    out_keyspace->placement = (enum cluster_placement)map_read_choice(r, CLUSTER_PLACEMENT_FULL);
+    out_keyspace->placement =
+        (enum cluster_placement)map_read_choice(r, CLUSTER_PLACEMENT_RENDEZVOUS);
     out_keyspace->level = (enum cluster_level)map_read_choice(r, CLUSTER_LEVEL_ALL);
     out_keyspace->floor = (enum cluster_level)map_read_choice(r, CLUSTER_LEVEL_ALL);
     out_keyspace->replication = read_u8(r);

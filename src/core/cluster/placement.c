@@ -27,8 +27,22 @@ bool placement_fits(const struct cluster_keyspace *keyspace)
     case CLUSTER_PLACEMENT_MOD:
     case CLUSTER_PLACEMENT_RANGES: return keyspace->first_count == 0 && tokens == 0;
     case CLUSTER_PLACEMENT_FULL: return keyspace->first_count == 0 && tokens == 0 && shards == 1;
+    case CLUSTER_PLACEMENT_RENDEZVOUS:
+        return keyspace->first_count == 0 && tokens == 0 && shards <= PLACEMENT_LABELS &&
+               keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
     }
     return false;
+}
+
+uint16_t placement_label(const struct cluster_split *split, uint16_t index)
+{
+    return split->size > 0 ? split->bytes[0] : index;
+}
+
+static bool has_splits(const struct cluster_keyspace *keyspace)
+{
+    return keyspace->placement == CLUSTER_PLACEMENT_RANGES ||
+           keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS;
 }
 
 static size_t points_max(const struct cluster_keyspace *keyspace)
@@ -60,14 +74,13 @@ static struct layout layout_of(const struct cluster_keyspace *keyspace)
     const size_t points = points_max(keyspace);
     const bool is_ring = keyspace->placement == CLUSTER_PLACEMENT_RING;
     const bool is_slots = keyspace->placement == CLUSTER_PLACEMENT_SLOTS;
-    const bool is_ranges = keyspace->placement == CLUSTER_PLACEMENT_RANGES;
     struct layout layout = {.lengths = points * sizeof(struct placement_point)};
     layout.shares = layout.lengths + (is_ring ? points * sizeof(uint64_t) : 0);
     layout.groups = layout.shares + (is_ring ? shards * sizeof(uint64_t) : 0);
     layout.counts = layout.groups + shards * sizeof(group_id);
     layout.owners = layout.counts + most * sizeof(uint16_t);
     layout.splits = layout.owners + (is_slots ? SLOT_COUNT * sizeof(uint16_t) : 0);
-    layout.end = layout.splits + (is_ranges ? shards * sizeof(struct cluster_split) : 0);
+    layout.end = layout.splits + (has_splits(keyspace) ? shards * sizeof(struct cluster_split) : 0);
     return layout;
 }
 
@@ -330,7 +343,7 @@ static void build_ranges(struct build *build)
 
 /* --- Building --------------------------------------------------------------------------------- */
 
-/* Finds the groups, and for ranges the splits. False when a range is not in the map. */
+/* Finds the groups and the splits. False when a shard that needs its split is not in the map. */
 static bool find_shards(struct build *build, const struct cluster_map *map)
 {
     const struct cluster_keyspace *keyspace = build->keyspace;
@@ -358,7 +371,7 @@ static struct build begin(struct placement *placement,
     uint8_t *parts = memory;
     *placement = (struct placement){
         .kind = keyspace->placement, .shard_count = keyspace->shard_count, .points = memory};
-    if (keyspace->placement == CLUSTER_PLACEMENT_RANGES) {
+    if (has_splits(keyspace)) {
         placement->splits = (void *)(parts + layout.splits);
     }
     const struct build build = {.placement = placement,
@@ -379,6 +392,7 @@ static void build_table(struct build *build)
     case CLUSTER_PLACEMENT_RING: build_ring(build); break;
     case CLUSTER_PLACEMENT_RANGES: build_ranges(build); break;
     case CLUSTER_PLACEMENT_MOD:
+    case CLUSTER_PLACEMENT_RENDEZVOUS:
     case CLUSTER_PLACEMENT_FULL:
         for (uint32_t i = 0; i < build->keyspace->shard_count; i++) {
             add_point(build, i, i);
@@ -460,6 +474,28 @@ static uint64_t range_of_key(const struct placement *placement, struct bytes key
     return low;
 }
 
+/* Output `label` + 1 of SplitMix64 seeded with the hash. Distinct labels never score the same. */
+static uint64_t score_of(uint64_t hash, uint16_t label)
+{
+    uint64_t z = hash + (label + UINT64_C(1)) * UINT64_C(0x9e3779b97f4a7c15);
+    z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
+    return z ^ (z >> 31);
+}
+
+static uint64_t highest_scorer(const struct placement *placement, struct bytes key)
+{
+    const uint64_t hash = hash_bytes(slot_hashed_part(key));
+    uint64_t highest = 0;
+    uint16_t winner = 0;
+    for (uint16_t i = 0; i < placement->shard_count; i++) {
+        const uint64_t score = score_of(hash, placement_label(&placement->splits[i], i));
+        winner = score > highest ? i : winner;
+        highest = score > highest ? score : highest;
+    }
+    return winner;
+}
+
 uint64_t placement_point_of_key(const struct placement *placement, struct bytes key)
 {
     switch (placement->kind) {
@@ -468,6 +504,7 @@ uint64_t placement_point_of_key(const struct placement *placement, struct bytes 
     case CLUSTER_PLACEMENT_MOD: return hash_bytes(slot_hashed_part(key)) % placement->shard_count;
     case CLUSTER_PLACEMENT_RANGES: return range_of_key(placement, key);
     case CLUSTER_PLACEMENT_FULL: return 0;
+    case CLUSTER_PLACEMENT_RENDEZVOUS: return highest_scorer(placement, key);
     }
     Q_CHECK(false);
     return 0;
@@ -516,6 +553,7 @@ static uint64_t point_count(const struct placement *placement)
     case CLUSTER_PLACEMENT_RING: return PLACEMENT_RING_SIZE;
     case CLUSTER_PLACEMENT_MOD:
     case CLUSTER_PLACEMENT_RANGES:
+    case CLUSTER_PLACEMENT_RENDEZVOUS:
     case CLUSTER_PLACEMENT_FULL: return placement->shard_count;
     }
     Q_CHECK(false);
@@ -618,6 +656,7 @@ void placement_takers(const struct placement *before,
     }
     case CLUSTER_PLACEMENT_RANGES: takers_of_ranges(before, after, index, takes); break;
     case CLUSTER_PLACEMENT_FULL: takes[0] = true; break;
+    case CLUSTER_PLACEMENT_RENDEZVOUS: Q_CHECK(false); break; /* Only Raft shards hand over. */
     }
 }
 
@@ -634,7 +673,7 @@ bool placement_moved(const struct placement *before,
                      const struct placement *after,
                      uint32_t *out_millionths)
 {
-    if (before->kind != after->kind || before->kind == CLUSTER_PLACEMENT_RANGES) {
+    if (before->kind != after->kind || before->splits != NULL) {
         return false;
     }
     if (before->kind == CLUSTER_PLACEMENT_MOD) {

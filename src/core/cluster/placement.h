@@ -12,6 +12,7 @@
  *   ranges   point = number of the range the key is in, found among the split points; a shard that
  *            came later may begin in the middle of another one
  *   full     point = 0
+ *   rendezvous  point = index of the shard whose label scores highest with the key's hash
  *
  * All but ranges look only at the inside of the first {...} of a key, as Redis does, so that users
  * can put keys together whatever the placement.
@@ -27,6 +28,9 @@
  *            would give some shard half as much again as another;
  *   mod      nearly everything: placement_moved tells before it is done.
  *
+ * Those can only lose their last shard. In rendezvous a shard is known by its label, not its index,
+ * so any one can come or go, and only its own keys move (docs/decisions/0049).
+ *
  * Figures in docs/internals/cluster.md. Pure; the caller lends the memory.
  */
 #ifndef Q_CORE_CLUSTER_PLACEMENT_H
@@ -40,6 +44,8 @@
 #define PLACEMENT_VIRTUAL_NODES     64 /* Of a shard, where nothing else is asked for. */
 #define PLACEMENT_VIRTUAL_NODES_MAX 1024
 #define PLACEMENT_RING_SIZE         ((uint64_t)1 << 63)
+/* Rendezvous: a label is one byte, and a lookup scores every shard. */
+#define PLACEMENT_LABELS 256
 
 struct placement_point {
     uint64_t start;
@@ -53,7 +59,7 @@ struct placement {
     uint16_t shard_count;
     size_t count; /* Of points, at least 1; the first starts at 0. */
     struct placement_point *points;
-    struct cluster_split *splits; /* Ranges: by point; the first is empty. */
+    struct cluster_split *splits; /* Ranges: by point; the first is empty. Rendezvous: labels. */
 };
 
 /* A stretch of a table. */
@@ -67,6 +73,9 @@ struct placement_range {
 
 /* True when the numbers of a description fit its kind. */
 bool placement_fits(const struct cluster_keyspace *keyspace);
+
+/* Rendezvous: the byte in the shard's split, or its index when that is empty. */
+uint16_t placement_label(const struct cluster_split *split, uint16_t index);
 
 /* Bytes that placement_build needs for that description, scratch included. */
 size_t placement_size(const struct cluster_keyspace *keyspace);
@@ -122,7 +131,8 @@ void placement_takers(const struct placement *before,
                       bool *takes);
 
 /* Millionths of the keys that change their shard between the two tables of one keyspace; the index
- * tells shards apart. False for ranges, where it depends on the keys. */
+ * tells shards apart. False for ranges, where it depends on the keys, and for rendezvous, where the
+ * index does not. */
 bool placement_moved(const struct placement *before,
                      const struct placement *after,
                      uint32_t *out_millionths);

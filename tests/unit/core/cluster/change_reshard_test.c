@@ -5,6 +5,7 @@
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static struct cluster_map map;
@@ -200,7 +201,103 @@ TEST(what_cannot_be_resharded_is_refused_with_a_reason)
     EXPECT(apply(&command) == Q_EINVAL && says("there is no keyspace"));
 }
 
-TEST_MAIN(CASE(a_keyspace_grows_when_all_its_shards_have_passed_their_keys_on),
+#define SAMPLE 12000
+
+static keyspace_id add_rendezvous(uint16_t shards)
+{
+    maps_init(&map, 3, 0, 1, 3);
+    struct cluster_keyspace wanted = maps_keyspace(1, CLUSTER_PLACEMENT_RENDEZVOUS, shards);
+    wanted.engine = CLUSTER_ENGINE_LEADERLESS;
+    wanted.level = CLUSTER_LEVEL_CAUSAL;
+    wanted.floor = CLUSTER_LEVEL_ONE;
+    return maps_add_keyspace(&map, wanted, NULL);
+}
+
+/* Runs a reshard to its end. `labels` as in the command: a size and a byte for each. */
+static void reshard_to(keyspace_id id, uint16_t shards, struct bytes labels)
+{
+    struct cluster_command command = reshard(id, shards);
+    command.splits = labels;
+    REQUIRE(apply(&command) == Q_OK);
+    for (size_t i = 0; i < (size_t)2 * shards; i++) {
+        const struct cluster_keyspace *successor = cluster_map_successor(&map, id);
+        const struct cluster_shard *shard = shard_at(successor->id, (uint16_t)(i % shards));
+        command = (struct cluster_command){.kind = CLUSTER_COMMAND_FILLED,
+                                           .group = shard->group,
+                                           .epoch = shard->epoch,
+                                           .filler = shard->replicas.nodes[0],
+                                           .sealed = successor->sealed};
+        REQUIRE(apply(&command) == Q_OK);
+    }
+    REQUIRE(keyspace(id)->shard_count == shards && keyspace(id)->next_count == 0);
+}
+
+/* The label of each sample key. Every shard must have an even share, within 15 %. */
+static void sample_labels(keyspace_id id, uint16_t out_labels[SAMPLE])
+{
+    struct placement placement = maps_placement(&map, keyspace(id));
+    size_t counts[PLACEMENT_LABELS] = {0};
+    for (size_t i = 0; i < SAMPLE; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "key%zu", i);
+        const struct cluster_shard *shard =
+            cluster_map_shard(&map, placement_of_key(&placement, bytes_of_text(key)));
+        out_labels[i] = placement_label(&shard->split, shard->index);
+        counts[shard->index]++;
+    }
+    for (size_t i = 0; i < placement.shard_count; i++) {
+        const size_t percent = 100 * counts[i] * placement.shard_count / SAMPLE;
+        REQUIRE(percent >= 85 && percent < 115);
+    }
+    maps_placement_free(&placement);
+}
+
+TEST(any_rendezvous_shard_goes_and_comes_and_only_its_keys_move)
+{
+    static uint16_t before[SAMPLE];
+    static uint16_t after[SAMPLE];
+    for (uint16_t shards = 2; shards <= 17; shards += 3) {
+        const uint8_t gone = (uint8_t)(shards / 2 - 1);
+        const keyspace_id id = add_rendezvous(shards);
+        uint8_t labels[64];
+        struct writer w = writer_of(labels, sizeof labels);
+        for (uint8_t label = 0; label < shards; label++) {
+            REQUIRE(label == gone || cluster_command_add_split(&w, bytes_of(&label, 1)));
+        }
+        sample_labels(id, before);
+        reshard_to(id, shards - 1, bytes_of(labels, writer_size(&w)));
+        sample_labels(id, after);
+        for (size_t i = 0; i < SAMPLE; i++) {
+            REQUIRE((before[i] != after[i]) == (before[i] == gone));
+        }
+        reshard_to(id, shards, bytes_of(NULL, 0)); /* It takes the free label. */
+        sample_labels(id, after);
+        EXPECT(memcmp(before, after, sizeof before) == 0);
+    }
+}
+
+TEST(rendezvous_refuses_bad_labels_and_raft)
+{
+    const keyspace_id id = add_rendezvous(3);
+    const char *const wrong[] = {"\1x", "\1x\1x", "\1x\2yz", "\1x\1y\1z", "\1x\1"};
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+        struct cluster_command command = reshard(id, 2);
+        command.splits = bytes_of_text(wrong[i]);
+        EXPECT(apply(&command) == Q_EINVAL && says("a distinct label"));
+    }
+    struct cluster_command command = reshard(id, PLACEMENT_LABELS + 1);
+    EXPECT(apply(&command) == Q_EINVAL && says("1 to 256 shards"));
+    command =
+        (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
+                                 .keyspace = maps_keyspace(2, CLUSTER_PLACEMENT_RENDEZVOUS, 2)};
+    EXPECT(apply(&command) == Q_EINVAL && says("is leaderless"));
+    map.shards[map.shard_count - 1].split = (struct cluster_split){.size = 1, .bytes = {0}};
+    EXPECT(!cluster_map_is_valid(&map));
+}
+
+TEST_MAIN(CASE(any_rendezvous_shard_goes_and_comes_and_only_its_keys_move),
+          CASE(rendezvous_refuses_bad_labels_and_raft),
+          CASE(a_keyspace_grows_when_all_its_shards_have_passed_their_keys_on),
           CASE(a_keyspace_that_shrinks_lets_its_last_shards_go_at_the_end),
           CASE(many_shards_go_at_once),
           CASE(a_reshard_is_called_off_until_the_first_shard_gives_keys_away),

@@ -135,7 +135,7 @@ TEST(names_are_of_few_characters_and_63_bytes)
 
 TEST(placements_are_known_by_their_words)
 {
-    for (int i = CLUSTER_PLACEMENT_SLOTS; i <= CLUSTER_PLACEMENT_FULL; i++) {
+    for (int i = CLUSTER_PLACEMENT_SLOTS; i <= CLUSTER_PLACEMENT_RENDEZVOUS; i++) {
         enum cluster_placement placement = CLUSTER_PLACEMENT_SLOTS;
         EXPECT(cluster_placement_parse(
             bytes_of_text(cluster_placement_text((enum cluster_placement)i)), &placement));
