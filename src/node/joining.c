@@ -385,6 +385,7 @@ int joining_look(struct node *node, char *error, size_t error_size)
                        cluster, node->self);
         return Q_EGONE;
     }
+    node->joining.has_seen_removal = node->booted && self->state == CLUSTER_NODE_REMOVING;
     if (node->options.first_cell != 0 && self->first_cell != node->options.first_cell) {
         (void)snprintf(error, error_size,
                        "the data directory is that of node %u, which joined as part of another "
@@ -408,6 +409,11 @@ int joining_look(struct node *node, char *error, size_t error_size)
         (void)snprintf(error, error_size, "storing the node's address failed: %s", err_text(err));
     }
     return err;
+}
+
+bool node_has_seen_removal(const struct node *node)
+{
+    return node->joining.has_seen_removal;
 }
 
 /* ---- time ---- */

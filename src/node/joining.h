@@ -37,7 +37,8 @@ struct joining {
     node_id knocked; /* The peer that was asked last whether it knows this node. */
     struct map_change ready;
     uint64_t report_at_ms;
-    bool is_reporting; /* `ready` is under way. */
+    bool is_reporting;     /* `ready` is under way. */
+    bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     struct readiness readiness;
 };
 
@@ -56,6 +57,8 @@ void joining_asked_who(struct node *node, struct reader *r);
 /* The map is newer, or was loaded: is this node still in it, and where? Q_OK; Q_EGONE with a text:
  * it has left the cluster; Q_EINVAL likewise: it runs in the place of another member. */
 int joining_look(struct node *node, char *error, size_t error_size);
+/* Of a node that has left: it took part in its removal, and did not only hear of it afterwards. */
+bool node_has_seen_removal(const struct node *node);
 /* What it waits for, terminated; empty when it is not joining. */
 void joining_text(const struct node *node, char *out, size_t size);
 

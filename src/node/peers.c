@@ -72,6 +72,7 @@ static void add(struct node *node, const struct wanted *wanted)
     struct peer *peer = heap_alloc(sizeof *peer);
     peer->id = wanted->id;
     peer->address = *wanted->address;
+    peer->known_at_ms = node->now_ms;
     list_init(&peer->batch_link);
     list_init(&peer->said_link);
     peer_life_init(&peer->life);

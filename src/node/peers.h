@@ -46,6 +46,8 @@ struct peer {
     struct cluster_address address;
     uint64_t incarnation; /* Largest seen; 0 = not heard from. */
     uint64_t heard_at_ms;
+    uint64_t known_at_ms;   /* When it became a peer. */
+    uint64_t invite_at_ms;  /* Of a reserved seat: when its address is asked next. */
     uint64_t map_version;   /* The newest that its messages have shown. */
     uint64_t resumes_at_ms; /* Its writes are not taken before (node_options.resume_delay_ms). */
     struct peer_life life;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "node/node_private.h"
+#include "node/reservation.h"
 #include "node/sight.h"
 
 #include <stdio.h>
@@ -16,6 +17,12 @@
 #define SPREAD_ASK_MS     10
 #define SPREAD_SILENCE_MS 1000
 
+/* Between two looks at who has answered, and two calls of `plan`. */
+#define PLAN_AGAIN_MS 25
+/* For nodes that hold no keys any more to lose their votes and leave the map, so that their
+ * addresses can be used again. They may need a majority that is not there. */
+#define GONE_MS 3000
+
 /* `telling` of changes that are about no shard. */
 #define TELLS_RESHARD (SEATING_SHARDS_MAX + 0)
 #define TELLS_LEAVE   (SEATING_SHARDS_MAX + 1)
@@ -28,8 +35,46 @@ static void finish(struct seating *seating, int result, const char *text)
     list_remove(&seating->link);
     seating->node = NULL;
     seating->result = result;
-    (void)snprintf(seating->text, sizeof seating->text, "%s", text);
+    if (text != seating->text) {
+        (void)snprintf(seating->text, sizeof seating->text, "%s", text);
+    }
     seating->done(seating);
+}
+
+/* Those who are to leave the cluster, from 0 on; NODE_NONE past the last. */
+static node_id leaver_at(const struct seating *seating, size_t at)
+{
+    return at < seating->evicted_count    ? seating->evicted[at]
+           : at == seating->evicted_count ? seating->leaving
+                                          : NODE_NONE;
+}
+
+/* ---- the plan ---- */
+
+/* Asks the members of which it is not known yet whether they are alive. True: there are none. */
+static bool is_everyone_known(const struct seating *seating)
+{
+    struct node *node = seating->node;
+    bool is_known = true;
+    for (size_t i = 0; i < node->peer_count; i++) {
+        const struct peer *peer = node->peers[i];
+        if (peer->heard_at_ms < seating->began_ms &&
+            node_silent_ms(node, peer->id) < seating->silence_ms) {
+            liveness_ask(node, peer->id);
+            is_known = false;
+        }
+    }
+    return is_known;
+}
+
+static void make_plan(struct seating *seating)
+{
+    const int result = is_everyone_known(seating) ? seating->plan(seating) : Q_EAGAIN;
+    seating->is_planned = result == Q_OK;
+    seating->again_ms = seating->node->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
+    if (result != Q_OK && result != Q_EAGAIN) {
+        finish(seating, result, seating->text);
+    }
 }
 
 /* ---- one step ---- */
@@ -64,14 +109,20 @@ static void ask_for_reshard(struct seating *seating, const struct cluster_keyspa
 {
     uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * SEATING_SHARDS_MAX];
     struct writer w = writer_of(seats, sizeof seats);
+    uint8_t labels[2 * SEATING_SHARDS_MAX];
+    struct writer label_writer = writer_of(labels, sizeof labels);
     for (size_t i = 0; i < seating->shard_count; i++) {
         cluster_command_add_seats(&w, &seating->shards[i]);
+        if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS) {
+            (void)cluster_command_add_split(&label_writer, bytes_of(&seating->labels[i], 1));
+        }
     }
-    Q_CHECK(!w.failed);
+    Q_CHECK(!w.failed && !label_writer.failed);
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_RESHARD,
         .made_for = keyspace->changed,
         .keyspace = *keyspace,
+        .splits = bytes_of(labels, writer_size(&label_writer)),
         .seats = bytes_of(seats, writer_size(&w)),
     };
     command.keyspace.shard_count = seating->shard_count;
@@ -83,7 +134,8 @@ static void ask_for_reshard(struct seating *seating, const struct cluster_keyspa
 static void go_on_without_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
 {
     const struct node *node = seating->node;
-    if (seating->leaving == NODE_NONE || node_is_alive(node, seating->leaving)) {
+    const node_id leaver = leaver_at(seating, 0);
+    if (leaver == NODE_NONE || node_is_alive(node, leaver)) {
         return;
     }
     const struct cluster_command command = {
@@ -106,18 +158,54 @@ static bool are_ready(const struct cluster_map *map, const struct cluster_member
     return true;
 }
 
+static bool is_dead(const struct node *node, node_id id)
+{
+    return !node_may_answer(node, id) && node_silent_ms(node, id) >= node_dead_after_ms(node);
+}
+
+/* The shard only loses dead nodes, and cannot finish that before another dead one returns or
+ * leaves. No keys are on their way, so there is nothing to wait for. */
+static bool is_held_by_dead(const struct node *node, const struct cluster_shard *shard)
+{
+    const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = 0; i < had[k]->count; i++) {
+            const node_id id = had[k]->nodes[i];
+            if (!cluster_members_have(&shard->target, id) && !is_dead(node, id)) {
+                return false;
+            }
+        }
+    }
+    bool has_dead = false;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
+            return false;
+        }
+        has_dead = has_dead || is_dead(node, shard->target.nodes[i]);
+    }
+    return has_dead;
+}
+
 /* True: nothing is left to be said of the shards, and maybe something to be waited for. */
-static bool is_told(struct seating *seating, keyspace_id keyspace, bool *out_is_moving)
+static bool is_told(struct seating *seating,
+                    const struct cluster_keyspace *keyspace,
+                    bool *out_is_moving)
 {
     const struct cluster_map *map = seating->node->view.map;
     *out_is_moving = false;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        if (shard->keyspace != keyspace) {
+        if (shard->keyspace != keyspace->id) {
             continue;
         }
+        if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
+            seating_label(shard) != seating->labels[shard->index]) {
+            finish(seating, Q_ESTALE, "somebody else has asked for other shards");
+            return false;
+        }
         const struct cluster_members *wanted = &seating->shards[shard->index];
-        *out_is_moving = *out_is_moving || cluster_shard_is_moving(shard);
+        *out_is_moving = *out_is_moving ||
+                         (cluster_shard_is_moving(shard) && !is_held_by_dead(seating->node, shard));
         if (cluster_members_same(&shard->target, wanted)) {
             continue;
         }
@@ -138,19 +226,37 @@ static bool is_told(struct seating *seating, keyspace_id keyspace, bool *out_is_
     return true;
 }
 
-/* Only when no shard is to have it: the planner would look for a node in its place. */
+/* Only when no shard is to have them: the planner would look for nodes in their place. */
 static bool has_let_go(struct seating *seating)
 {
-    const struct cluster_node *node = cluster_map_node(seating->node->view.map, seating->leaving);
-    if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
-        return true;
+    for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
+        const struct cluster_node *node =
+            cluster_map_node(seating->node->view.map, leaver_at(seating, i));
+        if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
+            continue;
+        }
+        const bool is_empty = node->state == CLUSTER_NODE_JOINING;
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_STATE,
+            .made_for = node->changed,
+            .node = {.id = node->id, .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING},
+        };
+        ask(seating, TELLS_LEAVE, &command);
+        return false;
     }
-    const struct cluster_command command = {
-        .kind = CLUSTER_COMMAND_STATE,
-        .made_for = node->changed,
-        .node = {.id = node->id, .state = CLUSTER_NODE_REMOVING},
-    };
-    ask(seating, TELLS_LEAVE, &command);
+    return true;
+}
+
+/* This node cannot wait for its own end. */
+static bool is_any_leaver_left(const struct seating *seating)
+{
+    const struct node *node = seating->node;
+    for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
+        const node_id id = leaver_at(seating, i);
+        if (id != node->self && cluster_map_node(node->view.map, id) != NULL) {
+            return true;
+        }
+    }
     return false;
 }
 
@@ -158,7 +264,13 @@ static bool has_let_go(struct seating *seating)
 static void wait_for_peers(struct seating *seating)
 {
     struct node *node = seating->node;
-    bool waits = false;
+    if (!seating->are_gone) {
+        seating->are_gone = !is_any_leaver_left(seating) || node->now_ms >= seating->deadline_ms ||
+                            node->now_ms >= seating->done_at_ms + GONE_MS;
+        seating->done_version = node->view.map->version;
+        seating->done_at_ms = seating->are_gone ? node->now_ms : seating->done_at_ms;
+    }
+    bool waits = !seating->are_gone;
     for (size_t i = 0; i < node->peer_count && node->now_ms < seating->deadline_ms; i++) {
         const struct peer *peer = node->peers[i];
         const uint64_t since_ms =
@@ -176,12 +288,23 @@ static void wait_for_peers(struct seating *seating)
     }
 }
 
+static void reach_end(struct seating *seating)
+{
+    seating->done_version = seating->node->view.map->version;
+    seating->done_at_ms = seating->node->now_ms;
+    wait_for_peers(seating);
+}
+
 /* Whatever is to be done next for the map to be as it is wanted. */
 static void go_on(struct seating *seating)
 {
     const struct cluster_map *map = seating->node->view.map;
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
+    if (seating->shard_count == 0) {
+        reach_end(seating);
+        return;
+    }
     for (size_t i = 0; i < seating->shard_count; i++) {
         if (!are_ready(map, &seating->shards[i])) {
             return;
@@ -203,10 +326,8 @@ static void go_on(struct seating *seating)
         return;
     }
     bool is_moving = false;
-    if (is_told(seating, keyspace->id, &is_moving) && has_let_go(seating) && !is_moving) {
-        seating->done_version = map->version;
-        seating->done_at_ms = seating->node->now_ms;
-        wait_for_peers(seating);
+    if (is_told(seating, keyspace, &is_moving) && has_let_go(seating) && !is_moving) {
+        reach_end(seating);
     }
 }
 
@@ -231,10 +352,14 @@ static void step(struct seating *seating)
     }
     if (node->now_ms >= seating->deadline_ms) {
         finish(seating, Q_EUNAVAILABLE,
-               "the replicas are still on their way to where they are to be; it goes on");
+               seating->is_planned
+                   ? "the replicas are still on their way to where they are to be; it goes on"
+                   : seating->text);
         return;
     }
-    if (node->booted && node->view.map->version >= seating->map_version) {
+    if (node->booted && !seating->is_planned) {
+        make_plan(seating);
+    } else if (node->booted && node->view.map->version >= seating->map_version) {
         go_on(seating);
     }
 }
@@ -246,6 +371,7 @@ void seating_init(struct node *node)
 
 void seating_turn(struct node *node)
 {
+    reservation_turn(node);
     /* Whoever is told may begin another one, which has its turn later. */
     struct list due;
     list_init(&due);
@@ -289,10 +415,15 @@ void seating_stop(struct node *node)
 
 void node_seat(struct node *node, struct seating *seating)
 {
-    Q_CHECK(seating->done != NULL && seating->node == NULL && seating->shard_count > 0 &&
+    Q_CHECK(seating->done != NULL && seating->node == NULL &&
             seating->shard_count <= SEATING_SHARDS_MAX);
     node->now_ms = node->env->monotonic_ms(node->env->context);
     seating->node = node;
+    seating->began_ms = node->now_ms;
+    seating->is_planned = seating->plan == NULL;
+    seating->are_gone = false;
+    (void)snprintf(seating->text, sizeof seating->text,
+                   "it is not known yet which nodes are alive");
     seating->deadline_ms = node->now_ms + seating->timeout_ms;
     seating->again_ms = node->now_ms + SOON_MS;
     seating->map_version = 0;

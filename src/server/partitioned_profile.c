@@ -8,6 +8,7 @@
 #include "server/profile.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* A client port above has a peer port that another one has, too (profile_peer_address). */
@@ -114,6 +115,13 @@ static void tune(struct node_options *node)
     node->goes_on_alone = true;
 }
 
+/* The list of the first nodes names a cluster that goes on without this one. */
+static void before_start_over(bool was_present)
+{
+    (void)was_present;
+    (void)unsetenv("VIEW");
+}
+
 const struct profile partitioned_profile = {
     .name = "partitioned",
     .kind = SESSION_HTTP,
@@ -121,6 +129,7 @@ const struct profile partitioned_profile = {
     .settings = settings,
     .setting_count = sizeof settings / sizeof settings[0],
     .starts_over = true,
+    .before_start_over = before_start_over,
     .is_meant = is_meant,
     .read = read_start,
     .tune = tune,

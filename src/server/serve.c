@@ -23,6 +23,7 @@ struct invocation {
     char *const *argv;
     char *const *environment;
     const char *data_directory;
+    const struct profile *profile; /* NULL = none. */
 };
 
 static bool load(const struct invocation *invocation,
@@ -72,9 +73,8 @@ static void start_again(void *context)
     log_event(LOG_ERROR, "start_again_failed", "reason=\"%s\"", strerror(errno));
 }
 
-/* The node has left its cluster, and is to be as one that never was in any. The list of the first
- * nodes is dropped as well: it names a cluster that goes on without this one. */
-static void start_over(void *context)
+/* The node has left its cluster, and is to be as one that never was in any. */
+static void start_over(void *context, bool was_present)
 {
     const struct invocation *invocation = context;
     const int result = data_directory_remove(invocation->data_directory);
@@ -85,7 +85,7 @@ static void start_over(void *context)
     }
     log_event(LOG_WARN, "starting_over", "data=\"%s\" reason=\"%s\"", invocation->data_directory,
               "this node has left the cluster: its data are deleted, and it can be added again");
-    (void)unsetenv("VIEW");
+    invocation->profile->before_start_over(was_present);
     struct invocation again = *invocation;
     again.environment = environ;
     start_again(&again);
@@ -140,7 +140,7 @@ static int run(struct invocation *invocation, const struct config *config)
     char error[1024];
     const int result = open_process(config, &process, error, sizeof error);
     if (result == Q_EGONE && config->starts_over) {
-        start_over(invocation);
+        start_over(invocation, false);
     }
     if (result != Q_OK) {
         (void)fprintf(stderr, "quorate serve: %s\n", error);
@@ -158,7 +158,7 @@ static int run(struct invocation *invocation, const struct config *config)
 
 int serve_main(int argc, char *const *argv, char *const *environment)
 {
-    struct invocation invocation = {argc, argv, environment, NULL};
+    struct invocation invocation = {argc, argv, environment, NULL, NULL};
     struct options options;
     struct config config;
     char error[800];
@@ -196,6 +196,7 @@ int serve_main(int argc, char *const *argv, char *const *environment)
         (void)puts("the configuration is sound");
         code = EXIT_OK;
     } else {
+        invocation.profile = profile_chosen(&options);
         if (config.profile != NULL) {
             warn_of_profile(&config);
         }

@@ -7,6 +7,7 @@
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
 #include "node/apply_timer.h"
+#include "node/joining.h"
 #include "node/rescue_alone.h"
 #include "server/cell_config.h"
 #include "server/notify.h"
@@ -81,7 +82,7 @@ static void turn(void *context)
         if (health == Q_ENOSPC) {
             server->hooks.start_again(server->hooks.context);
         } else if (health == Q_EGONE && server->config.starts_over) {
-            server->hooks.start_over(server->hooks.context);
+            server->hooks.start_over(server->hooks.context, node_has_seen_removal(server->node));
         }
         _exit(EXIT_ERROR);
     }

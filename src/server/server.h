@@ -39,8 +39,9 @@ struct server_hooks {
     /* The disk is full: puts a new process of the same command in this one's place. Returns only
      * when it cannot; the process ends then. */
     void (*start_again)(void *context);
-    /* With config.starts_over, when the node has left its cluster: likewise, without its data. */
-    void (*start_over)(void *context);
+    /* With config.starts_over, when the node has left its cluster: likewise, without its data.
+     * `was_present`: it took part in its removal. */
+    void (*start_over)(void *context, bool was_present);
 };
 
 /* Before server_run, which may be called by another thread. */

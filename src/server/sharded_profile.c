@@ -10,6 +10,7 @@
 #include "server/profile.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* A cut of the network is to be noticed, and to be over, within half a second. */
@@ -133,12 +134,24 @@ static bool read_start(const struct options *options,
         return false;
     }
     size_t used = 0;
-    for (size_t i = 0; i < view.count; i++) {
+    for (size_t i = 0; i < view.count && !options_switch(options, "await-invite"); i++) {
         used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
                                  "%s%s", i > 0 ? "," : "", view.peers[i]);
     }
     sharded_describe(view.count, shard_count, &out_start->own_keyspace);
     return address_parse(own, &out_start->own);
+}
+
+/* A node that was deleted while it ran must not undo that by joining again: it waits for PUT /view.
+ * One that was removed while it was away comes back into the view by itself. */
+static void before_start_over(bool was_present)
+{
+    (void)setenv("QUORATE_PROFILE", "sharded", 1);
+    if (was_present) {
+        (void)setenv("QUORATE_AWAIT_INVITE", "true", 1);
+    } else {
+        (void)unsetenv("QUORATE_AWAIT_INVITE");
+    }
 }
 
 const struct profile sharded_profile = {
@@ -147,6 +160,8 @@ const struct profile sharded_profile = {
     .dialect = &sharded_dialect,
     .settings = settings,
     .setting_count = sizeof settings / sizeof settings[0],
+    .starts_over = true,
+    .before_start_over = before_start_over,
     .is_meant = is_meant,
     .read = read_start,
     .tune = tune,
