@@ -19,8 +19,8 @@ import urllib.parse
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (QUORATE, Process, case, equal, expect, fastest, is_free, main, new_directory,
-                     run, wait_until)
+from harness import (QUORATE, Process, Resp, case, contains, equal, expect, fastest, free_base_port,
+                     http_get, is_free, main, new_directory, run, wait_until)
 from openapi import Api
 
 SETTLE_S = 20
@@ -29,6 +29,7 @@ NODES = 7
 ANSWER_S = 1.0
 # Likewise of a view, when there is no quorum.
 VIEW_ANSWER_S = 5.0
+JSON_TYPE = {"Content-Type": "application/json"}
 
 api = Api("partitioned")
 
@@ -268,6 +269,44 @@ def bad_input():
                          ("PUT", "get_number_of_keys"), ("DELETE", "get_partition_id")):
         expect(trio.ask(1, method, page).status in (404, 405), f"{method} {page}")
     equal([trio.count(node) for node in (1, 2, 3)], [0] * 3)
+
+
+def put_body(here, body, content_type, query=""):
+    connection = http.client.HTTPConnection(host_of(1), here.port, timeout=20)
+    with contextlib.closing(connection):
+        connection.request("PUT", "/kvs" + query, body, {"Content-Type": content_type})
+        response = connection.getresponse()
+        return Answer(response.status,
+                      api.hold("PUT", "/kvs", response.status, response.headers, response.read()))
+
+
+@case("forms are read as Flask reads them, and what is not text is an error")
+def forms():
+    plain, multipart = "application/x-www-form-urlencoded", "multipart/form-data; boundary=b"
+    part = '--b\r\nContent-Disposition: form-data; name="value"\r\n\r\nsee /p?a=1&value=9&b\r\n'
+    with Nodes(1) as here:
+        port = free_base_port(1)
+        here.start(1, (1,), QUORATE_PROFILE="partitioned", QUORATE_LISTEN=f"127.0.0.1:{port}",
+                   QUORATE_HTTP=f"127.0.0.1:{port + 1}")
+        wait_until(lambda: here.put(1, "f", "").status < 300, SETTLE_S, "a write")
+        for request, value in ((("key=f&value=100%", plain), "100%"),
+                               ((part + "--b--", multipart, "?key=f"), "see /p?a=1&value=9&b")):
+            wait_until(lambda r=request: put_body(here, *r).status == 200, SETTLE_S, value)
+            equal(value_of(here.get(1, "f")), value)
+        for request, reason in ((("key=f&value=1&causal_payload=%zz", plain), "causal_payload"),
+                                ((part, multipart, "?key=f"), "no closing boundary"),
+                                (('{"key": "f", "value": "1"}', "application/json"), "is JSON"),
+                                (("key=f&value=" + "x" * (2 << 20), plain), "1.5 MiB")):
+            answer = put_body(here, *request)
+            equal(answer.status, 404)
+            contains(answer.body["error"], reason)
+        page = "/v1/cluster/keyspaces/partitioned"
+        equal(http_get(port + 1, page, "PATCH", JSON_TYPE, '{"number": 1}')[0], 200)
+        with Resp(port) as other:
+            other.ok("SELECT", 1)
+            other.ok("SET", "binary", b"a\xff")
+            other.ok("SADD", "set", "a")
+        equal([here.get(1, key).status for key in ("binary", "set")], [409, 409])
 
 
 def timed(function, *arguments):

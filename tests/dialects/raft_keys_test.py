@@ -425,7 +425,9 @@ def all_down():
 def shared_lists():
     equal(resp(nodes.resp(1), "LRANGE", "pets", 0, -1), [b"fish", b"again"])
     equal(resp(nodes.resp(2), "RPUSH", "pets", "bird", b"\xff"), 4)
-    equal(nodes.get(3, "pets"), ["fish", "again", "bird", "\ufffd"])
+    equal(nodes.get(3, "pets"), 409, "an element that is not text")
+    equal(resp(nodes.resp(2), "RPOP", "pets"), b"\xff")
+    equal(nodes.get(3, "pets"), ["fish", "again", "bird"])
     equal(resp(nodes.resp(2), "SET", "text", "string"), "OK")
     equal((nodes.get(1, "text"), nodes.post(1, "text", "APPEND", "a")), (409, 409))
     equal(nodes.post(1, "text", "PUT", ["a"]), 204)
@@ -442,6 +444,7 @@ def too_large():
         equal(nodes.post(1, "large", "APPEND", largest + "x"), 413)
         equal(nodes.post(1, "large", "PUT", [largest + "x"]), 413)
         equal(nodes.post(1, "large", "PUT", [""] * 65533), 413)
+        equal(nodes.post(1, "large", "PUT", [""] * 250000), 413)
         equal(nodes.get(1, "large"), 404)
     adds(0, action)
     # A large one takes its time: 503 on a busy machine, and then it may be repeated.

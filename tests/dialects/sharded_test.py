@@ -19,8 +19,8 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (QUORATE, Process, case, equal, expect, is_free, main, new_directory, note,
-                     run, wait_until)
+from harness import (QUORATE, Process, Resp, case, contains, equal, expect, free_base_port,
+                     http_get, is_free, main, new_directory, note, run, wait_until)
 from openapi import Api
 
 SETTLE_S = 30
@@ -29,6 +29,7 @@ FIRST = range(1, 7)
 LATE = 7
 KEYS = 600
 NOT_SATISFIED = {"error": "Causal dependencies not satisfied; try again later"}
+JSON_TYPE = {"Content-Type": "application/json"}
 
 api = Api("sharded")
 
@@ -58,7 +59,7 @@ class Nodes:
     def addresses(self, nodes):
         return sorted(self.address(node) for node in nodes)
 
-    def start(self, *nodes, shards=2, directory="data"):
+    def start(self, *nodes, shards=2, directory="data", flags=()):
         for node in nodes:
             view = [self.address(other) for other in self.first]
             env = {"SOCKET_ADDRESS": self.address(node),
@@ -66,7 +67,7 @@ class Nodes:
             if shards is not None:
                 env["SHARD_COUNT"] = str(shards)
             self.processes[node] = Process(
-                [QUORATE, "serve", "--data-dir", self.directory / f"{directory}{node}"],
+                [QUORATE, "serve", "--data-dir", self.directory / f"{directory}{node}", *flags],
                 self.directory, f"node{node}", env=env)
 
     def kill(self, *nodes):
@@ -207,6 +208,49 @@ def bad_requests():
         for method, page in (("GET", "members"), ("GET", "key-count"), ("PUT", "add-member")):
             equal(nodes.ask(1, method, f"/shard/{page}/{shard}",
                             {"socket-address": nodes.address(1)})[0], 404, f"{page}/{shard}")
+
+
+def raw_get(here, path):
+    connection = http.client.HTTPConnection("127.0.0.2", here.port, timeout=30)
+    with contextlib.closing(connection):
+        connection.request("GET", path)
+        return connection.getresponse().read().decode()
+
+
+@case("a value comes back as its bytes, one of another interface whole or as an error")
+def original_bytes():
+    one, port = Nodes(first=(1,)), free_base_port(1)
+    one.start(1, shards=1, flags=["--profile", "sharded", "--listen", f"127.0.0.1:{port}",
+                                  "--http", f"127.0.0.1:{port + 1}"])
+    wait_until(lambda: one.ask(1, "PUT", "/kvs/n", {"value": 0})[0] < 300, SETTLE_S, "a write")
+
+    def put(value):
+        return one.ask(1, "PUT", "/kvs/n", raw=f'{{"value": {value} }}'.encode())
+    for value in ("19.99", "1.10", "12345678901234567890.5", "1e-400", "18446744073709551615",
+                  '{"\\u0000": [ "\\u00e9é" ]}', "[" + ",".join(["19.99"] * 250000) + "]"):
+        wait_until(lambda v=value: put(v)[0] == 200, RETRY_S, value[:30])
+        for path in ("/kvs/n", "/key-value-store/n"):
+            wait_until(lambda v=value, p=path: f'"value":{v},' in raw_get(one, p), RETRY_S, path)
+    wait_until(lambda: put(json.dumps("é" * 400000))[0] == 200, RETRY_S, "escapes are not counted")
+    for value, status, reason in (("[1,]", 400, "not JSON: expected a value at byte 13"),
+                                  ("[" * 2048 + "]" * 2048, 400, "2048 levels"),
+                                  (json.dumps("x" * (3 << 20)), 413, "2097152 bytes")):
+        answer = put(value)
+        equal(answer[0], status)
+        contains(answer[1]["error"], reason)
+
+    text = "Grüße aus 東京\n" * 400
+    page = "/v1/cluster/keyspaces/sharded"
+    equal(http_get(port + 1, page, "PATCH", JSON_TYPE, '{"number": 1}')[0], 200)
+    with Resp(port) as other:
+        other.ok("SELECT", 1)
+        other.ok("SET", "text", text)
+        other.ok("SET", "binary", b"a\xff")
+        other.ok("SADD", "set", "a")
+    equal(one.ask(1, "GET", "/kvs/text")[1]["value"], text)
+    for path in ("/kvs/binary", "/kvs/set", "/key-value-store/binary"):
+        equal(one.ask(1, "GET", path)[0], 409, path)
+    one.kill(1)
 
 
 @case("metadata that no answer had is refused")

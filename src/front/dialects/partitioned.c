@@ -20,7 +20,7 @@ void partitioned_describe(struct own_keyspace *out_own, size_t node_count, uint8
     *out_own = (struct own_keyspace){.has_guests = true,
                                      .keyspace = {.number = CLUSTER_NUMBER_NONE,
                                                   .engine = CLUSTER_ENGINE_LEADERLESS,
-                                                  .placement = CLUSTER_PLACEMENT_MOD,
+                                                  .placement = CLUSTER_PLACEMENT_RENDEZVOUS,
                                                   .level = CLUSTER_LEVEL_CAUSAL,
                                                   .floor = CLUSTER_LEVEL_ONE,
                                                   .value_size_max = VALUE_SIZE_DEFAULT}};
@@ -45,19 +45,28 @@ bool partitioned_read(const struct front *front, struct partitioning *out_partit
     while (out_partitions->count < PARTITIONS_MAX &&
            node_seats_of(front->node, bytes_of_text(NAME), out_partitions->count,
                          &members[out_partitions->count])) {
+        out_partitions->ids[out_partitions->count] = (uint8_t)out_partitions->count;
         out_partitions->count++;
+    }
+    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_keyspace *keyspace = partitioned_keyspace(front->node);
+    for (size_t i = 0; out_partitions->count > 0 && i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == keyspace->id && shard->index < out_partitions->count) {
+            out_partitions->ids[shard->index] = seating_label(shard);
+        }
     }
     return out_partitions->count > 0;
 }
 
-uint16_t partitioned_number_of(const struct node *node, struct bytes key)
+uint16_t partitioned_id_of(const struct node *node, struct bytes key)
 {
     const struct cluster_keyspace *keyspace = partitioned_keyspace(node);
     const struct cluster_shard *shard =
         keyspace != NULL
             ? cluster_map_shard(node_map(node), node_group_of_key(node, keyspace->id, key))
             : NULL;
-    return shard != NULL ? shard->index : 0;
+    return shard != NULL ? seating_label(shard) : 0;
 }
 
 /* --- Requests and answers --------------------------------------------------------------------- */
@@ -67,19 +76,21 @@ void partitioned_refuse(struct http_session *http, int status, const char *text)
     http_answer_json(http, status, json_pack("{s:s, s:s}", "msg", "error", "error", text));
 }
 
-bool partitioned_field(const struct http_session *http, const char *name, struct buf *out)
+struct form partitioned_form(const struct http_session *http)
 {
-    struct bytes text;
-    size_t size = 0;
-    if (!http_query_find(http->request.body, name, &text) &&
-        !http_query_find(http->request.query, name, &text)) {
-        return false;
-    }
-    if (!http_form_decode(text, buf_reserve(out, text.size + 1), &size)) {
-        return false;
-    }
-    buf_added(out, size);
-    return true;
+    struct bytes type = {0};
+    (void)http_header_find(&http->request, "CONTENT-TYPE", &type); /* It may have none. */
+    return form_of(type, http->request.body);
+}
+
+enum form_result partitioned_field(const struct http_session *http,
+                                   const char *name,
+                                   struct buf *out)
+{
+    const struct form body = partitioned_form(http);
+    const struct form query = {.kind = FORM_URLENCODED, .text = http->request.query};
+    const enum form_result result = form_get(&body, name, PARTITIONED_VALUE_MAX, out);
+    return result != FORM_ABSENT ? result : form_get(&query, name, PARTITIONED_VALUE_MAX, out);
 }
 
 /* The shard of this node's partition; CLUSTER_GROUP_ROOT when the map has changed meanwhile. */
@@ -133,14 +144,15 @@ static void tell_own(struct http_session *http, const struct partitioning *parti
 {
     uint16_t own = 0;
     (void)partitioning_find(partitions, node_self(http->session->front->node), &own);
-    http_answer_json(http, 200, json_pack("{s:s, s:i}", "msg", "success", "partition_id", own));
+    http_answer_json(
+        http, 200, json_pack("{s:s, s:i}", "msg", "success", "partition_id", partitions->ids[own]));
 }
 
 static void tell_all(struct http_session *http, const struct partitioning *partitions)
 {
     json_t *list = json_array();
     for (int i = 0; i < partitions->count; i++) {
-        (void)json_array_append_new(list, json_integer(i));
+        (void)json_array_append_new(list, json_integer(partitions->ids[i]));
     }
     http_answer_json(http, 200,
                      json_pack("{s:s, s:o}", "msg", "success", "partition_id_list", list));
@@ -149,11 +161,15 @@ static void tell_all(struct http_session *http, const struct partitioning *parti
 static void tell_members(struct http_session *http, const struct partitioning *partitions)
 {
     struct buf text = {0};
-    int64_t number = -1;
-    const bool is_number =
-        partitioned_field(http, "partition_id", &text) && bytes_to_int64(buf_bytes(&text), &number);
+    int64_t id = -1;
+    const bool is_number = partitioned_field(http, "partition_id", &text) == FORM_FOUND &&
+                           bytes_to_int64(buf_bytes(&text), &id);
     buf_deinit(&text);
-    if (!is_number || number < 0 || number >= partitions->count) {
+    size_t number = 0;
+    while (number < partitions->count && partitions->ids[number] != id) {
+        number++;
+    }
+    if (!is_number || number == partitions->count) {
         partitioned_refuse(http, 404, "partition does not exist");
         return;
     }

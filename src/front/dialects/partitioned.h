@@ -6,13 +6,15 @@
  *   PUT /kvs/view_update             a node comes or goes; answered when the keys have moved
  *
  * docs/reference/dialects.md has the whole contract. A partition is a shard of a leaderless
- * keyspace of the dialect's own, its number the shard's place; which replicas a shard has is said
- * here (dialects/partitioning) and done by node/seating. `causal_payload` is a token of the engine.
+ * keyspace of the dialect's own, its id the shard's label, or its index in a keyspace placed by
+ * mod; which replicas a shard has is said here (dialects/partitioning) and done by node/seating.
+ * `causal_payload` is a token of the engine.
  */
 #ifndef Q_FRONT_DIALECTS_PARTITIONED_H
 #define Q_FRONT_DIALECTS_PARTITIONED_H
 
 #include "front/dialects/partitioning.h"
+#include "front/form.h"
 #include "front/http_session.h"
 
 #define PARTITIONED_KEY_MAX   250
@@ -29,14 +31,18 @@ void partitioned_describe(struct own_keyspace *out_own, size_t node_count, uint8
 const struct cluster_keyspace *partitioned_keyspace(const struct node *node);
 /* As the newest map has them, or is about to. False while there is no keyspace. */
 bool partitioned_read(const struct front *front, struct partitioning *out_partitions);
-/* The number of the partition that has a key. */
-uint16_t partitioned_number_of(const struct node *node, struct bytes key);
+/* The id of the partition that has a key. */
+uint16_t partitioned_id_of(const struct node *node, struct bytes key);
 
 /* {"msg":"error","error":text}. */
 void partitioned_refuse(struct http_session *http, int status, const char *text);
+/* The request's body as a form. */
+struct form partitioned_form(const struct http_session *http);
 /* Appends a field of the request to `out`, decoded: of its body or, if it has none of that name, of
- * its query. False when neither has it, or it is malformed. */
-bool partitioned_field(const struct http_session *http, const char *name, struct buf *out);
+ * its query. No field is larger than PARTITIONED_VALUE_MAX. */
+enum form_result partitioned_field(const struct http_session *http,
+                                   const char *name,
+                                   struct buf *out);
 
 /* partitioned_keys.c: GET, PUT or DELETE of one key. */
 void partitioned_serve_key(struct http_session *http);

@@ -28,7 +28,8 @@
 #define SPREAD_MS 100 /* To hear of replicas that the answer can do without. */
 #define TRIES_MAX 8   /* Refusals may come at once. */
 
-#define NO_KEY "key does not exist"
+#define NO_KEY   "key does not exist"
+#define NOT_TEXT "value is not UTF-8 text: it was written through another interface"
 
 enum stage { FINDING, SEARCHING, WRITING, SPREADING };
 
@@ -93,7 +94,7 @@ static void end_answer(struct http_session *http, int status, struct buf *body)
     causal_print(session_cluster(http->session), http->token, payload);
     if (work->op != OP_DEL) {
         buf_append_format(body, ",\"partition_id\":%u",
-                          partitioned_number_of(http->session->front->node, buf_bytes(&work->key)));
+                          partitioned_id_of(http->session->front->node, buf_bytes(&work->key)));
     }
     buf_append_format(body, ",\"causal_payload\":\"%s\",\"timestamp\":%llu}\n", payload,
                       (unsigned long long)work->written_ms);
@@ -104,6 +105,10 @@ static void end_answer(struct http_session *http, int status, struct buf *body)
 
 static void answer_value(struct http_session *http, struct bytes value)
 {
+    if (!json_text_is_sound(value)) {
+        fail(http, 409, NOT_TEXT);
+        return;
+    }
     struct buf body = {0};
     buf_append_text(&body, "{\"msg\":\"success\",\"value\":");
     json_text_print(&body, value);
@@ -235,7 +240,9 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
-    if (item.kind == REPLY_ERROR) {
+    if (work_of(http)->op == OP_GET && reply_is_error(reply, "WRONGTYPE")) {
+        fail(http, 409, NOT_TEXT);
+    } else if (item.kind == REPLY_ERROR) {
         failed(http);
     } else {
         answered(http, &item);
@@ -264,7 +271,10 @@ static bool take_payload(struct http_session *http, struct key_work *work)
         http->token = heap_alloc(sizeof *http->token);
     }
     *http->token = (struct token){0};
-    (void)partitioned_field(http, "causal_payload", &text);
+    if (partitioned_field(http, "causal_payload", &text) == FORM_TOO_LARGE) {
+        buf_deinit(&text);
+        return false;
+    }
     work->has_payload = buf_size(&text) > 0;
     const bool is_sound =
         !work->has_payload || session_take_token(http->session, buf_bytes(&text), http->token);
@@ -275,15 +285,23 @@ static bool take_payload(struct http_session *http, struct key_work *work)
 /* NULL, or what is wrong. */
 static const char *read_request(struct http_session *http, struct key_work *work)
 {
-    if (!partitioned_field(http, "key", &work->key) || !is_key(buf_bytes(&work->key))) {
+    const struct form form = partitioned_form(http);
+    const char *problem = form_problem(&form);
+    if (problem != NULL) {
+        return problem;
+    }
+    const enum form_result key = partitioned_field(http, "key", &work->key);
+    const enum form_result value =
+        work->op == OP_SET ? partitioned_field(http, "value", &work->value) : FORM_FOUND;
+    if (form.kind == FORM_JSON && (key == FORM_ABSENT || value == FORM_ABSENT)) {
+        return "the body is JSON: send the fields as a form, or in the query";
+    }
+    if (!is_key(buf_bytes(&work->key))) {
         /* Of one that cannot be it is true as well that it is not there. */
         return work->op == OP_SET ? "key is not valid: 1 to 250 letters, digits and _" : NO_KEY;
     }
-    if (work->op == OP_SET && !partitioned_field(http, "value", &work->value)) {
-        return "value is missing";
-    }
-    if (buf_size(&work->value) > PARTITIONED_VALUE_MAX) {
-        return "value is too large";
+    if (value != FORM_FOUND) {
+        return value == FORM_ABSENT ? "value is missing" : "value is too large: at most 1.5 MiB";
     }
     return take_payload(http, work) ? NULL : "causal_payload is not valid";
 }

@@ -39,6 +39,8 @@ struct view_change {
     node_id node;
     uint64_t answer_at_ms;
     unsigned tries;
+    uint16_t vacated; /* See struct partitioning. */
+    bool has_seated;
     bool is_in_background;
     struct node_invitation invitation;
     struct seating seating;
@@ -93,7 +95,7 @@ static void answer(struct http_session *http,
     uint16_t number = 0;
     json_t *json = json_pack("{s:s}", "msg", "success");
     if (is_add && partitioning_find(partitions, node, &number)) {
-        (void)json_object_set_new(json, "partition_id", json_integer(number));
+        (void)json_object_set_new(json, "partition_id", json_integer(partitions->ids[number]));
     }
     (void)json_object_set_new(json, "number_of_partitions", json_integer(partitions->count));
     http_answer_json(http, 200, json);
@@ -118,6 +120,9 @@ static void seat(struct view_change *change, const struct partitioning *partitio
         .owner = change,
     };
     memcpy(seating->shards, partitions->members, partitions->count * sizeof *seating->shards);
+    memcpy(seating->labels, partitions->ids, partitions->count);
+    change->vacated = partitions->vacated;
+    change->has_seated = true;
     node_seat(change->front->node, seating);
 }
 
@@ -143,6 +148,7 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
     if (!partitioned_read(change->front, out_partitions)) {
         return false;
     }
+    out_partitions->vacated = change->vacated;
     const bool is_in = partitioning_find(out_partitions, change->node, &number);
     if (change->is_add && !is_in && partitioning_add(out_partitions, change->node)) {
         seat(change, out_partitions, NODE_NONE);
@@ -152,7 +158,8 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
         seat(change, out_partitions, change->node);
         return true;
     }
-    if (partitioning_merge(out_partitions)) {
+    /* With nothing to change, a request that is repeated still waits for what the first began. */
+    if (partitioning_merge(out_partitions) || !change->has_seated) {
         seat(change, out_partitions, NODE_NONE);
         return true;
     }
@@ -180,6 +187,7 @@ static void on_alone(struct going_alone *going, bool is_alone)
 {
     struct view_change *change = LIST_ITEM(going, struct view_change, going);
     if (is_alone) {
+        change->has_seated = true;
         go_on(change);
         return;
     }
@@ -212,7 +220,9 @@ static void on_seated(struct seating *seating)
         go_on(change);
         return;
     }
-    refuse(change, 503, node_sees_majority(change->front->node) ? seating->text : NO_QUORUM);
+    char reason[VIEW_REASON_SIZE_MAX];
+    view_name_silent(change->front->node, seating->text, reason);
+    refuse(change, 503, node_sees_majority(change->front->node) ? reason : NO_QUORUM);
     if (result == Q_EUNAVAILABLE && !change->is_in_background) {
         change->is_in_background = true;
         go_on(change);
@@ -240,12 +250,18 @@ static bool read_request(struct http_session *http,
                          bool *out_is_add,
                          char out_peer[NODE_ADDRESS_SIZE_MAX])
 {
+    const struct form form = partitioned_form(http);
+    const char *problem = form_problem(&form);
+    if (problem != NULL) {
+        partitioned_refuse(http, 400, problem);
+        return false;
+    }
     struct buf type = {0};
     struct buf address = {0};
     (void)partitioned_field(http, "type", &type);
     const bool is_remove = bytes_equal(buf_bytes(&type), bytes_of_text("remove"));
     *out_is_add = bytes_equal(buf_bytes(&type), bytes_of_text("add"));
-    const bool has_address = partitioned_field(http, "ip_port", &address) &&
+    const bool has_address = partitioned_field(http, "ip_port", &address) == FORM_FOUND &&
                              view_peer_address(buf_bytes(&address), out_peer);
     buf_deinit(&type);
     buf_deinit(&address);
@@ -273,6 +289,20 @@ static node_id find_node(const struct node *node,
     return NODE_NONE;
 }
 
+/* It has its partition's keys, and is not only about to get them. */
+static bool is_replica(const struct node *node, node_id id)
+{
+    const struct cluster_map *map = node_map(node);
+    const keyspace_id keyspace = partitioned_keyspace(node)->id;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == keyspace && cluster_members_have(&shard->target, id)) {
+            return cluster_members_have(&shard->replicas, id);
+        }
+    }
+    return true;
+}
+
 /* From here on the answer comes when all is done. */
 static void start(struct http_session *http, bool is_add, node_id node, const char *peer)
 {
@@ -286,7 +316,7 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
                                    .answer_at_ms = now_ms(front) + ANSWER_MS};
     front->view_change = change;
     http_await(http, &change->errand);
-    if (is_add) {
+    if (is_add && node == NODE_NONE) {
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
         node_invite(front->node, &change->invitation, peer);
     } else if (!go_on_alone(change)) {
@@ -304,7 +334,7 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     }
     const node_id node = find_node(front->node, partitions, peer);
     struct partitioning without = *partitions;
-    if (is_add && node != NODE_NONE) {
+    if (is_add && node != NODE_NONE && is_replica(front->node, node)) {
         answer(http, partitions, true, node);
     } else if (!is_add && node == NODE_NONE) {
         partitioned_refuse(http, 404, "node is not in the view");

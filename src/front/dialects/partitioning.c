@@ -55,22 +55,37 @@ bool partitioning_add(struct partitioning *partitions, node_id node)
     if (partitions->count == PARTITIONS_MAX) {
         return false;
     }
-    partitions->members[partitions->count] = (struct cluster_members){0};
-    put(&partitions->members[partitions->count++], node);
+    uint8_t id = 0;
+    while (id < partitions->count && partitions->ids[id] == id) {
+        id++;
+    }
+    for (size_t i = partitions->count++; i > id; i--) {
+        partitions->members[i] = partitions->members[i - 1];
+        partitions->ids[i] = partitions->ids[i - 1];
+    }
+    partitions->members[id] = (struct cluster_members){.count = 1, .nodes = {node}};
+    partitions->ids[id] = id;
     return true;
 }
 
-/* Its only node is in an earlier partition, too. */
+/* Its only node has its own seat in another partition: a larger one, or else an earlier one,
+ * unless it is known which. */
 static bool has_stand_in(const struct partitioning *partitions, uint16_t number)
 {
-    uint16_t first = 0;
-    return partitions->members[number].count == 1 &&
-           partitioning_find(partitions, partitions->members[number].nodes[0], &first) &&
-           first != number;
+    for (uint16_t i = 0; partitions->members[number].count == 1 && i < partitions->count; i++) {
+        const struct cluster_members *other = &partitions->members[i];
+        const bool is_own =
+            partitions->vacated == partitions->ids[number] + 1 ||
+            (partitions->vacated != partitions->ids[i] + 1 && (i < number || other->count > 1));
+        if (i != number && is_own &&
+            cluster_members_have(other, partitions->members[number].nodes[0])) {
+            return true;
+        }
+    }
+    return false;
 }
 
-/* One that has a stand-in, or the smallest. Of several the last one: the numbers of the others
- * stay. */
+/* One that has a stand-in, or the smallest. Of several the last one. */
 static uint16_t least(const struct partitioning *partitions)
 {
     uint16_t found = 0;
@@ -89,6 +104,7 @@ static void dissolve(struct partitioning *partitions, uint16_t number)
     const struct cluster_members homeless = partitions->members[number];
     for (size_t i = number; i + 1 < partitions->count; i++) {
         partitions->members[i] = partitions->members[i + 1];
+        partitions->ids[i] = partitions->ids[i + 1];
     }
     partitions->count--;
     for (size_t i = 0; i < homeless.count; i++) {
@@ -126,6 +142,7 @@ bool partitioning_stand_in(struct partitioning *partitions, node_id node, node_i
         return false;
     }
     partitions->members[number].nodes[0] = other;
+    partitions->vacated = (uint16_t)(partitions->ids[number] + 1);
     return true;
 }
 

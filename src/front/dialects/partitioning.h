@@ -8,6 +8,9 @@
  * more partitions than that, the smallest one is dissolved and its nodes fill up the others.
  * Nobody else moves: a node that changes its partition has to fetch all of the new one.
  *
+ * A partition keeps its id for life, and a new one takes the lowest that is free. Its number is its
+ * place among the partitions, which ascend by id.
+ *
  * Pure; the caller owns the struct, which is a value.
  */
 #ifndef Q_FRONT_DIALECTS_PARTITIONING_H
@@ -22,6 +25,10 @@ struct partitioning {
     uint8_t size; /* K. */
     uint16_t count;
     struct cluster_members members[PARTITIONS_MAX]; /* None is empty. */
+    uint8_t ids[PARTITIONS_MAX];
+    /* If a node is alone in two partitions: the id of the one where it only stands in, plus 1; 0 =
+     * unknown. */
+    uint16_t vacated;
 };
 
 /* False when there is no room for another partition. The node is in none yet. */

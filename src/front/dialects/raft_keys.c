@@ -8,6 +8,8 @@
 #include "node/sight.h"
 #include "wire/frame.h"
 
+#include <stdio.h>
+
 #define TEXT       "text/plain"
 #define KEY_PREFIX "/keys/"
 
@@ -55,6 +57,11 @@ static void answer_list(struct http_session *http, struct reader *r, int64_t cou
     struct reply_item item;
     buf_append_text(&body, "[");
     for (int64_t i = 0; i < count && reply_read(r, &item); i++) {
+        if (!json_text_is_sound(item.bytes)) {
+            answer_text(http, 409, "an element is not UTF-8 text: read it with LRANGE");
+            buf_deinit(&body);
+            return;
+        }
         buf_append_text(&body, i > 0 ? ", " : "");
         json_text_print(&body, item.bytes);
     }
@@ -225,11 +232,25 @@ static struct bytes text_of(const json_t *json)
     return bytes_of(json_string_value(json), json_string_length(json));
 }
 
-static void serve_put(struct http_session *http, struct bytes key, const json_t *value)
+static void refuse_size(struct http_session *http)
+{
+    const struct front *front = http->session->front;
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node, KEYSPACE_NONE);
+    const bool is_of_keyspace =
+        keyspace != NULL && keyspace->value_size_max < front->value_size_max;
+    char text[128];
+    (void)snprintf(text, sizeof text,
+                   "a list has at most %d strings, a string %zu bytes: the value exceeds a limit",
+                   (int)(REQUEST_ARGS_MAX - ARGS_BESIDE_VALUES),
+                   is_of_keyspace ? (size_t)keyspace->value_size_max : front->value_size_max);
+    refuse(http, 413, text);
+}
+
+static void serve_list(struct http_session *http, struct bytes key, const json_t *value)
 {
     const size_t count = json_array_size(value); /* 0 of what is none. */
     bool is_valid = json_is_array(value);
-    bool is_small = count <= REQUEST_ARGS_MAX - ARGS_BESIDE_VALUES;
+    bool is_small = true;
     struct bytes *args = heap_alloc_raw((1 + count) * sizeof *args);
     args[0] = key;
     for (size_t i = 0; i < count && is_valid; i++) {
@@ -241,7 +262,7 @@ static void serve_put(struct http_session *http, struct bytes key, const json_t 
     if (!is_valid) {
         answer_text(http, 400, VALUE_NOT_VALID);
     } else if (!is_small) {
-        refuse(http, 413, "the list, or a string in it, exceeds a limit");
+        refuse_size(http);
     } else if (count == 0) {
         const struct bytes nothing[] = {key, bytes_of(NULL, 0)};
         write_with_quorum(http, &(struct request){.op = OP_SET, .args = nothing, .arg_count = 2});
@@ -251,38 +272,54 @@ static void serve_put(struct http_session *http, struct bytes key, const json_t 
     heap_free(args);
 }
 
-static void serve_append(struct http_session *http, struct bytes key, const json_t *value)
+/* A list that is too long is refused before its tree is built. */
+static void serve_put(struct http_session *http, struct bytes key, struct bytes value)
 {
-    if (!json_is_string(value)) {
+    if (json_scan_array_size(value) > REQUEST_ARGS_MAX - ARGS_BESIDE_VALUES) {
+        refuse_size(http);
+        return;
+    }
+    json_t *list = value.data[0] == '[' ? json_text_load(value, JSON_ALLOW_NUL) : NULL;
+    serve_list(http, key, list);
+    json_decref(list);
+}
+
+static void serve_append(struct http_session *http, struct bytes key, struct bytes value)
+{
+    struct buf text = {0};
+    if (!json_scan_string(value, &text)) {
         answer_text(http, 400, VALUE_NOT_VALID);
-        return;
+    } else if (!fits(http->session->front, buf_bytes(&text))) {
+        refuse_size(http);
+    } else {
+        const struct bytes args[] = {key, buf_bytes(&text)};
+        write_with_quorum(
+            http, &(struct request){
+                      .op = OP_RPUSH, .flags = REQUEST_EMPTY_LIST, .args = args, .arg_count = 2});
     }
-    const struct bytes args[] = {key, text_of(value)};
-    if (!fits(http->session->front, args[1])) {
-        refuse(http, 413, "the string exceeds a limit");
-        return;
-    }
-    write_with_quorum(
-        http, &(struct request){
-                  .op = OP_RPUSH, .flags = REQUEST_EMPTY_LIST, .args = args, .arg_count = 2});
+    buf_deinit(&text);
 }
 
 static void serve_post(struct http_session *http, struct bytes key)
 {
-    const struct bytes body = http->request.body;
-    json_t *json = json_text_load(body, JSON_ALLOW_NUL);
-    const json_t *type = json_object_get(json, "type"); /* NULL of what is no object. */
-    const json_t *value = json_object_get(json, "value");
-    if (type == NULL || value == NULL) {
+    struct json_member members[] = {{.name = "type"}, {.name = "value"}};
+    struct json_fault fault;
+    struct buf type = {0};
+    const bool is_json = json_scan(http->request.body, members, 2, &fault);
+    const struct bytes value = members[1].value;
+    if (!is_json && fault.is_limit) {
+        refuse(http, 400, fault.text);
+    } else if (!is_json || members[0].value.size == 0 || value.size == 0) {
         answer_text(http, 400, NOT_VALID);
-    } else if (json_is_string(type) && bytes_equal(text_of(type), bytes_of_text("PUT"))) {
+    } else if (json_scan_string(members[0].value, &type) &&
+               bytes_equal(buf_bytes(&type), bytes_of_text("PUT"))) {
         serve_put(http, key, value);
-    } else if (json_is_string(type) && bytes_equal(text_of(type), bytes_of_text("APPEND"))) {
+    } else if (bytes_equal(buf_bytes(&type), bytes_of_text("APPEND"))) {
         serve_append(http, key, value);
     } else {
         answer_text(http, 400, TYPE_NOT_KNOWN);
     }
-    json_decref(json);
+    buf_deinit(&type);
 }
 
 static void serve_get(struct http_session *http, struct bytes key)

@@ -9,6 +9,8 @@
 #include "node/causal.h"
 #include "node/sight.h"
 
+#include <stdio.h>
+
 #define KEYS          "/kvs/"
 #define KEY_CHARS_MAX 50
 /* For the owner shard: clients give up after a second. A replica that has vanished from the network
@@ -18,6 +20,7 @@
 
 #define NOT_SATISFIED  "Causal dependencies not satisfied; try again later"
 #define CANNOT_FORWARD "Cannot forward request"
+#define NOT_TEXT       "Value is not UTF-8 text: it was written through another interface"
 
 void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace *out_own)
 {
@@ -32,7 +35,7 @@ void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace
     const int err = cluster_name_set(&out_own->keyspace.name, bytes_of_text(SHARDED_KEYSPACE));
     Q_CHECK(err == Q_OK && shard_count > 0 && shard_count <= node_count && node_count <= NODES_MAX);
     for (size_t i = 0; i < node_count; i++) {
-        struct own_shard *shard = &out_own->shards[i % shard_count];
+        struct own_shard *shard = &out_own->shards[i * shard_count / node_count];
         shard->places[shard->count++] = (uint8_t)i;
     }
 }
@@ -96,33 +99,69 @@ static json_t *shard_id_of(const struct http_session *http, struct bytes key)
     return json_null();
 }
 
-/* A value as it came; one that another interface has put there may be no JSON. */
-static json_t *value_of(struct bytes stored)
-{
-    json_t *json =
-        json_loadb((const char *)stored.data, stored.size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    return json != NULL ? json : json_text_of(stored);
-}
-
-static void answer_done(struct http_session *http, int status, const char *result, json_t *value)
+static json_t *make_done(struct http_session *http, const char *result, bool has_value)
 {
     char token[CAUSAL_TEXT_MAX];
     causal_print(session_cluster(http->session), http->token, token);
     json_t *json = json_object();
     (void)json_object_set_new(json, "result", json_string(result));
-    if (value != NULL) {
-        (void)json_object_set_new(json, "value", value);
+    if (has_value) {
+        (void)json_object_set_new(json, "value", json_null());
     }
     (void)json_object_set_new(json, SHARDED_METADATA, json_string(token));
     (void)json_object_set_new(json, "shard-id", shard_id_of(http, kept_key(http)));
-    sharded_answer(http, status, json);
+    return json;
+}
+
+/* The stored bytes never enter a tree: they replace a null in the printed answer. */
+static void answer_found(struct http_session *http, struct bytes stored)
+{
+    json_t *json = make_done(http, "found", true);
+    const int status = http->is_older ? sharded_older_answer(HTTP_METHOD_GET, 200, json) : 200;
+    struct buf printed = {0};
+    http_print_json(&printed, json);
+    const struct bytes frame = buf_bytes(&printed);
+    struct json_member null = {.name = "value"};
+    struct json_fault fault;
+    const bool is_json = json_scan(frame, &null, 1, &fault);
+    Q_CHECK(is_json && null.value.size > 0);
+    const size_t begin = (size_t)(null.value.data - frame.data);
+    const size_t end = begin + null.value.size;
+    struct buf body = {0};
+    buf_append(&body, bytes_of(frame.data, begin));
+    if (json_text_print_stored(&body, stored)) {
+        buf_append(&body, bytes_of(frame.data + end, frame.size - end));
+        http_answer(http, status, buf_bytes(&body));
+    } else {
+        sharded_answer_error(http, 409, NOT_TEXT);
+    }
+    buf_deinit(&body);
+    buf_deinit(&printed);
+}
+
+static size_t value_size_max(const struct http_session *http)
+{
+    const struct cluster_keyspace *keyspace = sharded_keyspace(http);
+    const size_t of_node = http->session->front->value_size_max;
+    return keyspace != NULL && keyspace->value_size_max < of_node ? keyspace->value_size_max
+                                                                  : of_node;
+}
+
+static void answer_too_large(struct http_session *http)
+{
+    char text[64];
+    (void)snprintf(text, sizeof text, "Value is too large: at most %zu bytes",
+                   value_size_max(http));
+    sharded_answer_error(http, 413, text);
 }
 
 /* TRYAGAIN: the replica cannot take writes for a moment, after a start or in a reshard. */
 static void answer_failure(struct http_session *http, struct bytes reply)
 {
     if (reply_is_error(reply, "TOOBIG")) {
-        sharded_answer_error(http, 413, "Value is too large");
+        answer_too_large(http);
+    } else if (http->node_request.request.op == OP_GET && reply_is_error(reply, "WRONGTYPE")) {
+        sharded_answer_error(http, 409, NOT_TEXT);
     } else if (reply_is_error(reply, "CAUSAL") || reply_is_error(reply, "TRYAGAIN")) {
         sharded_answer_error(http, 503, NOT_SATISFIED);
     } else {
@@ -145,12 +184,12 @@ static void on_reply(struct node_request *request, struct bytes reply)
     if (item.kind == REPLY_ERROR) {
         answer_failure(http, reply);
     } else if (op == OP_SET) {
-        answer_done(http, item.integer > 0 ? 200 : 201, item.integer > 0 ? "replaced" : "created",
-                    NULL);
+        sharded_answer(http, item.integer > 0 ? 200 : 201,
+                       make_done(http, item.integer > 0 ? "replaced" : "created", false));
     } else if (op == OP_DEL && item.integer > 0) {
-        answer_done(http, 200, "deleted", NULL);
+        sharded_answer(http, 200, make_done(http, "deleted", false));
     } else if (op == OP_GET && item.kind == REPLY_BULK) {
-        answer_done(http, 200, "found", value_of(item.bytes));
+        answer_found(http, item.bytes);
     } else {
         sharded_answer_error(http, 404, SHARDED_NO_KEY);
     }
@@ -160,23 +199,39 @@ static void on_reply(struct node_request *request, struct bytes reply)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-/* What the client has seen, into http->token. False: answered. */
-static bool take_metadata(struct http_session *http, const json_t *body)
+bool sharded_read_body(struct http_session *http, struct json_member *members, size_t count)
 {
-    const json_t *json = json_object_get(body, SHARDED_METADATA); /* NULL of what is no object. */
+    struct json_fault fault;
+    if (http->request.body.size == 0 || json_scan(http->request.body, members, count, &fault)) {
+        return true;
+    }
+    char text[sizeof fault.text + 32];
+    (void)snprintf(text, sizeof text, "%s %s",
+                   fault.is_limit ? "The body has" : "The body is not JSON:", fault.text);
+    sharded_answer_error(http, 400, text);
+    return false;
+}
+
+/* What the client has seen, into http->token. False: answered. */
+static bool take_metadata(struct http_session *http, struct bytes json)
+{
     if (http->token == NULL) {
         http->token = heap_alloc(sizeof *http->token);
     }
     *http->token = (struct token){0};
-    const struct bytes text = bytes_of(json_string_value(json), json_string_length(json));
-    if (json == NULL || json_is_null(json) || (json_is_string(json) && text.size == 0)) {
-        return true; /* Older clients begin with an empty text. */
-    }
-    if (json_is_string(json) && session_take_token(http->session, text, http->token)) {
+    /* Older clients begin with an empty text. */
+    if (json.size == 0 || bytes_equal(json, bytes_of_text("null")) ||
+        bytes_equal(json, bytes_of_text("\"\""))) {
         return true;
     }
-    sharded_answer_error(http, 400, "Causal metadata is not what an answer of this store had");
-    return false;
+    struct buf text = {0};
+    const bool is_token = json_scan_string(json, &text) &&
+                          session_take_token(http->session, buf_bytes(&text), http->token);
+    buf_deinit(&text);
+    if (!is_token) {
+        sharded_answer_error(http, 400, "Causal metadata is not what an answer of this store had");
+    }
+    return is_token;
 }
 
 /* UTF-8: all bytes but those that go on with a character. */
@@ -230,7 +285,7 @@ static bool ask_again(struct http_session *http, struct bytes reply)
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
     if (op == OP_DEL || http->node_request.timeout_ms != TIMEOUT_MS || keyspace == NULL ||
         reply_is_error(reply, "TOOBIG") || reply_is_error(reply, "CAUSAL") ||
-        reply_is_error(reply, "TRYAGAIN") ||
+        reply_is_error(reply, "TRYAGAIN") || reply_is_error(reply, "WRONGTYPE") ||
         is_out_of_reach(http->session->front->node, keyspace->id, kept_key(http))) {
         return false;
     }
@@ -256,52 +311,40 @@ static void ask(struct http_session *http, enum op op, struct bytes key, struct 
     submit(http, op, TIMEOUT_MS);
 }
 
-static bool fits(const struct http_session *http, size_t size)
+static void put(struct http_session *http,
+                struct bytes key,
+                struct bytes value,
+                struct bytes metadata)
 {
-    const struct cluster_keyspace *keyspace = sharded_keyspace(http);
-    return size <= http->session->front->value_size_max &&
-           (keyspace == NULL || size <= keyspace->value_size_max);
-}
-
-static void put(struct http_session *http, struct bytes key, const json_t *body)
-{
-    const json_t *value = json_object_get(body, "value");
-    if (value == NULL) {
+    struct buf stored = {0};
+    if (value.size == 0) {
         sharded_answer_error(http, 400, "PUT request does not specify a value");
-        return;
-    }
-    if (count_characters(key) > KEY_CHARS_MAX) {
+    } else if (count_characters(key) > KEY_CHARS_MAX) {
         sharded_answer_error(http, 400, "Key is too long");
-        return;
+    } else if (!json_scan_fit(value, value_size_max(http), &stored)) {
+        answer_too_large(http);
+    } else if (take_metadata(http, metadata)) {
+        ask(http, OP_SET, key, buf_bytes(&stored));
     }
-    char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-    if (text == NULL) {
-        sharded_answer_error(http, 400, "PUT request does not specify a value");
-    } else if (!fits(http, strlen(text))) {
-        sharded_answer_error(http, 413, "Value is too large");
-    } else if (take_metadata(http, body)) {
-        ask(http, OP_SET, key, bytes_of_text(text));
-    }
-    heap_free(text);
+    buf_deinit(&stored);
 }
 
 static void serve_key(struct http_session *http, struct bytes key)
 {
-    const struct bytes text = http->request.body;
     if (sharded_keyspace(http) == NULL) {
         sharded_answer_error(http, 503, SHARDED_NOT_READY);
         return;
     }
-    json_t *body = json_text_load(text, JSON_ALLOW_NUL);
-    if (body == NULL && text.size > 0) {
-        sharded_answer_error(http, 400, "The body is not JSON");
+    struct json_member members[] = {{.name = "value"}, {.name = SHARDED_METADATA}};
+    if (!sharded_read_body(http, members, 2)) {
         return;
     }
+    const struct bytes metadata = members[1].value;
     switch (http->request.method) {
-    case HTTP_METHOD_PUT: put(http, key, body); break;
+    case HTTP_METHOD_PUT: put(http, key, members[0].value, metadata); break;
     case HTTP_METHOD_GET:
     case HTTP_METHOD_DELETE:
-        if (take_metadata(http, body)) {
+        if (take_metadata(http, metadata)) {
             ask(http, http->request.method == HTTP_METHOD_GET ? OP_GET : OP_DEL, key,
                 bytes_of(NULL, 0));
         }
@@ -311,7 +354,6 @@ static void serve_key(struct http_session *http, struct bytes key)
     case HTTP_METHOD_PATCH:
     case HTTP_METHOD_OTHER: http_answer_method(http, "GET, PUT, DELETE"); break;
     }
-    json_decref(body);
 }
 
 static void serve_path(struct http_session *http, struct bytes path)

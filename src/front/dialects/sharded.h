@@ -2,14 +2,16 @@
  * (docs/reference/dialects.md).
  *
  * Its keys are in a keyspace of its own, leaderless and placed by hash modulo the number of shards.
- * Each value is the JSON text that came, so that it goes out with its type. What the clients call
+ * Each value is the JSON text that came, and goes out as the same bytes. What the clients call
  * causal metadata is a token (node/causal.h).
  */
 #ifndef Q_FRONT_DIALECTS_SHARDED_H
 #define Q_FRONT_DIALECTS_SHARDED_H
 
 #include "front/http_session.h"
+#include "front/json_scan.h"
 #include "node/own_keyspace.h"
+#include "node/seating.h"
 
 #include <jansson.h>
 
@@ -31,7 +33,7 @@
 
 extern const struct http_dialect sharded_dialect;
 
-/* The keyspace for that many first nodes: each in one shard, by turns. */
+/* The keyspace for that many first nodes: they are dealt to the shards in runs. */
 void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace *out_own);
 
 /* NULL before it has been made. */
@@ -46,6 +48,9 @@ void sharded_answer_error(struct http_session *http, int status, const char *tex
 /* {"result": text} */
 void sharded_answer_result(struct http_session *http, int status, const char *text);
 
+/* Finds members of the request's body; an empty body has none. False: answered. */
+bool sharded_read_body(struct http_session *http, struct json_member *members, size_t count);
+
 /* sharded_view.c: what is below /view and /shard/. False: there is no such page. */
 bool sharded_view_serve(struct http_session *http, struct bytes path);
 const char *sharded_method_name(enum http_method method);
@@ -56,6 +61,16 @@ void sharded_add_member(struct http_session *http,
                         const struct cluster_shard *shard,
                         struct bytes address);
 void sharded_reshard(struct http_session *http, int64_t shard_count);
+
+/* sharded_plan.c: each is a `plan` of struct seating. When it evicts, the change is not made yet.
+ */
+int sharded_plan_addition(const struct node *node, node_id id, struct seating *seating);
+int sharded_plan_removal(const struct node *node, struct seating *seating);
+int sharded_plan_member(const struct node *node,
+                        uint16_t index,
+                        node_id id,
+                        struct seating *seating);
+int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating);
 
 /* sharded_older.c: the path of today for an older one, appended; false when it is none. */
 bool sharded_older_path(struct bytes path, struct buf *out_path);

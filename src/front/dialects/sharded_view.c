@@ -3,7 +3,7 @@
 #include "front/dialects/sharded.h"
 #include "front/dialects/view.h"
 #include "front/http_answer.h"
-#include "front/json_text.h"
+#include "node/reservation.h"
 
 #include <stdio.h>
 
@@ -118,7 +118,9 @@ static void serve_view(struct http_session *http)
     json_t *view = json_array();
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
-        if (view_has(member) && node_silent_ms(node, member->id) < SHARDED_SILENT_MS) {
+        const bool is_new = member->state == CLUSTER_NODE_JOINING &&
+                            node_member_age_ms(node, member->id) < SHARDED_SILENT_MS;
+        if (view_has(member) && (is_new || node_silent_ms(node, member->id) < SHARDED_SILENT_MS)) {
             (void)json_array_append_new(view, address_of(node, member->id));
         }
     }
@@ -127,60 +129,53 @@ static void serve_view(struct http_session *http)
 
 /* --- Changes ---------------------------------------------------------------------------------- */
 
-/* The body's address; false: answered. `out_body` holds the bytes. */
-static bool take_address(struct http_session *http, json_t **out_body, struct bytes *out_address)
+/* Appends the body's address. False: answered. */
+static bool take_address(struct http_session *http, struct buf *out_address)
 {
-    const struct bytes text = http->request.body;
+    struct json_member member = {.name = "socket-address"};
     char peer[NODE_ADDRESS_SIZE_MAX];
-    json_t *body = json_text_load(text, 0);
-    const json_t *json = json_object_get(body, "socket-address");
-    const struct bytes address = bytes_of(json_string_value(json), json_string_length(json));
-    if (!json_is_string(json) || !view_peer_address(address, peer)) {
-        json_decref(body);
+    if (!sharded_read_body(http, &member, 1)) {
+        return false;
+    }
+    if (!json_scan_string(member.value, out_address) ||
+        !view_peer_address(buf_bytes(out_address), peer)) {
         sharded_answer_error(http, 400, NO_ADDRESS);
         return false;
     }
-    *out_body = body;
-    *out_address = address;
     return true;
 }
 
 static void change_view(struct http_session *http)
 {
-    json_t *body = NULL;
-    struct bytes address = {0};
-    if (!take_address(http, &body, &address)) {
-        return;
+    struct buf address = {0};
+    if (take_address(http, &address)) {
+        const bool is_put = http->request.method == HTTP_METHOD_PUT;
+        (is_put ? sharded_add_node : sharded_remove_node)(http, buf_bytes(&address));
     }
-    if (http->request.method == HTTP_METHOD_PUT) {
-        sharded_add_node(http, address);
-    } else {
-        sharded_remove_node(http, address);
-    }
-    json_decref(body);
+    buf_deinit(&address);
 }
 
 static void change_members(struct http_session *http, const struct cluster_shard *shard)
 {
-    json_t *body = NULL;
-    struct bytes address = {0};
-    if (take_address(http, &body, &address)) {
-        sharded_add_member(http, shard, address);
-        json_decref(body);
+    struct buf address = {0};
+    if (take_address(http, &address)) {
+        sharded_add_member(http, shard, buf_bytes(&address));
     }
+    buf_deinit(&address);
 }
 
 static void reshard(struct http_session *http)
 {
-    const struct bytes text = http->request.body;
-    json_t *body = json_text_load(text, 0);
-    const json_t *count = json_object_get(body, "shard-count");
-    if (json_is_integer(count) && json_integer_value(count) > 0) {
-        sharded_reshard(http, json_integer_value(count));
+    struct json_member member = {.name = "shard-count"};
+    int64_t count = 0;
+    if (!sharded_read_body(http, &member, 1)) {
+        return;
+    }
+    if (bytes_to_int64(member.value, &count) && count > 0) {
+        sharded_reshard(http, count);
     } else {
         sharded_answer_error(http, 400, "The body must have a shard-count above 0");
     }
-    json_decref(body);
 }
 
 /* --- Pages ------------------------------------------------------------------------------------ */

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/routing.h"
+#include "node/sight.h"
 
 #include <stdio.h>
 
@@ -78,4 +79,24 @@ const struct cluster_node *view_find(const struct node *node, struct bytes clien
         }
     }
     return NULL;
+}
+
+void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX])
+{
+    const struct cluster_map *map = node_map(node);
+    const char *joint = "; no answer from ";
+    size_t used = (size_t)snprintf(out, VIEW_REASON_SIZE_MAX, "%s", text);
+    for (size_t i = 0; map != NULL && i < map->node_count; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        char address[NODE_ADDRESS_SIZE_MAX];
+        if (!view_has(member) || node_is_alive(node, member->id)) {
+            continue;
+        }
+        view_client_address(node, member, address);
+        if (used + strlen(joint) + strlen(address) < VIEW_REASON_SIZE_MAX) {
+            used +=
+                (size_t)snprintf(out + used, VIEW_REASON_SIZE_MAX - used, "%s%s", joint, address);
+            joint = ", ";
+        }
+    }
 }

@@ -21,4 +21,9 @@ const struct cluster_node *view_find(const struct node *node, struct bytes clien
 /* Is it in the view: a member that is to stay? */
 bool view_has(const struct cluster_node *member);
 
+#define VIEW_REASON_SIZE_MAX 1536
+
+/* `text`, followed by the addresses of the members that cannot be reached, if there are any. */
+void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX]);
+
 #endif

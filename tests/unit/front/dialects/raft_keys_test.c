@@ -88,12 +88,16 @@ TEST(a_list_is_read_as_json)
     EXPECT(last(bench)->level == LEVEL_DEFAULT);
     EXPECT(bytes_equal(last(bench)->args[0], bytes_of_text("a b")));
     struct buf reply = {0};
-    reply_array(&reply, 3);
+    reply_array(&reply, 2);
     reply_bulk(&reply, bytes_of_text("cat"));
     reply_bulk(&reply, bytes_of_text("\"\n\xc3\xa9"));
+    answer_last(bench, &reply);
+    EXPECT(answered(bench, 200, "\r\n\r\n[\"cat\", \"\\\"\\n\xc3\xa9\"]"));
+    ask(bench, "GET /keys/a", "");
+    reply_array(&reply, 1);
     reply_bulk(&reply, bytes_of_text("a\xff"));
     answer_last(bench, &reply);
-    EXPECT(answered(bench, 200, "\r\n\r\n[\"cat\", \"\\\"\\n\xc3\xa9\", \"a\xef\xbf\xbd\"]"));
+    EXPECT(answered(bench, 409, "not UTF-8 text: read it with LRANGE"));
     ask(bench, "GET /keys/a", "");
     reply_array(&reply, 0);
     answer_last(bench, &reply);

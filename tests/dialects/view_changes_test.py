@@ -1,0 +1,152 @@
+#!/usr/bin/python3
+# takes: 20 s
+"""View changes of `sharded` and `partitioned` after failures, and the keys that they move."""
+import collections
+
+from view_cluster import SETTLE_S, Client, Partitioned, Sharded
+
+import released
+from harness import case, contains, equal, expect, main, note, wait_until
+
+RESHARDED = (200, {"result": "resharded"})
+DELETED = (200, {"result": "deleted"})
+ADDED = (201, {"result": "added"})
+ADDED_TO_SHARD = (200, {"result": "node added to shard"})
+
+
+def filled(cluster, count=40):
+    """Forms the cluster, and writes keys that every replica has."""
+    cluster.form()
+    client = Client(cluster)
+    keys = client.fill(1, count)
+    for node in cluster.first:
+        client.read_back(node, keys)
+    return client, keys
+
+
+@case("sharded: a reshard straight after two failures spreads the four live nodes")
+def reshard_after_failures():
+    with Sharded(range(1, 7), 2) as cluster:
+        client, keys = filled(cluster)
+        equal(cluster.groups(1), {1: [1, 2, 3], 2: [4, 5, 6]}, "the view is dealt in runs")
+        cluster.kill(5, 6)
+        equal(cluster.reshard(1, 3)[0], 400)
+        equal(cluster.groups(1), {1: [1, 2, 3], 2: [4, 5, 6]}, "after a refusal")
+        equal(cluster.reshard(1, 2), RESHARDED)
+        equal(cluster.groups(1), {1: [1, 2], 2: [3, 4]})
+        equal(cluster.view(1), [1, 2, 3, 4])
+        cluster.kill(4)
+        client.read_back(1, keys)
+
+
+@case("sharded: another shard count after failures, but none while a whole shard is down",
+      long_only=True)
+def other_count():
+    with Sharded(range(1, 8), 3) as cluster:
+        client, keys = filled(cluster)
+        before = cluster.groups(1)
+        cluster.kill(*before[3])
+        status, answer = cluster.reshard(1, 2)
+        equal(status, 503)
+        contains(answer["error"], "No replica of shard 3 answers")
+        contains(answer["error"], cluster.address(before[3][0]))
+        equal(cluster.groups(1), before)
+        cluster.start(before[3][0])
+        wait_until(lambda: before[3][0] in cluster.view(1), SETTLE_S, "one is back")
+        equal(cluster.reshard(1, 2), RESHARDED)
+        equal(cluster.groups(1), {1: [1, 3, 5], 2: [2, 4, 6]})
+        client.read_back(2, keys)
+
+
+@case("sharded: two dead nodes of one shard are deleted one by one", long_only=True)
+def delete_dead():
+    with Sharded(range(1, 7), 2) as cluster:
+        client, keys = filled(cluster)
+        cluster.kill(5, 6)
+        equal(cluster.remove(1, 5), DELETED)
+        status, answer = cluster.remove(1, 4)
+        equal(status, 503, "the last live replica")
+        contains(answer["error"], cluster.address(6))
+        equal(cluster.remove(1, 6), DELETED)
+        equal(cluster.groups(1), {1: [1, 2, 3], 2: [4]})
+        client.read_back(1, keys)
+
+
+@case("sharded: a new member takes the place of a dead one in a shard of two", long_only=True)
+def member_after_failure():
+    with Sharded(range(1, 5), 2) as cluster:
+        client, keys = filled(cluster)
+        cluster.start(5)
+        cluster.wait_until_stable(range(1, 6))
+        cluster.kill(4)
+        equal(cluster.add_member(1, 2, 5), ADDED_TO_SHARD)
+        equal(cluster.groups(1), {1: [1, 2], 2: [3, 5]})
+        cluster.kill(3)
+        client.read_back(5, keys)
+
+
+@case("sharded: an address where nothing runs is added, and so is a node that was just deleted")
+def add_to_view():
+    with Sharded(range(1, 4), 1) as cluster:
+        client, keys = filled(cluster, 10)
+        for node in (8, 9):
+            equal(cluster.add(1, node), ADDED)
+        equal(cluster.add(1, 9), (200, {"result": "already present"}))
+        equal(cluster.remove(1, 9), DELETED)
+        equal(cluster.remove(1, 9)[0], 404)
+        cluster.start(8)
+        cluster.wait_until_stable((1, 2, 3, 8))
+        equal(cluster.remove(1, 3), DELETED)
+        equal(cluster.view(1), [1, 2, 8])
+        equal(cluster.add(1, 3), ADDED)
+        equal(cluster.add_member(1, 1, 3), ADDED_TO_SHARD)
+        equal(cluster.groups(1), {1: [1, 2, 3]})
+        client.read_back(3, keys)
+
+
+@case("partitioned: only the keys of a partition that comes or goes move, also in the middle")
+def consistent_hashing():
+    with Partitioned(range(1, 4), 1) as cluster:
+        cluster.form()
+        cluster.start(4)
+        client = Client(cluster)
+        before = client.fill(1, 300)
+        for change, node, number, groups in (
+                (cluster.add, 4, 3, {0: [1], 1: [2], 2: [3], 3: [4]}),
+                (cluster.remove, 2, 1, {0: [1], 2: [3], 3: [4]}),
+                (cluster.add, 2, 1, {0: [1], 1: [2], 2: [3], 3: [4]})):
+            equal(change(1, node)[0], 200)
+            equal(cluster.groups(1), groups)
+            after = client.read_back(1, before)
+            moved = [key for key in before if before[key] != after[key]]
+            note(f"{len(moved)} of 300 keys moved; an even share is 75")
+            expect(all(number in (before[key], after[key]) for key in moved), "other keys moved")
+            expect(len(moved) <= 1.2 * 75, "more than 1.2 times the minimum moved")
+            counts = collections.Counter(after.values())
+            equal({number: cluster.key_count(groups[number][0]) for number in groups}, counts)
+            expect(all(0.75 <= count * len(groups) / 300 <= 1.25 for count in counts.values()),
+                   f"unbalanced: {counts}")
+            before = after
+
+
+@case("partitioned: a cluster founded with release 0.1.0 keeps its placement")
+def released_placement():
+    with Partitioned(range(1, 4), 1) as cluster:
+        cluster.start(1)
+        cluster.start(2)
+        cluster.start(3, program=released.program())
+        client = Client(cluster)
+        keys = client.fill(3, 30)
+        equal(client.read_back(1, keys), keys)
+        cluster.kill(3)
+        cluster.start(3)
+        equal(client.read_back(3, keys), keys)
+        equal(cluster.placement(3), "mod")
+        cluster.wait_until_stable(cluster.first)
+        equal(cluster.remove(1, 2)[0], 200)
+        equal(cluster.groups(1), {0: [1], 1: [3]})
+        client.read_back(1, keys)
+
+
+if __name__ == "__main__":
+    main()
