@@ -16,6 +16,7 @@
 
 static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},
+    {"resume-alone", "true"},       /* A restarted replica serves although its partners are down. */
     {"shards", "1"},                /* Of the keyspace that this profile does not use. */
     {"request-timeout-ms", "1000"}, /* Clients wait no longer. */
     {"dead-after-ms", "3000"},      /* Then a node may be removed without being asked. */

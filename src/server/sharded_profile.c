@@ -20,7 +20,8 @@
 
 static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},
-    {"shards", "1"}, /* Of the keyspace that this profile does not use. */
+    {"resume-alone", "true"}, /* A restarted replica serves although its partners are down. */
+    {"shards", "1"},          /* Of the keyspace that this profile does not use. */
     {"replication", "3"},
     {"dead-after-ms", "2000"}, /* Then a node that is removed or replaced is not waited for. */
 };

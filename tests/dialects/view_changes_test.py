@@ -104,6 +104,17 @@ def add_to_view():
         client.read_back(3, keys)
 
 
+@case("a restarted replica serves its keys while all other nodes are down", long_only=True)
+def restarted_alone():
+    for cluster in (Sharded(range(1, 4), 1), Partitioned(range(1, 4), 3)):
+        with cluster:
+            client, keys = filled(cluster, 10)
+            cluster.kill(1, 2, 3)
+            cluster.start(2)
+            client.read_back(2, keys)
+            expect(client.ask(2, "PUT", "alone", value="yes")[0] in (200, 201), "a write")
+
+
 @case("partitioned: only the keys of a partition that comes or goes move, also in the middle")
 def consistent_hashing():
     with Partitioned(range(1, 4), 1) as cluster:
