@@ -68,6 +68,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .request_timeout_ms = options->request_timeout_ms,
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .log_keep_bytes = options->log_keep_bytes << keep_shift(host),
+                                 .hint_bytes_max = options->hints ? LOG_KEEP_BYTES : 0,
                                  .wal_segment_size = options->wal_segment_size,
                                  .append_size_max = options->append_size_max,
                                  .apply_size_max = options->apply_size_max,

@@ -113,6 +113,7 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
         if (prng_chance(&prng, 1, 2)) {
             out->cache_every_us = draw_log_uniform(&prng, SECOND / 50, 2 * SECOND);
         }
+        out->hints = prng_chance(&prng, 1, 2);
     }
 }
 

@@ -77,6 +77,7 @@
     X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
+    X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \
     X(uint32_t, pipeliner_count, "pipeliners", 0, PIPELINERS_MAX, 0,                               \
       "clients whose pipelines are checked for order")                                             \
     X(uint32_t, pipeliner_depth, "pipeliner_depth", 1, PIPELINER_DEPTH_MAX, 24,                    \

@@ -538,6 +538,7 @@ void rover_wake(struct rover *rover, const struct event *event)
     }
     buf_clear(&rover->request);
     rover->greetings = 0;
+    hint_audit_ask(rover);
     take_turn(rover);
     rover->replies_due = rover->greetings + 1;
     rover->connection++;
@@ -699,6 +700,9 @@ static void end_deed(struct rover *rover, const struct resp_reply *reply)
     }
     if (rover->ask.write != 0) {
         causal_written(causal, &rover->ask, version);
+        if (!is_ordered(rover)) {
+            hint_audit_written(rover, (struct dot){version.time, version.origin});
+        }
         return;
     }
     int64_t found = 0;

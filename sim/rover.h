@@ -11,6 +11,7 @@
 #include "sim/check/erasure.h"
 #include "sim/check/merged.h"
 #include "sim/events.h"
+#include "sim/hint_audit.h"
 #include "sim/quota.h"
 #include "sim/resp_reader.h"
 
@@ -58,6 +59,7 @@ struct rover {
     struct merged_ask merged_ask;
     struct rover_erasing erasing;
     struct quota quota;
+    struct hint_audit_maps maps;
     struct buf siblings; /* Owned: what it has read of them last, behind their context. */
     struct buf request;  /* Owned, as those behind it. */
     struct buf joined;
@@ -69,6 +71,7 @@ struct roving {
     struct causal causal;
     struct merged merged;
     struct erasure erasures[2];
+    struct hint_audit hints;
     bool keeps_siblings; /* The keyspace: the set is one of them, and there are no other keys. */
     struct map_change change; /* Rover 0 makes the keyspace. */
     bool is_changing;

@@ -157,6 +157,8 @@ enum request_flag {
 #define RESTORE_MEMBERS      INT64_C(-1)
 #define RESTORE_FIELDS       INT64_C(-2)
 #define RESTORE_POSITION_MAX INT64_C(4294967295)
+/* `b` of SET in a leaderless keyspace, if positive: the cluster time in ms after which it must not
+ * be stamped. For a caller that gives up on a replica then, and repeats the write at another. */
 /* `b` of CHANGES: waits until there are some from that entry on. */
 #define CHANGES_WAIT 0
 

@@ -301,7 +301,8 @@ static uint64_t ask_if_due(struct node *node, struct peer *peer)
 static uint64_t awaited_until_ms(const struct node *node, struct peer *peer)
 {
     struct peer_clock *clock = &peer->clock;
-    if (has_valid_sample(node, clock)) {
+    if (has_valid_sample(node, clock) ||
+        (node->options.resume_alone && !peer->connected && node_takes_part(node))) {
         return 0;
     }
     if (clock->awaited_since_ms == 0 && peer->heard_at_ms != 0 &&

@@ -7,6 +7,7 @@
  */
 #include "base/mark.h"
 #include "base/plant.h"
+#include "node/leaderless/hints.h"
 #include "node/node_private.h"
 
 #define COMPACT_EVERY_MS 100
@@ -184,6 +185,9 @@ void compaction_tick(struct node *node)
     for (size_t i = 0; i < count && node->failure == Q_OK; i++) {
         struct replica *replica = node_replica(node, holders[i].stream);
         struct copy *copy = node_copy(node, holders[i].stream);
+        if (holders[i].stream == GROUP_HINTS) {
+            hint_store_rewrite(&node->copies.hints->store, node->wal);
+        }
         if (copy != NULL) {
             copy_let_go(copy, holders[i].index);
         }

@@ -56,6 +56,10 @@ struct copies_summary {
     uint64_t repairs;         /* Keys that were wrong here, since start. */
     uint64_t differing;       /* Keys that differ, and no majority agrees. */
     uint64_t tombstone_bytes; /* The most in one merged value that are not stable yet. */
+    uint64_t hints;           /* Kept for other nodes: one for each write and target. */
+    uint64_t hint_bytes;
+    uint64_t hints_delivered; /* Since start. */
+    uint64_t hints_dropped;
     uint64_t stalled_ms; /* The longest that a state transfer to this node has got no further. */
     node_id waits_for;   /* Deletions are kept until this node has had them; NODE_NONE = nobody. */
     size_t peer_count;

@@ -13,6 +13,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
+#include "node/leaderless/hints.h"
 #include "node/leaderless/pieces.h"
 #include "node/node_private.h"
 
@@ -213,12 +214,16 @@ void forward_reply_receive(struct node *node, node_id from, struct reader *r)
     const uint8_t status = read_u8(r);
     const struct bytes reply = read_bytes(r, reader_left(r));
     struct node_request *request = find_forwarded(node, id);
-    if (r->failed || request == NULL || status > FORWARD_OUT_OF_ORDER) {
+    if (r->failed || request == NULL || status > FORWARD_HINTED) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* Malformed, a copy, or given up meanwhile. */
     }
     if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
         take_answer(node, request, (enum forward_status)status, reply);
+        return;
+    }
+    if (status == FORWARD_HINTED) {
+        hints_take_reply(node, from, id, reply);
         return;
     }
     if (status == FORWARD_REFUSED) {
@@ -332,15 +337,20 @@ static void send_reply(struct node *node,
         Q_MARK(FORWARD_ORIGIN_GONE);
         return;
     }
-    const bool is_large = goes_in_pieces(node, remote, reply.size);
+    const size_t size = buf_size(&remote->hint) + reply.size;
+    const bool is_large = goes_in_pieces(node, remote, size);
     const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
     struct buf *out = is_large ? pieces_begin(node, remote->origin, PEER_FORWARD_REPLY, name,
-                                              21 + TOKEN_SIZE_MAX + reply.size)
+                                              22 + TOKEN_SIZE_MAX + size)
                                : node_send_begin(node, remote->origin, PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }
     buf_append_uint(out, remote->origin_id, 8);
+    if (buf_size(&remote->hint) > 0) {
+        buf_append_uint(out, FORWARD_HINTED, 1);
+        buf_append(out, buf_bytes(&remote->hint));
+    }
     buf_append_uint(out, (uint64_t)status, 1);
     if (status == FORWARD_DONE_TOKEN) {
         uint8_t head[12 + TOKEN_SIZE_MAX];
@@ -373,6 +383,7 @@ static void remote_done(struct node_request *request, struct bytes reply)
     send_reply(request->owner, remote, request->refused ? FORWARD_REFUSED : done_status(remote),
                reply);
     buf_deinit(&too_big);
+    buf_deinit(&remote->hint);
     heap_free(remote);
 }
 

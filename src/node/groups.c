@@ -303,10 +303,19 @@ void groups_remove(struct node *node, struct replica *replica)
     replica_free(replica);
 }
 
+/* With resume_alone the node goes on when the grace period is over. The Raft group itself stays
+ * silent until a majority has answered: it could commit nothing without one. */
+static bool lets_node_take_part(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    return replica->resume.is_done ||
+           (node->options.resume_alone && node->now_ms >= replica->resume.grace_until_ms);
+}
+
 bool groups_any_takes_part(const struct node *node)
 {
     size_t place = 0;
-    while (place < node->replica_count && !node->replicas[place]->resume.is_done) {
+    while (place < node->replica_count && !lets_node_take_part(node->replicas[place])) {
         place++;
     }
     return place < node->replica_count || place == 0;
@@ -315,7 +324,7 @@ bool groups_any_takes_part(const struct node *node)
 bool groups_take_part(const struct node *node)
 {
     for (size_t i = 0; i < node->replica_count; i++) {
-        if (!node->replicas[i]->resume.is_done) {
+        if (!lets_node_take_part(node->replicas[i])) {
             return false;
         }
     }

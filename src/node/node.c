@@ -6,6 +6,7 @@
 #include "base/plant.h"
 #include "node/events.h"
 #include "node/leaderless/conflicts.h"
+#include "node/leaderless/hints.h"
 #include "node/map_exchange.h"
 #include "node/node_private.h"
 #include "node/resume_driver.h"
@@ -346,6 +347,8 @@ static void receive_by_type(struct node *node,
     case PEER_CHECKSUM: receive_report(node, from, r); return;
     case PEER_REBUILD: receive_rebuild(node, from, r); return;
     case PEER_LEADERLESS: copies_receive(node, from, r); return;
+    case PEER_HINTS: hints_receive(node, from, header->map_version, r); return;
+    case PEER_HINTS_ACK: hints_acknowledged(node, from, r); return;
     case PEER_CHECKSUM_VERDICT: receive_verdict(node, from, header, r); return;
     case PEER_SNAPSHOT_CHUNK: receive_chunk(node, from, r); return;
     case PEER_SNAPSHOT_ACK:
@@ -476,6 +479,7 @@ void node_log_done(struct node *node, int result)
         link = list_first(&waiting);
     }
     copies_log_done(node);
+    hints_log_done(node);
     raft_batches_send(node);
 }
 
@@ -572,6 +576,7 @@ void node_turn(struct node *node)
         own_keyspace_turn(node);
         retire_tick(node);
         copies_turn(node);
+        hints_turn(node);
     }
     map_change_turn(node);
     seating_turn(node);
@@ -639,6 +644,7 @@ uint64_t node_next_deadline(const struct node *node)
     at = earlier(at, own_keyspace_deadline(node));
     at = earlier(at, retire_deadline(node));
     at = earlier(at, copies_deadline(node));
+    at = earlier(at, hints_deadline(node));
     return earlier(at, agenda_next(&node->agenda));
 }
 

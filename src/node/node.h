@@ -112,9 +112,11 @@ struct node_options {
      * leaderless shards are taken only when it has been back for so long. For clients that rely on
      * a replica that was cut off being behind for a while. Needs watch_ms below that silence. */
     uint32_t resume_delay_ms;
-    /* After a restart it takes part though too few others have said what they remember of it: for
-     * disks of which nobody puts an old copy back. It still asks, and stops when one was. */
+    /* After a restart it serves what needs no Raft majority though too few others have said what
+     * they remember of it. It still asks, and stops when its directory is an old copy. */
     bool resume_alone;
+    /* Of the hints that it keeps for other nodes (leaderless/hints.h); 0 = no hinted handoff. */
+    size_t hint_bytes_max;
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
      * node/rescue_alone.h. */
     bool goes_on_alone;

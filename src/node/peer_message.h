@@ -56,6 +56,8 @@ enum peer_message_type {
     PEER_LEADERLESS = 23,
     PEER_FORWARD_ORDERED = 30,
     PEER_VERSION = 34,
+    PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
+    PEER_HINTS_ACK = 50,
     PEER_CLOCK = 39 /* node/cluster_clock.h */
 };
 
@@ -97,7 +99,9 @@ enum forward_status {
     FORWARD_DONE_TIME = 4,
     /* As RETRY, from the leader: an ordered forward is of another term, was overtaken, or lacks its
      * predecessor. `reply` is the leader's term, u64. */
-    FORWARD_OUT_OF_ORDER = 5
+    FORWARD_OUT_OF_ORDER = 5,
+    /* Cluster version 2: a hint (core/leaderless/hint.h), then another status and its reply. */
+    FORWARD_HINTED = 6
 };
 
 /* One piece of a snapshot stream; data follows it to the end of the body. */

@@ -11,6 +11,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "node/leaderless/hints.h"
 #include "node/node_private.h"
 #include "node/resume_driver.h"
 
@@ -92,6 +93,12 @@ static void drop_after(struct stream *stream, size_t count)
 
 static void visit_entry(void *context, const struct wal_entry *entry)
 {
+    if (entry->stream == GROUP_HINTS) {
+        struct recovery *all = context;
+        struct hint_store *hints = &all->node->copies.hints->store;
+        all->malformed = !hint_store_replay(hints, entry) || all->malformed;
+        return;
+    }
     struct stream *stream = stream_of(context, entry->stream);
     const raft_index next = stream->first + stream->count;
     if (stream->count == 0 || entry->index > next || entry->index < stream->first) {
@@ -140,6 +147,10 @@ static void visit_state(void *context, group_id group, struct bytes state)
 
 static void visit_reset(void *context, group_id group)
 {
+    if (group == GROUP_HINTS) {
+        hint_store_clear(&((struct recovery *)context)->node->copies.hints->store);
+        return;
+    }
     Q_MARK(RECOVERY_RESET);
     drop_after(stream_of(context, group), 0);
 }

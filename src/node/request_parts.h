@@ -146,6 +146,7 @@ struct remote_request {
     uint64_t origin_id;
     bool is_ordered;    /* It may be proposed when it arrives, and never later. */
     struct token token; /* base.token, where the request brought one. */
+    struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
 };
 bool request_is_remote(const struct node_request *request);
 /* The term that a write forwarded now would be bound to; 0 = none is known. */

@@ -141,7 +141,7 @@ static void ask_anew(struct replica *replica, const node_id *members, size_t cou
     struct node *node = replica->node;
     const struct resume_state found = state_found(replica);
     node_id others[RESUME_PEERS_MAX + 1];
-    const size_t needed = node->options.resume_alone ? 0 : answers_needed(replica, members, count);
+    const size_t needed = answers_needed(replica, members, count);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         if (members[i] != node->self) {

@@ -39,9 +39,13 @@ static const struct option_spec specs[] = {
      "a new data directory waits until a member is told to add this node; not with --cluster", 0, 0,
      NULL},
     {"resume-alone", OPTION_SWITCH, false, "false",
-     "a restarted node serves what needs no majority before it has heard one; only where nobody "
-     "ever puts back an old copy of a data directory",
+     "a restarted node serves what needs no majority before it has heard one; an old copy of a "
+     "data directory is then stopped only when it meets a peer that knows better",
      0, 0, NULL},
+    {"hint-bytes-max", OPTION_SIZE, false, "0",
+     "hinted handoff: forwarded leaderless writes kept for replicas that lack them, at most "
+     "log-keep-bytes; 0: off; the same on each node",
+     0, (uint64_t)64 << 30, NULL},
     {"zone", OPTION_TEXT, false, "", "where this node stands; replicas are spread over zones", 0, 0,
      NULL},
     {"shards", OPTION_NUMBER, false, "16",
@@ -455,6 +459,7 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->rejoin = true;
     node->boots_by_majority = strcmp(options_text(options, "bootstrap"), "majority") == 0;
     node->resume_alone = options_switch(options, "resume-alone");
+    node->hint_bytes_max = options_number(options, "hint-bytes-max");
 }
 
 static bool check_times(const struct node_options *node, char *error, size_t error_size)

@@ -17,6 +17,8 @@ static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},
     {"shards", "1"},                /* Of the keyspace that this profile does not use. */
     {"request-timeout-ms", "2000"}, /* Then a call fails. */
+    {"resume-alone", "true"},
+    {"hint-bytes-max", "64M"},
 };
 
 /* The number of the line that has this port or address; RING_SERVERS when none, or several, do. */

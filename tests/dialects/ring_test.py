@@ -1,14 +1,12 @@
 #!/usr/bin/python3
+# takes: 30 s
 """The dialect ring against four real servers, from its contract (docs/reference/dialects.md).
 
 The client is Apache Thrift's own: python3-thrift and what its compiler makes of quorate.thrift.
 """
-import base64
 import concurrent.futures
 import contextlib
-import logging
 import pathlib
-import pickle
 import random
 import re
 import signal
@@ -19,145 +17,16 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (QUORATE, Process, Skip, case, contains, equal, expect, is_free, main, need,
-                     new_directory, run, wait_until)
+from harness import (case, contains, equal, expect, free_base_port, http_get, is_free, main,
+                     wait_until)
+from ring_servers import NOT_ENOUGH, SERVERS, SETTLE_S, Client, Ring, generate, replicas
 
-SETTLE_S = 20
-SERVERS = range(4)
-NOT_ENOUGH = "Not enough replicas alive"
 BAD_REQUEST = "Bad request format"
 
 try:
-    from thrift.protocol import TBinaryProtocol
-    from thrift.transport import TSocket, TTransport
     from thrift.Thrift import TApplicationException
 except ImportError:
-    TBinaryProtocol = None
-
-
-# --- Clients ------------------------------------------------------------------------------------
-
-
-def generate():
-    """The package `chord`, made of the published interface."""
-    need("thrift")
-    if TBinaryProtocol is None:
-        raise Skip("python3-thrift is not installed")
-    directory = new_directory()
-    code, _, err = run(["thrift", "--gen", "py", "-out", directory,
-                        ROOT / "docs/reference/quorate.thrift"])
-    equal(code, 0, err)
-    sys.path.insert(0, str(directory))
-    logging.disable()  # TSocket tells of each port that nobody listens on yet.
-
-
-class Client:
-    """A connection. No generator: Thrift's exceptions do not let one add a traceback."""
-
-    def __init__(self, port, limit_s=10):
-        transport = TSocket.TSocket("127.0.0.1", port)
-        transport.setTimeout(limit_s * 1000)
-        self.transport = TTransport.TBufferedTransport(transport)
-
-    def __enter__(self):
-        from chord import KVStore
-        self.transport.open()
-        return KVStore.Client(TBinaryProtocol.TBinaryProtocol(self.transport))
-
-    def __exit__(self, *ignored):
-        self.transport.close()
-
-
-def replicas(key):
-    return {(key // 64 + i) % 4 for i in range(3)}
-
-
-# --- Servers ------------------------------------------------------------------------------------
-
-
-def four_ports():
-    """As 9000 to 9003: in a row, and free 10,000 above as well."""
-    for _ in range(200):
-        base = random.randrange(11000, 20000, 10)
-        if all(is_free(base + server + above) for server in SERVERS for above in (0, 10000)):
-            return base
-    raise AssertionError("no free ports")
-
-
-class Ring:
-    def __init__(self):
-        self.directory = new_directory()
-        self.base = four_ports()
-        self.processes = {}
-        (self.directory / "nodes.txt").write_text(
-            "".join(f"127.0.0.1:{self.port(server)}\n" for server in SERVERS))
-
-    def port(self, server):
-        return self.base + server
-
-    def start(self, *servers):
-        for server in servers:
-            self.processes[server] = Process(
-                [QUORATE, "serve", "--profile", "ring", self.port(server), "--data-dir",
-                 self.directory / f"data{server}"], self.directory, f"server{server}",
-                cwd=self.directory)
-        for server in servers:
-            wait_until(lambda s=server: self.serves(s), SETTLE_S, f"server {server} serves")
-
-    def serves(self, server):
-        """It knows the cluster, and its own copies."""
-        expect(self.processes[server].is_running(), lambda: self.processes[server].stderr())
-        from chord.ttypes import SystemException
-        try:
-            self.ask(server, "serverGet", self.kv(server * 64))
-            return True
-        except (SystemException, TTransport.TTransportException):
-            return False
-
-    def kill(self, *servers):
-        for server in servers:
-            self.processes[server].send_signal(signal.SIGKILL)
-            self.processes[server].wait()
-
-    @staticmethod
-    def kv(key, value=None, stamp=None):
-        from chord.ttypes import KV
-        return KV(key=key, value=value, time=stamp)
-
-    def ask(self, server, method, *arguments):
-        with Client(self.port(server)) as connection:
-            return getattr(connection, method)(*arguments)
-
-    def put(self, server, key, value, level):
-        from chord.ttypes import ClientRequest
-        return self.ask(server, "clientPut", ClientRequest(level, self.kv(key, value)))
-
-    def get(self, server, key, level):
-        """The KV; or the text of the exception."""
-        from chord.ttypes import ClientRequest, SystemException
-        try:
-            answer = self.ask(server, "clientGet", ClientRequest(level, self.kv(key)))
-        except SystemException as error:
-            return error.message
-        equal((answer.status, answer.kv.key), ("SUCCESS", key))
-        return answer.kv
-
-    def value(self, server, key, level="QUORUM"):
-        found = self.get(server, key, level)
-        return found if isinstance(found, str) else (found.value,)
-
-    def held(self, server, key):
-        """What one server holds; None = nothing."""
-        answer = self.ask(server, "serverGet", self.kv(key))
-        equal(answer.status, "SUCCESS" if answer.kv else "FAIL")
-        return answer.kv
-
-    def info(self, server):
-        return pickle.loads(base64.b64decode(self.ask(server, "getInfo")))
-
-    def program(self, *words, stdin=""):
-        return run([QUORATE, *words], cwd=self.directory, stdin=stdin.encode())
-
+    pass  # generate() skips.
 
 ring = Ring()
 
@@ -393,13 +262,15 @@ def two_down():
 
 @case("a coordinator that dies before the others are back has not forgotten what they lack")
 def hints_survive():
+    equal(ring.put(0, 52, "alone", "ONE").status, "SUCCESS")
     ring.kill(0)
     ring.start(1, 2)
-    equal(ring.value(1, 51, "ONE"), NOT_ENOUGH, "only server 0 has it")
+    equal(ring.value(1, 52, "ONE"), NOT_ENOUGH, "only server 0 has it")
     ring.start(0)
     for server in (1, 2):
-        wait_until(lambda s=server: ring.held(s, 51), SETTLE_S, f"key 51 at server {server}")
-        equal(ring.held(server, 51).value, "alone")
+        for key in (51, 52):
+            wait_until(lambda s=server, k=key: ring.held(s, k), SETTLE_S, f"{key} at {server}")
+            equal(ring.held(server, key).value, "alone")
     equal(ring.value(2, 51), ("alone",))
 
 
@@ -411,6 +282,90 @@ def all_down():
     equal((ring.value(3, 60), ring.value(0, 51)), (("kept",), ("alone",)))
     for process in ring.processes.values():
         equal(process.stop(), 0)
+
+
+def acknowledged(here, server, key, value, level):
+    from chord.ttypes import SystemException
+    try:
+        return here.put(server, key, value, level).status == "SUCCESS"
+    except SystemException:
+        return False
+
+
+def put_in_the_end(*words):
+    wait_until(lambda: acknowledged(ring, *words), SETTLE_S, f"put {words}")
+
+
+def gets_in_the_end(server, key, level, value):
+    wait_until(lambda: ring.value(server, key, level) == (value,), SETTLE_S,
+               f"{value} of key {key} at {level} from server {server}")
+
+
+@case("restarted alone, a server serves ONE from its own log; with a second replica, QUORUM")
+def alone():
+    ring.start(*SERVERS)
+    put_in_the_end(0, 0, "a", "QUORUM")
+    put_in_the_end(0, 200, "b", "QUORUM")
+    ring.kill(*SERVERS)
+    ring.start(0)
+    gets_in_the_end(0, 0, "ONE", "a")
+    put_in_the_end(0, 5, "x", "ONE")
+    equal(ring.info(0)["kvMem"][5].value, "x")
+    equal(ring.get(0, 200, "QUORUM"), NOT_ENOUGH)
+    ring.start(3)
+    gets_in_the_end(0, 200, "QUORUM", "b")
+    put_in_the_end(3, 200, "c", "QUORUM")
+    ring.kill(0, 3)
+
+
+@case("hints survive their coordinator's restart, and are delivered while the replica that "
+      "acknowledged the write is dead")
+def hinted_handoff():
+    page = free_base_port(1)
+
+    def start_coordinator():
+        ring.launch(3, "--http", f"127.0.0.1:{page}")
+        wait_until(lambda: ring.serves(3), SETTLE_S, "server 3 serves")
+
+    def metric(name):
+        return float(re.search(rf"^{name} (.+)$", http_get(page, "/metrics")[2].decode(), re.M)[1])
+
+    for server in (0, 1, 2):
+        ring.launch(server)
+    start_coordinator()
+    put_in_the_end(3, 0, "old", "QUORUM")
+    wait_until(lambda: metric("quorate_hints") == 0, SETTLE_S, "no hints")
+    ring.kill(0, 1)
+    put_in_the_end(3, 0, "new", "ONE")
+    ring.kill(2, 3)
+    start_coordinator()
+    expect(metric("quorate_hints") >= 2 and metric("quorate_hint_bytes") > 0, "hints for 0 and 1")
+    ring.start(0, 1)
+    gets_in_the_end(3, 0, "QUORUM", "new")
+    wait_until(lambda: metric("quorate_hints") == 0, SETTLE_S, "the hints are dropped")
+    equal([ring.held(server, 0).value for server in (0, 1)], ["new", "new"])
+    expect(metric("quorate_hints_delivered_total") >= 2, "they are counted")
+    ring.start(2)
+
+
+@case("a put that a stalled replica reads late does not overwrite a later put")
+def stalled_replica():
+    for server in replicas(7):
+        key = 7 + server
+        put_in_the_end(3, key, "before", "QUORUM")
+        ring.processes[server].send_signal(signal.SIGSTOP)
+        try:
+            # A put that was not acknowledged may take effect at any time.
+            is_certain = acknowledged(ring, 3, key, "first", "QUORUM")
+            put_in_the_end((server + 1) % 3, key, "second", "QUORUM")
+        finally:
+            ring.processes[server].send_signal(signal.SIGCONT)
+        # When this one is acknowledged, the replica has read what waited for it.
+        put_in_the_end(server, 12, f"after {server}", "QUORUM")
+        wait_until(lambda s=server, k=key: ring.held(s, k).value != "before", SETTLE_S, "a put")
+        if is_certain:
+            gets_in_the_end(server, key, "QUORUM", "second")
+    ring.kill(*SERVERS)
 
 
 @case("three of four are enough to begin; the last one is given its keys when it comes")

@@ -33,10 +33,9 @@ static void wait_for_keyspace(void)
     test_failed("all nodes know the keyspace", __FILE__, __LINE__);
 }
 
-void loose_open(size_t nodes, uint8_t replication, uint16_t shards)
+static void open_prepared(uint8_t replication, uint16_t shards)
 {
     answer = (struct answer){0}; /* A test that failed may have left its token. */
-    world_prepare(&world, nodes);
     world.options.shard_count = 1;
     world.options.replication = 1;
     root_open(&world);
@@ -51,6 +50,21 @@ void loose_open(size_t nodes, uint8_t replication, uint16_t shards)
     REQUIRE(root_change(&world, 1, &command) == Q_OK);
     wait_for_keyspace();
     root_run_for(&world, 200);
+}
+
+void loose_open(size_t nodes, uint8_t replication, uint16_t shards)
+{
+    world_prepare(&world, nodes);
+    open_prepared(replication, shards);
+}
+
+void loose_open_tweaked(size_t nodes,
+                        uint8_t replication,
+                        void (*tweak)(const struct world_place *, struct node_options *))
+{
+    world_prepare(&world, nodes);
+    world.tweak = tweak;
+    open_prepared(replication, 1);
 }
 
 void loose_close(void)

@@ -11,6 +11,10 @@ extern struct answer answer; /* Of the last loose_run; its request may be given 
 extern keyspace_id loose;
 
 void loose_open(size_t nodes, uint8_t replication, uint16_t shards);
+/* With one shard, and world.tweak set before the nodes start. */
+void loose_open_tweaked(size_t nodes,
+                        uint8_t replication,
+                        void (*tweak)(const struct world_place *, struct node_options *));
 void loose_close(void);
 struct node *loose_node(node_id at);
 /* That of the key "k". */

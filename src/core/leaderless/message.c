@@ -318,6 +318,20 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
     Q_CHECK(false);
 }
 
+bool leaderless_message_peek_state(struct bytes start, struct leaderless_message *out_message)
+{
+    struct reader r = reader_of(start);
+    if (read_u8(&r) != LEADERLESS_MSG_STATE) {
+        return false;
+    }
+    struct leaderless_message message = {.kind = LEADERLESS_MSG_STATE, .map_version = read_u64(&r)};
+    read_fields(&r, &message);
+    if (!r.failed) {
+        *out_message = message;
+    }
+    return !r.failed;
+}
+
 int leaderless_message_decode(struct bytes in,
                               struct leaderless_message *out_message,
                               struct origin_operation *out_operations,

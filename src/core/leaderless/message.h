@@ -78,5 +78,8 @@ int leaderless_message_decode(struct bytes in,
                               struct leaderless_message *out_message,
                               struct origin_operation *out_operations,
                               size_t operations_max);
+/* Decodes the fields of a STATE of which only the start is there, without its records. False when
+ * it is another message, or too short. */
+bool leaderless_message_peek_state(struct bytes start, struct leaderless_message *out_message);
 
 #endif

@@ -127,9 +127,15 @@ static void try_level(struct ring_session *ring)
     const size_t count = ring->op == OP_MGET  ? write_keys(ring, keys, args)
                          : ring->op == OP_SET ? 2
                                               : 1;
+    /* A write that is repeated at a weaker level must not take effect later at a replica that hung.
+     */
+    const struct env *env = ring->session->front->env;
+    const bool expires = ring->op == OP_SET && ring->level != ring->weakest;
+    const int64_t not_after_ms = expires ? (int64_t)env->wall_ms(env->context) + STRONGER_MS : 0;
     ring->node_request =
         (struct node_request){.request = {.op = ring->op,
                                           .level = ring->level,
+                                          .b = not_after_ms,
                                           .keyspace = keyspace->id,
                                           .args = args,
                                           .arg_count = count},

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "node/leaderless/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moving.h"
 #include "node/leaderless/pieces.h"
@@ -33,6 +34,7 @@ void copies_init(struct node *node)
     origin_clock_init(&copies->clock, 0, ORIGIN_CLOCK_DRIFT_MS);
     copies->merging = merging_new();
     copies->pieces = pieces_new();
+    copies->hints = hints_new();
     rounds_init(node);
 }
 
@@ -45,6 +47,7 @@ void copies_deinit(struct node *node)
     rounds_deinit(node);
     merging_free(copies->merging);
     pieces_free(copies->pieces);
+    hints_free(copies->hints);
     heap_free(copies->operations);
 }
 
@@ -300,6 +303,14 @@ static void note_what_is_left(const struct copy *copy)
     }
 }
 
+static void note_own_stream(struct copy *copy, bool was_whole)
+{
+    const struct leaderless *core = &copy->core;
+    const struct leaderless_origin *own = &core->origins[vector_place(&core->applied, core->self)];
+    copy->found_accepted = was_whole ? own->accepted : UINT64_MAX;
+    copy->found_logged = was_whole ? own->logged : UINT64_MAX;
+}
+
 static struct copy *copy_new(struct node *node, group_id group)
 {
     struct copy *copy = heap_alloc(sizeof *copy);
@@ -396,6 +407,7 @@ int copy_start(struct node *node,
     note_what_is_left(copy);
     /* What others have told of times without writes is forgotten, and comes again. */
     leaderless_recovered(&copy->core, &node->copies.clock, node->self, 0);
+    note_own_stream(copy, found->state != NULL && !copy->is_new);
     if (found->state == NULL) {
         copy_save_state(copy);
     }
@@ -464,6 +476,7 @@ void copies_met(struct node *node, node_id peer)
     if (met != NULL) {
         met->is_greeted = false;
     }
+    hints_met(node, peer);
 }
 
 /* Even when all is quiet: one of the two may have lost something, or been away for long. */

@@ -53,6 +53,7 @@ struct moving;
 struct filling;
 struct merging;
 struct pieces;
+struct hints;
 
 /* The stream of the log that holds the node's clock. */
 #define GROUP_CLOCK ((group_id)UINT32_MAX)
@@ -67,6 +68,7 @@ struct copy_low {
 /* Of a transfer, over all its attempts. */
 struct transfer_progress {
     uint64_t place;       /* The furthest that was reached, ... */
+    size_t arrived;       /* ... the most bytes of that page that came in pieces, ... */
     uint64_t moved_at_ms; /* ... and when. */
     uint64_t tried_at_ms; /* The last question; 0 = the transfer has ended. */
 };
@@ -110,6 +112,10 @@ struct copy {
     bool takes_over;
     hlc_time since;          /* What is written is stamped above: cluster_keyspace.since. */
     raft_index merged_until; /* The last entry whose value merges with others. */
+    /* What its log knew of this node's own stream at start: the time up to which it was complete,
+     * and its last write. UINT64_MAX: the copy had no whole state then. */
+    hlc_time found_accepted;
+    hlc_time found_logged;
     struct copy_low low;
     struct transfer_progress progress;
     struct parting parting;
@@ -129,6 +135,7 @@ struct copies {
     bool knows_stable;       /* Of the others: no time below it is given out. */
     wal_ticket clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
     hlc_time ceiling;        /* That one. */
+    hlc_time first_stamp;    /* Of this process; 0 = none was given out yet. */
     hlc_time low;            /* Of all copies here, as reported last. */
     hlc_time newest;         /* Written by anybody, as far as is known. */
     hlc_time cleaned;        /* What was stable when deletions were forgotten last ... */
@@ -156,6 +163,7 @@ struct copies {
     struct rounds *rounds;               /* Owned. */
     struct merging *merging;             /* Owned. */
     struct pieces *pieces;               /* Owned. */
+    struct hints *hints;                 /* Owned. */
     struct origin_operation *operations; /* Owned: scratch for messages. */
     uint32_t fetches;                    /* The last number given to one. */
 };

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "core/leaderless/write_round.h"
 #include "db/machine/versions.h"
+#include "node/leaderless/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/rounds.h"
 #include "node/node_private.h"
@@ -223,6 +224,10 @@ void copy_answer_entry(struct copy *copy, const struct copy_entry *entry)
     }
     if (entry->kind == COPY_WRITE) {
         rounds_written(copy->node, entry);
+        return;
+    }
+    if (answer_to->number == COPY_RETURN_HINTS) {
+        hints_acknowledge(copy, answer_to->node, answer_to->request);
         return;
     }
     struct leaderless_record record;

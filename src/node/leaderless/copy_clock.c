@@ -150,6 +150,20 @@ static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
     tell_if_off(node, own_wall_ahead(node));
 }
 
+/* Nodes whose time is awaited, this one included. One that resumes alone has waited already for
+ * those that are not connected. */
+static size_t count_awaited(const struct node *node)
+{
+    const struct stable *stable = &node->copies.stable;
+    const bool has_waited = node->options.resume_alone && copies_may_run(node);
+    size_t count = 0;
+    for (size_t i = 0; i < stable->count; i++) {
+        const struct peer *peer = node_peer(node, stable->reports[i].node);
+        count += !has_waited || peer == NULL || peer->connected;
+    }
+    return count;
+}
+
 /* By those who have a common time; when nobody has, all agree on one. Not before everybody has said
  * what time it is, or nobody will. */
 static void set_clock(struct node *node)
@@ -174,7 +188,7 @@ static void set_clock(struct node *node)
     add_peers(node, true, &set);
     add_peers(node, false, &all);
     add_clock(&all, copies->time_ahead_ms);
-    if (all.count < copies->stable.count && node->now_ms < copies->clock_asked_ms + PATIENCE_MS) {
+    if (all.count < count_awaited(node) && node->now_ms < copies->clock_asked_ms + PATIENCE_MS) {
         return;
     }
     const int64_t median_ms = median(set.count > 0 ? &set : &all);
@@ -253,8 +267,12 @@ bool copies_stamp(struct node *node, hlc_time after, hlc_time *out_time)
     struct copies *copies = &node->copies;
     const uint64_t wall_ms = copies_wall_ms(node);
     copies->wanted_until_ms = node->now_ms + WANTED_MS;
-    return may_stamp(copies) &&
-           origin_clock_stamp(&copies->clock, wall_ms, after, out_time) == Q_OK;
+    if (!may_stamp(copies) ||
+        origin_clock_stamp(&copies->clock, wall_ms, after, out_time) != Q_OK) {
+        return false;
+    }
+    copies->first_stamp = copies->first_stamp != 0 ? copies->first_stamp : *out_time;
+    return true;
 }
 
 void copies_saw(struct node *node, hlc_time time)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "db/machine/versions.h"
+#include "node/leaderless/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/transfer.h"
 #include "node/node_private.h"
@@ -110,7 +111,12 @@ static node_id last_to_report(const struct stable *stable)
 void node_copies_summary(const struct node *node, struct copies_summary *out_summary)
 {
     const struct scrubs *scrubs = &node->copies.scrubs;
+    const struct hints *hints = node->copies.hints;
     *out_summary = (struct copies_summary){.count = node->copies.count,
+                                           .hints = hints->store.count,
+                                           .hint_bytes = hints->store.bytes,
+                                           .hints_delivered = hints->delivered_total,
+                                           .hints_dropped = hints->dropped_total,
                                            .comparisons = scrubs->rounds,
                                            .repairs = scrubs->repairs,
                                            .tombstone_bytes = merging_tombstones_size(node)};

@@ -415,6 +415,14 @@ static void take_stretch(struct copy *copy,
     }
 }
 
+/* A time of this node that is later than its log knew at start, and that this process has not given
+ * out. So an old copy is found out even after it has written alone, beyond what it lacks. */
+static bool is_forgotten(const struct copy *copy, hlc_time time, hlc_time found)
+{
+    const hlc_time first = copy->node->copies.first_stamp;
+    return time > found && time > copy->core.applied.floor && (first == 0 || time < first);
+}
+
 /* A peer has more of this node's writes than the node has made, as far as its log knows: it is a
  * copy of an earlier day, or has lost its end. (What the floor says is said of everybody.) */
 static bool is_from_before(const struct copy *copy, const struct leaderless_message *report)
@@ -423,8 +431,10 @@ static bool is_from_before(const struct copy *copy, const struct leaderless_mess
     const struct leaderless_origin *own =
         &copy->core.origins[vector_place(&copy->core.applied, self)];
     const hlc_time its = vector_time(&report->applied, self);
-    return (its > report->applied.floor && its > own->accepted) ||
-           (!copy->is_new && report->written > own->logged);
+    return (its > report->applied.floor &&
+            (its > own->accepted || is_forgotten(copy, its, copy->found_accepted))) ||
+           (!copy->is_new && report->written > own->logged) ||
+           is_forgotten(copy, report->written, copy->found_logged);
 }
 
 /* The peer has more of a replica that is gone: nobody streams that any more. It may have forgotten
@@ -603,6 +613,7 @@ static void take_piece(struct node *node, node_id from, struct bytes piece)
 {
     struct buf whole;
     if (!pieces_receive(node, from, piece, &whole)) {
+        transfer_note_piece(node, from, pieces_incoming(node, from));
         return;
     }
     struct reader r = reader_of(buf_bytes(&whole));

@@ -268,6 +268,12 @@ bool pieces_receive(struct node *node, node_id from, struct bytes in, struct buf
     return true;
 }
 
+struct bytes pieces_incoming(const struct node *node, node_id from)
+{
+    const struct lane *lane = find_lane(node, from);
+    return lane != NULL ? buf_bytes(&lane->incoming) : bytes_of(NULL, 0);
+}
+
 uint64_t pieces_heard_at_ms(const struct node *node, node_id from)
 {
     const struct lane *lane = find_lane(node, from);

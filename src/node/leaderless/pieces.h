@@ -58,6 +58,8 @@ struct buf *pieces_begin(struct node *node,
 /* Takes a message about PIECES_GROUP. True when a large message is complete: the caller then owns
  * `out_message`. */
 bool pieces_receive(struct node *node, node_id from, struct bytes in, struct buf *out_message);
+/* What has arrived of an incomplete message from that peer. Borrowed until the next piece. */
+struct bytes pieces_incoming(const struct node *node, node_id from);
 /* When the last piece came from that peer; 0 = never. */
 uint64_t pieces_heard_at_ms(const struct node *node, node_id from);
 /* Sends what is due, and drops what makes no progress. */

@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/plant.h"
 #include "db/reply.h"
+#include "node/leaderless/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/round_parts.h"
 
@@ -55,6 +56,14 @@ static hlc_time expiry_of(struct node *node, const struct request *request)
 
 enum written { WRITTEN, NOT_YET, REFUSED };
 
+/* Its sender may have repeated it elsewhere and gone on: it would overwrite later writes. */
+static bool is_too_late(const struct round *round)
+{
+    const struct request *request = &round->request->request;
+    return request->op == OP_SET && request->b > 0 &&
+           cluster_clock_now(round->node) > (uint64_t)request->b;
+}
+
 /* Logs it under a new stamp, above all that the client has seen and the key has had. NOT_YET: there
  * is no stamp to be had now. */
 static enum written write_once(struct round *round, struct copy *copy)
@@ -73,6 +82,14 @@ static enum written write_once(struct round *round, struct copy *copy)
     if (!copies_stamp(node, after, &time)) {
         Q_MARK(LEADERLESS_NO_STAMP);
         return NOT_YET;
+    }
+    /* After the stamp is taken: the process may stall at any moment. */
+    if (is_too_late(round)) {
+        if (round->is_begun) {
+            return NOT_YET; /* The outcome is unknown at its deadline. */
+        }
+        round_refuse(round, "TRYAGAIN", "the write reached its replica too late; nothing was done");
+        return REFUSED;
     }
     /* Not earlier: a node that has no stamp to give may not know the time yet. */
     const struct request *request = &round->request->request;
@@ -165,6 +182,7 @@ void round_end_write(struct round *round)
         token_need_merged(&round->token, round->write.dot.hlc);
     }
     round->request->version = round->write.dot;
+    hints_offer(round);
     round_finish(round, buf_bytes(&reply));
     buf_deinit(&reply);
 }

@@ -174,7 +174,9 @@ static struct round *round_new(struct node *node, struct node_request *request)
     round->node = node;
     round->request = request;
     round->number = ++rounds->last_number;
-    round->level = level_of(node, request);
+    /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
+     * for it. */
+    round->level = decoded.args[0].size > 0 ? level_of(node, request) : LEADERLESS_ONE;
     round->is_write = op_writes(decoded.op);
     if (node->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
         round->alone_until_ms = node->now_ms + node->options.own_copy_ms;

@@ -79,7 +79,7 @@ void transfer_stop(struct copy *copy)
     copy->transfer = NULL;
 }
 
-/* A page may be arriving in pieces. */
+/* A page may be arriving in pieces, or be queued behind other large messages. */
 static uint64_t or_last_piece(const struct copy *copy, uint64_t at_ms)
 {
     const uint64_t piece_ms = pieces_heard_at_ms(copy->node, copy->transfer->from);
@@ -88,9 +88,27 @@ static uint64_t or_last_piece(const struct copy *copy, uint64_t at_ms)
 
 uint64_t transfer_stalled_ms(const struct copy *copy)
 {
-    return copy->transfer != NULL
-               ? copy->node->now_ms - or_last_piece(copy, copy->progress.moved_at_ms)
-               : 0;
+    return copy->transfer != NULL ? copy->node->now_ms - copy->progress.moved_at_ms : 0;
+}
+
+void transfer_note_piece(struct node *node, node_id from, struct bytes incoming)
+{
+    struct reader r = reader_of(incoming);
+    const uint8_t type = read_u8(&r);
+    (void)read_u32(&r); /* The size. */
+    struct copy *copy = node_copy(node, read_u32(&r));
+    struct leaderless_message page;
+    if (type != PEER_LEADERLESS || copy == NULL || copy->transfer == NULL ||
+        !leaderless_message_peek_state(read_bytes(&r, reader_left(&r)), &page)) {
+        return;
+    }
+    const struct transfer *transfer = copy->transfer;
+    struct transfer_progress *progress = &copy->progress;
+    if (transfer->from == from && transfer->number == page.number && page.other == 0 &&
+        page.place >= progress->place && incoming.size > progress->arrived) {
+        progress->arrived = incoming.size;
+        progress->moved_at_ms = node->now_ms;
+    }
 }
 
 /* Any replica that has everything, but that one. */
@@ -256,6 +274,7 @@ void transfer_answered(struct copy *copy,
     }
     if (message->next > copy->progress.place) {
         copy->progress.place = message->next;
+        copy->progress.arrived = 0;
         copy->progress.moved_at_ms = node->now_ms;
     }
     transfer->place = message->next;

@@ -147,6 +147,49 @@ TEST(a_transfer_that_gets_no_further_is_reported_across_its_attempts)
     loose_close();
 }
 
+/* Node 3 hears nothing of node 2's pages, and an endless other message of it. */
+TEST(pieces_of_another_message_do_not_hide_a_stalled_transfer)
+{
+    struct buf frame = {0};
+    open_with_small_frames(SIZE_MAX);
+    loose_cut_off(3, false);
+    root_run_for(&world, 100);
+    transfer_start(node_copy(loose_node(3), loose_shard()), 2);
+    for (uint64_t offset = 0; offset < 30; offset++) {
+        buf_clear(&frame);
+        buf_append_uint(&frame, copies_tell_wall(loose_node(2)), 8);
+        buf_append_uint(&frame, PIECES_HEAD_SIZE + 1, 4);
+        buf_append_uint(&frame, PIECES_GROUP, 4);
+        buf_append_uint(&frame, 1, 1);
+        const uint64_t head[] = {1, 1, offset, loose_node(3)->identity.incarnation, 1000};
+        buf_append(&frame, bytes_of(head, sizeof head));
+        buf_append_uint(&frame, PEER_FORWARD_REPLY, 1);
+        struct reader r = reader_of(buf_bytes(&frame));
+        copies_receive(loose_node(3), 2, &r);
+        root_run_for(&world, 100);
+    }
+    EXPECT(pieces_incoming(loose_node(3), 2).size == 30 && stalled_ms(3) >= 3000);
+    buf_deinit(&frame);
+    loose_close();
+}
+
+TEST(a_page_that_arrives_slowly_in_pieces_is_progress)
+{
+    open_with_small_frames(LIMIT);
+    loose_cut_off(3, false);
+    root_run_for(&world, 1);
+    world.delay_max_ms = 100;
+    struct copy *copy = node_copy(loose_node(3), loose_shard());
+    transfer_start(copy, 2);
+    int took_ms = 0;
+    for (; took_ms < 20000 && copy->transfer != NULL; took_ms++) {
+        REQUIRE(stalled_ms(3) < 1000);
+        root_step(&world);
+    }
+    EXPECT(took_ms > 1000 && copy->transfer == NULL);
+    loose_close();
+}
+
 TEST(tombstones_do_not_count_against_the_size_of_a_set)
 {
     loose_open(3, 3, 1);
@@ -231,6 +274,8 @@ TEST(the_newest_sibling_is_shown_with_what_was_counted_on_it)
 TEST_MAIN(CASE(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network),
           CASE(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once),
           CASE(a_transfer_that_gets_no_further_is_reported_across_its_attempts),
+          CASE(pieces_of_another_message_do_not_hide_a_stalled_transfer),
+          CASE(a_page_that_arrives_slowly_in_pieces_is_progress),
           CASE(tombstones_do_not_count_against_the_size_of_a_set),
           CASE(the_limit_counts_living_siblings_and_more_from_a_merge_can_be_read_and_deleted),
           CASE(the_newest_sibling_is_shown_with_what_was_counted_on_it))

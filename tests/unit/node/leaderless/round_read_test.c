@@ -73,5 +73,16 @@ TEST(a_value_that_a_merge_has_changed_has_another_version_and_the_same_on_all_re
     loose_close();
 }
 
-TEST_MAIN(CASE(a_token_that_names_a_lost_write_blocks_reads_only_until_its_node_is_removed),
+TEST(the_empty_key_is_absent_at_every_level_and_node)
+{
+    loose_open(4, 3, 1);
+    for (node_id at = 1; at <= 4; at++) {
+        EXPECT(loose_holds(at, LEVEL_QUORUM, "", NULL) && loose_holds(at, LEVEL_ALL, "", NULL));
+        EXPECT(loose_holds(at, LEVEL_CAUSAL, "", NULL));
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(the_empty_key_is_absent_at_every_level_and_node),
+          CASE(a_token_that_names_a_lost_write_blocks_reads_only_until_its_node_is_removed),
           CASE(a_value_that_a_merge_has_changed_has_another_version_and_the_same_on_all_replicas))
