@@ -21,6 +21,8 @@
 #define SAID_SIZE_MAX ((size_t)1024 * 1024)
 #define GONE_AGAIN_MS 500
 #define ASK_AGAIN_MS  100
+/* Replicas that start together have told each other their stable time by then. */
+#define ASK_STABLE_MS 200
 /* Deletions forgotten at a time and copy. */
 #define PURGE_MAX 1000
 
@@ -260,6 +262,11 @@ static void say_stable(struct node *node, node_id to)
     message.low = node->copies.low;
     message.stable = node->copies.stable.time;
     message.due = hlc_from_ms(node->copies.clean_at_ms);
+    if (!node->copies.knows_stable && node->now_ms >= node->copies.clock_asked_ms + ASK_STABLE_MS) {
+        /* It cannot write before it hears a stable time, and idle peers that have none are silent.
+         * Asking for the earliest time makes them talk. */
+        message.due = hlc_from_ms(1);
+    }
     (void)copy_send(node, to, CLUSTER_GROUP_ROOT, &message, 0);
 }
 
