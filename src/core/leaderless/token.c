@@ -251,6 +251,23 @@ static void want(const struct vector *applied,
     }
 }
 
+/* V of an origin reaches the floor by its beats. Only live replicas in force beat, and a restart
+ * forgets beats, so V of any other may never get there. Nor need it when the floor is a stable
+ * time: every write below it is on every replica. */
+static bool must_reach_floor(const struct token *token,
+                             const struct holders *holders,
+                             const struct holder *holder)
+{
+    if (holder->is_now && holder->is_live) {
+        return true;
+    }
+    /* A restart also forgets the latest stable time. But a floor that is not one comes from an
+     * overflow of `others`, and the larger entries stay there until a stable time has passed them.
+     */
+    const bool is_from_stable = !holder->is_live && token->others_count == 0;
+    return token->floor > holders->stable && !is_from_stable;
+}
+
 void token_find_missing(const struct token *token,
                         group_id shard,
                         const struct holders *holders,
@@ -274,9 +291,7 @@ void token_find_missing(const struct token *token,
         }
     }
     for (size_t i = 0; i < holders->count && !Q_PLANT(TOKENFLOOR); i++) {
-        /* Only replicas in force beat, so V of a node that comes or goes may never reach the floor.
-         * Below the stable time it has written nothing that is missing. */
-        if (holders->members[i].is_now || token->floor > holders->stable) {
+        if (must_reach_floor(token, holders, &holders->members[i])) {
             want(applied, (struct dot){token->floor, holders->members[i].origin}, limit,
                  out_missing);
         }

@@ -12,9 +12,9 @@ static struct holders three_holders(void)
     return (struct holders){
         .map_version = 1,
         .count = 3,
-        .members = {{.node = 1, .origin = 1, .is_now = true},
-                    {.node = 2, .origin = 2, .is_now = true},
-                    {.node = 3, .origin = 3, .is_now = true}},
+        .members = {{.node = 1, .origin = 1, .is_now = true, .is_live = true},
+                    {.node = 2, .origin = 2, .is_now = true, .is_live = true},
+                    {.node = 3, .origin = 3, .is_now = true, .is_live = true}},
     };
 }
 
@@ -61,6 +61,25 @@ TEST(entries_that_are_stable_go_and_leave_a_floor)
     const struct vector enough = three_times(20, 20, 30);
     EXPECT(!is_covered(&token, &behind));
     EXPECT(is_covered(&token, &enough));
+}
+
+/* The replica has restarted, and with that forgotten the last beats of origin 1, which is down. */
+TEST(a_floor_from_the_stable_time_does_not_wait_for_a_dead_origin)
+{
+    struct holders holders = three_holders();
+    holders.members[0].is_live = false;
+    const struct vector applied = three_times(19, 500, 500);
+    struct dot missing;
+    struct token token = {0};
+    token_settle(&token, 20);
+    EXPECT(token_is_covered(&token, 5, &holders, &applied, &missing));
+    for (uint32_t i = 0; i <= TOKEN_EXACT_MAX + TOKEN_OTHERS_MAX; i++) {
+        token_need(&token, 5 + i, (struct dot){100 + i, i == 0 ? 1 : 10 + i});
+    }
+    EXPECT(token.floor == 100); /* Now it stands for a write of origin 1. */
+    EXPECT(!token_is_covered(&token, 5, &holders, &applied, &missing) && missing.origin == 1);
+    holders.stable = 100;
+    EXPECT(token_is_covered(&token, 5, &holders, &applied, &missing));
 }
 
 TEST(one_entry_too_many_is_asked_for_in_every_shard)
@@ -286,6 +305,7 @@ TEST(what_was_seen_of_raft_shards_stays_and_is_no_time_of_the_others)
 
 TEST_MAIN(CASE(a_replica_is_asked_for_what_was_seen_of_its_shard),
           CASE(entries_that_are_stable_go_and_leave_a_floor),
+          CASE(a_floor_from_the_stable_time_does_not_wait_for_a_dead_origin),
           CASE(one_entry_too_many_is_asked_for_in_every_shard),
           CASE(what_is_stable_takes_no_room),
           CASE(a_merged_token_has_the_larger_of_everything),
