@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "node/hosting.h"
 #include "node/node_private.h"
+#include "node/sight.h"
 
 /* For the newer map to arrive, or after a try that came to nothing. */
 #define AGAIN_MS 200
@@ -78,13 +79,25 @@ static void invite(struct node *node, struct peer *peer)
     strangers_tell(node, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
+/* A node that was added without a list knows nobody when it restarts with an empty directory. It
+ * accepts connections at its member's address, and stays silent until it is invited. */
+static bool may_be_waiting(const struct node *node, const struct cluster_node *member)
+{
+    if (member->state == CLUSTER_NODE_JOINING) {
+        return member->nonce == cluster_vacant_nonce(member->id);
+    }
+    /* Only the map's leader asks every member for signs of life, so only its silence tells. */
+    return node->options.invited_only && member->state == CLUSTER_NODE_NORMAL &&
+           node_group_leader(node, CLUSTER_GROUP_ROOT) == node->self &&
+           node_silent_ms(node, member->id) >= HOSTING_ALIVE_MS;
+}
+
 void reservation_turn(struct node *node)
 {
     const struct cluster_map *map = node->view.map;
     for (size_t i = 0; node->booted && node->options.joins_formed && i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
-        if (member->state != CLUSTER_NODE_JOINING ||
-            member->nonce != cluster_vacant_nonce(member->id)) {
+        if (!may_be_waiting(node, member)) {
             continue;
         }
         struct peer *peer = node_peer(node, member->id);

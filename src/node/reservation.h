@@ -25,7 +25,7 @@ void node_reserve_cancel(struct node *node, struct reservation *reservation);
 /* How long this node has known that member; 0 for itself, and for an id that is no member. */
 uint64_t node_member_age_ms(const struct node *node, node_id id);
 
-/* Once per turn. */
+/* Once per turn: invites whoever may be waiting at the address of a member. */
 void reservation_turn(struct node *node);
 
 #endif

@@ -115,6 +115,20 @@ def restarted_alone():
             expect(client.ask(2, "PUT", "alone", value="yes")[0] in (200, 201), "a write")
 
 
+@case("partitioned: an added node, which has no VIEW, restarts empty and gets its keys back",
+      long_only=True)
+def added_restarts_empty():
+    with Partitioned(range(1, 4), 2) as cluster:
+        client, keys = filled(cluster)
+        cluster.start(4)
+        equal(cluster.add(1, 4)[0], 200)
+        cluster.kill(4)
+        cluster.start(4, is_empty=True)
+        cluster.wait_until_stable(range(1, 5))
+        cluster.kill(3)
+        client.read_back(4, keys)
+
+
 @case("partitioned: only the keys of a partition that comes or goes move, also in the middle")
 def consistent_hashing():
     with Partitioned(range(1, 4), 1) as cluster:
