@@ -6,7 +6,7 @@ groups:
         expr: min by (node) (quorate_peer_alive) == 0
         for: 1m
         annotations:
-          summary: "Node {{ $labels.node }} is not heard by another one. `quorate status` says what it costs."
+          summary: "Node {{ $labels.node }} is down, or another node cannot reach it. `quorate status` says what it costs."
       - alert: QuorateShardWithoutLeader
         expr: max by (shard) (quorate_shard_leader) == 0
         for: 15s

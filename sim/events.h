@@ -48,7 +48,8 @@ struct event {
     uint64_t incarnation; /* Of the node, for events that die with its process. */
     uint64_t a;
     uint64_t b;
-    void *data; /* Owned by the event; whoever pops it frees it. */
+    bool is_sent_back; /* A message that travels on the connection that `node` has dialled. */
+    void *data;        /* Owned by the event; whoever pops it frees it. */
     size_t size;
 };
 

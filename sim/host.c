@@ -342,7 +342,8 @@ void host_message(struct host *host, struct event *event)
     if (err == Q_ECORRUPT || err == Q_EAGAIN) {
         world_trace(world, "node %u breaks the connection of %u: %s", host->id, from,
                     err == Q_EAGAIN ? "it ended within a frame" : "a frame is wrong");
-        faults_break(world, from, host->id);
+        faults_break(world, event->is_sent_back ? host->id : from,
+                     event->is_sent_back ? from : host->id);
     }
     if (err != Q_OK) {
         return;

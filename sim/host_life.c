@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "node/leaderless/pieces.h"
+#include "sim/health.h"
 #include "sim/process.h"
 #include "sim/world.h"
 
@@ -194,6 +195,7 @@ static bool start_node(struct host *host)
     }
     if (err == Q_OK) {
         advertise(host);
+        health_watch(host);
         return true;
     }
     host->node = NULL;

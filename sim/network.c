@@ -62,6 +62,12 @@ static size_t take_out(struct network *network, uint8_t *data, size_t size, bool
     return size;
 }
 
+static struct network_link *link_of(struct network *network, const struct network_way *way)
+{
+    return way->is_sent_back ? &network->links[way->to][way->from]
+                             : &network->links[way->from][way->to];
+}
+
 /* One copy of the frame on its way. */
 static void launch(struct network *network,
                    uint64_t at_us,
@@ -69,7 +75,7 @@ static void launch(struct network *network,
                    enum network_spoil spoil)
 {
     const struct frame *frame = way->frame;
-    const struct network_link *link = &network->links[way->from][way->to];
+    const struct network_link *link = link_of(network, way);
     size_t size = FRAME_HEADER_SIZE + frame->body.size;
     uint8_t *data = heap_alloc_raw(size);
     if (frame->body.size > 0) {
@@ -87,6 +93,7 @@ static void launch(struct network *network,
                                                 .node = way->to,
                                                 .a = way->from,
                                                 .b = link->epoch,
+                                                .is_sent_back = way->is_sent_back,
                                                 .data = data,
                                                 .size = size});
 }
@@ -135,7 +142,7 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
         network->calm_until_us = 0;
     }
     const struct network_options *options = &network->options;
-    struct network_link *link = &network->links[from][to];
+    struct network_link *link = link_of(network, way);
     network->sent++;
     if (!link->is_connected || link->is_half_open || link->blocks > 0 ||
         draw_ppm(&network->prng, options->loss_ppm)) {
@@ -179,7 +186,8 @@ int network_arrive(const struct network *network,
                    struct frame *out_frame)
 {
     const node_id from = (node_id)event->a;
-    const struct network_link *link = &network->links[from][event->node];
+    const struct network_link *link = event->is_sent_back ? &network->links[event->node][from]
+                                                          : &network->links[from][event->node];
     if (link->blocks > 0 || link->epoch != event->b) {
         return Q_ENOTFOUND;
     }

@@ -69,6 +69,7 @@ struct network_way {
     node_id from;
     node_id to;
     const struct frame *frame; /* Borrowed. */
+    bool is_sent_back;         /* On the connection of `to`, whose faults it shares. */
 };
 void network_carry(struct network *network, uint64_t now_us, const struct network_way *way);
 /* False when the sender's queue for that peer is full. */

@@ -1,6 +1,7 @@
 #include "sim/partitions.h"
 
 #include "base/check.h"
+#include "sim/health.h"
 #include "sim/world.h"
 
 #include <inttypes.h>
@@ -341,7 +342,11 @@ void partitions_end(struct world *world)
     watch->healed_at_us = world->now_us;
     if (watch->cut_at_us == 0) {
         report(world, "ms without the wanted leader", SETUP_US / MILLISECOND, 0);
+        return;
     }
+    struct link_map links;
+    partitions_links(world->options.node_count, world->options.partition_pattern, &links);
+    health_check(world, &links);
 }
 
 void partitions_step_healed(struct world *world)

@@ -379,6 +379,29 @@ static void learn_leaders(const struct doctor *doctor, json_t *status, const jso
     json_decref(cluster);
 }
 
+/* One finding for each node that cannot reach this one. False: no broken link ends or begins at it.
+ */
+static bool check_links(struct doctor *doctor, const json_t *status, const json_t *node)
+{
+    const json_t *links = json_object_get(status, "broken_links");
+    const int64_t number = cluster_number(node, "number");
+    bool has_any = false;
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const int64_t from = cluster_number(json_array_get(links, i), "from");
+        const int64_t to = cluster_number(json_array_get(links, i), "to");
+        char scratch[24];
+        has_any = has_any || from == number || to == number;
+        if (to == number) {
+            find(doctor, number, "peers", WRONG,
+                 "it runs, but node %lld cannot reach its peer address %.200s: check that address, "
+                 "its name and the firewalls between them",
+                 (long long)from,
+                 cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+        }
+    }
+    return has_any;
+}
+
 /* As the asked node sees them. */
 static void check_cluster(struct doctor *doctor, json_t *status)
 {
@@ -388,7 +411,8 @@ static void check_cluster(struct doctor *doctor, json_t *status)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const char *state = json_string_value(json_object_get(node, "state"));
-        if (state != NULL && strcmp(state, "unreachable") == 0) {
+        const bool has_broken_links = check_links(doctor, status, node);
+        if (state != NULL && strcmp(state, "unreachable") == 0 && !has_broken_links) {
             char scratch[24];
             find(
                 doctor, cluster_number(node, "number"), "peers", WRONG,

@@ -72,7 +72,7 @@ static json_t *make_node(const struct node *self,
     json_t *json = json_object();
     (void)json_object_set_new(json, "number", http_json_of_count(node->id));
     (void)json_object_set_new(json, "state", json_string(cluster_node_state_text(node->state)));
-    (void)json_object_set_new(json, "alive", json_boolean(node_is_alive(self, node->id)));
+    (void)json_object_set_new(json, "alive", json_boolean(node_is_up(self, node->id)));
     (void)json_object_set_new(json, "address",
                               http_json_of_bytes(cluster_address_bytes(&node->peer)));
     (void)json_object_set_new(json, "zone", make_text(&node->zone));

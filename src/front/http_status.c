@@ -36,7 +36,7 @@ static void look_at_group(struct overview *overview, const struct cluster_shard 
 {
     int live = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        live += node_is_alive(overview->front->node, shard->replicas.nodes[i]) ? 1 : 0;
+        live += node_is_up(overview->front->node, shard->replicas.nodes[i]) ? 1 : 0;
     }
     const int spare = live - ((int)shard->replicas.count / 2 + 1);
     if (spare < overview->spare) {
@@ -77,7 +77,7 @@ static void look(struct overview *overview)
     const struct cluster_map *map = overview->map;
     overview->spare = CLUSTER_REPLICAS_MAX;
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
-        overview->alive += node_is_alive(overview->front->node, map->nodes[i].id) ? 1 : 0;
+        overview->alive += node_is_up(overview->front->node, map->nodes[i].id) ? 1 : 0;
         overview->led[i] = json_array();
         overview->has_cells = overview->has_cells || map->nodes[i].first_cell != 0;
     }
@@ -144,6 +144,20 @@ static void print_leaders(struct buf *out, const struct overview *overview)
     }
 }
 
+static void print_broken_links(struct buf *out, const struct node *node)
+{
+    const struct broken_link *links = NULL;
+    const size_t count = node_broken_links(node, &links);
+    if (count > 0) {
+        buf_append_format(out, "; node %u cannot reach node %u", links[0].from, links[0].to);
+    }
+    if (count > 1) {
+        buf_append_format(out, ", and %s%zu more %s broken",
+                          count == BROKEN_LINKS_MAX ? "at least " : "", count - 1,
+                          count == 2 ? "link is" : "links are");
+    }
+}
+
 static void print_known(struct buf *out, const struct overview *overview)
 {
     const struct cluster_map *map = overview->map;
@@ -167,6 +181,7 @@ static void print_known(struct buf *out, const struct overview *overview)
         }
     }
     print_spare(out, overview);
+    print_broken_links(out, overview->front->node);
 }
 
 /* One sentence a person can act on. */
@@ -208,7 +223,7 @@ static json_t *make_addresses(const struct front *front, node_id id, const char 
 /* A normal member that can be reached is "up": what operators look for first. */
 static const char *state_text(const struct overview *overview, const struct cluster_node *node)
 {
-    if (!node_is_alive(overview->front->node, node->id)) {
+    if (!node_is_up(overview->front->node, node->id)) {
         return "unreachable";
     }
     return node->state == CLUSTER_NODE_NORMAL ? "up" : cluster_node_state_text(node->state);
@@ -261,6 +276,18 @@ static json_t *make_nodes(const struct overview *overview)
         (void)json_array_append_new(nodes, make_listed(overview, &overview->status.peers[i]));
     }
     return nodes;
+}
+
+static json_t *make_broken_links(const struct node *node)
+{
+    const struct broken_link *links = NULL;
+    const size_t count = node_broken_links(node, &links);
+    json_t *all = json_array();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(all, json_pack("{s:I,s:I}", "from", (json_int_t)links[i].from,
+                                                   "to", (json_int_t)links[i].to));
+    }
+    return all;
 }
 
 /* --- Keyspaces and shards --------------------------------------------------------------------- */
@@ -481,6 +508,7 @@ void http_status_print(struct buf *out, const struct front *front)
     json_t *root = json_object();
     (void)json_object_set_new(root, "verdict", make_verdict(&overview));
     (void)json_object_set_new(root, "nodes", make_nodes(&overview));
+    (void)json_object_set_new(root, "broken_links", make_broken_links(front->node));
     (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));

@@ -211,10 +211,10 @@ static void print_peers(struct buf *out, const struct front *front)
 {
     const struct cluster_map *map = node_map(front->node);
     metrics_family(out, "quorate_peer_alive", "gauge",
-                   "1: it can be reached from here, or was heard lately.");
+                   "1: it is up, as in /status; 0: it is down, hangs, or is cut off.");
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         buf_append_format(out, "quorate_peer_alive{node=\"%u\"} %d\n", map->nodes[i].id,
-                          (int)node_may_answer(front->node, map->nodes[i].id));
+                          (int)node_is_up(front->node, map->nodes[i].id));
     }
 }
 

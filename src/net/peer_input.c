@@ -1,10 +1,12 @@
 #include "net/peer_input.h"
 
+#include "base/check.h"
 #include "base/err.h"
 #include "base/os/buf.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "net/peer_link.h"
 #include "wire/frame.h"
 
 #include <stdio.h>
@@ -23,22 +25,29 @@ struct peer_input {
     struct listener *listener;
     struct peer_input_options options;
     struct peer_input_stats stats;
-    uint64_t log_at_ms; /* The next refusal from then on is logged. */
+    struct list sources; /* Oldest first. */
+    uint64_t log_at_ms;  /* The next refusal from then on is logged. */
 };
 
 /* One incoming connection. */
 struct source {
     struct peer_input *input;
-    struct buf in; /* Owned. */
+    struct connection *connection;
+    struct list link;
+    struct buf in;       /* Owned. */
+    struct buf out;      /* Owned. */
+    uint64_t cluster_id; /* These two as its last frame said. */
+    node_id from;
     bool is_bad;
     char address[ADDRESS_TEXT_SIZE_MAX];
 };
 
 static void *opened(void *context, struct connection *connection, const char *peer)
 {
-    (void)connection;
     struct source *source = heap_alloc(sizeof *source);
     source->input = context;
+    source->connection = connection;
+    list_append(&source->input->sources, &source->link);
     (void)snprintf(source->address, sizeof source->address, "%s", peer);
     if (source->input->options.accepted != NULL) {
         source->input->options.accepted(source->input->options.context);
@@ -108,6 +117,8 @@ static void added(void *session, size_t size)
             break;
         }
         input->stats.messages++;
+        source->cluster_id = frame.cluster_id;
+        source->from = frame.from;
         input->options.receive(input->options.context, &frame);
         buf_trim(&source->in, consumed);
     }
@@ -116,10 +127,10 @@ static void added(void *session, size_t size)
     }
 }
 
-static struct buf *no_output(void *session)
+static struct buf *output(void *session)
 {
-    (void)session;
-    return NULL;
+    struct source *source = session;
+    return &source->out;
 }
 
 static bool never(void *session)
@@ -142,7 +153,9 @@ static bool wants_close(void *session)
 static void closed(void *session)
 {
     struct source *source = session;
+    list_remove(&source->link);
     buf_deinit(&source->in);
+    buf_deinit(&source->out);
     heap_free(source);
 }
 
@@ -154,6 +167,7 @@ int peer_input_new(struct loop *loop,
 {
     struct peer_input *input = heap_alloc(sizeof *input);
     input->options = *options;
+    list_init(&input->sources);
     struct listener_options listener_options = {
         .address = options->address,
         .awaits_address = options->awaits_address,
@@ -164,7 +178,7 @@ int peer_input_new(struct loop *loop,
                 .opened = opened,
                 .reserve = reserve,
                 .added = added,
-                .output = no_output,
+                .output = output,
                 .is_full = never,
                 .resume = no_resume,
                 .wants_close = wants_close,
@@ -196,6 +210,26 @@ void peer_input_close(struct peer_input *input)
 void peer_input_free(struct peer_input *input)
 {
     heap_free(input);
+}
+
+void peer_input_send_back(struct peer_input *input, const struct frame *frame)
+{
+    const size_t size = FRAME_HEADER_SIZE + frame->body.size;
+    Q_CHECK(size <= PEER_BACK_SIZE_MAX);
+    for (struct list *at = input->sources.previous; at != &input->sources; at = at->previous) {
+        struct source *source = LIST_ITEM(at, struct source, link);
+        if (source->from != frame->to || source->cluster_id != frame->cluster_id) {
+            continue;
+        }
+        if (buf_size(&source->out) < PEER_BACK_SIZE_MAX) {
+            uint8_t *room = buf_reserve(&source->out, size);
+            memcpy(room + FRAME_HEADER_SIZE, frame->body.data, frame->body.size);
+            Q_CHECK(frame_seal(room, size, frame) == Q_OK);
+            buf_added(&source->out, size);
+            connection_wake(source->connection);
+        }
+        return;
+    }
 }
 
 uint16_t peer_input_port(const struct peer_input *input)

@@ -1,7 +1,8 @@
 /* The incoming half of the talk between nodes: a listener whose connections carry frames to us.
  *
  * Every frame must be whole and for us; the first one that is not ends its connection. Whether the
- * sender is known is for the receiver to judge. Nothing is ever answered on these connections.
+ * sender is known is for the receiver to judge. Only peer_input_send_back writes on these
+ * connections.
  */
 #ifndef Q_NET_PEER_INPUT_H
 #define Q_NET_PEER_INPUT_H
@@ -44,6 +45,10 @@ int peer_input_new(struct loop *loop,
 void peer_input_close(struct peer_input *input);
 /* After peer_input_close and the loop's end. NULL is fine. */
 void peer_input_free(struct peer_input *input);
+
+/* Sends a frame of at most PEER_BACK_SIZE_MAX bytes over the newest connection that frame->to has
+ * dialled. It is dropped when there is none, or when the last ones have not left. */
+void peer_input_send_back(struct peer_input *input, const struct frame *frame);
 
 uint16_t peer_input_port(const struct peer_input *input);
 struct peer_input_stats peer_input_stats(const struct peer_input *input);

@@ -5,7 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "wire/frame.h"
+#include "net/lookup.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -28,7 +28,7 @@ enum link_state { LINK_WAITING, LINK_RESOLVING, LINK_DIALLING, LINK_CONNECTED, L
 struct peer_link {
     uv_tcp_t socket; /* Open in DIALLING, CONNECTED and BREAKING. */
     uv_timer_t timer;
-    uv_getaddrinfo_t lookup;
+    struct lookup *lookup; /* In RESOLVING. */
     uv_connect_t connect;
     uv_write_t write;
     struct loop_work work;
@@ -47,7 +47,10 @@ struct peer_link {
     uint32_t short_lives; /* Connections in a row that ended at once; likewise. */
     uint64_t connected_at_ms;
     struct peer_link_stats stats;
-    uint8_t nothing[256]; /* The peer never writes here; reading tells us when it hangs up. */
+    /* The peer seldom writes here; reading also tells us when it hangs up. */
+    uint8_t input[PEER_BACK_SIZE_MAX];
+    size_t input_size;
+    bool ignores_input; /* Of this connection: it has brought something other than such frames. */
 };
 
 static void dial_later(struct peer_link *link);
@@ -117,15 +120,42 @@ static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     (void)suggested;
     struct peer_link *link = handle->data;
-    *out = uv_buf_init((char *)link->nothing, sizeof link->nothing);
+    *out = uv_buf_init((char *)link->input + link->input_size,
+                       (unsigned)(sizeof link->input - link->input_size));
+}
+
+static void take_frames(struct peer_link *link)
+{
+    const struct peer_link_options *options = &link->options;
+    while (!link->ignores_input && !link->is_closing) {
+        struct frame frame;
+        size_t size = 0;
+        const int result = frame_parse(bytes_of(link->input, link->input_size), &frame, &size);
+        if (result == Q_EAGAIN && link->input_size < sizeof link->input) {
+            return;
+        }
+        if (result != Q_OK || options->receive == NULL || frame.from != options->peer ||
+            !frame_is_for(&frame, options->self(options->context))) {
+            link->ignores_input = true;
+            break;
+        }
+        options->receive(options->context, &frame);
+        link->input_size -= size;
+        memmove(link->input, link->input + size, link->input_size);
+    }
+    link->input_size = 0;
 }
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
 {
     (void)room;
+    struct peer_link *link = stream->data;
     if (size < 0) {
-        break_off(stream->data, size == UV_EOF ? "closed by the peer" : uv_strerror((int)size));
+        break_off(link, size == UV_EOF ? "closed by the peer" : uv_strerror((int)size));
+        return;
     }
+    link->input_size += (size_t)size;
+    take_frames(link);
 }
 
 static void on_written(uv_write_t *request, int status)
@@ -199,6 +229,8 @@ static void on_connected(uv_connect_t *request, int status)
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
+    link->input_size = 0;
+    link->ignores_input = false;
     link->stats.connects++;
     buf_clear(&link->queue);
     if (link->short_lives == 0) {
@@ -217,20 +249,15 @@ static void dial_timed_out(uv_timer_t *timer)
     break_off(timer->data, "no answer");
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+static void on_resolved(void *context, const struct sockaddr *found, const char *error)
 {
-    struct peer_link *link = request->data;
+    struct peer_link *link = context;
     link->state = LINK_WAITING;
-    if (link->is_closing) {
-        uv_freeaddrinfo(found);
-        release(link);
-        return;
-    }
-    if (status != 0) {
+    if (found == NULL) {
         if (link->failures++ == 0) {
             log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
                       link->options.peer, link->options.address.host, link->options.address.port,
-                      uv_strerror(status));
+                      error);
         }
         dial_later(link);
         return;
@@ -239,8 +266,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     link->socket.data = link;
     link->state = LINK_DIALLING;
     link->connect.data = link;
-    const int result = uv_tcp_connect(&link->connect, &link->socket, found->ai_addr, on_connected);
-    uv_freeaddrinfo(found);
+    const int result = uv_tcp_connect(&link->connect, &link->socket, found, on_connected);
     if (result != 0) {
         break_off(link, uv_strerror(result));
         return;
@@ -251,16 +277,8 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
 static void dial(uv_timer_t *timer)
 {
     struct peer_link *link = timer->data;
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    char port[8];
-    (void)snprintf(port, sizeof port, "%u", (unsigned)link->options.address.port);
     link->state = LINK_RESOLVING;
-    link->lookup.data = link;
-    if (uv_getaddrinfo(loop_uv(link->loop), &link->lookup, on_resolved, link->options.address.host,
-                       port, &hints) != 0) {
-        link->state = LINK_WAITING;
-        dial_later(link);
-    }
+    link->lookup = lookup_start(link->loop, &link->options.address, on_resolved, link);
 }
 
 static void dial_later(struct peer_link *link)
@@ -305,7 +323,8 @@ void peer_link_close(struct peer_link *link)
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->timer, timer_closed);
     if (link->state == LINK_RESOLVING) {
-        (void)uv_cancel((uv_req_t *)&link->lookup); /* Else on_resolved finds is_closing. */
+        lookup_cancel(link->lookup);
+        link->state = LINK_WAITING;
     } else {
         break_off(link, "shutting down");
     }

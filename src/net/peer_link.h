@@ -12,6 +12,9 @@
  * write. The queue is bounded: past it, or while there is no connection, a message is lost, which
  * the protocols expect of any network. What was queued when a connection broke is lost as well.
  *
+ * The exception are short messages that a peer sends back when it cannot connect to us
+ * (peer_input_send_back).
+ *
  * A peer that is gone without a word is noticed by TCP_USER_TIMEOUT: unacknowledged bytes for 3 s
  * break the connection.
  */
@@ -22,11 +25,15 @@
 #include "base/os/buf.h"
 #include "net/address.h"
 #include "net/loop.h"
+#include "wire/frame.h"
 
 struct peer_link;
 
 /* Unsent bytes for one peer; enough for a full window of appends and a snapshot's chunks. */
 #define PEER_QUEUE_SIZE_MAX ((size_t)64 * 1024 * 1024)
+
+/* Of a frame that is sent back. */
+#define PEER_BACK_SIZE_MAX 1024
 
 struct peer_link_options {
     node_id peer;           /* From LINK_STRANGER_FIRST on: whoever is at that address. */
@@ -40,6 +47,8 @@ struct peer_link_options {
     void (*changed)(void *context, node_id peer, bool connected);
     /* A dial was refused: nothing listens at the address. May be NULL. */
     void (*refused)(void *context, node_id peer);
+    /* A frame that the peer has sent back, borrowed during the call. May be NULL. */
+    void (*receive)(void *context, const struct frame *frame);
 };
 
 struct peer_link_stats {

@@ -9,6 +9,7 @@
 #include "node/leaderless/hints.h"
 #include "node/map_exchange.h"
 #include "node/node_private.h"
+#include "node/reachability.h"
 #include "node/resume_driver.h"
 #include "node/root.h"
 #include "node/sight.h"
@@ -54,7 +55,7 @@ static bool is_sign_of_life(enum peer_message_type type)
 {
     return type != PEER_CLOCK && type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
            type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
-           type != PEER_VERSION;
+           type != PEER_LINKS && type != PEER_VERSION;
 }
 
 void node_write_header(const struct node *node,
@@ -201,6 +202,7 @@ void node_free(struct node *node)
     strangers_forget(node);
     rescued_free(node);
     upgrade_stop(node);
+    reachability_stop(node);
     heap_free(node->args);
     heap_free(node);
 }
@@ -336,6 +338,7 @@ static void receive_by_type(struct node *node,
     case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
     case PEER_ABOUT: about_receive(node, from, r); return;
     case PEER_ALIVE: liveness_heard(node, from, r); return;
+    case PEER_LINKS: reachability_receive(node, from, header, r); return;
     case PEER_CLOCK: cluster_clock_receive(node, from, r); return;
     case PEER_MAP_ASK: map_asked(node, from, r); return;
     case PEER_MAP: map_answered(node, r); return;
@@ -554,6 +557,7 @@ void node_turn(struct node *node)
         resume_driver_tick(node);
         liveness_tick(node);
         sight_tick(node);
+        reachability_tick(node);
         struct replica *due = agenda_take(&node->agenda, node->now_ms);
         while (due != NULL) {
             replica_tick(due);
@@ -638,6 +642,7 @@ uint64_t node_next_deadline(const struct node *node)
     at = earlier(at, fence_deadline(node));
     at = earlier(at, liveness_deadline(node));
     at = earlier(at, sight_deadline(node));
+    at = earlier(at, reachability_deadline(node));
     at = earlier(at, placing_deadline(node));
     at = earlier(at, resharding_deadline(node));
     at = earlier(at, planning_deadline(node));

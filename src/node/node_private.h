@@ -45,6 +45,7 @@
  *   rescue*.c           a directory of a cluster that has lost its majority for ever, offline
  *   rescued.c           those who were left behind then, and are told so
  *   about.c             client addresses, told to and by the others
+ *   reachability.c      broken links between members, and who counts as up
  *   routing.c           what the front may know of shards
  *   checksum.c          checksum entries: proposing, applying, hashing in slices
  *   checksum_report.c   their results: to the leader, compared there
@@ -194,11 +195,12 @@ struct node {
     struct list streams_wanted;         /* Replicas that want to send one, first come first. */
     struct snapshot_receiver *receiver; /* Owned; NULL = none under way. */
     uint64_t last_stream_id;
-    struct about_book *about;    /* Owned. */
-    struct root *root;           /* Owned; NULL = there was nothing to do yet. */
-    struct events *events;       /* Owned; NULL = there was no map yet. */
-    struct conflicts *conflicts; /* Owned; NULL = there was none. */
-    struct upgrade *upgrade;     /* Owned. */
+    struct about_book *about;          /* Owned. */
+    struct root *root;                 /* Owned; NULL = there was nothing to do yet. */
+    struct events *events;             /* Owned; NULL = there was no map yet. */
+    struct conflicts *conflicts;       /* Owned; NULL = there was none. */
+    struct reachability *reachability; /* Owned; NULL = links are not watched. */
+    struct upgrade *upgrade;           /* Owned. */
     struct map_exchange exchange;
     struct placings placing;
     struct reshardings resharding;

@@ -58,7 +58,8 @@ enum peer_message_type {
     PEER_VERSION = 34,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,
-    PEER_CLOCK = 39 /* node/cluster_clock.h */
+    PEER_LINKS = 51, /* node/link_report.h */
+    PEER_CLOCK = 39  /* node/cluster_clock.h */
 };
 
 #define PEER_HEADER_SIZE 25

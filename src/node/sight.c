@@ -3,7 +3,10 @@
 #include "base/check.h"
 #include "node/node_private.h"
 
-bool node_is_alive(const struct node *node, node_id id)
+/* How many entries without a time are passed over to find one that has it. */
+#define LAG_ENTRIES_MAX 64
+
+bool sight_is_heard(const struct node *node, node_id id)
 {
     const struct peer *peer = node_peer(node, id);
     if (id == node->self) {
@@ -11,6 +14,11 @@ bool node_is_alive(const struct node *node, node_id id)
     }
     return peer != NULL &&
            node_silent_ms(node, id) < (peer->connected ? SIGHT_CONNECTED_MS : SIGHT_BROKEN_MS);
+}
+
+bool node_is_alive(const struct node *node, node_id id)
+{
+    return sight_is_heard(node, id) && !reachability_cannot_connect(node, id);
 }
 
 bool node_may_answer(const struct node *node, node_id id)
@@ -89,21 +97,46 @@ bool node_group_lag(const struct node *node, size_t place, node_id member, uint6
     return true;
 }
 
+/* Only commands are stamped with the clock. Raft's own entries repeat the stamp before them, which
+ * can be of any age, or 0. NULL: there is none soon after `index`. */
+static const struct raft_entry *first_command(const struct raft_log *log, raft_index index)
+{
+    const raft_index first = index > log->start_index ? index : log->start_index + 1;
+    for (raft_index at = first; at <= log->last_index && at < first + LAG_ENTRIES_MAX; at++) {
+        if (raft_log_at(log, at)->kind == RAFT_ENTRY_COMMAND) {
+            return raft_log_at(log, at);
+        }
+    }
+    return NULL;
+}
+
+static uint64_t since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
 uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member)
 {
     Q_CHECK(place < node->replica_count);
-    const struct raft *raft = &node->replicas[place]->raft;
+    const struct replica *replica = node->replicas[place];
+    const struct raft *raft = &replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, member);
     Q_CHECK(progress != NULL && progress->match_index < raft->log.last_index);
-    const raft_index oldest = raft->log.start_index + 1;
-    const raft_index lacked = progress->match_index + 1;
-    hlc_time made = raft->last_hlc; /* Where none is left in the log: they are older still. */
-    if (oldest <= raft->log.last_index) {
-        made = raft_log_at(&raft->log, lacked > oldest ? lacked : oldest)->hlc;
+    raft_index lacked = progress->match_index + 1;
+    if (progress->match_index == 0) {
+        lacked = progress->session != 0 ? progress->session : raft->term_start_index;
     }
-    const uint64_t now_ms = cluster_clock_peek(node);
-    const uint64_t made_ms = shard_time_at(&node->replicas[place]->machine.time, made);
-    return now_ms > made_ms ? now_ms - made_ms : 0;
+    const uint64_t led_ms = since(raft->elected_at_ms, node->now_ms);
+    const uint64_t least_ms = lacked <= raft->term_start_index ? led_ms : 0;
+    const struct raft_entry *command = first_command(&raft->log, lacked);
+    uint64_t age_ms = 0;
+    if (command != NULL) {
+        age_ms =
+            since(shard_time_at(&replica->machine.time, command->hlc), cluster_clock_peek(node));
+    } else if (progress->heard_at_ms > raft->elected_at_ms) {
+        age_ms = since(progress->heard_at_ms, node->now_ms);
+    }
+    return age_ms > least_ms ? age_ms : least_ms;
 }
 
 bool node_shard_requests(const struct node *node,

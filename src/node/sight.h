@@ -6,6 +6,7 @@
 #define Q_NODE_SIGHT_H
 
 #include "node/node.h"
+#include "node/reachability.h"
 
 /* A node with a connection to this one is given up when nothing was heard of it for so long, one
  * without sooner. Two that have no group in common speak once in some seconds. */
@@ -14,7 +15,10 @@
 /* Whoever was not heard for so long is asked when somebody looks. */
 #define SIGHT_ASK_MS 1000
 
-/* Has it been heard of lately? This node is alive; an id that is no member is not. */
+/* Has it been heard of lately? This node has; an id that is no member has not. */
+bool sight_is_heard(const struct node *node, node_id id);
+/* It is heard, and this node does not fail to connect to it. What is shown to operators is
+ * node_is_up, which knows the other nodes' links too. */
 bool node_is_alive(const struct node *node, node_id id);
 /* It is alive, or there is a connection to it all the same: two nodes that have nothing in common
  * may not have spoken for long. */
@@ -42,7 +46,8 @@ node_id node_group_leader(const struct node *node, group_id group);
  * of node_group_at. False when this node does not lead it, or the other is no member of it. */
 bool node_group_lag(const struct node *node, size_t place, node_id member, uint64_t *out_lag);
 /* The age of the oldest of these entries, or of the oldest that is in the log here still: then it
- * is more. The member lacks some (node_group_lag). */
+ * is more. A member that has not answered this leader lacks its term's entries, as far as is known.
+ * The member lacks some (node_group_lag). */
 uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member);
 /* Requests for keys of a shard that came to this node since its start, by place among all shards of
  * the cluster, the group of the map (0) included. False past the last one. */

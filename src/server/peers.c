@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "node/reachability.h"
 #include "server/cell_config.h"
 #include "server/server_private.h"
 
@@ -108,6 +109,16 @@ void server_peer_end(void *context, node_id to)
     endpoint_end(server->endpoint, link->cell, &frame);
 }
 
+static void send_back(void *context, node_id to, struct bytes body)
+{
+    struct server *server = context;
+    const struct frame frame = {
+        .cluster_id = cluster_id(server), .from = self(server), .to = to, .body = body};
+    if (server->peer_input != NULL) {
+        peer_input_send_back(server->peer_input, &frame);
+    }
+}
+
 static bool is_connected(const struct server_link *link)
 {
     return link->is_local || (link->link != NULL && peer_link_is_connected(link->link));
@@ -141,6 +152,7 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
         .cluster_id = cluster_id,
         .changed = changed,
         .refused = refused,
+        .receive = receive,
     };
     if (!address_parse(wanted->address, &options.address)) {
         /* The node judges addresses before it takes them into its map. */
@@ -190,6 +202,7 @@ void server_follow_peers(struct server *server)
         return;
     }
     server->peers_version = version;
+    node_watch_links(server->node, send_back); /* The node may be a new one. */
     const size_t count = node_link_count(server->node);
     struct server_link *links = heap_alloc((count + 1) * sizeof *links);
     for (size_t i = 0; i < count; i++) {

@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
+#include "front/http_overflow.h"
 #include "node/apply_timer.h"
 #include "node/joining.h"
 #include "node/rescue_alone.h"
@@ -117,7 +118,7 @@ size_t clients_possible(size_t wanted, size_t cell_count)
     (void)setrlimit(RLIMIT_NOFILE, &limit); /* Else the soft limit stays; looked at next. */
     (void)getrlimit(RLIMIT_NOFILE, &limit);
     /* The engine's files, peers, the log. */
-    const rlim_t reserved = cell_count * (512 + HTTP_CLIENTS_MAX);
+    const rlim_t reserved = cell_count * (512 + HTTP_CLIENTS_MAX + HTTP_OVERFLOW_MAX);
     const rlim_t possible = limit.rlim_cur > reserved + 64 ? limit.rlim_cur - reserved : 64;
     if (wanted <= possible) {
         return wanted;

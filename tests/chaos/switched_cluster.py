@@ -86,6 +86,11 @@ class SwitchedCluster:
                        mac(other, (one in side) == (other in side)), "dev", "eth0", "nud",
                        "permanent", inside=self.hosts[one].pid)
 
+    def block(self, source, target, blocked=True, port=PEER_PORT):
+        """`source` cannot connect to `target`; the connection that `target` dials still works."""
+        ip("rule", "add" if blocked else "del", "to", address(target), "ipproto", "tcp", "dport",
+           port, "blackhole", inside=self.hosts[source].pid)
+
     def connect(self, node, limit_s=30):
         return Resp(RESP_PORT, limit_s, host=address(node))
 

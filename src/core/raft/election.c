@@ -107,6 +107,7 @@ static void become_leader(struct raft *raft)
     Q_MARK_IF(RAFT_LEADER_INHERITS, raft->log.last_index > raft->commit_index);
     raft->role = RAFT_LEADER;
     raft->leader = raft->config.self;
+    raft->elected_at_ms = raft->now_ms;
     raft->busy_at_ms = raft->now_ms;
     raft->role_changed = true;
     reset_progress(raft);

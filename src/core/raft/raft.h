@@ -119,7 +119,8 @@ struct raft {
     uint64_t committed_at_ms; /* When the leader's commit index moved last. */
     uint64_t check_quorum_deadline_ms;
     uint64_t leader_heard_at_ms;
-    uint64_t busy_at_ms; /* Last time there was something to do; for quiet_after_ms. */
+    uint64_t elected_at_ms; /* When it last became leader. For status. */
+    uint64_t busy_at_ms;    /* Last time there was something to do; for quiet_after_ms. */
     struct raft_progress progress[REPLICAS_MAX]; /* Of all members, sorted by id. */
     size_t progress_count;
 

@@ -3,6 +3,7 @@
 #include "front/dialects/sharded.h"
 #include "front/dialects/view.h"
 #include "front/http_answer.h"
+#include "node/reachability.h"
 #include "node/reservation.h"
 
 #include <stdio.h>
@@ -111,6 +112,15 @@ static void serve_key_count(struct http_session *http, const struct cluster_shar
 
 /* --- The view --------------------------------------------------------------------------------- */
 
+/* A node that is cut off may hear nobody, and knows from their reports who is up. */
+static bool is_in_reach(const struct node *node, node_id id)
+{
+    if (node_is_cut_off(node, node_self(node))) {
+        return node_is_up(node, id);
+    }
+    return node_silent_ms(node, id) < SHARDED_SILENT_MS && !node_is_cut_off(node, id);
+}
+
 static void serve_view(struct http_session *http)
 {
     const struct node *node = http->session->front->node;
@@ -120,7 +130,7 @@ static void serve_view(struct http_session *http)
         const struct cluster_node *member = &map->nodes[i];
         const bool is_new = member->state == CLUSTER_NODE_JOINING &&
                             node_member_age_ms(node, member->id) < SHARDED_SILENT_MS;
-        if (view_has(member) && (is_new || node_silent_ms(node, member->id) < SHARDED_SILENT_MS)) {
+        if (view_has(member) && (is_new || is_in_reach(node, member->id))) {
             (void)json_array_append_new(view, address_of(node, member->id));
         }
     }

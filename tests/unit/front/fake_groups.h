@@ -98,6 +98,25 @@ bool node_is_outside(const struct node *node)
     return false;
 }
 
+bool node_is_up(const struct node *node, node_id id)
+{
+    return node_is_alive(node, id);
+}
+
+bool node_is_cut_off(const struct node *node, node_id id)
+{
+    (void)node;
+    (void)id;
+    return false;
+}
+
+size_t node_broken_links(const struct node *node, const struct broken_link **out_links)
+{
+    (void)node;
+    *out_links = NULL;
+    return 0;
+}
+
 bool node_may_answer(const struct node *node, node_id id)
 {
     return node_is_alive(node, id) ||

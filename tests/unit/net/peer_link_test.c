@@ -127,6 +127,7 @@ static void start_to(struct pair *pair, node_id peer, size_t queue_size_max)
         .cluster_id = cluster_of_1,
         .changed = changed,
         .refused = refused,
+        .receive = receive,
     };
     pair->link = peer_link_new(pair->loop, &options);
 }
@@ -366,7 +367,33 @@ TEST(a_link_can_be_closed_in_every_state)
     EXPECT(pair.downs == 0);
 }
 
-TEST_MAIN(CASE(messages_small_large_and_empty_arrive_in_order),
+TEST(frames_are_sent_back_over_the_connection_that_their_receiver_has_dialled)
+{
+    struct pair pair;
+    start(&pair, 0);
+    REQUIRE(run_until(&pair, &pair.ups, 1) && send_message(&pair, 1, 0));
+    REQUIRE(run_until(&pair, &pair.received, 1));
+    uint8_t body[PEER_BACK_SIZE_MAX - FRAME_HEADER_SIZE];
+    memset(body, 1, sizeof body);
+    struct frame frame = {.cluster_id = CLUSTER, .from = 2, .to = 3, .body = bytes_of(body, 7)};
+    peer_input_send_back(pair.input, &frame); /* Node 3 has dialled none. */
+    frame.to = 1;
+    peer_input_send_back(pair.input, &frame);
+    frame.body.size = sizeof body; /* It comes in two reads. */
+    peer_input_send_back(pair.input, &frame);
+    EXPECT(run_until(&pair, &pair.received, 3));
+    EXPECT(pair.last_from == 2 && pair.last_to == 1 && pair.sum == 7 + sizeof body);
+    frame.from = 9; /* Not whom the link is to: ignored, and the link stays. */
+    peer_input_send_back(pair.input, &frame);
+    for (size_t more = 1; more <= 3; more++) {
+        EXPECT(send_message(&pair, 1, 0) && run_until(&pair, &pair.received, 3 + more));
+    }
+    EXPECT(pair.received == 6 && pair.sum == 7 + sizeof body && pair.downs == 0);
+    stop(&pair);
+}
+
+TEST_MAIN(CASE(frames_are_sent_back_over_the_connection_that_their_receiver_has_dialled),
+          CASE(messages_small_large_and_empty_arrive_in_order),
           CASE(without_a_number_or_to_a_stranger_a_message_is_for_whoever_is_there),
           CASE(a_message_on_the_size_limit_arrives_and_one_past_it_is_not_sent),
           CASE(a_full_queue_loses_messages_instead_of_growing),

@@ -107,6 +107,36 @@ TEST(all_agree_on_the_leaders_and_a_leader_knows_who_lags)
     world_close(&world);
 }
 
+/* The first entry of a term has no time of its own, and a new leader knows no follower's log. */
+TEST(a_member_that_has_not_answered_a_new_leader_lags_since_the_election)
+{
+    for (int has_old_writes = 0; has_old_writes <= 1; has_old_writes++) {
+        struct world world;
+        open_three(&world);
+        for (int i = 0; has_old_writes && i < 8; i++) {
+            char key[16];
+            struct answer answer = {0};
+            snprintf(key, sizeof key, "k%d", i);
+            answer_set(&world, 1, &answer, key, "v");
+            answer_wait(&world, &answer);
+            answer_deinit(&answer);
+        }
+        root_run_for(&world, 3000);
+        const node_id gone = node_group_leader(world.places[1].node, 1);
+        world_crash(&world, gone, 0);
+        root_run_for(&world, 2500);
+        const node_id other = world_other(&world, gone, NODE_NONE);
+        const node_id leader = node_group_leader(world.places[other].node, 1);
+        REQUIRE(leader != NODE_NONE && leader != gone);
+        const struct node *node = world.places[leader].node;
+        const uint64_t age_ms = node_group_lag_ms(node, place_of(node, 1), gone);
+        EXPECT(age_ms > 0 && age_ms <= 2500);
+        root_run_for(&world, 1000);
+        EXPECT(node_group_lag_ms(node, place_of(node, 1), gone) == age_ms + 1000);
+        world_close(&world);
+    }
+}
+
 /* Of all groups but that of the map. */
 static uint64_t count_requests(const struct node *node)
 {
@@ -145,4 +175,5 @@ TEST(requests_count_where_clients_sent_them_whoever_leads)
 TEST_MAIN(CASE(members_are_alive_until_nothing_was_heard_of_them_for_a_while),
           CASE(whoever_was_silent_is_asked_when_somebody_looks),
           CASE(all_agree_on_the_leaders_and_a_leader_knows_who_lags),
+          CASE(a_member_that_has_not_answered_a_new_leader_lags_since_the_election),
           CASE(requests_count_where_clients_sent_them_whoever_leads))

@@ -1,0 +1,124 @@
+#include "net/lookup.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+
+#include <netdb.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+struct lookup {
+    uv_async_t async;
+    struct address address;
+    lookup_done_fn done;
+    void *context;
+    /* Written before `async` is sent. */
+    struct sockaddr_storage found;
+    int status; /* Of getaddrinfo. */
+    pthread_mutex_t mutex;
+    bool is_closing;      /* Under the mutex: `async` may not be sent any more. */
+    unsigned owner_count; /* Likewise: the loop, and the thread. */
+};
+
+static void release(struct lookup *lookup)
+{
+    Q_CHECK(pthread_mutex_lock(&lookup->mutex) == 0);
+    const bool is_last = --lookup->owner_count == 0;
+    Q_CHECK(pthread_mutex_unlock(&lookup->mutex) == 0);
+    if (is_last) {
+        Q_CHECK(pthread_mutex_destroy(&lookup->mutex) == 0);
+        heap_free(lookup);
+    }
+}
+
+static void resolve(struct lookup *lookup, int flags)
+{
+    const struct addrinfo hints = {.ai_flags = flags, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    char port[8];
+    (void)snprintf(port, sizeof port, "%u", (unsigned)lookup->address.port);
+    lookup->status = getaddrinfo(lookup->address.host, port, &hints, &found);
+    if (lookup->status == 0) {
+        memcpy(&lookup->found, found->ai_addr, found->ai_addrlen);
+        freeaddrinfo(found);
+    }
+}
+
+static void *run(void *context)
+{
+    struct lookup *lookup = context;
+    resolve(lookup, 0);
+    Q_CHECK(pthread_mutex_lock(&lookup->mutex) == 0);
+    if (!lookup->is_closing) {
+        (void)uv_async_send(&lookup->async); /* Cannot fail. */
+    }
+    Q_CHECK(pthread_mutex_unlock(&lookup->mutex) == 0);
+    release(lookup);
+    return NULL;
+}
+
+/* Signals are for the loops, so the thread takes none. */
+static bool start_thread(struct lookup *lookup)
+{
+    sigset_t all;
+    sigset_t before;
+    pthread_t thread;
+    (void)sigfillset(&all);
+    Q_CHECK(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
+    lookup->owner_count = 2;
+    const bool is_started = pthread_create(&thread, NULL, run, lookup) == 0;
+    Q_CHECK(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    if (!is_started) {
+        lookup->owner_count = 1;
+        lookup->status = EAI_MEMORY;
+        return false;
+    }
+    Q_CHECK(pthread_detach(thread) == 0);
+    return true;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    release(handle->data);
+}
+
+static void on_resolved(uv_async_t *async)
+{
+    struct lookup *lookup = async->data;
+    lookup_cancel(lookup); /* Its memory stays until the handle is closed. */
+    if (lookup->status == 0) {
+        lookup->done(lookup->context, (const struct sockaddr *)&lookup->found, NULL);
+    } else {
+        lookup->done(lookup->context, NULL, gai_strerror(lookup->status));
+    }
+}
+
+struct lookup *lookup_start(struct loop *loop,
+                            const struct address *address,
+                            lookup_done_fn done,
+                            void *context)
+{
+    struct lookup *lookup = heap_alloc(sizeof *lookup);
+    lookup->address = *address;
+    lookup->done = done;
+    lookup->context = context;
+    lookup->owner_count = 1;
+    Q_CHECK(pthread_mutex_init(&lookup->mutex, NULL) == 0);
+    Q_CHECK(uv_async_init(loop_uv(loop), &lookup->async, on_resolved) == 0);
+    lookup->async.data = lookup;
+    resolve(lookup, AI_NUMERICHOST);
+    if (lookup->status == 0 || !start_thread(lookup)) {
+        (void)uv_async_send(&lookup->async); /* Cannot fail. */
+    }
+    return lookup;
+}
+
+void lookup_cancel(struct lookup *lookup)
+{
+    Q_CHECK(pthread_mutex_lock(&lookup->mutex) == 0);
+    lookup->is_closing = true;
+    Q_CHECK(pthread_mutex_unlock(&lookup->mutex) == 0);
+    uv_close((uv_handle_t *)&lookup->async, on_closed);
+}
