@@ -2,6 +2,7 @@
 #include "core/hlc/hlc.h"
 #include "node/copy_status.h"
 #include "sim/atlas.h"
+#include "sim/empty_restarts.h"
 #include "sim/split_brain.h"
 #include "sim/world.h"
 
@@ -302,5 +303,8 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         split_brain_judge(world->options.seed, &world->violation);
+    }
+    if (!world->violation.found) {
+        empty_restarts_judge(world->options.seed, &world->violation);
     }
 }

@@ -70,6 +70,10 @@ static node_id number_of(const struct node *node)
 static void peer_end(void *context, node_id to)
 {
     struct ward_place *place = context;
+    struct ward *ward = place->ward;
+    if (ward->loss_percent > 0 && prng_chance(&ward->prng, ward->loss_percent, 100)) {
+        return;
+    }
     const struct bytes body = buf_bytes(&place->out);
     struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
     const node_id from_id = number_of(place->node);
@@ -80,6 +84,9 @@ static void peer_end(void *context, node_id to)
                         .cluster_id = node_cluster_id(place->node),
                         .at_ms = place->ward->now_ms + 1,
                         .size = body.size};
+    if (place->delayed_until_ms[letter->to] > letter->at_ms) {
+        letter->at_ms = place->delayed_until_ms[letter->to];
+    }
     memcpy(letter->body, body.data, body.size);
     list_init(&letter->link);
     list_append(&place->ward->mail, &letter->link);
@@ -94,6 +101,7 @@ void ward_init(struct ward *ward, const struct node_options *options, uint64_t b
 {
     *ward = (struct ward){.options = *options, .now_ms = 1000, .wall_ms = begins_at_ms};
     list_init(&ward->mail);
+    prng_init(&ward->prng, options->seed);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         ward->places[id].ward = ward;
         ward->places[id].id = id;
@@ -167,11 +175,11 @@ static bool is_paused(const struct ward_place *place)
 static void deliver(struct ward *ward)
 {
     struct list *link = ward->mail.next;
-    while (link != &ward->mail && LIST_ITEM(link, struct letter, link)->at_ms <= ward->now_ms) {
+    while (link != &ward->mail) {
         struct letter *letter = LIST_ITEM(link, struct letter, link);
         struct node *to = ward->places[letter->to].node;
         link = link->next;
-        if (is_paused(&ward->places[letter->to])) {
+        if (letter->at_ms > ward->now_ms || is_paused(&ward->places[letter->to])) {
             continue;
         }
         list_remove(&letter->link);
@@ -182,6 +190,16 @@ static void deliver(struct ward *ward)
                          bytes_of(letter->body, letter->size));
         }
         heap_free(letter);
+    }
+}
+
+void ward_release(struct ward *ward, node_id place_id)
+{
+    for (struct list *link = ward->mail.next; link != &ward->mail; link = link->next) {
+        struct letter *letter = LIST_ITEM(link, struct letter, link);
+        if (letter->to == place_id && letter->at_ms == WARD_PARKED) {
+            letter->at_ms = ward->now_ms;
+        }
     }
 }
 

@@ -1,5 +1,4 @@
-/* A few nodes on disks that are given, with nothing to disturb them: what a recovered cluster must
- * be able to do is to run at all.
+/* A few nodes on disks that are given, with nothing to disturb them but what the caller sets up.
  *
  * Each message takes a millisecond, each log job no time. Nodes are named by their place, the last
  * part of their address 10.0.0.N.
@@ -7,8 +6,11 @@
 #ifndef Q_SIM_WARD_H
 #define Q_SIM_WARD_H
 
+#include "base/prng.h"
 #include "node/node.h"
 #include "sim/limits.h"
+
+#define WARD_PARKED UINT64_MAX
 
 struct ward;
 
@@ -23,6 +25,8 @@ struct ward_place {
     bool has_job;
     uint64_t links_version;
     uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
+    /* By place: what it sends there arrives no sooner. WARD_PARKED: at ward_release. */
+    uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
 };
 
 struct ward {
@@ -31,6 +35,8 @@ struct ward {
     uint64_t wall_ms; /* At now_ms 0. */
     struct ward_place places[SIM_NODES_MAX + 1];
     struct list mail;
+    uint32_t loss_percent; /* Of all messages. */
+    struct prng prng;      /* For that. */
 };
 
 void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms);
@@ -44,6 +50,8 @@ int ward_start(struct ward *ward,
                size_t error_size);
 /* Kills the node there, if there is one. */
 void ward_stop(struct ward *ward, node_id place_id);
+/* What is parked for that place arrives now, also from nodes that have stopped since. */
+void ward_release(struct ward *ward, node_id place_id);
 /* One millisecond. */
 void ward_step(struct ward *ward);
 

@@ -27,7 +27,7 @@ static int parse_list(struct node *node, char *error, size_t error_size)
     }
     if (cluster_list_sort(list) != Q_OK) {
         (void)snprintf(error, error_size, "the cluster list must hold 1 to %d different addresses",
-                       NODES_MAX);
+                       CLUSTER_NODES_MAX);
         return Q_EINVAL;
     }
     return Q_OK;

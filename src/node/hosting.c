@@ -8,6 +8,7 @@
 #include "db/map_buf.h"
 #include "node/join_message.h"
 #include "node/map_change.h"
+#include "node/map_rebuild.h"
 #include "node/node_private.h"
 #include "node/upgrade.h"
 
@@ -288,6 +289,54 @@ static bool may_take_seat(const struct node *node,
            node_has_version(node, CLUSTER_VERSION_2);
 }
 
+static void displaced(struct map_change *change)
+{
+    struct wish *wish = change->owner;
+    if (change->result == Q_EINVAL) {
+        changed(change);
+        return;
+    }
+    wish->is_under_way = false;
+    wish->nonce = 0; /* It asks again. */
+}
+
+/* An empty node at a member's address takes its place as soon as it has answered a probe there.
+ * False: the member itself answers, or this cluster does not go by probes. */
+static bool displace(struct wish *wish,
+                     const struct cluster_node *holder,
+                     const struct join_wish *asked)
+{
+    struct node *node = wish->node;
+    const struct peer *peer = node_peer(node, holder->id);
+    if (!map_rebuild_is_enabled(node) || peer == NULL || asked->node.first_cell != 0 ||
+        holder->state == CLUSTER_NODE_REMOVING) {
+        return false;
+    }
+    if (!map_rebuild_is_displaced(node, holder)) {
+        const bool is_heard =
+            !peer->may_have_restarted && node_silent_ms(node, holder->id) < HOSTING_WATCHED_MS;
+        if (!is_heard) {
+            wish->nonce = 0;
+            roll_call_ask_one(node, holder);
+        }
+        return !is_heard;
+    }
+    if (map_rebuild_text(node)[0] != '\0') {
+        wish->answer.nonce = wish->nonce;
+        (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", map_rebuild_text(node));
+        tell_answer(wish);
+    }
+    const struct cluster_command command = {.kind = CLUSTER_COMMAND_DISPLACE,
+                                            .old = holder->id,
+                                            .made_for = holder->changed,
+                                            .node = asked->node};
+    wish->is_under_way = true;
+    wish->change.done = displaced;
+    wish->change.owner = wish;
+    node_change_map(node, &wish->change, &command, HOSTING_DISPLACE_MS);
+    return true;
+}
+
 /* A node that is no member wants to be one. */
 static void let_in(struct node *node, const struct join_wish *asked)
 {
@@ -309,6 +358,9 @@ static void let_in(struct node *node, const struct join_wish *asked)
         command.made_for = holder->changed;
         command.node.id = holder->id;
         run(wish, &command);
+        return;
+    }
+    if (old != NULL && old == holder && displace(wish, holder, asked)) {
         return;
     }
     if (old != NULL) {
@@ -386,8 +438,20 @@ static void refuse_version(struct node *node, const struct join_wish *asked, uin
     refuse(wish, Q_EINVAL, text);
 }
 
-void hosting_receive(
-    struct node *node, node_id from, uint64_t cluster_id, uint16_t supported, struct reader *r)
+/* Of a sender whose directory the map does not have. In an earlier epoch it may have been given a
+ * number that this map has never heard of. */
+static bool has_left(const struct cluster_map *map, node_id from, const struct peer_header *header)
+{
+    return cluster_map_is_gone(map, CLUSTER_GONE_NODE, from) ||
+           cluster_node_is_lost(cluster_map_node(map, from)) ||
+           cluster_epoch_of(header->map_version) < cluster_epoch_of(map->version);
+}
+
+void hosting_receive(struct node *node,
+                     node_id from,
+                     uint64_t cluster_id,
+                     const struct peer_header *header,
+                     struct reader *r)
 {
     struct join_wish asked;
     join_wish_read(r, &asked);
@@ -398,7 +462,7 @@ void hosting_receive(
         return;
     }
     const uint16_t required = upgrade_required_version(node);
-    if (required > CLUSTER_VERSION_1 && supported < required) {
+    if (required > CLUSTER_VERSION_1 && header->cluster_version < required) {
         refuse_version(node, &asked, required);
         return;
     }
@@ -410,7 +474,7 @@ void hosting_receive(
         invite(node, member);
     } else if (member == NULL && !asked.is_member) {
         let_in(node, &asked);
-    } else if (member == NULL && cluster_map_is_gone(map, CLUSTER_GONE_NODE, from)) {
+    } else if (member == NULL && has_left(map, from, header)) {
         bid_farewell(node, &asked);
     }
 }

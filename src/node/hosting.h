@@ -20,15 +20,20 @@
 /* Likewise, where it would have been heard at least every node_options.watch_ms. */
 #define HOSTING_WATCHED_MS 1000
 /* So long is waited for a sign of life of one that was asked for it. */
-#define HOSTING_PROBE_MS    UINT64_C(1000)
+#define HOSTING_PROBE_MS UINT64_C(1000)
+/* A change that waits for a group 0 that is being rebuilt is given up, and asked for again. */
+#define HOSTING_DISPLACE_MS 1000
 #define INVITE_ASK_EVERY_MS 500
 
 struct node;
 struct hosting;
 
-/* PEER_JOIN, from whomever. `supported` is the cluster version in its header; 0 = none. */
-void hosting_receive(
-    struct node *node, node_id from, uint64_t cluster_id, uint16_t supported, struct reader *r);
+/* PEER_JOIN, from whomever. */
+void hosting_receive(struct node *node,
+                     node_id from,
+                     uint64_t cluster_id,
+                     const struct peer_header *header,
+                     struct reader *r);
 void hosting_init(struct node *node);
 void hosting_tick(struct node *node);
 uint64_t hosting_deadline(const struct node *node);

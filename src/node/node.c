@@ -8,6 +8,7 @@
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/hints.h"
 #include "node/map_exchange.h"
+#include "node/map_rebuild.h"
 #include "node/node_private.h"
 #include "node/reachability.h"
 #include "node/resume_driver.h"
@@ -55,7 +56,8 @@ static bool is_sign_of_life(enum peer_message_type type)
 {
     return type != PEER_CLOCK && type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
            type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
-           type != PEER_LINKS && type != PEER_VERSION;
+           type != PEER_PROBE && type != PEER_PROBE_ANSWER && type != PEER_LINKS &&
+           type != PEER_VERSION;
 }
 
 void node_write_header(const struct node *node,
@@ -148,6 +150,9 @@ int node_start(const struct node_options *options,
         err = boot_driver_start(node, error, error_size);
     }
     if (err == Q_OK) {
+        err = map_rebuild_start(node, error, error_size);
+    }
+    if (err == Q_OK) {
         err = groups_open(node, error, error_size);
     }
     if (err == Q_OK) {
@@ -201,6 +206,7 @@ void node_free(struct node *node)
     peers_deinit(node);
     strangers_forget(node);
     rescued_free(node);
+    map_rebuild_stop(node);
     upgrade_stop(node);
     reachability_stop(node);
     heap_free(node->args);
@@ -330,6 +336,8 @@ static void receive_by_type(struct node *node,
     case PEER_JOIN_ANSWER:
     case PEER_WHO: return;     /* receive_from_anybody. */
     case PEER_VERSION: return; /* upgrade_admits. */
+    case PEER_PROBE:
+    case PEER_PROBE_ANSWER: return; /* map_rebuild_intercepts. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node, from, header->type, r); return;
     case PEER_RESUME: resume_driver_question(node, from, header, r); return;
@@ -375,7 +383,7 @@ static bool receive_from_anybody(struct node *node,
     if (header->type == PEER_HELLO) {
         boot_driver_receive(node, read_bytes(r, reader_left(r)));
     } else if (header->type == PEER_JOIN) {
-        hosting_receive(node, from, cluster_id, header->cluster_version, r);
+        hosting_receive(node, from, cluster_id, header, r);
     } else if (header->type == PEER_INVITE) {
         joining_invited(node, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER && node->booted) {
@@ -408,7 +416,8 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     if (node->booted && cluster_id != node_cluster_id(node)) {
         rescued_hear(node, from, cluster_id);
     }
-    if (receive_from_anybody(node, from, cluster_id, &header, &r)) {
+    if (map_rebuild_intercepts(node, from, cluster_id, &header, &r) ||
+        receive_from_anybody(node, from, cluster_id, &header, &r)) {
         return;
     }
     const bool is_ours = cluster_id == node_cluster_id(node) || Q_PLANT(CLUSTERID);
@@ -518,6 +527,10 @@ static void collect(struct node *node)
 {
     bool in_time = true;
     struct list *link = list_first(&node->dirty);
+    while (link != NULL && map_rebuild_holds_raft(node)) {
+        list_remove(link); /* All are touched again when the hold ends. */
+        link = list_first(&node->dirty);
+    }
     while (link != NULL && in_time && node->failure == Q_OK) {
         struct replica *replica = LIST_ITEM(link, struct replica, dirty_link);
         list_remove(link);
@@ -539,7 +552,7 @@ void node_turn(struct node *node)
     node->now_ms = node->env->monotonic_ms(node->env->context);
     node->read_bytes = 0;
     lanes_turn(node);
-    if (node->env->flush != NULL && !list_is_empty(&node->dirty)) {
+    if (node->env->flush != NULL && !list_is_empty(&node->dirty) && !map_rebuild_holds_raft(node)) {
         give_head_start(node);
     }
     if (node->failure != Q_OK) {
@@ -579,6 +592,7 @@ void node_turn(struct node *node)
         planning_turn(node);
         own_keyspace_turn(node);
         retire_tick(node);
+        map_rebuild_turn(node);
         copies_turn(node);
         hints_turn(node);
     }
@@ -648,6 +662,7 @@ uint64_t node_next_deadline(const struct node *node)
     at = earlier(at, planning_deadline(node));
     at = earlier(at, own_keyspace_deadline(node));
     at = earlier(at, retire_deadline(node));
+    at = earlier(at, map_rebuild_deadline(node));
     at = earlier(at, copies_deadline(node));
     at = earlier(at, hints_deadline(node));
     return earlier(at, agenda_next(&node->agenda));

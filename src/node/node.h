@@ -40,8 +40,8 @@ struct round;
 #define SHARDS_MAX 4096
 
 struct node_options {
-    char self[NODE_ADDRESS_SIZE_MAX];                 /* Own peer address, one of the list. */
-    char addresses[NODES_MAX][NODE_ADDRESS_SIZE_MAX]; /* Peer addresses of the static list. */
+    char self[NODE_ADDRESS_SIZE_MAX]; /* Own peer address, one of the list. */
+    char addresses[CLUSTER_NODES_MAX][NODE_ADDRESS_SIZE_MAX]; /* Those of the static list. */
     size_t address_count;
     uint32_t heartbeat_ms;
     uint32_t election_min_ms;
@@ -120,6 +120,9 @@ struct node_options {
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
      * node/rescue_alone.h. */
     bool goes_on_alone;
+    /* An empty node at a member's address replaces it at once, and the cluster map is rebuilt when
+     * such nodes were its majority: node/map_rebuild.h. The same on all nodes. */
+    bool rebuilds_map;
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
     bool gives_up_lost;

@@ -42,6 +42,8 @@
  *   strangers.c         links to addresses that are not those of peers
  *   joining.c           how this node becomes a member, and stays one
  *   hosting.c           what members do for those who join, move, or have left
+ *   roll_call.c         who is at the members' addresses
+ *   map_rebuild.c       a new map epoch after most voters have restarted empty
  *   rescue*.c           a directory of a cluster that has lost its majority for ever, offline
  *   rescued.c           those who were left behind then, and are told so
  *   about.c             client addresses, told to and by the others
@@ -201,6 +203,7 @@ struct node {
     struct conflicts *conflicts;       /* Owned; NULL = there was none. */
     struct reachability *reachability; /* Owned; NULL = links are not watched. */
     struct upgrade *upgrade;           /* Owned. */
+    struct map_rebuild *map_rebuild;   /* Owned. */
     struct map_exchange exchange;
     struct placings placing;
     struct reshardings resharding;

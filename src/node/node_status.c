@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/joining.h"
+#include "node/map_rebuild.h"
 #include "node/node_private.h"
 #include "node/resume_driver.h"
 
@@ -139,6 +140,19 @@ void node_load(const struct node *node, struct node_load *out_load)
     }
 }
 
+/* That of the first keyspace's first shard. A rebuilt map may have given it a new one. */
+static group_id first_group(const struct node *node)
+{
+    const struct cluster_map *map = node->view.map;
+    const keyspace_id first = cluster_map_keyspace_by_number(map, 0)->id;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == first) {
+            return map->shards[i].group;
+        }
+    }
+    return GROUP_FIRST;
+}
+
 /* `peer` NULL: of this node itself. */
 static void peer_status(const struct node *node,
                         const struct peer *peer,
@@ -149,7 +163,7 @@ static void peer_status(const struct node *node,
     out->connected = peer == NULL || peer->connected;
     out->heard = peer == NULL || (peer->heard_at_ms != 0 && node->now_ms - peer->heard_at_ms <=
                                                                 node->options.election_max_ms);
-    const struct raft *raft = node_raft(node, GROUP_FIRST);
+    const struct raft *raft = node_raft(node, first_group(node));
     const struct raft_configuration *members = &raft->configuration;
     out->is_learner = raft_configuration_has_member(members, out->id) &&
                       !raft_configuration_has_voter(members, out->id);
@@ -199,7 +213,11 @@ void node_status(const struct node *node, struct node_status *out_status)
         (void)boot_text(&node->boot, node->now_ms, out_status->waiting_for,
                         sizeof out_status->waiting_for);
     }
-    const struct replica *replica = node_replica(node, GROUP_FIRST);
+    if (out_status->waiting_for[0] == '\0') {
+        (void)snprintf(out_status->waiting_for, sizeof out_status->waiting_for, "%s",
+                       map_rebuild_text(node));
+    }
+    const struct replica *replica = node_replica(node, first_group(node));
     if (replica == NULL) {
         return;
     }

@@ -84,8 +84,8 @@ static void ask(struct node *node, struct own_asking *asking)
         return;
     }
     const struct own_keyspace *own = &node->options.own;
-    uint8_t splits[CLUSTER_COMMAND_SPLIT_MAX * NODES_MAX];
-    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * NODES_MAX];
+    uint8_t splits[CLUSTER_COMMAND_SPLIT_MAX * CLUSTER_NODES_MAX];
+    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * CLUSTER_NODES_MAX];
     struct writer split_writer = writer_of(splits, sizeof splits);
     struct writer seat_writer = writer_of(seats, sizeof seats);
     for (size_t i = 0; i < own->keyspace.shard_count; i++) {

@@ -24,7 +24,7 @@ struct own_shard {
     struct cluster_split first_key; /* In ranges; empty for the first shard. */
     /* Its replicas, as places in node_options.addresses, the first one in front. */
     uint8_t count;
-    uint8_t places[NODES_MAX];
+    uint8_t places[CLUSTER_REPLICAS_MAX];
 };
 
 /* At most one shard for each of the first nodes. */
@@ -34,7 +34,7 @@ struct own_keyspace {
     bool has_guests;
     /* As in a create command. `replication` does not count. shard_count 0: nothing is wanted. */
     struct cluster_keyspace keyspace;
-    struct own_shard shards[NODES_MAX];
+    struct own_shard shards[CLUSTER_NODES_MAX];
 };
 
 /* node.c calls these: once per turn; the next time something is to be done; at the end. */

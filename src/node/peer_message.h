@@ -56,6 +56,8 @@ enum peer_message_type {
     PEER_LEADERLESS = 23,
     PEER_FORWARD_ORDERED = 30,
     PEER_VERSION = 34,
+    PEER_PROBE = 45, /* node/roll_call_message.h */
+    PEER_PROBE_ANSWER = 46,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,
     PEER_LINKS = 51, /* node/link_report.h */

@@ -126,7 +126,7 @@ static void follow(struct node *node, const struct wanted *wanted, size_t count)
 
 void peers_follow_list(struct node *node)
 {
-    struct wanted wanted[NODES_MAX];
+    struct wanted wanted[CLUSTER_NODES_MAX];
     size_t count = 0;
     for (size_t i = 0; i < node->list.count; i++) {
         const node_id id = (node_id)(i + 1);

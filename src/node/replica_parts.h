@@ -56,6 +56,9 @@ int groups_start_replica_now(struct node *node, group_id group);
  * behind with the map must not forget what a leader counts on. Its state and log are deleted; what
  * remains is a STATE with its term, vote, and how far its log went. */
 void groups_retire(struct node *node, struct replica *replica);
+/* Deletes the replica at once with all that it has promised, because its group has begun anew with
+ * terms from `term` on. If the map wants one here, an empty one is started soon. */
+void groups_begin_anew(struct replica *replica, raft_term term);
 /* A copy goes, and all that is left of it: it has passed on what it had. It may come back when that
  * has been deleted for good. */
 void groups_retire_copy(struct node *node, struct copy *copy);

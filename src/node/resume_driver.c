@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/epoch.h"
 #include "core/cluster/processes.h"
 
 #include <stdio.h>
@@ -136,6 +137,14 @@ static size_t answers_needed(const struct replica *replica, const node_id *membe
     return voters == 0 ? 0 : voters / 2 + 1 - counts_itself;
 }
 
+/* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
+static bool may_remember(const struct node *node, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(node->view.map, id);
+    return id != node->self && !cluster_node_is_lost(member) &&
+           (member == NULL || member->nonce != cluster_vacant_nonce(id));
+}
+
 static void ask_anew(struct replica *replica, const node_id *members, size_t count)
 {
     struct node *node = replica->node;
@@ -144,7 +153,7 @@ static void ask_anew(struct replica *replica, const node_id *members, size_t cou
     const size_t needed = answers_needed(replica, members, count);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        if (members[i] != node->self) {
+        if (may_remember(node, members[i])) {
             others[kept++] = members[i];
         }
     }
@@ -171,7 +180,7 @@ static bool has_other_witnesses(const struct replica *replica, const node_id *me
     const struct resume *resume = &replica->resume;
     size_t others = 0;
     for (size_t i = 0; i < count; i++) {
-        bool is_asked = members[i] == replica->node->self;
+        bool is_asked = !may_remember(replica->node, members[i]);
         others += !is_asked;
         for (size_t n = 0; n < resume->peer_count; n++) {
             is_asked = is_asked || resume->peers[n] == members[i];

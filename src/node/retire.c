@@ -142,11 +142,10 @@ struct group_state retire_state_left(const struct replica *replica)
     return state;
 }
 
-static void leave(struct replica *replica)
+static void leave(struct replica *replica, struct group_state state)
 {
     struct node *node = replica->node;
     const group_id group = replica->group;
-    const struct group_state state = retire_state_left(replica);
     log_event(LOG_INFO, "replica_retired", "group=%u term=%llu last=%llu", group,
               (unsigned long long)state.hard.term, (unsigned long long)state.promised_index);
     stay(replica);
@@ -159,6 +158,17 @@ static void leave(struct replica *replica)
     (void)wal_append_state(node->wal, group, bytes_of(bytes, writer_size(&w)));
     (void)wal_append_reset(node->wal, group);
     retire_remember(node, group, &state);
+}
+
+void groups_begin_anew(struct replica *replica, raft_term term)
+{
+    struct node *node = replica->node;
+    const group_id group = replica->group;
+    const struct raft_hard_state hard = replica->raft.hard;
+    const struct raft_hard_state first = {.term = term};
+    leave(replica,
+          (struct group_state){.hard = hard.term >= term ? hard : first, .is_retired = true});
+    find(node, group)->is_wanted = true;
 }
 
 void groups_retire_copy(struct node *node, struct copy *copy)
@@ -380,7 +390,7 @@ void retire_tick(struct node *node)
 {
     for (size_t i = node->replica_count; i > 0 && node->leaving_count > 0; i--) {
         if (may_leave(node->replicas[i - 1])) {
-            leave(node->replicas[i - 1]);
+            leave(node->replicas[i - 1], retire_state_left(node->replicas[i - 1]));
         }
     }
     const wal_ticket durable = wal_durable(node->wal);

@@ -7,6 +7,7 @@
 #include "base/plant.h"
 #include "db/map_buf.h"
 #include "node/events.h"
+#include "node/map_rebuild.h"
 #include "node/node_private.h"
 #include "node/upgrade.h"
 
@@ -75,7 +76,8 @@ void root_map_is_newer(struct node *node)
 void root_turn(struct node *node)
 {
     const struct replica *replica = node_replica(node, CLUSTER_GROUP_ROOT);
-    if (replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up) {
+    if (replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up ||
+        map_rebuild_holds_raft(node)) {
         return;
     }
     const struct raft *raft = &replica->raft;

@@ -233,8 +233,8 @@ static bool read_cluster(const struct options *options,
     for (const char *at = list[0] != '\0' ? list : self; at != NULL;) {
         const char *comma = strchr(at, ',');
         const size_t length = comma != NULL ? (size_t)(comma - at) : strlen(at);
-        if (node->address_count == NODES_MAX) {
-            (void)snprintf(error, size, "cluster: more than %d addresses", NODES_MAX);
+        if (node->address_count == CLUSTER_NODES_MAX) {
+            (void)snprintf(error, size, "cluster: more than %d addresses", CLUSTER_NODES_MAX);
             return false;
         }
         char *slot = node->addresses[node->address_count++];

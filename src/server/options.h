@@ -55,7 +55,7 @@ struct option_table {
 };
 
 #define OPTION_OPERANDS_MAX    128  /* A report of each node, for recover plan. */
-#define OPTION_VALUE_SIZE_MAX  2048 /* Seven addresses and their commas fit. */
+#define OPTION_VALUE_SIZE_MAX  4096 /* 128 IPv4 addresses with ports and commas fit. */
 #define OPTION_ORIGIN_SIZE_MAX 300
 
 struct option_value {

@@ -42,7 +42,7 @@ static const char *const introduction =
     "`election-max-ms`\n"
     "is above `election-min-ms`; `replace-after-ms` is 0 or at least `dead-after-ms`; the own "
     "peer address (`advertise`, else `peer`) is in `cluster`\n"
-    "exactly as it stands there, no address twice, seven at most. Every node of a cluster has the\n"
+    "exactly as it stands there, no address twice, 128 at most. Every node of a cluster has the\n"
     "same `cluster` list and should have the same times and `value-size-max`.\n";
 
 static void write_variable(const char *name, FILE *out)

@@ -46,6 +46,7 @@ static size_t read_view(const char *view, struct profile_start *start, char *err
 {
     size_t count = 0;
     size_t used = 0;
+    const size_t most = (size_t)start->partition_size * PARTITIONS_MAX;
     for (const char *at = view; at != NULL; count++) {
         char client[NODE_ADDRESS_SIZE_MAX];
         char peer[NODE_ADDRESS_SIZE_MAX];
@@ -59,15 +60,21 @@ static size_t read_view(const char *view, struct profile_start *start, char *err
                            client, CLIENT_PORT_MAX);
             return 0;
         }
-        if (count == NODES_MAX) {
+        if (count == CLUSTER_NODES_MAX || count == most) {
             (void)snprintf(error, size,
-                           "profile partitioned: VIEW: more than %d nodes; add the others by "
-                           "view_update",
-                           NODES_MAX);
+                           "profile partitioned: VIEW: more than %d nodes or %d partitions",
+                           CLUSTER_NODES_MAX, PARTITIONS_MAX);
             return 0;
         }
         used += (size_t)snprintf(start->cluster + used, sizeof start->cluster - used, "%s%s",
                                  count > 0 ? "," : "", peer);
+        if (used >= sizeof start->cluster) {
+            (void)snprintf(
+                error, size,
+                "profile partitioned: VIEW: its peer addresses are longer than %zu bytes",
+                sizeof start->cluster - 1);
+            return 0;
+        }
         at = comma != NULL ? comma + 1 : NULL;
     }
     return count;
@@ -114,6 +121,7 @@ static void tune(struct node_options *node)
     node->invited_only = true;
     node->gives_up_lost = true;
     node->goes_on_alone = true;
+    node->rebuilds_map = true;
 }
 
 /* The list of the first nodes names a cluster that goes on without this one. */

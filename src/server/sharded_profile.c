@@ -36,6 +36,7 @@ static void tune(struct node_options *node)
 {
     node->joins_formed = true;
     node->goes_on_alone = true;
+    node->rebuilds_map = true;
     node->own_copy_ms = SHARDED_WAIT_MS;
     node->watch_ms = WATCH_MS;
     node->resume_delay_ms = RESUME_DELAY_MS;
@@ -43,7 +44,7 @@ static void tune(struct node_options *node)
 
 struct view {
     size_t count;
-    char peers[NODES_MAX][NODE_ADDRESS_SIZE_MAX];
+    char peers[CLUSTER_NODES_MAX][NODE_ADDRESS_SIZE_MAX];
 };
 
 static bool has(const struct view *view, const char *peer)
@@ -77,13 +78,11 @@ static bool read_view(const char *text,
                            (int)(length < 100 ? length : 100), at);
             return false;
         }
-        if (!has(out_view, peer) && out_view->count < NODES_MAX) {
+        if (!has(out_view, peer) && out_view->count < CLUSTER_NODES_MAX) {
             memcpy(out_view->peers[out_view->count++], peer, sizeof peer);
         } else if (!has(out_view, peer) && !is_late) {
-            (void)snprintf(error.text, error.size,
-                           "profile sharded: VIEW has more than %d nodes to begin with; start the "
-                           "others later, without SHARD_COUNT",
-                           NODES_MAX);
+            (void)snprintf(error.text, error.size, "profile sharded: VIEW has more than %d nodes",
+                           CLUSTER_NODES_MAX);
             return false;
         }
         at += length + (at[length] == ',');
@@ -104,6 +103,14 @@ static bool read_shard_count(const char *text,
                        "profile sharded: SHARD_COUNT is '%.20s'; it is 1, or at most half the "
                        "number of nodes in VIEW (%zu)",
                        text, node_count);
+        return false;
+    }
+    if (text != NULL && node_count > (size_t)count * CLUSTER_REPLICAS_MAX) {
+        (void)snprintf(error.text, error.size,
+                       "profile sharded: a shard has at most %d nodes, so the %zu of VIEW need a "
+                       "SHARD_COUNT of %zu or more",
+                       CLUSTER_REPLICAS_MAX, node_count,
+                       (node_count - 1) / CLUSTER_REPLICAS_MAX + 1);
         return false;
     }
     *out_count = (size_t)count;
@@ -138,8 +145,17 @@ static bool read_start(const struct options *options,
     for (size_t i = 0; i < view.count && !options_switch(options, "await-invite"); i++) {
         used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
                                  "%s%s", i > 0 ? "," : "", view.peers[i]);
+        if (used >= sizeof out_start->cluster) {
+            (void)snprintf(error, error_size,
+                           "profile sharded: VIEW: its peer addresses are longer than %zu bytes",
+                           sizeof out_start->cluster - 1);
+            return false;
+        }
     }
-    sharded_describe(view.count, shard_count, &out_start->own_keyspace);
+    /* Without SHARD_COUNT there is one shard, and nodes beyond its size are in none. */
+    const size_t seats = shard_count * CLUSTER_REPLICAS_MAX;
+    sharded_describe(view.count < seats ? view.count : seats, shard_count,
+                     &out_start->own_keyspace);
     return address_parse(own, &out_start->own);
 }
 

@@ -94,17 +94,16 @@ def sharded_restart(gap_s):
         processes.append(start(1, "new1"))
         time.sleep(gap_s)
         processes.append(start(2, "new2"))
-        expect_no_founding(processes[3:])
         for address, process in zip(view[1:], processes[3:]):
-            equal(ask(address, "PUT", "/kvs/y", write), 503, "a write at an empty node")
-            wait_until(lambda process=process: "already exists" in process.stderr(), 20,
-                       "the log says why the node waits")
+            wait_until(lambda address=address: ask(address, "GET", "/kvs/x", write) == 200, 30,
+                       "the survivor's key at an empty node")
+            contains(process.stderr().split("cluster_formed")[0], "event=invited")
     finally:
         for process in processes:
             process.kill()
 
 
-@case("profile sharded: two of three nodes restarted empty, together or apart, take no writes",
+@case("profile sharded: two of three nodes restarted empty, together or apart, found no cluster",
       long_only=True)
 def sharded():
     sharded_restart(0)

@@ -16,7 +16,7 @@ struct flight {
     size_t from;
     size_t to;
     size_t size;
-    uint8_t body[BOOT_HELLO_SIZE_MAX];
+    uint8_t body[1024]; /* NODES_MAX short addresses. */
 };
 
 struct host {

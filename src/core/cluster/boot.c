@@ -22,7 +22,7 @@ struct hello {
     uint64_t nonce;
     uint64_t round;
     struct cluster_genesis map; /* Without HELLO_MAP: version 0, list and nonces as sent. */
-    uint64_t rounds[NODES_MAX];
+    uint64_t rounds[CLUSTER_NODES_MAX];
     bool has_vote;
     struct founding_vote vote;
 };
@@ -367,7 +367,7 @@ bool boot_hello_seeks_cluster(struct bytes body, struct cluster_address *out_sen
 static void boot_check(const struct boot *boot)
 {
     const struct cluster_list *list = &boot->config.list;
-    Q_CHECK(list->count >= 1 && list->count <= NODES_MAX);
+    Q_CHECK(list->count >= 1 && list->count <= CLUSTER_NODES_MAX);
     Q_CHECK(boot->self >= 1 && boot->self <= list->count);
     Q_CHECK(boot->config.nonce != 0);
     Q_CHECK(boot->known[boot->self - 1] == boot->config.nonce || Q_PLANT(EMPTYDISK));
@@ -504,7 +504,7 @@ static void send_to_all(const struct boot *boot, struct boot_effects *effects)
 }
 
 /* The nonces of map 1, once everybody is known to know the same ones, or a majority has decided. */
-static bool find_nonces(const struct boot *boot, uint64_t out_nonces[NODES_MAX])
+static bool find_nonces(const struct boot *boot, uint64_t out_nonces[CLUSTER_NODES_MAX])
 {
     if (boot->config.by_majority) {
         /* Decided without this node, it has to ask to be let in. */
@@ -517,7 +517,7 @@ static bool find_nonces(const struct boot *boot, uint64_t out_nonces[NODES_MAX])
 
 static void try_to_form(struct boot *boot, struct boot_effects *effects)
 {
-    uint64_t nonces[NODES_MAX];
+    uint64_t nonces[CLUSTER_NODES_MAX];
     if (boot->state != BOOT_WAITING || !may_found(boot) || !find_nonces(boot, nonces)) {
         return;
     }
@@ -572,7 +572,10 @@ static void hear_waiting(struct boot *boot,
         boot->known[i] = hello->nonce;
         boot->round++;
         memset(boot->agrees, 0, sizeof boot->agrees);
-        send_to_all(boot, effects); /* So that agreement does not wait for the next tick. */
+        /* So that agreement does not wait for the next tick; with a long list, n^3 hellos. */
+        if (boot->config.list.count <= VOTERS_MAX || knows_all(boot)) {
+            send_to_all(boot, effects);
+        }
     }
     boot->agrees[i] = hello->rounds[boot->self - 1] == boot->round &&
                       memcmp(boot->known, hello->map.nonces,

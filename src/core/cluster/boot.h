@@ -65,7 +65,7 @@
  * that somebody has put the old disk back. */
 #define BOOT_TEXT_SIZE_MAX 1024
 #define BOOT_HELLO_SIZE_MAX                                                                        \
-    (32 + 8 * NODES_MAX + CLUSTER_ADDRESS_SIZE_MAX + CLUSTER_GENESIS_ENCODED_MAX +                 \
+    (32 + 8 * CLUSTER_NODES_MAX + CLUSTER_ADDRESS_SIZE_MAX + CLUSTER_GENESIS_ENCODED_MAX +         \
      FOUNDING_VOTE_ENCODED_MAX)
 
 enum boot_state {
@@ -88,7 +88,7 @@ struct boot_config {
 };
 
 struct boot_effects {
-    node_id send[NODES_MAX];
+    node_id send[CLUSTER_NODES_MAX];
     size_t send_count;
     bool reply;
     struct cluster_address reply_to; /* Of whoever sent the hello just received. */
@@ -106,15 +106,16 @@ struct boot {
     node_id self;               /* Place in the list. */
     bool adopted;               /* The map came from a peer. */
 
-    uint64_t known[NODES_MAX];            /* Nonce by id - 1; 0 = not heard yet; own included. */
-    uint64_t round;                       /* Of `known`; see DESIGN. */
-    uint64_t rounds[NODES_MAX];           /* Last heard from each. */
-    bool agrees[NODES_MAX];               /* To `known`, in this round. */
-    bool answered[NODES_MAX];             /* With a map: has the same map. */
-    struct founding founding;             /* By majority. */
-    struct known_cluster existing;        /* Once set, this node founds nothing. */
-    bool has_spoken[NODES_MAX];           /* Said hello without a map, whatever its list or rule. */
-    uint64_t awaited_until_ms[NODES_MAX]; /* It was connected lately: its answer may be coming. */
+    uint64_t known[CLUSTER_NODES_MAX];  /* Nonce by id - 1; 0 = not heard yet; own included. */
+    uint64_t round;                     /* Of `known`; see DESIGN. */
+    uint64_t rounds[CLUSTER_NODES_MAX]; /* Last heard from each. */
+    bool agrees[CLUSTER_NODES_MAX];     /* To `known`, in this round. */
+    bool answered[CLUSTER_NODES_MAX];   /* With a map: has the same map. */
+    struct founding founding;           /* By majority. */
+    struct known_cluster existing;      /* Once set, this node founds nothing. */
+    bool has_spoken[CLUSTER_NODES_MAX]; /* Said hello without a map, whatever its list or rule. */
+    uint64_t awaited_until_ms[CLUSTER_NODES_MAX]; /* It was connected lately: its answer may be
+                                                     coming. */
 
     uint64_t hello_at_ms; /* Next hellos. */
     uint64_t log_at_ms;

@@ -257,6 +257,7 @@ static int apply(struct change *change)
     case CLUSTER_COMMAND_UPDATE: return change_update(change);
     case CLUSTER_COMMAND_STATE: return change_state(change);
     case CLUSTER_COMMAND_REPLACE: return change_replace(change);
+    case CLUSTER_COMMAND_DISPLACE: return change_displace(change);
     case CLUSTER_COMMAND_CREATE: return change_create(change);
     case CLUSTER_COMMAND_ALTER: return change_alter(change);
     case CLUSTER_COMMAND_DROP: return change_drop(change);

@@ -55,13 +55,16 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_DELETE_USER,
     /* The cluster is to use a newer cluster version. The sender has checked that every member of
      * map version `made_for` supports it; a member that came or changed since makes it stale. */
-    CLUSTER_COMMAND_FINALIZE
+    CLUSTER_COMMAND_FINALIZE,
+    /* Since cluster version 2. An empty node has answered at the address of a member. As REPLACE,
+     * but all members at that address are lost (epoch.h), also one that was still joining. */
+    CLUSTER_COMMAND_DISPLACE = 17
 };
 
 /* Only the fields of its kind count; the rest is zero. */
 struct cluster_command {
     enum cluster_command_kind kind;
-    node_id old;       /* Replace. */
+    node_id old;       /* Replace, displace. */
     uint64_t made_for; /* See above. */
     /* Join, update, replace: nonce, zone, peer, listeners. Update and state: id. State: state. */
     struct cluster_node node;

@@ -43,6 +43,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
     switch (command->kind) {
     case CLUSTER_COMMAND_JOIN:
     case CLUSTER_COMMAND_UPDATE:
+    case CLUSTER_COMMAND_DISPLACE:
     case CLUSTER_COMMAND_REPLACE:
         write_u32(w, command->old);
         write_u32(w, command->node.id);
@@ -89,7 +90,8 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
 static void read_node(struct reader *r, struct cluster_command *out_command)
 {
     const bool is_update = out_command->kind == CLUSTER_COMMAND_UPDATE;
-    const bool is_replace = out_command->kind == CLUSTER_COMMAND_REPLACE;
+    const bool is_replace = out_command->kind == CLUSTER_COMMAND_REPLACE ||
+                            out_command->kind == CLUSTER_COMMAND_DISPLACE;
     out_command->old = read_u32(r);
     out_command->node.id = read_u32(r);
     out_command->node.nonce = read_u64(r);
@@ -159,11 +161,12 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     if (read_u8(&r) != COMMAND_FORMAT) {
         return Q_EPROTO;
     }
-    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_FINALIZE);
+    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_DISPLACE);
     out_command->made_for = read_u64(&r);
     switch (out_command->kind) {
     case CLUSTER_COMMAND_JOIN:
     case CLUSTER_COMMAND_UPDATE:
+    case CLUSTER_COMMAND_DISPLACE:
     case CLUSTER_COMMAND_REPLACE: read_node(&r, out_command); break;
     case CLUSTER_COMMAND_STATE:
         out_command->node.id = read_u32(&r);

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/plant.h"
 #include "core/cluster/change_private.h"
+#include "core/cluster/epoch.h"
 #include "core/cluster/map_edit.h"
 #include "core/cluster/processes.h"
 
@@ -33,7 +34,9 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
 {
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
-        if (node->id != except && memcmp(&node->peer, peer, sizeof *peer) == 0) {
+        const bool is_displaced =
+            cluster_node_is_lost(node) && node->state == CLUSTER_NODE_REMOVING;
+        if (node->id != except && !is_displaced && memcmp(&node->peer, peer, sizeof *peer) == 0) {
             return node;
         }
     }
@@ -492,5 +495,50 @@ int change_replace(struct change *change)
     struct cluster_node *replacer = map_edit_node(change->map, there->id);
     replacer->replaces = command->old;
     replacer->changed = version;
+    return Q_OK;
+}
+
+static bool has_cells(const struct cluster_map *map)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].first_cell != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int change_displace(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    const struct cluster_command *command = change->command;
+    const struct cluster_node *there = cluster_map_node_by_nonce(map, command->node.nonce);
+    if (there != NULL) {
+        return change_none(change, there->id);
+    }
+    const struct cluster_node *old =
+        cluster_map_node_by_peer(map, cluster_address_bytes(&command->node.peer));
+    if (old == NULL || old->id != command->old || old->changed != command->made_for) {
+        return change_stale(change, "node", command->old,
+                            old != NULL ? old->changed : map->version);
+    }
+    if (has_cells(map) || command->node.first_cell != 0 || replacer_of(map, old->id) != NULL ||
+        left_with(map, command->node.nonce) != NODE_NONE || map->node_count == CLUSTER_NODES_MAX) {
+        say_node(change, old->id);
+        return change_refuse(change,
+                             " cannot be replaced by itself: that needs an empty data directory, "
+                             "one cell in each process, room for one more node, and no other "
+                             "replacement of it; remove it, then add the new node");
+    }
+    const uint64_t version = change_begin(change, map->next_node);
+    for (size_t i = 0; i < map->node_count; i++) {
+        struct cluster_node *node = &map->nodes[i];
+        if (cluster_address_compare(&node->peer, &command->node.peer) == 0) {
+            node->nonce = cluster_lost_nonce(node->id);
+            node->state = CLUSTER_NODE_REMOVING;
+            node->changed = version;
+        }
+    }
+    add_newcomer(change, command->old);
     return Q_OK;
 }

@@ -66,6 +66,7 @@ int change_join(struct change *change);
 int change_update(struct change *change);
 int change_state(struct change *change);
 int change_replace(struct change *change);
+int change_displace(struct change *change);
 int change_create(struct change *change);
 int change_alter(struct change *change);
 int change_drop(struct change *change);

@@ -5,15 +5,23 @@
 #include "core/cluster/genesis.h"
 #include "core/cluster/version.h"
 
-/* Room for an id below a ballot's number. */
-#define OWNER_BITS 3
-#define OWNER_MASK ((UINT64_C(1) << OWNER_BITS) - 1)
-_Static_assert(NODES_MAX <= OWNER_MASK, "an id fits below a ballot's number");
+_Static_assert(CLUSTER_NODES_MAX <= UINT8_MAX, "an id fits below a ballot's number");
 
 /* Between ballots; each node has a pause of its own, so that two do not outbid each other for ever.
  */
 #define BALLOT_EVERY_MS 500
 #define BALLOT_APART_MS 300
+
+/* Room for an id below a ballot's number. Release 0.1.0 has three bits, and lists that fit them. */
+static unsigned owner_bits(size_t count)
+{
+    return count < 8 ? 3 : 8;
+}
+
+static uint64_t owner_of(uint64_t ballot, size_t count)
+{
+    return ballot & ((UINT64_C(1) << owner_bits(count)) - 1);
+}
 
 static struct founding_vote *own_vote(struct founding *founding)
 {
@@ -30,7 +38,7 @@ void founding_init(struct founding *founding,
                    node_id self,
                    const struct founding_vote *vote)
 {
-    Q_CHECK(self >= 1 && self <= count && count <= NODES_MAX);
+    Q_CHECK(self >= 1 && self <= count && count <= CLUSTER_NODES_MAX);
     Q_CHECK(vote->accepted <= vote->promised);
     *founding = (struct founding){.count = count, .self = self};
     founding->votes[self - 1] = *vote;
@@ -56,7 +64,8 @@ static uint64_t nonce_of_nobody(uint64_t ballot, uint64_t own_nonce, size_t plac
 static bool try_to_accept(struct founding *founding, const uint64_t *known)
 {
     struct founding_vote *own = own_vote(founding);
-    if (own->accepted == own->promised || (own->promised & OWNER_MASK) != founding->self) {
+    if (own->accepted == own->promised ||
+        owner_of(own->promised, founding->count) != founding->self) {
         return false;
     }
     size_t promised = 0;
@@ -74,7 +83,7 @@ static bool try_to_accept(struct founding *founding, const uint64_t *known)
     if (!is_majority(founding, promised)) {
         return false;
     }
-    uint64_t nonces[NODES_MAX] = {0};
+    uint64_t nonces[CLUSTER_NODES_MAX] = {0};
     for (size_t i = 0; i < founding->count; i++) {
         const uint64_t mine =
             known[i] != 0 ? known[i] : nonce_of_nobody(own->promised, known[founding->self - 1], i);
@@ -93,8 +102,10 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
     const size_t voters = founding->voter_count > 0 ? founding->voter_count : founding->count;
     size_t voters_there = 0;
     size_t there = 0;
+    uint64_t rank = 0; /* Among those that are there. */
     for (size_t i = 0; i < founding->count; i++) {
         there += known[i] != 0 ? 1 : 0;
+        rank += known[i] != 0 && i + 1 < founding->self ? 1 : 0;
         voters_there += known[i] != 0 && i < voters ? 1 : 0;
     }
     if (!is_majority(founding, there) || 2 * voters_there <= voters) {
@@ -102,10 +113,11 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
     }
     if (founding->ready_at_ms == 0) {
         founding->ready_at_ms = now_ms > 0 ? now_ms : 1;
-        founding->ballot_at_ms = now_ms + (founding->self - 1) * (uint64_t)BALLOT_APART_MS;
+        founding->ballot_at_ms = now_ms + rank * BALLOT_APART_MS;
     }
-    const bool may_begin =
-        there == founding->count || now_ms >= founding->ready_at_ms + FOUNDING_GRACE_MS;
+    const bool leaves_seats = cluster_nonce_version(known[founding->self - 1]) >= CLUSTER_VERSION_2;
+    const uint64_t grace_ms = leaves_seats ? FOUNDING_SHORT_GRACE_MS : FOUNDING_GRACE_MS;
+    const bool may_begin = there == founding->count || now_ms >= founding->ready_at_ms + grace_ms;
     if (!may_begin || now_ms < founding->ballot_at_ms) {
         return false;
     }
@@ -114,9 +126,9 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
         const uint64_t promised = founding->votes[i].promised;
         highest = promised > highest ? promised : highest;
     }
-    own_vote(founding)->promised =
-        (((highest >> OWNER_BITS) + 1) << OWNER_BITS) | (uint64_t)founding->self;
-    founding->ballot_at_ms = now_ms + BALLOT_EVERY_MS + founding->self * (uint64_t)BALLOT_APART_MS;
+    const unsigned bits = owner_bits(founding->count);
+    own_vote(founding)->promised = (((highest >> bits) + 1) << bits) | (uint64_t)founding->self;
+    founding->ballot_at_ms = now_ms + BALLOT_EVERY_MS + (rank + 1) * BALLOT_APART_MS;
     (void)try_to_accept(founding, known); /* A list of one has its majority. */
     return true;
 }
@@ -144,7 +156,7 @@ bool founding_hear(struct founding *founding,
     return try_to_accept(founding, known) || has_changed;
 }
 
-bool founding_is_decided(const struct founding *founding, uint64_t out_nonces[NODES_MAX])
+bool founding_is_decided(const struct founding *founding, uint64_t out_nonces[CLUSTER_NODES_MAX])
 {
     for (size_t i = 0; i < founding->count; i++) {
         const struct founding_vote *vote = &founding->votes[i];
@@ -178,7 +190,7 @@ void founding_vote_read(struct reader *r, size_t count, struct founding_vote *ou
             r->failed = true;
         }
     }
-    const uint64_t owner = out_vote->promised & OWNER_MASK;
+    const uint64_t owner = owner_of(out_vote->promised, count);
     if (out_vote->accepted > out_vote->promised || owner > count ||
         (owner == 0) != (out_vote->promised == 0)) {
         r->failed = true;

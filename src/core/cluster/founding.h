@@ -42,13 +42,15 @@
 /* From the moment a majority is there, others have so long to come before it goes on without them.
  */
 #define FOUNDING_GRACE_MS 2000
+/* Likewise from cluster version 2 on, where a node that is late only has to take its seat. */
+#define FOUNDING_SHORT_GRACE_MS 750
 
 /* A ballot is a number, and in its lowest bits the id of its owner; 0 = none. Invariant: accepted
  * <= promised. */
 struct founding_vote {
     uint64_t promised;
     uint64_t accepted;
-    uint64_t nonces[NODES_MAX]; /* The accepted value, by id - 1. */
+    uint64_t nonces[CLUSTER_NODES_MAX]; /* The accepted value, by id - 1. */
 };
 
 struct founding {
@@ -57,9 +59,10 @@ struct founding {
      * majority of them too, or the cluster could never seat the absent ones. */
     size_t voter_count;
     node_id self;
-    struct founding_vote votes[NODES_MAX]; /* Last seen of each, by id - 1; the own one included. */
-    uint64_t ready_at_ms;                  /* When a majority was first there; 0 = not yet. */
-    uint64_t ballot_at_ms;                 /* Next own ballot, unless it is decided by then. */
+    struct founding_vote
+        votes[CLUSTER_NODES_MAX]; /* Last seen of each, by id - 1; the own one included. */
+    uint64_t ready_at_ms;         /* When a majority was first there; 0 = not yet. */
+    uint64_t ballot_at_ms;        /* Next own ballot, unless it is decided by then. */
 };
 
 /* `vote` is what this directory has stored; all zero = nothing. */
@@ -83,10 +86,10 @@ bool founding_hear(struct founding *founding,
                    const uint64_t *known);
 
 /* True when it is decided: `out_nonces` are those of map 1. */
-bool founding_is_decided(const struct founding *founding, uint64_t out_nonces[NODES_MAX]);
+bool founding_is_decided(const struct founding *founding, uint64_t out_nonces[CLUSTER_NODES_MAX]);
 
 /* promised u64, accepted u64, a u64 for each of `count` nodes. */
-#define FOUNDING_VOTE_ENCODED_MAX (16 + 8 * NODES_MAX)
+#define FOUNDING_VOTE_ENCODED_MAX (16 + 8 * CLUSTER_NODES_MAX)
 void founding_vote_write(struct writer *w, const struct founding_vote *vote, size_t count);
 /* Sets r->failed on a vote that nobody can have. */
 void founding_vote_read(struct reader *r, size_t count, struct founding_vote *out_vote);

@@ -80,10 +80,10 @@ int cluster_address_compare(const struct cluster_address *a, const struct cluste
 
 int cluster_list_sort(struct cluster_list *list)
 {
-    if (list->count == 0 || list->count > NODES_MAX) {
+    if (list->count == 0 || list->count > CLUSTER_NODES_MAX) {
         return Q_EINVAL;
     }
-    /* Insertion sort: at most NODES_MAX addresses. */
+    /* Insertion sort: at most CLUSTER_NODES_MAX addresses. */
     for (size_t i = 1; i < list->count; i++) {
         const struct cluster_address moving = list->addresses[i];
         size_t at = i;
@@ -102,7 +102,7 @@ int cluster_list_sort(struct cluster_list *list)
 
 node_id cluster_list_find(const struct cluster_list *list, struct bytes address)
 {
-    Q_CHECK(list->count <= NODES_MAX);
+    Q_CHECK(list->count <= CLUSTER_NODES_MAX);
     for (size_t i = 0; i < list->count; i++) {
         if (bytes_equal(cluster_address_bytes(&list->addresses[i]), address)) {
             return (node_id)(i + 1);
@@ -168,7 +168,7 @@ uint64_t cluster_genesis_id(const struct cluster_genesis *map)
 
 void cluster_list_write(struct writer *w, const struct cluster_list *list)
 {
-    Q_CHECK(list->count <= NODES_MAX);
+    Q_CHECK(list->count <= CLUSTER_NODES_MAX);
     write_u8(w, (uint8_t)list->count);
     for (size_t i = 0; i < list->count; i++) {
         const struct bytes text = cluster_address_bytes(&list->addresses[i]);
@@ -182,7 +182,7 @@ void cluster_list_write(struct writer *w, const struct cluster_list *list)
 void cluster_list_read(struct reader *r, struct cluster_list *out_list)
 {
     const size_t count = read_u8(r);
-    if (count == 0 || count > NODES_MAX) {
+    if (count == 0 || count > CLUSTER_NODES_MAX) {
         r->failed = true;
     }
     out_list->count = 0;

@@ -27,9 +27,9 @@ struct cluster_address {
 };
 
 /* What the first nodes of a cluster are all started with. Invariant after cluster_list_sort: the
- * addresses are sorted, distinct, 1..NODES_MAX. */
+ * addresses are sorted, distinct, 1..CLUSTER_NODES_MAX. */
 struct cluster_list {
-    struct cluster_address addresses[NODES_MAX];
+    struct cluster_address addresses[CLUSTER_NODES_MAX];
     size_t count;
     uint16_t shard_count; /* Of the first keyspace, up to CLUSTER_SHARDS_MAX; 0 = 1. */
     uint8_t replication;  /* Its replicas, up to CLUSTER_REPLICAS_MAX; 0 = as many as that. */
@@ -40,13 +40,13 @@ struct cluster_genesis {
     uint64_t version;
     uint64_t cluster_id; /* cluster_genesis_id of map 1; never 0. */
     struct cluster_list list;
-    uint64_t nonces[NODES_MAX];
+    uint64_t nonces[CLUSTER_NODES_MAX];
 };
 
 /* An encoded list is a u8 count and sized (u16) texts, shards u16, replication u8; a map adds
  * version, id and nonces. */
-#define CLUSTER_LIST_ENCODED_MAX    (4 + NODES_MAX * (2 + CLUSTER_ADDRESS_SIZE_MAX))
-#define CLUSTER_GENESIS_ENCODED_MAX (16 + CLUSTER_LIST_ENCODED_MAX + NODES_MAX * 8)
+#define CLUSTER_LIST_ENCODED_MAX    (4 + CLUSTER_NODES_MAX * (2 + CLUSTER_ADDRESS_SIZE_MAX))
+#define CLUSTER_GENESIS_ENCODED_MAX (16 + CLUSTER_LIST_ENCODED_MAX + CLUSTER_NODES_MAX * 8)
 
 /* Copies a terminated or bounded text. Q_OK; Q_EINVAL unless it is host:port, the host of
  * 1..255 printable characters without blanks or commas, the port 1..65535 without leading zeros. */

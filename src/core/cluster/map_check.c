@@ -1,4 +1,5 @@
 /* The invariants of a cluster map, looked at one by one. */
+#include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
@@ -9,14 +10,14 @@ static bool name_is_in_use(const struct cluster_name *name)
 }
 
 /* Ids ascend, and no nonce and no address is there twice, but for the address of a node that this
- * one replaces. Quadratic, of at most 128 nodes. */
+ * one replaces or that is lost. Quadratic, of at most 128 nodes. */
 static bool node_is_new(const struct cluster_map *map, size_t at)
 {
     const struct cluster_node *node = &map->nodes[at];
     for (size_t i = 0; i < at; i++) {
         const struct cluster_node *other = &map->nodes[i];
         if (other->id >= node->id || other->nonce == node->nonce ||
-            (node->replaces != other->id &&
+            (node->replaces != other->id && !cluster_node_is_lost(other) &&
              memcmp(&other->peer, &node->peer, sizeof node->peer) == 0)) {
             return false;
         }

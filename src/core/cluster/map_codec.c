@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
+#include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
 #include "core/cluster/map_edit.h"
 
@@ -503,6 +504,15 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
            merge_shards(map, r) && (!head->has_users || replace_users(map, r)) && reader_is_done(r);
 }
 
+/* Ids are never given twice, so what is given next never goes back. Only a rebuilt map may lack
+ * changes of the earlier epoch: those that no survivor had seen. */
+static bool goes_back(const struct cluster_map *map, const struct cluster_map *next)
+{
+    return cluster_epoch_of(next->version) == cluster_epoch_of(map->version) &&
+           (next->next_node < map->next_node || next->next_keyspace < map->next_keyspace ||
+            next->next_group < map->next_group);
+}
+
 int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluster_map *scratch)
 {
     struct reader r = reader_of(delta);
@@ -521,9 +531,7 @@ int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluste
         return Q_EAGAIN;
     }
     cluster_map_copy(scratch, map);
-    /* Ids are never given twice, so what is given next never goes back. */
-    if (!merge_items(scratch, &head, &r) || scratch->next_node < map->next_node ||
-        scratch->next_keyspace < map->next_keyspace || scratch->next_group < map->next_group ||
+    if (!merge_items(scratch, &head, &r) || goes_back(map, scratch) ||
         scratch->forgotten < map->forgotten || scratch->cluster_version < map->cluster_version ||
         !cluster_map_is_valid(scratch)) {
         return Q_EPROTO;

@@ -5,8 +5,6 @@
 #include "core/cluster/map_edit.h"
 #include "core/cluster/spread.h"
 
-_Static_assert(NODES_MAX <= CLUSTER_NODES_MAX, "every node of map 1 finds its place");
-
 #define DEFAULT_NAME "default"
 
 static void add_nodes(struct cluster_map *map, const struct cluster_genesis *genesis)
@@ -54,7 +52,7 @@ void cluster_map_from_genesis(struct cluster_map *map,
 {
     const size_t nodes = genesis->list.count;
     Q_CHECK(genesis->version > 0 && genesis->cluster_id != 0);
-    Q_CHECK(nodes > 0 && nodes <= NODES_MAX);
+    Q_CHECK(nodes > 0 && nodes <= CLUSTER_NODES_MAX);
     Q_CHECK(shard_count > 0 && shard_count <= CLUSTER_SHARDS_MAX);
     Q_CHECK(replication > 0 && replication <= CLUSTER_REPLICAS_MAX);
     memset(map, 0, offsetof(struct cluster_map, keyspaces));

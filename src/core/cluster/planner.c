@@ -1,6 +1,7 @@
 #include "core/cluster/planner.h"
 
 #include "base/check.h"
+#include "core/cluster/epoch.h"
 #include "core/cluster/planner_private.h"
 #include "core/cluster/processes.h"
 
@@ -69,7 +70,8 @@ static void begin(struct planner *planner)
     bool is_dead[CLUSTER_NODES_MAX];
     bool is_given_up[CLUSTER_NODES_MAX];
     for (size_t i = 0; i < map->node_count; i++) {
-        is_dead[i] = view->silent_ms[i] >= view->dead_after_ms;
+        is_dead[i] =
+            view->silent_ms[i] >= view->dead_after_ms || cluster_node_is_lost(&map->nodes[i]);
         is_given_up[i] = view->replace_after_ms > 0 && view->silent_ms[i] >= view->replace_after_ms;
     }
     spread_init(&planner->spread, map, is_dead, is_given_up);

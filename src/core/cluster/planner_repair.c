@@ -1,5 +1,6 @@
 /* What the planner does first: enough replicas, on the right nodes, in the right zones. */
 #include "base/check.h"
+#include "core/cluster/epoch.h"
 #include "core/cluster/planner_private.h"
 #include "core/cluster/processes.h"
 
@@ -48,6 +49,15 @@ static void drop_member(struct cluster_members *members, size_t at)
 /* The node that replaces another one, when it is ready. SPREAD_NOBODY when none does. */
 static size_t replacer_of(const struct planner *planner, node_id old)
 {
+    const struct cluster_node *lost = cluster_map_node(planner->map, old);
+    if (cluster_node_is_lost(lost)) {
+        /* The nodes between the two were lost before they had taken over. */
+        const struct cluster_node *last =
+            cluster_map_node_by_peer(planner->map, cluster_address_bytes(&lost->peer));
+        if (last->state != CLUSTER_NODE_REMOVING && last != lost) {
+            return (size_t)(last - planner->map->nodes);
+        }
+    }
     for (size_t i = 0; i < planner->map->node_count; i++) {
         if (planner->map->nodes[i].replaces == old) {
             return i;

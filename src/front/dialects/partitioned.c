@@ -25,7 +25,7 @@ void partitioned_describe(struct own_keyspace *out_own, size_t node_count, uint8
                                                   .floor = CLUSTER_LEVEL_ONE,
                                                   .value_size_max = VALUE_SIZE_DEFAULT}};
     const int err = cluster_name_set(&out_own->keyspace.name, bytes_of_text(NAME));
-    Q_CHECK(err == Q_OK && node_count <= NODES_MAX);
+    Q_CHECK(err == Q_OK && node_count <= CLUSTER_NODES_MAX);
     for (size_t i = 0; i < node_count; i++) {
         struct own_shard *shard = &out_own->shards[i / partition_size];
         shard->places[shard->count++] = (uint8_t)i;

@@ -33,7 +33,8 @@ void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace
                                                   .shard_count = (uint16_t)shard_count,
                                                   .value_size_max = VALUE_SIZE_DEFAULT}};
     const int err = cluster_name_set(&out_own->keyspace.name, bytes_of_text(SHARDED_KEYSPACE));
-    Q_CHECK(err == Q_OK && shard_count > 0 && shard_count <= node_count && node_count <= NODES_MAX);
+    Q_CHECK(err == Q_OK && shard_count > 0 && shard_count <= node_count &&
+            node_count <= CLUSTER_NODES_MAX);
     for (size_t i = 0; i < node_count; i++) {
         struct own_shard *shard = &out_own->shards[i * shard_count / node_count];
         shard->places[shard->count++] = (uint8_t)i;

@@ -14,7 +14,8 @@
  *
  * A replica that leaves and cannot be reached is waited for, unless its node is being removed: that
  * is how an operator says that it will not come back. When that goes for all of them, there is no
- * one to fetch anything from: only node_options.gives_up_lost lets the shard begin empty.
+ * one to fetch anything from: the shard begins empty only with node_options.gives_up_lost, or when
+ * the map knows that a replica's directory is lost (core/cluster/epoch.h).
  *
  * The first replica of the target that is alive asks for the PLACED. Two that both think so do no
  * harm: the map takes the first one and knows the second.
@@ -26,6 +27,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "core/cluster/epoch.h"
 #include "node/map_change.h"
 #include "node/node_private.h"
 
@@ -39,7 +41,7 @@ struct report {
 };
 
 struct moving {
-    uint64_t about; /* shard->changed */
+    uint64_t about; /* step_version */
     size_t count;
     struct report reports[REPLICAS_MAX];
     struct vector aim;
@@ -63,17 +65,34 @@ void moving_stop(struct copy *copy)
     }
 }
 
+/* A step begins anew when a replica is lost: its aim may hold what only that one had. */
+static uint64_t step_version(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    const struct cluster_members *sets[] = {&shard->replicas, &shard->abandoned};
+    uint64_t version = shard->changed;
+    for (size_t i = 0; i < 2; i++) {
+        for (size_t k = 0; k < sets[i]->count; k++) {
+            const struct cluster_node *member = cluster_map_node(map, sets[i]->nodes[k]);
+            if (cluster_node_is_lost(member) && member->changed > version) {
+                version = member->changed;
+            }
+        }
+    }
+    return version;
+}
+
 /* What is known of this step; NULL when there is none, or others see to it. */
 static struct moving *step_of(struct copy *copy, const struct cluster_shard *shard)
 {
     const bool is_due = shard != NULL && cluster_shard_is_moving(shard) &&
                         cluster_members_have(&shard->target, copy->node->self);
-    if (copy->moving != NULL && (!is_due || copy->moving->about != shard->changed)) {
+    const uint64_t about = is_due ? step_version(copy->node->view.map, shard) : 0;
+    if (copy->moving != NULL && (!is_due || copy->moving->about != about)) {
         moving_stop(copy);
     }
     if (copy->moving == NULL && is_due) {
         copy->moving = heap_alloc(sizeof *copy->moving);
-        copy->moving->about = shard->changed;
+        copy->moving->about = about;
     }
     return copy->moving;
 }
@@ -131,14 +150,24 @@ static size_t merge(const struct moving *moving,
 static bool is_lost(const struct node *node, node_id id)
 {
     const struct cluster_node *member = cluster_map_node(node->view.map, id);
-    return member == NULL || (member->state == CLUSTER_NODE_REMOVING &&
-                              node_silent_ms(node, id) >= node_dead_after_ms(node));
+    return member == NULL || cluster_node_is_lost(member) ||
+           (member->state == CLUSTER_NODE_REMOVING &&
+            node_silent_ms(node, id) >= node_dead_after_ms(node));
+}
+
+static bool may_give_up(const struct node *node, const struct cluster_members *replicas)
+{
+    bool may = node->options.gives_up_lost;
+    for (size_t i = 0; i < replicas->count; i++) {
+        may = may || cluster_node_is_lost(cluster_map_node(node->view.map, replicas->nodes[i]));
+    }
+    return may;
 }
 
 bool moving_is_from_nothing(const struct copy *copy)
 {
     const struct cluster_shard *shard = shard_of(copy);
-    if (!copy->node->options.gives_up_lost || shard == NULL ||
+    if (shard == NULL || !may_give_up(copy->node, &shard->replicas) ||
         !cluster_members_have(&shard->target, copy->node->self)) {
         return false;
     }
@@ -166,7 +195,7 @@ static bool have_drained(const struct copy *copy, const struct cluster_shard *sh
  * replicas, two of which will never come back, the last one has whatever there is. */
 static bool is_enough(const struct copy *copy, const struct cluster_members *replicas, size_t heard)
 {
-    bool are_lost = heard > 0 || copy->node->options.gives_up_lost;
+    bool are_lost = heard > 0 || may_give_up(copy->node, replicas);
     for (size_t i = 0; i < replicas->count; i++) {
         const node_id id = replicas->nodes[i];
         are_lost = are_lost && (report_of(copy->moving, id) != NULL || is_lost(copy->node, id));
@@ -197,8 +226,14 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
     const struct moving *moving = copy->moving;
     const bool is_first_step = !cluster_members_same(&shard->replicas, &shard->target);
     size_t count = 0;
+    size_t lost = 0; /* Replicas that only keep a seat for their successors. */
     for (size_t i = 0; i < shard->target.count; i++) {
         const node_id id = shard->target.nodes[i];
+        if (cluster_node_is_lost(cluster_map_node(copy->node->view.map, id)) &&
+            cluster_members_have(&shard->replicas, id)) {
+            lost++;
+            continue;
+        }
         const struct report *report = report_of(moving, id);
         const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id) : true;
         const bool has = report != NULL && vector_dominates(&report->applied, &moving->aim);
@@ -207,7 +242,7 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
         }
         count += has;
     }
-    return count > shard->target.count / 2;
+    return count > (shard->target.count - lost) / 2;
 }
 
 /* ---- steps ---- */

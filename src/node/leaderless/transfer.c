@@ -13,6 +13,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
+#include "core/cluster/epoch.h"
 #include "db/machine/versions.h"
 #include "node/leaderless/moving.h"
 #include "node/leaderless/page.h"
@@ -181,7 +182,8 @@ void transfer_turn(struct copy *copy)
         return;
     }
     if (transfer != NULL &&
-        node->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS) {
+        (node->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS ||
+         cluster_node_is_lost(cluster_map_node(node->view.map, transfer->from)))) {
         give_up(copy);
     } else if (transfer != NULL && node->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS) {
         ask(copy);

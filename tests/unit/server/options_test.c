@@ -267,12 +267,15 @@ TEST(settings_that_contradict_each_other_are_refused)
     EXPECT(!CONFIGURE(&config, error, "--data-dir=/x",
                       "--cluster=127.0.0.1:7482,127.0.0.1:2,127.0.0.1:2"));
     EXPECT(strstr(error, "twice") != NULL);
-    EXPECT(CONFIGURE(&config, error, "--data-dir=/x",
-                     "--cluster=127.0.0.1:7482,h:2,h:3,h:4,h:5,h:6,h:7"));
-    EXPECT(config.node.address_count == NODES_MAX);
-    EXPECT(!CONFIGURE(&config, error, "--data-dir=/x",
-                      "--cluster=127.0.0.1:7482,h:2,h:3,h:4,h:5,h:6,h:7,h:8"));
-    EXPECT(strstr(error, "more than 7") != NULL);
+    char list[OPTION_VALUE_SIZE_MAX] = "--cluster=127.0.0.1:7482";
+    for (int i = 2; i <= CLUSTER_NODES_MAX; i++) {
+        (void)snprintf(list + strlen(list), sizeof list - strlen(list), ",192.168.100.%d:18090", i);
+    }
+    EXPECT(CONFIGURE(&config, error, "--data-dir=/x", list));
+    EXPECT(config.node.address_count == CLUSTER_NODES_MAX);
+    (void)snprintf(list + strlen(list), sizeof list - strlen(list), ",h:1");
+    EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", list));
+    EXPECT(strstr(error, "more than 128") != NULL);
 }
 
 TEST(a_node_forms_a_cluster_or_joins_one)

@@ -77,18 +77,18 @@ TEST(a_host_may_have_255_bytes_and_not_one_more)
     EXPECT(cluster_address_set(&address, bytes_of_text(text)) == Q_EINVAL);
 }
 
-TEST(lists_of_one_to_seven_distinct_addresses_are_accepted)
+TEST(lists_of_one_to_128_distinct_addresses_are_accepted)
 {
     struct cluster_list list = {.count = 0};
     EXPECT(cluster_list_sort(&list) == Q_EINVAL);
-    for (size_t i = 0; i < NODES_MAX; i++) {
+    for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
         char text[16];
-        (void)snprintf(text, sizeof text, "h:%u", 100 - (unsigned)i);
+        (void)snprintf(text, sizeof text, "h:%u", 200 - (unsigned)i);
         EXPECT(cluster_address_set(&list.addresses[i], bytes_of_text(text)) == Q_OK);
         list.count = i + 1;
         EXPECT(cluster_list_sort(&list) == Q_OK);
     }
-    list.count = NODES_MAX + 1;
+    list.count = CLUSTER_NODES_MAX + 1;
     EXPECT(cluster_list_sort(&list) == Q_EINVAL);
     const char *twice[] = {"a:1", "b:1", "a:1"};
     list = list_of(twice, 3);
@@ -114,14 +114,15 @@ TEST(maps_read_back_as_written)
 TEST(the_largest_map_fits_its_limit)
 {
     struct cluster_genesis map = {.version = 1};
-    for (size_t i = 0; i < NODES_MAX; i++) {
+    for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
         char text[CLUSTER_ADDRESS_SIZE_MAX];
-        memset(text, 'a' + (int)i, 255);
+        memset(text, 'a' + (int)i % 16, 255);
+        text[0] = (char)('a' + i / 16);
         memcpy(text + 255, ":65535", 7);
         EXPECT(cluster_address_set(&map.list.addresses[i], bytes_of_text(text)) == Q_OK);
         map.nonces[i] = UINT64_MAX;
     }
-    map.list.count = NODES_MAX;
+    map.list.count = CLUSTER_NODES_MAX;
     map.cluster_id = cluster_genesis_id(&map);
     uint8_t memory[CLUSTER_GENESIS_ENCODED_MAX];
     struct writer w = writer_of(memory, sizeof memory);
@@ -168,7 +169,7 @@ TEST(ids_depend_on_every_address_and_nonce)
 TEST_MAIN(CASE(addresses_sort_by_host_then_by_port_as_a_number),
           CASE(malformed_addresses_are_refused),
           CASE(a_host_may_have_255_bytes_and_not_one_more),
-          CASE(lists_of_one_to_seven_distinct_addresses_are_accepted),
+          CASE(lists_of_one_to_128_distinct_addresses_are_accepted),
           CASE(maps_read_back_as_written),
           CASE(the_largest_map_fits_its_limit),
           CASE(a_map_cut_short_or_altered_anywhere_is_refused),

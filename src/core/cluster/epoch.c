@@ -1,0 +1,202 @@
+#include "core/cluster/epoch.h"
+
+#include "base/check.h"
+#include "core/cluster/map_edit.h"
+#include "core/cluster/processes.h"
+
+_Static_assert(CLUSTER_KEYSPACES_MAX <= 64, "a set of keyspaces is a uint64_t");
+
+uint64_t cluster_lost_nonce(node_id id)
+{
+    /* A nonce of version 2 has another tag; a random one of version 1 matches once in 2^64. */
+    return UINT64_C(0x4c6f737400000000) | id;
+}
+
+bool cluster_node_is_lost(const struct cluster_node *node)
+{
+    return node != NULL && node->nonce == cluster_lost_nonce(node->id);
+}
+
+/* ---- sets of nodes ---- */
+
+bool node_set_has(const struct node_set *set, node_id id)
+{
+    for (size_t i = 0; i < set->count; i++) {
+        if (set->ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool node_set_add(struct node_set *set, node_id id)
+{
+    if (node_set_has(set, id)) {
+        return false;
+    }
+    Q_CHECK(set->count < CLUSTER_NODES_MAX);
+    set->ids[set->count++] = id;
+    return true;
+}
+
+void node_set_write(struct writer *w, const struct node_set *set)
+{
+    write_u8(w, (uint8_t)set->count);
+    for (size_t i = 0; i < set->count; i++) {
+        write_u32(w, set->ids[i]);
+    }
+}
+
+void node_set_read(struct reader *r, struct node_set *out_set)
+{
+    const size_t count = read_u8(r);
+    out_set->count = 0;
+    r->failed = r->failed || count > CLUSTER_NODES_MAX;
+    for (size_t i = 0; i < count && !r->failed; i++) {
+        const node_id id = read_u32(r);
+        r->failed = r->failed || id == NODE_NONE || !node_set_add(out_set, id);
+    }
+}
+
+/* ---- what is left ---- */
+
+static size_t count_lost(const struct cluster_members *members, const struct node_set *lost)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        count += node_set_has(lost, members->nodes[i]);
+    }
+    return count;
+}
+
+bool cluster_shard_lacks_quorum(const struct cluster_shard *shard, const struct node_set *lost)
+{
+    return 2 * count_lost(&shard->replicas, lost) >= shard->replicas.count ||
+           2 * count_lost(&shard->target, lost) >= shard->target.count;
+}
+
+uint64_t cluster_keyspace_bit(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+    Q_CHECK(keyspace != NULL);
+    return UINT64_C(1) << (keyspace - map->keyspaces);
+}
+
+bool cluster_shard_is_renewable(const struct cluster_map *map,
+                                const struct cluster_shard *shard,
+                                uint64_t with_data)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+           keyspace->next_count == 0 && (with_data & cluster_keyspace_bit(map, shard)) == 0;
+}
+
+static bool stays(const struct cluster_node *node, const struct node_set *lost)
+{
+    return node->state != CLUSTER_NODE_REMOVING && !node_set_has(lost, node->id);
+}
+
+node_id cluster_rebuilder(const struct cluster_map *map, const struct node_set *lost)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (stays(&map->nodes[i], lost)) {
+            return map->nodes[i].id;
+        }
+    }
+    return NODE_NONE;
+}
+
+/* ---- the next epoch ---- */
+
+/* They may be given replicas at once, so none of them is joining any more. */
+static struct cluster_members choose_voters(struct cluster_map *map, const struct node_set *lost)
+{
+    struct cluster_members voters = {0};
+    for (size_t i = 0; i < map->node_count && voters.count < CLUSTER_REPLICAS_MAX; i++) {
+        const struct cluster_node *node = &map->nodes[i];
+        if (stays(node, lost) && !cluster_members_have_process(map, &voters, node->id)) {
+            voters.nodes[voters.count++] = node->id;
+        }
+    }
+    struct cluster_members chosen = {.count = (uint8_t)cluster_voters_wanted(voters.count)};
+    for (size_t i = 0; i < chosen.count; i++) {
+        struct cluster_node *node = map_edit_node(map, voters.nodes[i]);
+        chosen.nodes[i] = node->id;
+        if (node->state == CLUSTER_NODE_JOINING) {
+            node->state = CLUSTER_NODE_NORMAL;
+            node->changed = map->version;
+        }
+    }
+    return chosen;
+}
+
+static void begin_group(struct cluster_shard *shard,
+                        const struct cluster_members *members,
+                        uint64_t version)
+{
+    shard->replicas = *members;
+    shard->target = *members;
+    shard->first = *members;
+    shard->abandoned = (struct cluster_members){0};
+    shard->changed = version;
+}
+
+/* The renewable keyspaces that have a lost replica. */
+static uint64_t keyspaces_to_renew(const struct cluster_map *map,
+                                   const struct node_set *lost,
+                                   uint64_t with_data)
+{
+    uint64_t keyspaces = 0;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        const size_t count = count_lost(&shard->replicas, lost) + count_lost(&shard->target, lost) +
+                             count_lost(&shard->abandoned, lost);
+        if (count > 0 && cluster_shard_is_renewable(map, shard, with_data)) {
+            keyspaces |= cluster_keyspace_bit(map, shard);
+        }
+    }
+    return keyspaces;
+}
+
+/* All shards of a keyspace, in order, because group ids ascend with the index. */
+static void renew_groups(struct cluster_map *map, uint64_t keyspaces)
+{
+    const group_id first_new = map->next_group;
+    size_t at = 0;
+    while (at < map->shard_count && map->shards[at].group < first_new) {
+        struct cluster_shard shard = map->shards[at];
+        if ((keyspaces & cluster_keyspace_bit(map, &shard)) == 0) {
+            at++;
+            continue;
+        }
+        map_edit_remove(map, CLUSTER_GONE_SHARD, shard.group);
+        shard.group = map->next_group++;
+        shard.epoch = 1;
+        begin_group(&shard, &map->root.replicas, map->version);
+        const bool is_put = map_edit_put_shard(map, &shard);
+        Q_CHECK(is_put);
+    }
+}
+
+void cluster_map_rebuild(struct cluster_map *map, const struct node_set *lost, uint64_t with_data)
+{
+    Q_CHECK(cluster_rebuilder(map, lost) != NODE_NONE);
+    Q_CHECK(cluster_epoch_of(map->version) < CLUSTER_EPOCH_MAX);
+    map->version = (cluster_epoch_of(map->version) + 1) << CLUSTER_EPOCH_SHIFT;
+    /* A map of an earlier epoch may be of another history, so it is never sent a delta. */
+    map_edit_forget(map, map->version);
+    map->forgotten = map->version;
+    for (size_t i = 0; i < map->node_count; i++) {
+        struct cluster_node *node = &map->nodes[i];
+        if (node_set_has(lost, node->id)) {
+            node->nonce = cluster_lost_nonce(node->id);
+            node->changed = map->version;
+        }
+    }
+    const struct cluster_members voters = choose_voters(map, lost);
+    begin_group(&map->root, &voters, map->version);
+    map->root.epoch++;
+    renew_groups(map, keyspaces_to_renew(map, lost, with_data));
+    const bool is_valid = cluster_map_is_valid(map);
+    Q_CHECK(is_valid);
+}
