@@ -216,6 +216,52 @@ static bool read_operation(struct http_session *http,
     return true;
 }
 
+/* False: answered. */
+static bool count_fits(struct http_session *http, size_t count)
+{
+    if (count > BATCH_OPERATIONS_MAX) {
+        http_answer_error(http, 413, "too_big", "a batch may have at most 1000 operations",
+                          bytes_of(NULL, 0));
+    }
+    return count <= BATCH_OPERATIONS_MAX;
+}
+
+static void refuse_body(struct http_session *http, const struct json_fault *fault)
+{
+    char message[sizeof fault->text + 64];
+    (void)snprintf(message, sizeof message, "%s: %s",
+                   fault->is_limit ? "the body exceeds a limit" : "the body must be JSON",
+                   fault->text);
+    http_answer_error(http, fault->is_limit ? 413 : 400, fault->is_limit ? "too_big" : "bad_field",
+                      message, bytes_of(NULL, 0));
+}
+
+/* The caller owns the result; NULL: answered. Operations are counted before a tree is built. */
+static json_t *parse_body(struct http_session *http)
+{
+    const struct bytes body = http->request.body;
+    struct json_member list = {.name = "operations"};
+    struct json_fault fault;
+    if (!json_scan(body, &list, 1, &fault)) {
+        refuse_body(http, &fault);
+        return NULL;
+    }
+    if (list.value.size == 0) {
+        list.value = body;
+        while (list.value.data[0] <= ' ') { /* White space; a value follows. */
+            list.value = bytes_of(list.value.data + 1, list.value.size - 1);
+        }
+    }
+    if (!count_fits(http, json_scan_array_size(list.value))) {
+        return NULL;
+    }
+    json_t *json = json_text_parse(body, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &fault);
+    if (json == NULL) {
+        refuse_body(http, &fault);
+    }
+    return json;
+}
+
 /* The list of operations; NULL: answered. */
 static json_t *find_list(struct http_session *http, json_t *json, struct batch *batch)
 {
@@ -236,12 +282,7 @@ static json_t *find_list(struct http_session *http, json_t *json, struct batch *
                           bytes_of(NULL, 0));
         return NULL;
     }
-    if (json_array_size(list) > BATCH_OPERATIONS_MAX) {
-        http_answer_error(http, 413, "too_big", "a batch may have at most 1000 operations",
-                          bytes_of(NULL, 0));
-        return NULL;
-    }
-    return list;
+    return count_fits(http, json_array_size(list)) ? list : NULL;
 }
 
 bool batch_read(struct http_session *http,
@@ -249,9 +290,9 @@ bool batch_read(struct http_session *http,
                 struct batch *out_batch)
 {
     const struct bytes body = http->request.body;
-    json_t *json = json_text_load(body, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL);
+    json_t *json = parse_body(http);
     struct batch batch = {0};
-    json_t *list = find_list(http, json, &batch);
+    json_t *list = json != NULL ? find_list(http, json, &batch) : NULL;
     bool is_fine = list != NULL;
     if (is_fine) {
         batch.memory = heap_alloc_raw(body.size);

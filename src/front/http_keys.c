@@ -101,23 +101,18 @@ static void on_reply(struct node_request *request, struct bytes reply)
 
 /* --- Requests --- */
 
-/* A value is written whole, so a body that is only a part of one is refused (RFC 9110, 14.5). False
+/* HTTP/1.0 has no chunks, so a value without Content-Length would be taken for an empty one. False
  * after answering. */
-static bool has_whole_body(struct http_session *http)
+static bool has_length(struct http_session *http)
 {
-    struct bytes range;
-    if (!http_header_find(&http->request, "CONTENT-RANGE", &range)) {
+    struct bytes length;
+    if (http->request.minor > 0 || http_header_find(&http->request, "CONTENT-LENGTH", &length)) {
         return true;
     }
-    char whole[64];
-    const size_t size = http->request.body.size;
-    (void)snprintf(whole, sizeof whole, "BYTES 0-%zu/%zu", size - 1, size);
-    if (size > 0 && bytes_equal_word(range, whole)) {
-        return true;
-    }
-    http_answer_error(http, 400, "bad_range",
-                      "a part of a value cannot be written: send all of it, without Content-Range",
-                      range);
+    http->close_after = true; /* What follows may be the body. */
+    http_answer_error(http, 411, "length_required",
+                      "nothing was done: in HTTP/1.0 a value needs a Content-Length",
+                      bytes_of_text("Content-Length"));
     return false;
 }
 
@@ -130,8 +125,7 @@ static void ask(struct http_session *http,
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
     struct node_request whole = {.request = request};
     if (keyspace == NULL || !http_access_has_key(http, request.op, words->at[1]) ||
-        (op_writes(request.op) && !has_whole_body(http)) ||
-        !http_options_take(http, keyspace, &whole) ||
+        (value != NULL && !has_length(http)) || !http_options_take(http, keyspace, &whole) ||
         !http_condition_take(http, keyspace, &whole.request) ||
         (value != NULL && !http_options_value_fits(http, keyspace, value->size))) {
         return;
@@ -143,10 +137,28 @@ static void ask(struct http_session *http,
     http_ask_node(http, on_reply);
 }
 
+static bool is_one_of(struct bytes text, const char *upper_word, const char *digit)
+{
+    return bytes_equal_word(text, upper_word) || bytes_equal_word(text, digit);
+}
+
 void http_key_read(struct http_session *http, const struct http_words *words)
 {
-    struct bytes text;
-    const bool inspects = http_query_find(http->request.query, "inspect", &text);
+    struct bytes text = bytes_of_text("0");
+    struct bytes tags;
+    (void)http_query_find(http->request.query, "inspect", &text);
+    const bool inspects = text.size == 0 || is_one_of(text, "TRUE", "1");
+    if (!inspects && !is_one_of(text, "FALSE", "0")) {
+        http_answer_error(http, 400, "bad_parameter", "?inspect is 1 or 0",
+                          bytes_of_text("inspect"));
+        return;
+    }
+    if (inspects && (http_header_find(&http->request, "IF-MATCH", &tags) ||
+                     http_header_find(&http->request, "IF-NONE-MATCH", &tags))) {
+        http_answer_error(http, 400, "bad_condition",
+                          "If-Match and If-None-Match do not apply to ?inspect", tags);
+        return;
+    }
     ask(http, words, (struct request){.op = inspects ? OP_INSPECT : OP_GET}, NULL);
 }
 

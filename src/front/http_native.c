@@ -115,44 +115,76 @@ static void serve_openapi(struct http_session *http, const struct http_words *wo
 
 /* --- Routes --- */
 
+/* Clients send a token and an id with every request. An answer without keys satisfies any token,
+ * and a read is safe to repeat. A cut has keys, but cannot wait for a token. */
+#define NO_KEYS HTTP_TAKES(TOKEN)
+#define PAGE    (NO_KEYS | HTTP_TAKES(ID))
+#define BODY    (HTTP_TAKES(ENCODING) | HTTP_TAKES(RANGE))
+#define KEYS    (HTTP_TAKES(LEVEL) | HTTP_TAKES(WAIT) | HTTP_TAKES(TOKEN) | HTTP_TAKES(ID))
+#define ONE_KEY (KEYS | HTTP_TAKES(IF_MATCH) | HTTP_TAKES(IF_NONE_MATCH))
+#define LISTING                                                                                    \
+    (KEYS | HTTP_TAKES(MAXSTALE) | HTTP_TAKES(PREFIX) | HTTP_TAKES(AFTER) | HTTP_TAKES(CURSOR) |   \
+     HTTP_TAKES(LIMIT) | HTTP_TAKES(VALUES) | HTTP_TAKES(SNAPSHOT))
+#define CHANGES                                                                                    \
+    (PAGE | HTTP_TAKES(PREFIX) | HTTP_TAKES(CHANGES_FROM) | HTTP_TAKES(CHANGES_WAIT) |             \
+     HTTP_TAKES(CHANGES_LIMIT) | HTTP_TAKES(LAST_EVENT_ID))
+#define CUT_PAGES                                                                                  \
+    (HTTP_TAKES(CUT_PAGE) | HTTP_TAKES(CUT_FROM) | HTTP_TAKES(CUT_TO) | HTTP_TAKES(CUT_ALIVE) |    \
+     HTTP_TAKES(CUT_FORMAT))
+
 /* The first one that fits counts: what has words of its own stands above what takes any. */
 static const struct http_route routes[] = {
-    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/livez", serve_livez},
-    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/metrics", serve_metrics},
-    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/openapi.json", serve_openapi},
-    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz", serve_readyz},
-    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/status", serve_status},
-    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version},
-    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_show},
-    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_close},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots},
-    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces", http_cluster_create_keyspace},
-    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/changes", http_changes_read},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/livez", serve_livez, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/metrics", serve_metrics, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/openapi.json", serve_openapi, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz", serve_readyz, PAGE | HTTP_TAKES(READY_LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/status", serve_status, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_show, PAGE},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_close,
+     NO_KEYS},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records,
+     CUT_PAGES},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots,
+     CUT_PAGES},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces", http_cluster_create_keyspace,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/changes", http_changes_read,
+     CHANGES},
     {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
-     http_cluster_alter_keyspace},
+     http_cluster_alter_keyspace, NO_KEYS | BODY},
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
-     http_cluster_drop_keyspace},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes", http_cluster_invite},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/drain", http_cluster_drain},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/remove", http_cluster_remove},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/replace", http_cluster_replace},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/cut", http_cluster_cut},
-    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/users", http_users_list},
-    {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_set},
-    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_delete},
-    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}", http_scan_read},
-    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}", http_batch_post},
-    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_read},
-    {HTTP_METHOD_PUT, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_put},
-    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_post},
-    {HTTP_METHOD_DELETE, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_delete},
+     http_cluster_drop_keyspace, NO_KEYS | HTTP_TAKES(FORCE)},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes", http_cluster_invite, NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/drain", http_cluster_drain,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/remove", http_cluster_remove,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/replace", http_cluster_replace,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/cut", http_cluster_cut, BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/users", http_users_list, PAGE},
+    {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_set,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_delete, NO_KEYS},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}", http_scan_read, LISTING},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}", http_batch_post,
+     KEYS | BODY | HTTP_TAKES(MAXSTALE)},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_read,
+     ONE_KEY | HTTP_TAKES(MAXSTALE) | HTTP_TAKES(INSPECT)},
+    {HTTP_METHOD_PUT, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_put,
+     ONE_KEY | BODY | HTTP_TAKES(TTL)},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_post,
+     ONE_KEY | BODY | HTTP_TAKES(INCREMENT)},
+    {HTTP_METHOD_DELETE, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_delete, ONE_KEY},
 };
 
 #define ROUTE_COUNT (sizeof routes / sizeof routes[0])
@@ -245,7 +277,8 @@ static void serve(struct http_session *http)
          i++) {
         if (routes[i].method == method) {
             if (http_access_admits(http, routes[i].need) &&
-                (method == HTTP_METHOD_GET || http_origin_may_change(http))) {
+                (method == HTTP_METHOD_GET || http_origin_may_change(http)) &&
+                http_inputs_admit(http, routes[i].inputs)) {
                 routes[i].serve(http, &words);
             }
             return;

@@ -1,12 +1,13 @@
 /* Which function answers which request of the native interface.
  *
  * One table says all there is: what a path is called, what may be done there, and so also what 405
- * answers in Allow. docs/reference/openapi/native.json describes the same; a test compares them.
+ * answers in Allow, and which parameters and headers a request may have. The lists of parameters in
+ * docs/reference/openapi/native.json are generated from it (tests/unit/front/http_routes_test.c).
  */
 #ifndef Q_FRONT_HTTP_ROUTES_H
 #define Q_FRONT_HTTP_ROUTES_H
 
-#include "front/http_session.h"
+#include "front/http_inputs.h"
 
 #define HTTP_WORDS_MAX 2
 
@@ -30,6 +31,7 @@ struct http_route {
     /* {word} is what lies between two slashes; {key} is all that follows, and may be empty. */
     const char *path;
     void (*serve)(struct http_session *http, const struct http_words *words);
+    uint64_t inputs; /* Those that `serve` honours: a sum of HTTP_TAKES. */
 };
 
 /* All of them; those of a path stand together. */

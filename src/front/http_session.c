@@ -170,6 +170,9 @@ void http_session_process(struct http_session *http)
             refuse_input(http);
             break;
         }
+        if (http->request.expects_continue) {
+            buf_append_text(&http->session->output, go_on);
+        }
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
         http->close_after = !http->request.keep_alive;
         http->is_last =

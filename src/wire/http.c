@@ -286,6 +286,21 @@ static bool begins_with_word(const struct http_parser *parser)
     return size > 0 && size < parser->head_size && parser->base[size] == ' ';
 }
 
+/* Refuses the non-ASCII bytes of the target at `at`, and says how they are written. */
+static int refuse_unescaped(struct http_parser *parser, const uint8_t *at)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    struct writer w = writer_of((uint8_t *)parser->error_text, sizeof parser->error_text - 1);
+    write_bytes(&w, bytes_of_text("the request target has text that is not ASCII: write it as "));
+    /* The head ends with CR LF, so this stays inside it. */
+    for (size_t i = 0; at[i] >= 0x80 && i < 8; i++) {
+        const uint8_t escape[] = {'%', (uint8_t)digits[at[i] >> 4], (uint8_t)digits[at[i] & 15]};
+        write_bytes(&w, bytes_of(escape, sizeof escape));
+    }
+    parser->error_text[writer_size(&w)] = '\0';
+    return fail(parser, 400, parser->error_text);
+}
+
 static int judge_head(struct http_parser *parser)
 {
     const enum llhttp_errno err =
@@ -298,6 +313,10 @@ static int judge_head(struct http_parser *parser)
     }
     if (err == HPE_INVALID_METHOD && begins_with_word(parser)) {
         return fail(parser, 501, "this method is not known here");
+    }
+    const uint8_t *at = (const uint8_t *)llhttp_get_error_pos(&parser->llhttp);
+    if (err == HPE_INVALID_URL && at < parser->base + parser->head_size && *at >= 0x80) {
+        return refuse_unescaped(parser, at);
     }
     if (err != HPE_PAUSED || !parser->head_done) {
         return fail(parser, 400, "the request is malformed");
@@ -508,6 +527,7 @@ int http_parse(struct http_parser *parser,
         return result;
     }
     out_request->keep_alive = parser->keep_alive;
+    out_request->expects_continue = parser->expects_continue && parser->body_size == 0;
     *out_consumed = parser->raw;
     start_next_request(parser);
     return Q_OK;

@@ -55,7 +55,9 @@ struct http_request {
     struct bytes host;  /* Empty only in HTTP/1.0. */
     struct bytes body;
     bool keep_alive; /* The client wants another request on this connection. */
-    uint8_t minor;   /* HTTP/1.minor: 0 or 1. */
+    /* It has no body, but the client may wait for "100 Continue" before it reads the answer. */
+    bool expects_continue;
+    uint8_t minor; /* HTTP/1.minor: 0 or 1. */
     struct http_header headers[HTTP_HEADERS_MAX];
     size_t header_count;
 };
@@ -96,6 +98,7 @@ struct http_parser {
     size_t header_count;
     struct http_span names[HTTP_HEADERS_MAX];
     struct http_span values[HTTP_HEADERS_MAX];
+    char error_text[96]; /* Of an error that is not a constant. */
 };
 
 /* Bodies larger than body_max are refused with 413, from their announcement where there is one. */

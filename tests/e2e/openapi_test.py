@@ -105,6 +105,34 @@ def many():
     ask(412, "POST", "/v1/default", JSON, json.dumps(atomic))
 
 
+@case("an id that is used for another operation, and a body that is encoded")
+def misused():
+    used = new_id("b")
+    ask(200, "POST", "/v1/default/once?increment=1", BYTES | used)
+    ask(422, "PUT", "/v1/default/once", used, b"x")
+    ask(422, "POST", "/v1/default/once", BYTES | used, b"x")
+    ask(422, "DELETE", "/v1/default/once", used)
+    ask(422, "POST", "/v1/default", JSON | used,
+        json.dumps({"atomic": True, "operations": [{"op": "delete", "key": "once"}]}))
+    ask(415, "PUT", "/v1/default/once", {"Content-Encoding": "gzip"}, b"x")
+    ask(200, "DELETE", "/v1/default/once")
+
+
+@case("every operation refuses, by name, each parameter and header that only others have")
+def foreign_inputs():
+    known = API.document["components"]["parameters"]
+    inputs = {(each["in"], each["name"]) for each in known.values() if each["in"] != "path"}
+    for template, item in API.document["paths"].items():
+        path = re.sub(r"{\w+}", "1", template)
+        for method in set(item) - {"parameters"}:
+            own = [known[each["$ref"].rpartition("/")[2]]
+                   for each in item[method].get("parameters", [])]
+            for place, name in inputs - {(each["in"], each["name"]) for each in own}:
+                query, headers = (f"?{name}=1", {}) if place == "query" else ("", {name: "1"})
+                error = ask(400, method.upper(), path + query, headers)
+                equal((error["error"], error["detail"]), ("bad_parameter", name), template)
+
+
 @case("changes: a page, and a piece of an event stream")
 def changes():
     path = "/v1/cluster/keyspaces/default/changes"
