@@ -5,6 +5,7 @@
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
+#include "db/types/type.h"
 #include "node/leaderless/copy_time.h"
 #include "sim/draw.h"
 #include "sim/world.h"

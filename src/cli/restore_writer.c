@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "db/types/type.h"
 
 #include <stdio.h>
 
@@ -98,9 +99,9 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
     (void)snprintf(id, sizeof id, "%llu-%016llx_%llu",
                    (unsigned long long)(clock_wall_ms() - ID_BEHIND_MS),
                    (unsigned long long)writer->id, (unsigned long long)++writer->last_push);
-    const struct bytes first[PREFIX_COUNT + 2] = {bytes_of_text("Q.WITH"), bytes_of_text("REQID"),
-                                                  bytes_of_text(id), bytes_of_text("RPUSH"),
-                                                  buf_bytes(&writer->key)};
+    const struct bytes first[PREFIX_COUNT + 2] = {
+        bytes_of_text("Q.WITH"), bytes_of_text("REQID"), bytes_of_text(id),
+        bytes_of_text(type_list.restore), buf_bytes(&writer->key)};
     /* 0.1.0 takes each option once: an element that reads like one of these stays an element. */
     const struct bytes last[] = {bytes_of_text("LEVEL"), bytes_of_text("linearizable"),
                                  bytes_of_text("REQID"), bytes_of_text(id)};
@@ -115,17 +116,20 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
 /* The elements that wait, if any, become a command. */
 static void push(struct restore_writer *writer)
 {
+    if (writer->element_count == 0) {
+        return;
+    }
     const bool is_hash = writer->kind == RECORD_HASH;
-    const char *name = writer->merges ? "Q.RESTORE" : is_hash ? "HSET" : "SADD";
+    const char *name = writer->merges ? "Q.RESTORE" : type_of_record(writer->kind)->restore;
     const struct bytes first[] = {bytes_of_text(name), buf_bytes(&writer->key),
                                   bytes_of_text(is_hash ? "HASH" : "SET")};
     const struct resp_pieces pieces = {.first = first,
                                        .first_count = writer->merges ? 3 : 2,
                                        .middle = buf_bytes(&writer->elements),
                                        .middle_count = writer->element_count};
-    if (writer->element_count > 0 && writer->kind == RECORD_LIST) {
+    if (writer->kind == RECORD_LIST) {
         push_list(writer, pieces);
-    } else if (writer->element_count > 0) {
+    } else {
         resp_batch_add_pieces(&writer->writes, &pieces);
     }
     buf_clear(&writer->elements);

@@ -146,7 +146,7 @@ static struct connection *choose(struct quorate *db, const struct request *reque
         }
     }
     const uint16_t home = find_home(db, request->shunned, now_ms);
-    const bool is_cluster = request->name != NULL && (request->name->flags & NAME_CLUSTER) != 0;
+    const bool is_cluster = request->name == &command_rows[CMD_CLUSTER];
     return home != PLACE_NONE ? reach(db, home, is_cluster ? ROUTE_DIRECT : ROUTE_PLAIN) : NULL;
 }
 
@@ -190,7 +190,7 @@ static void write_request(struct quorate *db,
                           struct request *request)
 {
     const struct encoded_command *command = &request->command;
-    const bool has_options = request->name != NULL && (request->name->flags & NAME_OPTIONS) != 0;
+    const bool has_options = request->name != NULL && command_takes_options(request->name);
     const int level =
         has_options && !command->has_level ? level_of(db, request) : QUORATE_LEVEL_DEFAULT;
     if (has_options && request->tries.writes && !db->keyspace.is_leaderless && !command->has_id &&
@@ -265,8 +265,8 @@ static bool has_all_tokens(const struct quorate *db)
 /* Q.TOKEN has to tell of everything. False: not yet, or it was refused. */
 static bool may_have_token(struct quorate *db, struct request *request)
 {
-    const bool is_token = request->name != NULL && (request->name->flags & NAME_TOKEN) != 0 &&
-                          request->command.word_count == 1;
+    const bool is_token =
+        request->name == &command_rows[CMD_Q_TOKEN] && request->command.word_count == 1;
     if (!is_token || !db->lost_token) {
         return true;
     }

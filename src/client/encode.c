@@ -1,6 +1,6 @@
 #include "client/encode.h"
 
-#include "client/names.h"
+#include "db/command.h"
 
 #include <stdio.h>
 
@@ -9,14 +9,23 @@ static struct bytes word_at(const struct quorate_bytes *words, size_t position)
     return bytes_of(words[position].data, words[position].size);
 }
 
+size_t encode_option_width(struct bytes word)
+{
+    if (bytes_equal_word(word, "LEVEL") || bytes_equal_word(word, "MAXSTALE") ||
+        bytes_equal_word(word, "REQID") || bytes_equal_word(word, "AFTER")) {
+        return 2;
+    }
+    return bytes_equal_word(word, "WITHMETA") ? 1 : 0;
+}
+
 size_t encode_name_position(const struct quorate_bytes *words, size_t count)
 {
     if (!bytes_equal_word(word_at(words, 0), "Q.WITH")) {
         return 0;
     }
     size_t at = 1;
-    while (at < count && names_option_width(word_at(words, at)) > 0) {
-        at += names_option_width(word_at(words, at));
+    while (at < count && encode_option_width(word_at(words, at)) > 0) {
+        at += encode_option_width(word_at(words, at));
     }
     return at < count ? at : 0; /* The node says what is wrong with it. */
 }
@@ -24,18 +33,21 @@ size_t encode_name_position(const struct quorate_bytes *words, size_t count)
 /* Could a node read the last words as an option? Never those that the command needs. */
 static bool ends_like_option(const struct quorate_bytes *words, size_t count)
 {
-    const struct name *name = names_find(word_at(words, 0));
+    const struct command *name = commands_find(word_at(words, 0));
+    if (name != NULL && command_takes_options(name) && !command_takes_trailing_options(name)) {
+        return false;
+    }
     const int arity = name != NULL ? name->arity : 1;
     const size_t needed = (size_t)(arity < 0 ? -arity : arity);
-    return (count >= needed + 1 && names_option_width(word_at(words, count - 1)) == 1) ||
-           (count >= needed + 2 && names_option_width(word_at(words, count - 2)) == 2);
+    return (count >= needed + 1 && encode_option_width(word_at(words, count - 1)) == 1) ||
+           (count >= needed + 2 && encode_option_width(word_at(words, count - 2)) == 2);
 }
 
 void encode_prepare(struct encoded_command *command, const struct command_line *line)
 {
     const size_t first = encode_name_position(line->words, line->count);
     const size_t own_end = line->count - line->padding_count;
-    for (size_t i = 1; i < first; i += names_option_width(word_at(line->words, i))) {
+    for (size_t i = 1; i < first; i += encode_option_width(word_at(line->words, i))) {
         command->has_level |= bytes_equal_word(word_at(line->words, i), "LEVEL");
         command->has_id |= bytes_equal_word(word_at(line->words, i), "REQID");
     }

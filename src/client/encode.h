@@ -50,6 +50,8 @@ struct added_options {
     const char *id;
 };
 
+/* The words of the option with this name, itself included; 0: it names none. Ignores case. */
+size_t encode_option_width(struct bytes word);
 /* The position of the command's name: behind a Q.WITH prefix, else 0. `count` is at least 1. */
 size_t encode_name_position(const struct quorate_bytes *words, size_t count);
 /* Fills an empty command. Lack of memory shows in its streams. */

@@ -26,9 +26,9 @@
 #define Q_CLIENT_HANDLE_H
 
 #include "client/connection.h"
-#include "client/names.h"
 #include "client/tokens.h"
 #include "client/verdict.h"
+#include "db/command.h"
 
 #define ERROR_SIZE 600
 /* In flight on one handle. */
@@ -57,11 +57,11 @@ struct request {
     struct list order_link; /* In the handle's `unfinished`. */
     struct list link;       /* In one of the handle's, or a connection's `held`. */
     struct encoded_command command;
-    struct stream before;    /* Of a transaction: what comes before EXEC, whole commands, */
-    size_t before_count;     /* ... and how many. */
-    size_t key_at;           /* Where its first key stands in `before`. */
-    const struct name *name; /* NULL: not known to the library. */
-    int32_t slot;            /* Of all its keys; SLOT_NONE: of several, or it has none. */
+    struct stream before;       /* Of a transaction: what comes before EXEC, whole commands, */
+    size_t before_count;        /* ... and how many. */
+    size_t key_at;              /* Where its first key stands in `before`. */
+    const struct command *name; /* NULL: not known to the library. */
+    int32_t slot;               /* Of all its keys; SLOT_NONE: of several, or it has none. */
     struct tries tries;
     uint32_t try_count;
     uint32_t moved_count; /* MOVED in a row. */
@@ -166,7 +166,7 @@ int32_t request_slot(const struct quorate_bytes *words, size_t count);
 /* A request without words and slot yet, for request_start; NULL: *out_result says why not. */
 struct request *request_new(struct quorate *db,
                             const struct quorate_options *given,
-                            const struct name *name,
+                            const struct command *name,
                             int *out_result);
 /* Takes it over, and begins with it or gives it back. */
 int request_start(struct quorate *db, struct request *request, const struct caller *caller);

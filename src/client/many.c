@@ -11,7 +11,7 @@
 
 static bool is_option(struct quorate_bytes key)
 {
-    return names_option_width(bytes_of(key.data, key.size)) > 0;
+    return encode_option_width(bytes_of(key.data, key.size)) > 0;
 }
 
 /* The last of `count` keys, each `step` apart, that is called like no option; `count` when there is

@@ -54,10 +54,10 @@ static int lane_of(const struct quorate *db, const struct request *request)
     if (request->slot != SLOT_NONE) {
         return lane_of_slot(db, request->slot);
     }
-    const struct name *name = request->name;
-    /* The subcommands of these two take a key. */
-    const bool is_keyless = name != NULL && name->first_key == 0 &&
-                            strcmp(name->text, "OBJECT") != 0 && strcmp(name->text, "MEMORY") != 0;
+    const struct command *name = request->name;
+    /* The subcommands of OBJECT and MEMORY take a key. */
+    const bool is_keyless = name != NULL && name->keys.first == 0 &&
+                            (name->subcommands == NULL || name->subcommands[0].keys.first == 0);
     return is_keyless ? LANE_NONE : LANE_ALL;
 }
 
@@ -102,15 +102,15 @@ void order_note_doubt(struct quorate *db, const struct request *request)
         add_doubt(db, request, next_word(&rest));
         return;
     }
-    const struct name *name = request->name;
+    const struct command *name = request->name;
     const size_t count = request->command.word_count - request->command.padding_count;
     const bool has_one_slot = request->slot != SLOT_NONE;
     struct bytes words = stream_bytes(&request->command.words);
-    for (size_t i = 0; i < count && name->first_key > 0; i++) {
+    for (size_t i = 0; i < count && name->keys.first > 0; i++) {
         const struct bytes word = next_word(&words);
-        const size_t first = (size_t)name->first_key;
+        const size_t first = (size_t)name->keys.first;
         if (i == first ||
-            (!has_one_slot && i > first && (i - first) % (size_t)name->key_step == 0)) {
+            (!has_one_slot && i > first && (i - first) % (size_t)name->keys.step == 0)) {
             add_doubt(db, request, word);
         }
     }

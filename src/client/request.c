@@ -23,10 +23,10 @@ bool request_options(const struct quorate_options *given, struct quorate_options
 }
 
 /* Of the command, also behind a Q.WITH prefix. */
-static const struct name *name_of(const struct quorate_bytes *words, size_t count)
+static const struct command *name_of(const struct quorate_bytes *words, size_t count)
 {
     const struct quorate_bytes word = words[encode_name_position(words, count)];
-    return names_find(bytes_of(word.data, word.size));
+    return commands_find(bytes_of(word.data, word.size));
 }
 
 const char *request_words_mistake(const struct quorate_bytes *words, size_t count)
@@ -41,8 +41,8 @@ const char *request_words_mistake(const struct quorate_bytes *words, size_t coun
     if (count == 0 || count > REQUEST_ARGS_MAX - 8 || size > REQUEST_SIZE_MAX) {
         return "a command has 1 to 65528 words and at most 33554432 bytes; split it";
     }
-    const struct name *name = name_of(words, count);
-    if (name != NULL && (name->flags & NAME_SESSION) != 0) {
+    const struct command *name = name_of(words, count);
+    if (name != NULL && (name->flags & COMMAND_SESSION) != 0) {
         return "this command changes one connection, and a handle has several; there are calls and "
                "settings for what most of them do (docs/reference/c-client.md)";
     }
@@ -70,16 +70,17 @@ static const char *find_mistake(const struct quorate_options *options)
 
 int32_t request_slot(const struct quorate_bytes *words, size_t count)
 {
-    const struct name *name = name_of(words, count);
+    const struct command *name = name_of(words, count);
     int32_t slot = SLOT_NONE;
-    if (name == NULL || name->first_key == 0) {
+    if (name == NULL || name->keys.first == 0) {
         return SLOT_NONE;
     }
     const size_t first = encode_name_position(words, count);
     words += first;
     count -= first;
-    const size_t last = name->last_key < 0 ? count - 1 : (size_t)name->last_key;
-    for (size_t i = (size_t)name->first_key; i <= last && i < count; i += (size_t)name->key_step) {
+    const size_t last = name->keys.last < 0 ? count - 1 : (size_t)name->keys.last;
+    for (size_t i = (size_t)name->keys.first; i <= last && i < count;
+         i += (size_t)name->keys.step) {
         const int32_t next = routes_slot(bytes_of(words[i].data, words[i].size));
         if (slot != SLOT_NONE && next != slot) {
             return SLOT_NONE;
@@ -100,7 +101,7 @@ static void request_free(struct request *request)
 
 struct request *request_new(struct quorate *db,
                             const struct quorate_options *given,
-                            const struct name *name,
+                            const struct command *name,
                             int *out_result)
 {
     struct quorate_options options;
@@ -121,7 +122,7 @@ struct request *request_new(struct quorate *db,
     request->name = name;
     request->slot = SLOT_NONE;
     request->shunned = PLACE_NONE;
-    request->tries.writes = name == NULL || (name->flags & NAME_READS) == 0;
+    request->tries.writes = name == NULL || (name->flags & COMMAND_WRITE) != 0;
     request->level = options.level;
     request->handle_level = db->level;
     request->max_stale_ms =
@@ -162,7 +163,8 @@ int request_start(struct quorate *db, struct request *request, const struct call
     list_append(&db->unfinished, &request->order_link);
     const bool is_causal =
         request->level == QUORATE_CAUSAL || request->handle_level == QUORATE_CAUSAL;
-    if (is_causal || (request->name != NULL && (request->name->flags & NAME_TOKEN) != 0)) {
+    if (is_causal || request->name == &command_rows[CMD_Q_TOKEN] ||
+        request->name == &command_rows[CMD_Q_AFTER]) {
         dispatch_keep_tokens(db);
     }
     poll_wake(db);
@@ -181,7 +183,7 @@ int request_begin(struct quorate *db,
     if (mistake != NULL) {
         return handle_fail(db, QUORATE_MISUSE, "%s", mistake);
     }
-    const struct name *name = name_of(words, count);
+    const struct command *name = name_of(words, count);
     struct request *request = request_new(db, given, name, &result);
     if (request == NULL) {
         return result;

@@ -5,10 +5,6 @@
 /* As a part of what a connection has in flight. */
 #define COMMANDS_MAX 500
 
-/* EXEC as the server sees it here: a write with a slot of its own. */
-static const struct name exec_name = {
-    .text = "EXEC", .arity = 1, .flags = NAME_WRITES | NAME_OPTIONS};
-
 /* What is wrong with it; NULL: nothing, and *out_slot is that of all its keys. */
 static const char *find_mistake(const struct quorate_words *commands,
                                 size_t count,
@@ -50,7 +46,7 @@ static int begin(struct quorate *db,
     if (mistake != NULL) {
         return handle_fail(db, QUORATE_MISUSE, "%s", mistake);
     }
-    struct request *request = request_new(db, options, &exec_name, &result);
+    struct request *request = request_new(db, options, &command_rows[CMD_EXEC], &result);
     if (request == NULL) {
         return result;
     }

@@ -23,7 +23,7 @@ static uint64_t of_command(const struct request *request)
 {
     const bool returns_old = (request->flags & REQUEST_RETURN_OLD) != 0;
     struct sum sum = {.seed = (uint64_t)request->op + (returns_old ? 256 : 0),
-                      .is_ordered = request->op == OP_RENAME};
+                      .is_ordered = (op_infos[request->op].flags & COMMAND_SPLITS) == 0};
     (void)request_all_keys(request, NULL, 0, add_key, &sum); /* add_key never stops it. */
     return sum.total;
 }

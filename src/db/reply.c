@@ -20,6 +20,13 @@ static void put_sized(struct buf *out, enum reply_kind kind, struct bytes bytes)
     buf_append(out, bytes);
 }
 
+static void put_counted(struct buf *out, enum reply_kind kind, uint64_t count)
+{
+    Q_CHECK(count <= UINT32_MAX);
+    put_kind(out, kind);
+    buf_append_uint(out, count, 4);
+}
+
 void reply_nil(struct buf *out)
 {
     put_kind(out, REPLY_NIL);
@@ -55,9 +62,32 @@ void reply_error(struct buf *out, const char *prefix, const char *format, ...)
 
 void reply_array(struct buf *out, size_t count)
 {
-    Q_CHECK(count <= UINT32_MAX);
-    put_kind(out, REPLY_ARRAY);
-    buf_append_uint(out, count, 4);
+    put_counted(out, REPLY_ARRAY, count);
+}
+
+void reply_write(struct buf *out, struct reply_item item)
+{
+    switch (item.kind) {
+    case REPLY_NIL:
+    case REPLY_NIL_ARRAY: put_kind(out, item.kind); break;
+    case REPLY_INTEGER: reply_integer(out, item.integer); break;
+    case REPLY_BULK:
+    case REPLY_STATUS:
+    case REPLY_ERROR:
+    case REPLY_DOUBLE: put_sized(out, item.kind, item.bytes); break;
+    case REPLY_ARRAY:
+    case REPLY_SET:
+    case REPLY_MAP:
+    case REPLY_PAIRS: put_counted(out, item.kind, (uint64_t)item.integer); break;
+    }
+}
+
+uint64_t reply_child_count(const struct reply_item *item)
+{
+    if (item->kind == REPLY_MAP || item->kind == REPLY_PAIRS) {
+        return 2 * (uint64_t)item->integer;
+    }
+    return item->kind == REPLY_ARRAY || item->kind == REPLY_SET ? (uint64_t)item->integer : 0;
 }
 
 bool reply_read(struct reader *r, struct reply_item *out_item)
@@ -67,12 +97,17 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
     }
     struct reply_item item = {.kind = (enum reply_kind)read_u8(r)};
     switch (item.kind) {
-    case REPLY_NIL: break;
+    case REPLY_NIL:
+    case REPLY_NIL_ARRAY: break;
     case REPLY_INTEGER: item.integer = (int64_t)read_u64(r); break;
     case REPLY_BULK:
     case REPLY_STATUS:
-    case REPLY_ERROR: item.bytes = read_sized(r); break;
-    case REPLY_ARRAY: item.integer = (int64_t)read_u32(r); break;
+    case REPLY_ERROR:
+    case REPLY_DOUBLE: item.bytes = read_sized(r); break;
+    case REPLY_ARRAY:
+    case REPLY_SET:
+    case REPLY_MAP:
+    case REPLY_PAIRS: item.integer = (int64_t)read_u32(r); break;
     default: /* A byte from a peer, not an enumerator. */ r->failed = true; break;
     }
     if (r->failed) {

@@ -5,6 +5,12 @@
  *
  *   'N' nil | 'I' i64 | 'B' u32 size, bytes | 'S' u32 size, text (status) | 'E' u32 size, text
  *   (error: "PREFIX message", the prefix is an API) | 'A' u32 count
+ *
+ * The other kinds carry the types of RESP3. Nodes of 0.1.0 cannot read them, so only operations of
+ * later versions may reply with them:
+ *
+ *   'Z' nil array | 'D' u32 size, text (double) | 'T' u32 count (set) | 'M' u32 count, then twice
+ *   as many items (map) | 'P' as a map (array of pairs of scalars, which RESP2 flattens)
  */
 #ifndef Q_DB_REPLY_H
 #define Q_DB_REPLY_H
@@ -19,14 +25,22 @@ enum reply_kind {
     REPLY_BULK = 'B',
     REPLY_STATUS = 'S',
     REPLY_ERROR = 'E',
-    REPLY_ARRAY = 'A'
+    REPLY_ARRAY = 'A',
+    REPLY_NIL_ARRAY = 'Z',
+    REPLY_DOUBLE = 'D',
+    REPLY_SET = 'T',
+    REPLY_MAP = 'M',
+    REPLY_PAIRS = 'P'
 };
 
 struct reply_item {
     enum reply_kind kind;
-    int64_t integer;    /* REPLY_INTEGER; REPLY_ARRAY: its count. */
-    struct bytes bytes; /* REPLY_BULK, REPLY_STATUS, REPLY_ERROR: borrowed. */
+    int64_t integer;    /* REPLY_INTEGER; of an aggregate its count. */
+    struct bytes bytes; /* REPLY_BULK, REPLY_STATUS, REPLY_ERROR, REPLY_DOUBLE: borrowed. */
 };
+
+/* Changes the first item of a reply, and may consume items that follow it (db/parse.h). */
+typedef void (*reply_adapter_fn)(struct reply_item *head, struct reader *rest);
 
 void reply_nil(struct buf *out);
 void reply_integer(struct buf *out, int64_t value);
@@ -40,6 +54,8 @@ bool reply_is_error(struct bytes reply, const char *prefix);
 /* Of an error, its prefix and text; else empty. Borrowed from `reply`. */
 struct bytes reply_error_text(struct bytes reply);
 void reply_array(struct buf *out, size_t count);
+/* An item of any kind. */
+void reply_write(struct buf *out, struct reply_item item);
 /* Not for clients: the shard does not have the keys, or they are on their way to another one, and
  * nothing was done. In the reshard `job`, the newest that it knows, it has handed over what is
  * below slot `passed`. */
@@ -52,5 +68,7 @@ bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewher
 
 /* Next item; false at the end or when malformed (then r->failed). */
 bool reply_read(struct reader *r, struct reply_item *out_item);
+/* How many items follow as its direct contents. */
+uint64_t reply_child_count(const struct reply_item *item);
 
 #endif

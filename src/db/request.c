@@ -5,9 +5,10 @@
 #include "core/cluster/slot.h"
 #include "db/transaction.h"
 
-/* Layout: op u8 | level u8 | flags u8 | present u8 | those fields that are present, in the order of
- * the bits below | argument count u32 | each argument as u32 size, bytes. Fields that are zero are
- * absent, so that the common request costs 8 bytes in the log besides its arguments. */
+/* Layout: op u8, or from 128 on u16 big endian with the top bit set | level u8 | flags u8 | present
+ * u8 | those fields that are present, in the order of the bits below | argument count u32 | each
+ * argument as u32 size, bytes. Fields that are zero are absent, so that the common request costs 8
+ * bytes in the log besides its arguments. */
 enum present {
     PRESENT_MAX_STALE = 1,
     PRESENT_A = 2,
@@ -23,28 +24,21 @@ enum present {
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
 
-static const struct {
-    bool is_known;
-    bool writes;
-} ops[] = {
-#define X(name, number, is_write) [number] = {.is_known = true, .writes = (is_write)},
-    OP_MAP(X)
-#undef X
-};
+#define OP_WIDE 0x80U
 
-#define X(name, number, is_write) _Static_assert((number) < OP_LIMIT, "OP_LIMIT is above all");
-OP_MAP(X)
-#undef X
+_Static_assert(OP_FIRST_COMMAND == OP_WIDE && OP_LIMIT <= 0x8000, "a number has 7 or 15 bits");
 
-static bool op_is_known(uint8_t op)
+static bool op_is_known(size_t op)
 {
-    return op < sizeof ops / sizeof ops[0] && ops[op].is_known;
+    return op < OP_LIMIT && op_infos[op].name != NULL;
 }
 
-bool op_writes(enum op op)
+/* OP_LIMIT when it is none. */
+static size_t read_op(struct reader *r)
 {
-    Q_CHECK(op_is_known((uint8_t)op));
-    return ops[op].writes;
+    const size_t first = read_u8(r);
+    const size_t op = first < OP_WIDE ? first : (first - OP_WIDE) << 8 | read_u8(r);
+    return op_is_known(op) && (first < OP_WIDE) == (op < OP_WIDE) ? op : OP_LIMIT;
 }
 
 static uint8_t middle_flags(const struct request *request)
@@ -73,7 +67,7 @@ static uint8_t present_of(const struct request *request)
 
 size_t request_encoded_size(const struct request *request)
 {
-    size_t size = HEAD_SIZE;
+    size_t size = HEAD_SIZE + (request->op >= OP_WIDE ? 1 : 0);
     size += request->max_stale_ms != 0 ? 8 : 0;
     size += request->a != 0 ? 8 : 0;
     size += request->b != 0 ? 8 : 0;
@@ -90,9 +84,12 @@ size_t request_encoded_size(const struct request *request)
 
 void request_encode(const struct request *request, struct writer *w)
 {
-    Q_CHECK(op_is_known((uint8_t)request->op));
+    Q_CHECK(op_is_known(request->op));
     Q_CHECK((request->flags & ~FLAGS_ALL) == 0 && request->arg_count <= REQUEST_ARGS_MAX);
     Q_CHECK(request->request_id.size <= REQUEST_ID_SIZE_MAX);
+    if (request->op >= OP_WIDE) {
+        write_u8(w, (uint8_t)(OP_WIDE | request->op >> 8));
+    }
     write_u8(w, (uint8_t)request->op);
     write_u8(w, (uint8_t)request->level);
     write_u8(w, (uint8_t)request->flags);
@@ -129,36 +126,6 @@ void request_encode(const struct request *request, struct writer *w)
     }
 }
 
-#define MANY REQUEST_ARGS_MAX
-
-/* How many arguments an operation takes (OP_MAP). */
-static const struct {
-    size_t least;
-    size_t most;
-} arities[OP_LIMIT] = {
-    [OP_GET] = {1, 1},          [OP_SET] = {2, 3},         [OP_DEL] = {1, MANY},
-    [OP_EXISTS] = {1, MANY},    [OP_APPEND] = {2, 2},      [OP_STRLEN] = {1, 1},
-    [OP_GETRANGE] = {1, 1},     [OP_INCRBY] = {1, 1},      [OP_MGET] = {1, MANY},
-    [OP_MSET] = {2, MANY},      [OP_RPUSH] = {2, MANY},    [OP_LPUSH] = {2, MANY},
-    [OP_LRANGE] = {1, 1},       [OP_LLEN] = {1, 1},        [OP_LPOP] = {1, 1},
-    [OP_RPOP] = {1, 1},         [OP_TYPE] = {1, 1},        [OP_SADD] = {2, MANY},
-    [OP_SREM] = {2, MANY},      [OP_SMEMBERS] = {1, 1},    [OP_SISMEMBER] = {2, 2},
-    [OP_SCARD] = {1, 1},        [OP_SIBLINGS] = {1, 1},    [OP_REPLACE] = {2, 3},
-    [OP_SCAN] = {0, 1},         [OP_TTL] = {1, 1},         [OP_EXPIRE] = {1, 1},
-    [OP_PERSIST] = {1, 1},      [OP_GETEX] = {1, 1},       [OP_GETDEL] = {1, 1},
-    [OP_OUTCOME] = {1, 1},      [OP_INSPECT] = {1, 1},     [OP_VERSIONS] = {1, MANY},
-    [OP_EXEC] = {1, MANY},      [OP_MAP_FOUND] = {1, 1},   [OP_MAP_CHANGE] = {1, 1},
-    [OP_HAND_OVER] = {1, 1},    [OP_TAKE] = {3, 3},        [OP_CHECKSUM] = {1, 1},
-    [OP_HSET] = {3, MANY},      [OP_HMGET] = {2, MANY},    [OP_HDEL] = {2, MANY},
-    [OP_HLEN] = {1, 1},         [OP_HEXISTS] = {2, 2},     [OP_HSTRLEN] = {2, 2},
-    [OP_HGETALL] = {1, 1},      [OP_HSCAN] = {1, 2},       [OP_HINCRBY] = {2, 2},
-    [OP_HINCRBYFLOAT] = {3, 3}, [OP_SSCAN] = {1, 2},       [OP_SMISMEMBER] = {2, MANY},
-    [OP_SPOP] = {1, 1},         [OP_SRANDMEMBER] = {1, 1}, [OP_INCRBYFLOAT] = {2, 2},
-    [OP_SETRANGE] = {2, 2},     [OP_DELETE_IF] = {2, 2},   [OP_RENAME] = {2, 2},
-    [OP_LINDEX] = {1, 1},       [OP_LSET] = {2, 2},        [OP_LTRIM] = {1, 1},
-    [OP_MEMORY] = {1, 1},       [OP_CHANGES] = {1, 2},     [OP_RESTORE] = {2, MANY},
-};
-
 static bool restore_fits(const struct request *request)
 {
     if (request->b == RESTORE_FIELDS) {
@@ -172,7 +139,7 @@ static bool restore_fits(const struct request *request)
 static bool args_fit_op(const struct request *request)
 {
     const size_t count = request->arg_count;
-    if (count < arities[request->op].least || count > arities[request->op].most) {
+    if (count < op_infos[request->op].args_min || count > op_infos[request->op].args_max) {
         return false;
     }
     const enum op op = request->op;
@@ -258,7 +225,7 @@ static void read_present(struct reader *r, struct request *request)
 static int decode(struct bytes in, struct request *out_request, struct bytes *args, size_t args_max)
 {
     struct reader r = reader_of(in);
-    const uint8_t op = read_u8(&r);
+    const size_t op = read_op(&r);
     const uint8_t level = read_u8(&r);
     const uint8_t flags = read_u8(&r);
     if (!op_is_known(op) || level > LEVEL_ALL) {
@@ -321,6 +288,38 @@ bool request_is_void_transaction(struct bytes in, struct bytes *args)
         }
     }
     return false;
+}
+
+struct bytes request_first_key(const struct request *request)
+{
+    const int first = op_infos[request->op].keys.first;
+    const size_t place = first > 0 ? (size_t)first - 1 : 0;
+    return place < request->arg_count ? request->args[place] : bytes_of(NULL, 0);
+}
+
+bool request_splits(const struct request *request)
+{
+    return (op_infos[request->op].flags & COMMAND_SPLITS) != 0 &&
+           (request->flags & REQUEST_NX) == 0;
+}
+
+static uint16_t version_of(size_t op)
+{
+    const bool is_new = op_is_known(op) && (op_infos[op].flags & COMMAND_SINCE_0_2) != 0;
+    return is_new ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
+}
+
+uint16_t request_cluster_version(const struct request *request, enum op *out_op)
+{
+    size_t newest = request->op;
+    const bool has_commands = request->op == OP_EXEC && transaction_fits(request);
+    for (size_t i = 0; has_commands && i < transaction_command_count(request); i++) {
+        struct reader command = reader_of(transaction_command(request, i));
+        const size_t op = read_op(&command);
+        newest = version_of(op) > version_of(newest) ? op : newest;
+    }
+    *out_op = (enum op)newest;
+    return version_of(newest);
 }
 
 bool request_merges_as_set(enum op op)

@@ -12,92 +12,7 @@
 #include "base/cursor.h"
 #include "base/limits.h"
 #include "core/cluster/map.h"
-
-/* What each operation takes: args as listed, numbers in a and b, REQUEST_* flags. */
-#define OP_MAP(X)                                                                                  \
-    X(OP_GET, 1, false)    /* key -> bulk | nil */                                                 \
-    X(OP_SET, 2, true)     /* key value [expected if IFEQ, b]; EXPIRES: a = time -> OK | nil | old \
-                            */                                                                     \
-    X(OP_DEL, 3, true)     /* key... -> number removed */                                          \
-    X(OP_EXISTS, 4, false) /* key... -> number that exist, repeats counted */                      \
-    X(OP_APPEND, 5, true)  /* key value -> new length */                                           \
-    X(OP_STRLEN, 6, false) /* key -> length */                                                     \
-    X(OP_GETRANGE, 7, false) /* key; a = start, b = end, inclusive, negative from the end */       \
-    X(OP_INCRBY, 8, true)    /* key; a = delta -> new value */                                     \
-    X(OP_MGET, 9, false)     /* key... -> array of bulk | nil (nil also for a list) */             \
-    X(OP_MSET, 10, true)     /* key value key value... -> OK; NX: only if none is there, or nil */ \
-    X(OP_RPUSH, 11, true)    /* key value... -> new length */                                      \
-    X(OP_LPUSH, 12, true)    /* key value... -> new length */                                      \
-    X(OP_LRANGE, 13, false)  /* key; a = start, b = stop, inclusive -> array */                    \
-    X(OP_LLEN, 14, false)    /* key -> length */                                                   \
-    X(OP_LPOP, 15, true)     /* key; a = count, or -1: one value, not an array */                  \
-    X(OP_RPOP, 16, true)     /* as LPOP */                                                         \
-    X(OP_TYPE, 17, false)    /* key -> status string | list | set | none */                        \
-    X(OP_SADD, 30, true)     /* key member... -> number added */                                   \
-    X(OP_SREM, 31, true)     /* key member... -> number removed */                                 \
-    X(OP_SMEMBERS, 32, false)  /* key -> array */                                                  \
-    X(OP_SISMEMBER, 33, false) /* key member -> 1 | 0 */                                           \
-    X(OP_SCARD, 34, false)     /* key -> number of members */                                      \
-    X(OP_SIBLINGS, 35, false)  /* key -> [context, newest value, ...]; of keyspaces that keep */   \
-    X(OP_REPLACE, 36, true)    /* ... them: key context [value, else deletes] -> OK */             \
-    X(OP_DBSIZE, 18, false)    /* -> number of keys */                                             \
-    X(OP_SCAN, 19, false) /* [pattern]; a = cursor, b = count; flags SCAN_* -> [cursor, keys] */   \
-    X(OP_SLOT_COUNT, 50, false) /* a = slot -> number of its keys */                               \
-    X(OP_SLOT_KEYS, 51, false)  /* a = slot, b = count -> at most so many of its keys */           \
-    X(OP_NOTHING, 20, false)    /* -> OK once this level could be served (readiness probe) */      \
-    X(OP_TTL, 21,                                                                                  \
-      false) /* key; a = 1000: in s, else ms; ABSOLUTE -> time | -1 never | -2 no key */           \
-    X(OP_EXPIRE, 22, true)  /* key; a = time; ABSOLUTE NX XX GT LT -> 1 | 0 */                     \
-    X(OP_PERSIST, 23, true) /* key -> 1 | 0 */                                                     \
-    X(OP_GETEX, 24, true)   /* key; EXPIRES: a = time; PERSIST -> bulk | nil */                    \
-    X(OP_GETDEL, 25, true)  /* key -> bulk | nil */                                                \
-    X(OP_TICK, 26, true)    /* -> OK; a leader's own: raises shard time, removes what is over */   \
-    X(OP_OUTCOME, 27, true) /* key; request_id: of another write -> [done, reply] | [never] ... */ \
-    X(OP_INSPECT, 28, false)      /* key -> for each replica what it holds: db/inspection.h */     \
-    X(OP_VERSIONS, 40, false)     /* key... -> array of versions: of the last write, 0 = absent */ \
-    X(OP_EXEC, 41, true)          /* A transaction, see db/transaction.h -> array | nil */         \
-    X(OP_MAP_FOUND, 60, true)     /* Group 0: a whole map, taken as the first one -> OK */         \
-    X(OP_MAP_CHANGE, 61, true)    /* Group 0: a command (core/cluster/change) -> [id, version] */  \
-    X(OP_MAP_VERSION, 62, false)  /* Group 0: -> its version; 0 = there is none yet */             \
-    X(OP_HSET, 100, true)         /* key field value...; NX -> number of new fields */             \
-    X(OP_HMGET, 101, false)       /* key field... -> array of bulk | nil */                        \
-    X(OP_HDEL, 102, true)         /* key field... -> number removed */                             \
-    X(OP_HLEN, 103, false)        /* key -> number of fields */                                    \
-    X(OP_HEXISTS, 104, false)     /* key field -> 1 | 0 */                                         \
-    X(OP_HSTRLEN, 105, false)     /* key field -> size of its value */                             \
-    X(OP_HGETALL, 106, false)     /* key; a = LIST_NAMES, LIST_VALUES or both -> array */          \
-    X(OP_HSCAN, 107, false)       /* key [pattern]; a = cursor, b = count -> [cursor, pairs] */    \
-    X(OP_HINCRBY, 108, true)      /* key field; a = delta -> new value */                          \
-    X(OP_HINCRBYFLOAT, 109, true) /* key field delta -> new value */                               \
-    X(OP_SSCAN, 110, false)       /* As HSCAN -> [cursor, members] */                              \
-    X(OP_SMISMEMBER, 111, false)  /* key member... -> array of 1 | 0 */                            \
-    X(OP_SPOP, 112, true)         /* key; a = count -> array; PICK_ONE -> bulk | nil */            \
-    X(OP_SRANDMEMBER, 113, false) /* As SPOP, a < 0: with repeats; b = seed */                     \
-    X(OP_INCRBYFLOAT, 114, true)  /* key delta -> new value */                                     \
-    X(OP_SETRANGE, 115, true)     /* key part; a = where -> new length */                          \
-    X(OP_DELETE_IF, 116, true)    /* key expected; b = CONDITION_NOT: anything else -> 1 | 0 */    \
-    X(OP_RENAME, 117, true)       /* from to; NX -> OK | nil */                                    \
-    X(OP_LINDEX, 118, false)      /* key; a = index -> bulk | nil */                               \
-    X(OP_LSET, 119, true)         /* key value; a = index -> OK */                                 \
-    X(OP_LTRIM, 120, true)        /* key; a, b as LRANGE: what stays -> OK */                      \
-    X(OP_MEMORY, 121, false)      /* key; a = samples -> bytes it takes, about | nil */            \
-    X(OP_CHANGES, 122, false)     /* prefix [source]; a = from, b = most; node/change_page.h */    \
-    X(OP_ACKNOWLEDGED, 123,                                                                        \
-      false)                  /* a = wanted -> other replicas that have all; acknowledged.c */     \
-    X(OP_RESTORE, 95, true)   /* Leaderless: key data...; b = RESTORE_* or position -> OK */       \
-    X(OP_HAND_OVER, 70, true) /* A leader's own, see machine/handover.h -> OK */                   \
-    X(OP_TAKE, 71, true)      /* From the leader of another shard, likewise -> OK */               \
-    X(OP_CLOCK, 80, true)     /* A leader's own, see machine/shard_time.h -> OK */                 \
-    X(OP_CHECKSUM, 90, true)  /* start; a = bytes -> OK; a leader's own, see node/checksum.h */
-
-enum op {
-#define X(name, number, writes) name = (number),
-    OP_MAP(X)
-#undef X
-};
-
-/* No operation has that number, or a higher one. */
-#define OP_LIMIT 128
+#include "db/op.h"
 
 /* How fresh a read must be, how durable a write. */
 enum level {
@@ -120,6 +35,8 @@ enum request_flag {
     REQUEST_SCAN_LIST = 1 << 5,   /* SCAN TYPE list. */
     REQUEST_SCAN_SET = 1 << 14,   /* SCAN TYPE set. */
     REQUEST_SCAN_HASH = 1 << 15,  /* SCAN TYPE hash. */
+    REQUEST_SCAN_TYPES =
+        REQUEST_SCAN_STRING | REQUEST_SCAN_LIST | REQUEST_SCAN_SET | REQUEST_SCAN_HASH,
     /* SET, GETEX: the key is to expire. `a` is a time in ms: since 1970 with ABSOLUTE, else from
      * the stamp that the leader gives the log entry. So a request that is forwarded, or waits, has
      * one meaning, on all replicas. */
@@ -186,7 +103,13 @@ struct request {
     size_t arg_count;
 };
 
-bool op_writes(enum op op);
+/* The key that decides its shard, or else its first argument; empty when it has none. */
+struct bytes request_first_key(const struct request *request);
+/* True when its keys may be in several shards, each of which then serves its own. */
+bool request_splits(const struct request *request);
+/* The cluster version that it needs, and in *out_op the operation that needs it: itself, or one
+ * in its transaction. */
+uint16_t request_cluster_version(const struct request *request, enum op *out_op);
 
 /* REQUEST_IF_VERSION and REQUEST_SAY_VERSION can be said of it. */
 bool request_takes_version(const struct request *request);

@@ -3,67 +3,9 @@
 #include "base/check.h"
 #include "base/err.h"
 
-#define ONE_KEY UINT8_MAX
-
-/* Arguments from one key to the next; 0 = the operation names none. */
-static const uint8_t strides[OP_LIMIT] = {
-    [OP_DEL] = 1,
-    [OP_EXISTS] = 1,
-    [OP_MGET] = 1,
-    [OP_RENAME] = 1,
-    [OP_VERSIONS] = 1,
-    [OP_OUTCOME] = 1,
-    [OP_INSPECT] = 1,
-    [OP_MSET] = 2,
-    [OP_GET] = ONE_KEY,
-    [OP_SET] = ONE_KEY,
-    [OP_APPEND] = ONE_KEY,
-    [OP_STRLEN] = ONE_KEY,
-    [OP_GETRANGE] = ONE_KEY,
-    [OP_INCRBY] = ONE_KEY,
-    [OP_INCRBYFLOAT] = ONE_KEY,
-    [OP_SETRANGE] = ONE_KEY,
-    [OP_GETEX] = ONE_KEY,
-    [OP_GETDEL] = ONE_KEY,
-    [OP_DELETE_IF] = ONE_KEY,
-    [OP_RPUSH] = ONE_KEY,
-    [OP_LPUSH] = ONE_KEY,
-    [OP_LRANGE] = ONE_KEY,
-    [OP_LLEN] = ONE_KEY,
-    [OP_LPOP] = ONE_KEY,
-    [OP_RPOP] = ONE_KEY,
-    [OP_LINDEX] = ONE_KEY,
-    [OP_LSET] = ONE_KEY,
-    [OP_LTRIM] = ONE_KEY,
-    [OP_HSET] = ONE_KEY,
-    [OP_HMGET] = ONE_KEY,
-    [OP_HDEL] = ONE_KEY,
-    [OP_HLEN] = ONE_KEY,
-    [OP_HEXISTS] = ONE_KEY,
-    [OP_HSTRLEN] = ONE_KEY,
-    [OP_HGETALL] = ONE_KEY,
-    [OP_HSCAN] = ONE_KEY,
-    [OP_HINCRBY] = ONE_KEY,
-    [OP_HINCRBYFLOAT] = ONE_KEY,
-    [OP_SADD] = ONE_KEY,
-    [OP_SREM] = ONE_KEY,
-    [OP_SMEMBERS] = ONE_KEY,
-    [OP_SISMEMBER] = ONE_KEY,
-    [OP_SMISMEMBER] = ONE_KEY,
-    [OP_SCARD] = ONE_KEY,
-    [OP_SSCAN] = ONE_KEY,
-    [OP_SPOP] = ONE_KEY,
-    [OP_SRANDMEMBER] = ONE_KEY,
-    [OP_TYPE] = ONE_KEY,
-    [OP_TTL] = ONE_KEY,
-    [OP_EXPIRE] = ONE_KEY,
-    [OP_PERSIST] = ONE_KEY,
-    [OP_MEMORY] = ONE_KEY,
-};
-
 bool transaction_takes(enum op op)
 {
-    return strides[op] != 0 && op != OP_VERSIONS && op != OP_OUTCOME && op != OP_INSPECT;
+    return op_infos[op].keys.first > 0 && (op_infos[op].flags & COMMAND_NO_MULTI) == 0;
 }
 
 bool transaction_fits(const struct request *exec)
@@ -111,23 +53,16 @@ struct bytes transaction_command(const struct request *exec, size_t i)
     return exec->args[1 + 2 * (size_t)exec->a + i];
 }
 
-static bool plain_keys(const struct request *request,
-                       bool (*holds)(void *context, struct bytes key),
-                       void *context)
+static bool plain_keys(const struct request *request, key_visit_fn holds, void *context)
 {
-    const size_t stride = strides[request->op];
-    const size_t end = stride == ONE_KEY ? 1 : request->arg_count;
-    bool do_hold = true;
-    for (size_t i = 0; stride > 0 && i < end && do_hold; i += stride) {
-        do_hold = holds(context, request->args[i]);
-    }
-    return do_hold;
+    return key_spec_each(&op_infos[request->op].keys, request->args, request->arg_count, holds,
+                         context);
 }
 
 bool request_all_keys(const struct request *request,
                       struct bytes *spare,
                       size_t spare_count,
-                      bool (*holds)(void *context, struct bytes key),
+                      key_visit_fn holds,
                       void *context)
 {
     if (request->op != OP_EXEC) {

@@ -45,7 +45,7 @@ struct bytes transaction_command(const struct request *exec, size_t i);
 bool request_all_keys(const struct request *request,
                       struct bytes *spare,
                       size_t spare_count,
-                      bool (*holds)(void *context, struct bytes key),
+                      key_visit_fn holds,
                       void *context);
 
 #endif

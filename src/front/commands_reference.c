@@ -1,5 +1,5 @@
+#include "db/parse.h"
 #include "front/commands.h"
-#include "front/resp_handlers.h"
 
 static const char *const groups[] = {"string",     "list",         "hash",     "set",
                                      "generic",    "transactions", "pubsub",   "server",
@@ -10,7 +10,7 @@ static const char *const groups[] = {"string",     "list",         "hash",     "
 
 static const char *const introduction =
     "# Commands\n\n"
-    "Made from the command table by a test; do not edit (`src/front/commands.c`). Every command\n"
+    "Made from the command table by a test; do not edit (`src/db/commands.def`). Every command\n"
     "works against every node: a node that does not lead sends it on.\n\n"
     "## Options\n\n"
     "Commands on keys take options, in any order and each at most once, in one of two forms:\n\n"
@@ -108,14 +108,16 @@ static void write_cell(struct buf *out, struct bytes text)
     }
 }
 
+static struct request plain_request(const struct command *command)
+{
+    return (struct request){.op = command->op, .flags = command_request_flags(command)};
+}
+
 /* Which levels a command has, in keyspaces of either engine. */
 static const char *levels_of(const struct command *command)
 {
-    const bool reads_first =
-        command->prepare == prepare_setnx || command->prepare == prepare_msetnx ||
-        command->prepare == prepare_hsetnx || command->prepare == prepare_getset;
-    const struct request plain = {.op = command->op};
-    if (command->prepare == NULL || command->op == OP_NOTHING) {
+    const struct request plain = plain_request(command);
+    if (!command_takes_options(command)) {
         return "";
     }
     if (command->op == OP_EXEC || command->op == OP_VERSIONS) {
@@ -124,7 +126,7 @@ static const char *levels_of(const struct command *command)
     if (request_is_about_siblings(command->op)) {
         return "one causal quorum all";
     }
-    const bool is_everywhere = !reads_first && request_needs_order(&plain) == NULL;
+    const bool is_everywhere = request_needs_order(&plain) == NULL;
     if (op_writes(command->op)) {
         return is_everywhere ? "linearizable; one causal quorum all" : "linearizable";
     }
@@ -135,12 +137,12 @@ static const char *levels_of(const struct command *command)
 /* Whether somebody else can see it half done. */
 static const char *atomicity_of(const struct command *command)
 {
-    if (command->prepare == NULL || (command->first_key == 0 && command->op != OP_EXEC)) {
+    if (!command_takes_options(command) || (command->keys.first == 0 && command->op != OP_EXEC)) {
         return "";
     }
-    const bool has_many = command->last_key < 0 && command->op != OP_VERSIONS;
-    const bool is_in_one_slot = bytes_equal(bytes_of_text(command->name), bytes_of_text("msetnx"));
-    return has_many && !is_in_one_slot ? "in each shard" : "yes";
+    const struct request plain = plain_request(command);
+    const bool has_many = command->keys.last < 0 && command->op != OP_VERSIONS;
+    return has_many && request_splits(&plain) ? "in each shard" : "yes";
 }
 
 static void write_command(struct buf *out, const char *parent, const struct command *command)

@@ -13,12 +13,6 @@
 
 #define US_PER_S 1e6
 
-static const char *const OPS[METRICS_OPS] = {
-#define X(name, number, writes) [name] = #name,
-    OP_MAP(X)
-#undef X
-};
-
 /* First words of errors that say something of the cluster, or of how it is used. The last one
  * stands for all others. */
 static const char *const ERRORS[METRICS_ERRORS] = {
@@ -101,11 +95,11 @@ static void print_requests(struct buf *out, const struct metrics *metrics)
         for (size_t level = 0; level < METRICS_LEVELS; level++) {
             char labels[80];
             char name[24] = "";
-            if (OPS[op] == NULL || histogram_count(&metrics->requests[op][level]) == 0) {
+            if (op_infos[op].name == NULL || histogram_count(&metrics->requests[op][level]) == 0) {
                 continue;
             }
-            for (size_t i = 0; OPS[op][i + 3] != '\0' && i + 1 < sizeof name; i++) {
-                const char c = OPS[op][i + 3]; /* OP_GET is "get". */
+            for (size_t i = 0; op_infos[op].name[i] != '\0' && i + 1 < sizeof name; i++) {
+                const char c = op_infos[op].name[i]; /* OP_GET is "get". */
                 name[i] = (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
             }
             (void)snprintf(labels, sizeof labels, "op=\"%s\",level=\"%s\"", name,

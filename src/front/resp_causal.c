@@ -85,17 +85,6 @@ void answer_q_after(struct call *call)
     }
 }
 
-bool prepare_q_replace(struct call *call)
-{
-    if (!causal_is_context(call->args[2])) {
-        resp_print_error_format(call->out, "ERR",
-                                "that is no context: Q.SIBLINGS returns one, and the empty one "
-                                "replaces nothing");
-        return false;
-    }
-    return prepare_plain(call);
-}
-
 void answer_client_level(struct call *call)
 {
     enum cluster_level level = 0;

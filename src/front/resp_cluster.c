@@ -499,31 +499,6 @@ void answer_cluster_help(struct call *call)
 
 /* --- Slots by way of the node --- */
 
-bool prepare_cluster_countkeysinslot(struct call *call)
-{
-    if (!call_integer(call, call->args[2], &call->request.a)) {
-        return false;
-    }
-    if (call->request.a < 0 || call->request.a >= SLOT_COUNT) {
-        resp_print_error_format(call->out, "ERR", "Invalid slot");
-        return false;
-    }
-    return true;
-}
-
-bool prepare_cluster_getkeysinslot(struct call *call)
-{
-    if (!call_integer(call, call->args[2], &call->request.a) ||
-        !call_integer(call, call->args[3], &call->request.b)) {
-        return false;
-    }
-    if (call->request.a < 0 || call->request.a >= SLOT_COUNT || call->request.b < 0) {
-        resp_print_error_format(call->out, "ERR", "Invalid slot or number of keys");
-        return false;
-    }
-    return true;
-}
-
 /* --- The connection's mode --- */
 
 static void print_ok(struct call *call)

@@ -23,7 +23,7 @@ static void print_name(struct buf *out, const struct command *parent, const stru
 /* Cluster clients then find the keys with COMMAND GETKEYS. */
 static bool has_movable_keys(const struct command *command)
 {
-    return command->answer == answer_q_with;
+    return command->id == CMD_Q_WITH;
 }
 
 static void print_flags(struct buf *out, int protocol, const struct command *command)
@@ -65,8 +65,8 @@ static void print_key_specification(struct call *call, const struct command *c)
 {
     struct buf *out = call->out;
     const int protocol = call->protocol;
-    resp_print_set(out, protocol, c->first_key > 0 ? 1 : 0);
-    if (c->first_key == 0) {
+    resp_print_set(out, protocol, c->keys.first > 0 ? 1 : 0);
+    if (c->keys.first == 0) {
         return;
     }
     resp_print_map(out, protocol, 3);
@@ -81,7 +81,7 @@ static void print_key_specification(struct call *call, const struct command *c)
     resp_print_text(out, "spec");
     resp_print_map(out, protocol, 1);
     resp_print_text(out, "index");
-    resp_print_integer(out, c->first_key);
+    resp_print_integer(out, c->keys.first);
     resp_print_text(out, "find_keys");
     resp_print_map(out, protocol, 2);
     resp_print_text(out, "type");
@@ -89,9 +89,9 @@ static void print_key_specification(struct call *call, const struct command *c)
     resp_print_text(out, "spec");
     resp_print_map(out, protocol, 3);
     resp_print_text(out, "lastkey");
-    resp_print_integer(out, c->last_key < 0 ? c->last_key : c->last_key - c->first_key);
+    resp_print_integer(out, c->keys.last < 0 ? c->keys.last : c->keys.last - c->keys.first);
     resp_print_text(out, "keystep");
-    resp_print_integer(out, c->key_step);
+    resp_print_integer(out, c->keys.step);
     resp_print_text(out, "limit");
     resp_print_integer(out, 0);
 }
@@ -103,9 +103,9 @@ static void print_info(struct call *call, const struct command *parent, const st
     print_name(out, parent, c);
     resp_print_integer(out, arity_of(c));
     print_flags(out, call->protocol, c);
-    resp_print_integer(out, c->first_key);
-    resp_print_integer(out, c->last_key);
-    resp_print_integer(out, c->key_step);
+    resp_print_integer(out, c->keys.first);
+    resp_print_integer(out, c->keys.last);
+    resp_print_integer(out, c->keys.step);
     resp_print_set(out, call->protocol, 0); /* ACL categories. */
     resp_print_set(out, call->protocol, 0); /* Tips. */
     print_key_specification(call, c);
@@ -278,23 +278,10 @@ void answer_command_list(struct call *call)
     }
 }
 
-struct key_printer {
-    struct buf *out;
-    const struct bytes *args;
-    size_t count;
-};
-
-static void count_key(void *context, size_t position)
+static bool print_key(void *out, struct bytes key)
 {
-    (void)position;
-    struct key_printer *printer = context;
-    printer->count++;
-}
-
-static void print_key(void *context, size_t position)
-{
-    const struct key_printer *printer = context;
-    resp_print_bulk(printer->out, printer->args[position]);
+    resp_print_bulk(out, key);
+    return true;
 }
 
 void answer_command_getkeys(struct call *call)
@@ -310,7 +297,7 @@ void answer_command_getkeys(struct call *call)
         resp_print_error_format(call->out, "ERR", "Invalid command specified");
         return;
     }
-    if (command->first_key == 0) {
+    if (command->keys.first == 0) {
         resp_print_error_format(call->out, "ERR", "The command has no key arguments");
         return;
     }
@@ -320,9 +307,7 @@ void answer_command_getkeys(struct call *call)
                                 "Invalid number of arguments specified for command");
         return;
     }
-    struct key_printer printer = {.out = call->out, .args = asked.args};
     const size_t own = resp_options_begin(&asked);
-    command_each_key(command, own, count_key, &printer);
-    resp_print_array(call->out, printer.count);
-    command_each_key(command, own, print_key, &printer);
+    resp_print_array(call->out, command_key_count(command, asked.args, own));
+    (void)command_each_key(command, asked.args, own, print_key, call->out);
 }

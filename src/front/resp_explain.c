@@ -43,31 +43,18 @@ static const char *how_leaderless(bool writes, enum cluster_level level)
                   : "a replica answers that has everything this connection has seen";
 }
 
-struct explanation {
-    struct call *call; /* The command asked about. */
-    size_t keys;
-};
-
-static void count_key(void *context, size_t position)
+static bool print_key(void *context, struct bytes key)
 {
-    (void)position;
-    struct explanation *explanation = context;
-    explanation->keys++;
-}
-
-static void print_key(void *context, size_t position)
-{
-    const struct explanation *explanation = context;
-    const struct call *call = explanation->call;
+    const struct call *call = context;
     const struct node *node = call->resp->session->front->node;
-    const group_id group = node_group_of_key(node, call->keyspace->id, call->args[position]);
+    const group_id group = node_group_of_key(node, call->keyspace->id, key);
     const struct cluster_map *map = node_map(node); /* NULL before the cluster has formed. */
     const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, group) : NULL;
     const node_id leader = node_group_leader(node, group);
     struct buf *out = call->out;
     resp_print_map(out, call->protocol, 4);
     resp_print_text(out, "key");
-    resp_print_bulk(out, call->args[position]);
+    resp_print_bulk(out, key);
     resp_print_text(out, "shard");
     resp_print_integer(out, group);
     resp_print_text(out, "leader");
@@ -81,6 +68,7 @@ static void print_key(void *context, size_t position)
     for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
         resp_print_integer(out, shard->replicas.nodes[i]);
     }
+    return true;
 }
 
 /* As the command would be, but what it would depend on (AFTER) is forgotten again. */
@@ -108,7 +96,7 @@ void answer_q_explain(struct call *call)
                          .protocol = call->protocol};
     resp_options_resolve(&asked);
     const struct command *command = asked.command;
-    if (command == NULL || !command_takes_options(command) || command->first_key == 0 ||
+    if (command == NULL || !command_takes_options(command) || command->keys.first == 0 ||
         command->op == OP_VERSIONS) {
         resp_print_error_format(call->out, "ERR",
                                 "Q.EXPLAIN is for commands on keys, as in Q.EXPLAIN GET key LEVEL "
@@ -122,7 +110,6 @@ void answer_q_explain(struct call *call)
     const bool is_leaderless = keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
     const bool writes = op_writes(command->op);
     const enum cluster_level level = request_level_named(keyspace, asked.request.level);
-    struct explanation explanation = {.call = &asked};
     resp_print_map(call->out, call->protocol, 5);
     resp_print_text(call->out, "keyspace");
     resp_print_text(call->out, keyspace->name.text);
@@ -134,7 +121,6 @@ void answer_q_explain(struct call *call)
     resp_print_text(call->out,
                     is_leaderless ? how_leaderless(writes, level) : how_raft(writes, level));
     resp_print_text(call->out, "keys");
-    command_each_key(command, asked.arg_count, count_key, &explanation);
-    resp_print_array(call->out, explanation.keys);
-    command_each_key(command, asked.arg_count, print_key, &explanation);
+    resp_print_array(call->out, command_key_count(command, asked.args, asked.arg_count));
+    (void)command_each_key(command, asked.args, asked.arg_count, print_key, &asked);
 }

@@ -234,7 +234,7 @@ static bool reads_trailing(const struct call *call)
 /* Takes a list of arbitrary words, which may end like an option. */
 static bool is_variadic(const struct command *command)
 {
-    return (command->flags & COMMAND_GUESSES) != 0 || command->last_key < 0;
+    return (command->flags & COMMAND_GUESSES) != 0 || command->keys.last < 0;
 }
 
 /* How many arguments cannot be options: those the command needs, and the free text after IFEQ,
@@ -328,7 +328,7 @@ static void look_up(struct call *call)
         return;
     }
     const struct command *sub = commands_find_sub(command, call->args[1]);
-    if (sub != NULL && sub->answer == NULL) {
+    if (sub != NULL && command_handlers[sub->id].answer == NULL) {
         call->parent = command;
         call->command = sub;
     }
@@ -337,7 +337,7 @@ static void look_up(struct call *call)
 void resp_options_resolve(struct call *call)
 {
     look_up(call);
-    if (call->command == NULL || call->command->answer != answer_q_with) {
+    if (call->command == NULL || call->command->id != CMD_Q_WITH) {
         return;
     }
     const size_t at = skip_prefix(call->args, call->arg_count);

@@ -1,7 +1,6 @@
 #include "front/resp_print.h"
 
 #include "base/check.h"
-#include "db/reply.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -122,110 +121,67 @@ void resp_print_boolean(struct buf *out, int protocol, bool value)
 
 static void print_item(struct buf *out, int protocol, const struct reply_item *item)
 {
+    const size_t count = (size_t)item->integer;
     switch (item->kind) {
     case REPLY_NIL: resp_print_nil(out, protocol); break;
     case REPLY_INTEGER: resp_print_integer(out, item->integer); break;
     case REPLY_BULK: resp_print_bulk(out, item->bytes); break;
     case REPLY_STATUS: resp_print_status(out, item->bytes); break;
     case REPLY_ERROR: resp_print_error(out, item->bytes); break;
-    case REPLY_ARRAY: resp_print_array(out, (size_t)item->integer); break;
-    }
-}
-
-static bool print_encoding(struct buf *out, int protocol, const struct reply_item *item)
-{
-    static const char *const names[][2] = {{"none", NULL},
-                                           {"string", "raw"},
-                                           {"list", "quicklist"},
-                                           {"hash", "hashtable"},
-                                           {"set", "hashtable"}};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (item->kind != REPLY_STATUS || !bytes_equal(item->bytes, bytes_of_text(names[i][0]))) {
-            continue;
-        }
-        if (names[i][1] == NULL) {
-            resp_print_nil(out, protocol);
+    case REPLY_ARRAY: resp_print_array(out, count); break;
+    case REPLY_NIL_ARRAY: resp_print_nil_array(out, protocol); break;
+    case REPLY_SET: resp_print_set(out, protocol, count); break;
+    case REPLY_MAP: resp_print_map(out, protocol, count); break;
+    case REPLY_PAIRS: resp_print_array(out, protocol == RESP3 ? count : 2 * count); break;
+    case REPLY_DOUBLE:
+        if (protocol == RESP3) {
+            print_line(out, ',', item->bytes);
         } else {
-            resp_print_text(out, names[i][1]);
+            resp_print_bulk(out, item->bytes);
         }
-        return true;
+        break;
     }
-    return false;
 }
 
-/* Prints the item in the command's own form; false when the plain form is the right one. */
-static bool print_shaped(struct buf *out,
-                         int protocol,
-                         enum reply_shape shape,
-                         const struct reply_item *item)
+/* The contents of REPLY_PAIRS. False when they are malformed. */
+static bool print_pairs(struct buf *out, int protocol, uint64_t item_count, struct reader *r)
 {
-    switch (shape) {
-    case SHAPE_OK_AS_ONE:
-        if (item->kind != REPLY_STATUS && item->kind != REPLY_NIL) {
+    for (uint64_t i = 0; i < item_count; i++) {
+        struct reply_item item;
+        if (!reply_read(r, &item) || reply_child_count(&item) > 0) {
             return false;
         }
-        resp_print_integer(out, item->kind == REPLY_STATUS ? 1 : 0);
-        return true;
-    case SHAPE_NIL_AS_ARRAY:
-        if (item->kind != REPLY_NIL) {
-            return false;
+        if (protocol == RESP3 && i % 2 == 0) {
+            resp_print_array(out, 2);
         }
-        resp_print_nil_array(out, protocol);
-        return true;
-    case SHAPE_SCAN:
-        if (item->kind != REPLY_INTEGER) {
-            return false;
-        }
-        uint8_t digits[20];
-        resp_print_bulk(out, bytes_of(digits, bytes_from_int64(item->integer, digits)));
-        return true;
-    case SHAPE_ONLY: return item->kind == REPLY_ARRAY;
-    case SHAPE_DONE:
-        if (item->kind != REPLY_INTEGER) {
-            return false;
-        }
-        resp_print_status(out, bytes_of_text("OK"));
-        return true;
-    case SHAPE_MAP:
-        if (item->kind != REPLY_ARRAY) {
-            return false;
-        }
-        resp_print_map(out, protocol, (size_t)item->integer / 2);
-        return true;
-    case SHAPE_SET:
-        if (item->kind != REPLY_ARRAY) {
-            return false;
-        }
-        resp_print_set(out, protocol, (size_t)item->integer);
-        return true;
-    case SHAPE_ENCODING: return print_encoding(out, protocol, item);
-    case SHAPE_ZERO_AS_NIL:
-        if (item->kind != REPLY_INTEGER || item->integer != 0) {
-            return false;
-        }
-        resp_print_nil(out, protocol);
-        return true;
-    case SHAPE_WATCH:
-    case SHAPE_EXEC:
-    case SHAPE_PLAIN: return false;
+        print_item(out, protocol, &item);
     }
-    return false;
+    return true;
 }
 
-/* Prints one whole item: an array with all that it announces. False when it is malformed. */
-static bool print_whole(struct buf *out, int protocol, enum reply_shape shape, struct reader *r)
+/* Prints one whole item: an aggregate with all that it announces. False when it is malformed. */
+static bool print_whole(struct buf *out, int protocol, reply_adapter_fn adapt, struct reader *r)
 {
     struct reply_item item;
-    /* Items still to come: one, and whatever arrays announce. */
-    uint64_t expected = 1;
-    while (expected > 0 && reply_read(r, &item)) {
-        if (!print_shaped(out, protocol, shape, &item)) {
-            print_item(out, protocol, &item);
-        }
-        expected += item.kind == REPLY_ARRAY ? (uint64_t)item.integer : 0;
-        expected--;
+    if (!reply_read(r, &item)) {
+        return false;
     }
-    return expected == 0;
+    if (adapt != NULL) {
+        adapt(&item, r);
+    }
+    uint64_t expected = 0; /* Items that are announced and still to come. */
+    do {
+        print_item(out, protocol, &item);
+        if (item.kind != REPLY_PAIRS) {
+            expected += reply_child_count(&item);
+        } else if (!print_pairs(out, protocol, reply_child_count(&item), r)) {
+            return false;
+        }
+        if (expected-- == 0) {
+            return true;
+        }
+    } while (reply_read(r, &item));
+    return false;
 }
 
 static void print_malformed(struct buf *out, size_t before)
@@ -234,33 +190,28 @@ static void print_malformed(struct buf *out, size_t before)
     resp_print_error(out, bytes_of_text("ERR internal error: malformed reply"));
 }
 
-void resp_print_reply(struct buf *out, int protocol, enum reply_shape shape, struct bytes reply)
+void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, struct bytes reply)
 {
     const size_t before = buf_size(out);
     struct reader r = reader_of(reply);
-    if (shape == SHAPE_WATCH && reply.size > 0 && reply.data[0] == REPLY_ARRAY) {
-        resp_print_status(out, bytes_of_text("OK"));
-        return;
-    }
-    if (!print_whole(out, protocol, shape, &r) || !reader_is_done(&r)) {
+    if (!print_whole(out, protocol, adapt, &r) || !reader_is_done(&r)) {
         print_malformed(out, before);
     }
 }
 
-void resp_print_exec(
-    struct buf *out, int protocol, const uint8_t *shapes, size_t count, struct bytes reply)
+void resp_print_exec(struct buf *out,
+                     int protocol,
+                     const reply_adapter_fn *adapters,
+                     size_t count,
+                     struct bytes reply)
 {
-    if (reply.size > 0 && reply.data[0] != REPLY_ARRAY) {
-        resp_print_reply(out, protocol, SHAPE_NIL_AS_ARRAY, reply);
-        return;
-    }
     const size_t before = buf_size(out);
     struct reader r = reader_of(reply);
     struct reply_item item;
     bool is_sound = reply_read(&r, &item) && (uint64_t)item.integer == count;
     resp_print_array(out, count);
     for (size_t i = 0; i < count && is_sound; i++) {
-        is_sound = print_whole(out, protocol, (enum reply_shape)shapes[i], &r);
+        is_sound = print_whole(out, protocol, adapters[i], &r);
     }
     if (!is_sound || !reader_is_done(&r)) {
         print_malformed(out, before);

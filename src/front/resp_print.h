@@ -8,6 +8,7 @@
 #define Q_FRONT_RESP_PRINT_H
 
 #include "base/os/buf.h"
+#include "db/reply.h"
 
 #define RESP2 2
 #define RESP3 3
@@ -30,28 +31,14 @@ void resp_print_map(struct buf *out, int protocol, size_t pair_count);
 void resp_print_set(struct buf *out, int protocol, size_t count);
 void resp_print_boolean(struct buf *out, int protocol, bool value);
 
-/* How a node's reply is shown where a command means another form of it. */
-enum reply_shape {
-    SHAPE_PLAIN,
-    SHAPE_OK_AS_ONE,    /* SETNX: OK -> 1, nil -> 0. */
-    SHAPE_NIL_AS_ARRAY, /* LPOP key count: nil is a null array. */
-    SHAPE_SCAN,         /* [cursor, keys]: the cursor is a bulk string. */
-    SHAPE_ONLY,         /* HGET: the one element of the array. */
-    SHAPE_DONE,         /* HMSET: OK, whatever number. */
-    SHAPE_MAP,          /* HGETALL: names and values are a map. */
-    SHAPE_SET,          /* SMEMBERS: the array is a set. */
-    SHAPE_ENCODING,     /* OBJECT ENCODING: a type -> what Redis calls it. */
-    SHAPE_ZERO_AS_NIL,
-    SHAPE_WATCH, /* Versions: OK. */
-    SHAPE_EXEC   /* One reply for each command queued: resp_print_exec. */
-};
-
-/* Prints a reply as db/reply.h encodes it. A malformed one is printed as an error, so that a
- * client always gets exactly one reply. */
-void resp_print_reply(struct buf *out, int protocol, enum reply_shape shape, struct bytes reply);
-/* The reply to EXEC: an array of `count` replies, each in the shape (enum reply_shape) of its
- * command; nil; or an error. */
-void resp_print_exec(
-    struct buf *out, int protocol, const uint8_t *shapes, size_t count, struct bytes reply);
+/* Prints a reply as db/reply.h encodes it, after `adapt` unless that is NULL. A malformed one is
+ * printed as an error, so that a client always gets exactly one reply. */
+void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, struct bytes reply);
+/* The array of `count` replies that EXEC has, each with the adapter of its command. */
+void resp_print_exec(struct buf *out,
+                     int protocol,
+                     const reply_adapter_fn *adapters,
+                     size_t count,
+                     struct bytes reply);
 
 #endif

@@ -46,19 +46,16 @@ static bool understands_moved(const struct resp_session *resp)
 }
 
 struct key_slots {
-    const struct bytes *args;
     size_t count; /* Keys seen. */
     uint16_t slot;
-    bool differ;
 };
 
-static void look_at_key(void *context, size_t position)
+static bool is_in_same_slot(void *context, struct bytes key)
 {
     struct key_slots *slots = context;
-    const uint16_t slot = slot_of_key(slots->args[position]);
-    slots->differ = slots->differ || (slots->count > 0 && slot != slots->slot);
-    slots->slot = slot;
-    slots->count++;
+    const uint16_t before = slots->slot;
+    slots->slot = slot_of_key(key);
+    return slots->count++ == 0 || slots->slot == before;
 }
 
 /* Is this node as good a place as the leader? A read that a client sends to a replica on purpose
@@ -84,12 +81,13 @@ bool call_redirects(struct call *call)
         call->keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
         return false;
     }
-    struct key_slots slots = {.args = call->args};
-    command_each_key(call->command, call->arg_count, look_at_key, &slots);
+    struct key_slots slots = {0};
+    const bool is_one_slot =
+        command_each_key(call->command, call->args, call->arg_count, is_in_same_slot, &slots);
     if (slots.count == 0) {
         return false;
     }
-    if (slots.differ) {
+    if (!is_one_slot) {
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "Keys in request don't hash to the same slot");
         return true;

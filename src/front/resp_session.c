@@ -11,7 +11,6 @@
 #include "front/metrics.h"
 #include "front/request_level.h"
 #include "front/resp_causal.h"
-#include "front/resp_cluster.h"
 #include "front/resp_handlers.h"
 #include "front/resp_options.h"
 
@@ -116,8 +115,7 @@ static struct slot *slot_open(struct resp_session *resp)
     slot->is_done = false;
     slot->is_silent = false;
     slot->protocol = resp->protocol;
-    slot->shape = SHAPE_PLAIN;
-    Q_CHECK(slot->shapes == NULL);
+    Q_CHECK(slot->adapters == NULL);
     resp->slot_count++;
     return slot;
 }
@@ -188,10 +186,11 @@ static void expect_replies_like(struct resp_session *resp, size_t size)
 
 static void print_reply(const struct slot *slot, struct buf *out, struct bytes reply)
 {
-    if (slot->shape == SHAPE_EXEC) {
-        resp_print_exec(out, slot->protocol, slot->shapes, slot->shape_count, reply);
+    if (slot->node_request.request.op == OP_EXEC && reply.size > 0 &&
+        reply.data[0] == REPLY_ARRAY) {
+        resp_print_exec(out, slot->protocol, slot->adapters, slot->adapter_count, reply);
     } else {
-        resp_print_reply(out, slot->protocol, slot->shape, reply);
+        resp_print_reply(out, slot->protocol, slot->adapt, reply);
     }
 }
 
@@ -242,7 +241,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
     resp->place.has_large |= reply.size >= FAIR_BULK_MIN && !is_refused;
     expect_replies_like(resp, reply.size);
-    if (slot->shape == SHAPE_WATCH) {
+    if (request->request.op == OP_VERSIONS) {
         transaction_watched_reply(&resp->transaction, slot->asked, reply);
     }
     if (!slot->is_silent) {
@@ -261,8 +260,8 @@ static void on_reply(struct node_request *request, struct bytes reply)
             print_reply(slot, out, reply);
         }
     }
-    heap_free(slot->shapes);
-    slot->shapes = NULL;
+    heap_free(slot->adapters);
+    slot->adapters = NULL;
     slot_finish(slot);
     session_wake(resp->session);
 }
@@ -288,7 +287,7 @@ void resp_session_free(struct resp_session *resp)
     for (size_t i = 0; i < resp->slot_capacity; i++) {
         if (resp->slots[i] != NULL) {
             buf_deinit(&resp->slots[i]->text);
-            heap_free(resp->slots[i]->shapes);
+            heap_free(resp->slots[i]->adapters);
             heap_free(resp->slots[i]);
         }
     }
@@ -356,13 +355,6 @@ static void print_unknown_command(struct buf *out, const struct bytes *args, siz
     resp_print_error_format(out, "ERR", "%s", text);
 }
 
-static void print_wrong_arity(struct buf *out, const char *parent, const char *name)
-{
-    Q_MARK(FRONT_WRONG_ARITY);
-    resp_print_error_format(out, "ERR", "wrong number of arguments for '%s%s%s' command", parent,
-                            parent[0] == '\0' ? "" : "|", name);
-}
-
 static void print_unknown_sub(struct buf *out, const struct command *parent, struct bytes name)
 {
     const bool has_help = commands_find_sub(parent, bytes_of_text("help")) != NULL;
@@ -380,12 +372,11 @@ static void answer_sub(struct call *call)
         print_unknown_sub(call->out, parent, call->args[1]);
         return;
     }
-    if (!command_arity_fits(command, call->arg_count)) {
-        print_wrong_arity(call->out, parent->name, command->name);
-        return;
-    }
+    call->parent = parent;
     call->command = command;
-    command->answer(call);
+    if (call_arity_fits(call)) {
+        command_handlers[command->id].answer(call);
+    }
 }
 
 /* In RESP2 a client could not tell a reply from a message. */
@@ -407,88 +398,14 @@ static void serve_here(struct call *call)
                                 "Can't execute '%s': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / "
                                 "QUIT / RESET are allowed in this context",
                                 call->command->name);
-    } else if (!command_arity_fits(call->command, call->arg_count)) {
-        print_wrong_arity(call->out, "", call->command->name);
+    } else if (!call_arity_fits(call)) {
         call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
     } else if (call->command->subcommands != NULL && call->arg_count > 1) {
         answer_sub(call);
     } else {
-        call->command->answer(call);
+        command_handlers[call->command->id].answer(call);
     }
     answer_end(call->resp, slot, call->out, before);
-}
-
-static void mark_key(void *context, size_t position)
-{
-    struct call *call = context;
-    if (call->args[position].size > KEY_SIZE_MAX && buf_size(call->out) == 0) {
-        Q_MARK(FRONT_KEY_TOO_BIG);
-        resp_print_error_format(call->out, "TOOBIG", "a key may have at most %zu bytes",
-                                KEY_SIZE_MAX);
-    }
-}
-
-bool call_value_fits(struct call *call, uint64_t size)
-{
-    const struct cluster_keyspace *keyspace = call->keyspace;
-    const uint64_t here = call->resp->session->front->value_size_max;
-    const uint64_t limit = keyspace->value_size_max < here ? keyspace->value_size_max : here;
-    if (size <= limit) {
-        return true;
-    }
-    Q_MARK(FRONT_VALUE_TOO_BIG);
-    if (limit < here) {
-        resp_print_error_format(call->out, "TOOBIG",
-                                "a value in keyspace '%s' may have at most %llu bytes",
-                                keyspace->name.text, (unsigned long long)limit);
-    } else {
-        resp_print_error_format(call->out, "TOOBIG", "a value may have at most %llu bytes",
-                                (unsigned long long)limit);
-    }
-    return false;
-}
-
-/* Sizes a client chose. Keys are looked at first: a key's limit is the smaller one. */
-static bool sizes_fit(struct call *call)
-{
-    command_each_key(call->command, call->arg_count, mark_key, call);
-    bool do_fit = buf_size(call->out) == 0;
-    for (size_t i = 1; i < call->arg_count && do_fit; i++) {
-        do_fit = call_value_fits(call, call->args[i].size);
-    }
-    return do_fit;
-}
-
-/* The keyspace that the connection selected may have been dropped since. */
-static bool find_keyspace(struct call *call)
-{
-    const struct node *node = call->resp->session->front->node;
-    call->keyspace = node_keyspace(node, call->resp->keyspace);
-    if (call->keyspace == NULL) {
-        const char *prefix = NULL;
-        const char *text = node_keyspace_missing(node, call->resp->keyspace, &prefix);
-        resp_print_error_format(call->out, prefix, "%s", text);
-        return false;
-    }
-    call->request.keyspace = call->keyspace->id;
-    return true;
-}
-
-bool resp_session_prepare(struct call *call)
-{
-    call->request = (struct request){.op = call->command->op};
-    bool fit = find_keyspace(call) && resp_options_take(call);
-    if (fit && !command_arity_fits(call->command, call->arg_count)) {
-        print_wrong_arity(call->out, call->parent != NULL ? call->parent->name : "",
-                          call->command->name);
-        fit = false;
-    }
-    fit = fit && (!call->resp->session->front->checks_access || resp_access_has_keys(call));
-    if (!fit || !sizes_fit(call) || call_redirects(call)) {
-        transaction_refuse_arguments(call);
-        return false;
-    }
-    return call->command->prepare(call);
 }
 
 /* A command between MULTI and EXEC. */
@@ -500,9 +417,9 @@ static void serve_queued(struct call *call)
     bool is_queued = false;
     if (call->command == NULL) {
         print_unknown_command(call->out, call->args, call->arg_count);
-    } else if (call->command->answer == answer_q_with) {
+    } else if (call->command->id == CMD_Q_WITH) {
         answer_q_with(call);
-    } else if (!command_takes_options(call->command) || call->command->first_key == 0) {
+    } else if (!command_takes_options(call->command) || call->command->keys.first == 0) {
         resp_print_error_format(call->out, "ERR",
                                 "'%s' is not possible inside MULTI: it names no key",
                                 call->command->name);
@@ -536,11 +453,11 @@ static void serve_by_node(struct call *call)
         return;
     }
     struct slot *slot = slot_open(resp);
-    slot->shape = call->shape;
+    slot->adapt = call->adapt;
     slot->asked = resp->transaction.last_asked;
-    if (call->shape == SHAPE_EXEC) {
-        slot->shapes = transaction_shapes(&resp->transaction);
-        slot->shape_count = resp->transaction.queued_count;
+    if (call->request.op == OP_EXEC) {
+        slot->adapters = transaction_adapters(&resp->transaction);
+        slot->adapter_count = resp->transaction.queued_count;
     }
     slot->is_silent = resp->replies_off || resp->skip_this;
     slot->wants_meta = call->wants_meta;
@@ -586,11 +503,8 @@ static void serve_by_errand(struct call *call)
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
     struct resp_errand *errand = NULL;
-    if (!command_arity_fits(call->command, call->arg_count)) {
-        print_wrong_arity(call->out, call->parent != NULL ? call->parent->name : "",
-                          call->command->name);
-    } else if (find_keyspace(call)) {
-        errand = call->command->start(call);
+    if (call_arity_fits(call) && call_find_keyspace(call)) {
+        errand = command_handlers[call->command->id].start(call);
     }
     if (errand == NULL) {
         answer_now(resp, buf_bytes(&resp->scratch));
@@ -625,10 +539,10 @@ static bool serve(struct resp_session *resp)
     const bool is_queued =
         !is_refused && resp->transaction.is_open &&
         (call.command == NULL || (call.command->flags & COMMAND_NOT_QUEUED) == 0);
-    const bool by_errand =
-        !is_queued && !is_refused && call.command != NULL && call.command->start != NULL;
+    const bool by_errand = !is_queued && !is_refused && call.command != NULL &&
+                           command_handlers[call.command->id].start != NULL;
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
-                                       call.command->prepare != NULL);
+                                       command_takes_options(call.command));
     const bool is_other_run = by_node && run_of(call.command) != resp->run;
     if (resp->in_flight > 0 && (is_late(&call) || (is_other_run && !Q_PLANT(PIPELINE)))) {
         Q_MARK(FRONT_HELD);

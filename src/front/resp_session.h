@@ -50,15 +50,15 @@ struct slot {
     bool is_done;
     bool is_silent; /* CLIENT REPLY: print nothing. */
     int protocol;   /* As it was when the command came. */
-    enum reply_shape shape;
-    uint64_t asked;  /* SHAPE_WATCH: the number of the WATCH. */
+    reply_adapter_fn adapt;
+    uint64_t asked;  /* WATCH: its number. */
     bool wants_meta; /* WITHMETA. */
     enum cluster_level level;
-    uint64_t began_us;        /* By metrics_begin. */
-    size_t bulk;              /* By fair_share_begin. */
-    struct slow_command what; /* For the slow log. */
-    uint8_t *shapes;          /* SHAPE_EXEC: owned, those of the commands queued. */
-    size_t shape_count;
+    uint64_t began_us;          /* By metrics_begin. */
+    size_t bulk;                /* By fair_share_begin. */
+    struct slow_command what;   /* For the slow log. */
+    reply_adapter_fn *adapters; /* EXEC: owned, those of the commands queued. */
+    size_t adapter_count;
 };
 
 struct resp_session {

@@ -129,12 +129,12 @@ static struct histogram histogram_of(const struct front *front, enum op op)
  * "getset". */
 static bool is_counted(const struct command *all, size_t count, size_t i)
 {
-    bool is_it = all[i].prepare != NULL;
+    bool is_it = command_takes_options(&all[i]);
     for (size_t other = 0; other < count && is_it; other++) {
         const size_t size = strlen(all[other].name);
         const size_t own = strlen(all[i].name);
         const bool is_before = size < own || (size == own && other < i);
-        is_it = all[other].prepare == NULL || all[other].op != all[i].op || !is_before;
+        is_it = !command_takes_options(&all[other]) || all[other].op != all[i].op || !is_before;
     }
     return is_it;
 }
@@ -180,7 +180,7 @@ void answer_latency_histogram(struct call *call)
     call->out = &out;
     for (size_t i = 0; i < all_count; i++) {
         const bool is_wanted =
-            call->arg_count == 2 ? is_counted(all, all_count, i) : all[i].prepare != NULL;
+            call->arg_count == 2 ? is_counted(all, all_count, i) : command_takes_options(&all[i]);
         const struct histogram histogram = histogram_of(front, is_wanted ? all[i].op : OP_NOTHING);
         if (is_wanted && is_asked(call, &all[i]) && histogram_count(&histogram) > 0) {
             resp_print_text(&out, all[i].name);

@@ -45,10 +45,9 @@ static uint64_t slot_of(const struct call *call, struct bytes key)
     return node_point_of_key(call->resp->session->front->node, call->keyspace->id, key);
 }
 
-static void check_slot(void *context, size_t position)
+static bool check_slot(void *context, struct bytes key)
 {
     struct slot_check *check = context;
-    const struct bytes key = check->call->args[position];
     const uint64_t slot = slot_of(check->call, key);
     const uint16_t hash_slot = slot_of_key(key);
     check->differs = check->differs || (check->has_slot && slot != check->slot);
@@ -56,12 +55,12 @@ static void check_slot(void *context, size_t position)
     check->slot = slot;
     check->hash_slot = hash_slot;
     check->has_slot = true;
+    return !check->differs;
 }
 
 static bool in_one_slot(struct call *call, struct slot_check *check)
 {
-    command_each_key(call->command, call->arg_count, check_slot, check);
-    if (check->differs) {
+    if (!command_each_key(call->command, call->args, call->arg_count, check_slot, check)) {
         Q_MARK(FRONT_CROSS_SLOT);
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "Keys in request don't hash to the same slot");
@@ -95,7 +94,7 @@ static bool joins_slot(struct transaction *transaction, struct call *call)
     }
     transaction->is_spread |= check.is_spread;
     if (!transaction->has_key) {
-        buf_append(&transaction->key, call->args[call->command->first_key]);
+        buf_append(&transaction->key, request_first_key(&call->request));
         transaction->has_key = true;
         transaction->keyspace = call->keyspace->id;
     }
@@ -223,7 +222,6 @@ bool prepare_watch(struct call *call)
     call->request.args = call->args + 1;
     call->request.arg_count = count;
     call->request.level = Q_PLANT(WATCHLOCAL) ? LEVEL_LOCAL : call->request.level;
-    call->shape = SHAPE_WATCH;
     return true;
 }
 
@@ -295,7 +293,7 @@ static void add_command(struct transaction *transaction, const struct call *call
     Q_CHECK(!w.failed && writer_size(&w) == size);
     buf_added(&transaction->commands, size);
     transaction->queued[transaction->queued_count++] =
-        (struct queued){.size = size, .shape = (uint8_t)call->shape};
+        (struct queued){.size = size, .adapt = call->adapt};
 }
 
 bool transaction_queue(struct transaction *transaction, struct call *call)
@@ -336,16 +334,16 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
 
 /* --- EXEC --- */
 
-uint8_t *transaction_shapes(const struct transaction *transaction)
+reply_adapter_fn *transaction_adapters(const struct transaction *transaction)
 {
     if (transaction->queued_count == 0) {
         return NULL;
     }
-    uint8_t *shapes = heap_alloc_raw(transaction->queued_count);
+    reply_adapter_fn *adapters = heap_alloc_raw(transaction->queued_count * sizeof *adapters);
     for (size_t i = 0; i < transaction->queued_count; i++) {
-        shapes[i] = transaction->queued[i].shape;
+        adapters[i] = transaction->queued[i].adapt;
     }
-    return shapes;
+    return adapters;
 }
 
 /* Every WATCH was answered with a version. */
@@ -434,6 +432,5 @@ bool prepare_exec(struct call *call)
         return false;
     }
     fill_exec(transaction, &call->request);
-    call->shape = SHAPE_EXEC;
     return true;
 }

@@ -15,6 +15,7 @@
 #define Q_FRONT_RESP_TRANSACTION_H
 
 #include "base/os/buf.h"
+#include "db/reply.h"
 #include "db/transaction.h"
 
 struct call;
@@ -31,7 +32,7 @@ struct watch {
 
 struct queued {
     size_t size; /* Of the encoded command. */
-    uint8_t shape;
+    reply_adapter_fn adapt;
 };
 
 /* A zeroed struct is no transaction. */
@@ -65,8 +66,8 @@ void transaction_watched_reply(struct transaction *transaction, uint64_t asked, 
 /* The error in call->out refuses a command's arguments. Where it is WATCH or EXEC, no transaction
  * may come of it: its client may have sent the rest already. */
 void transaction_refuse_arguments(struct call *call);
-/* The shapes of the queued commands' replies, for resp_print_exec. The caller owns the result;
+/* The adapters of the queued commands' replies, for resp_print_exec. The caller owns the result;
  * NULL when none is queued. */
-uint8_t *transaction_shapes(const struct transaction *transaction);
+reply_adapter_fn *transaction_adapters(const struct transaction *transaction);
 
 #endif

@@ -18,9 +18,3 @@ bool causal_take(uint64_t cluster, struct bytes text, struct token *token)
     token->is_bound = true;
     return true;
 }
-
-bool causal_is_context(struct bytes text)
-{
-    struct cells_context context;
-    return cells_context_parse(text, &context);
-}

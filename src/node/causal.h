@@ -12,7 +12,4 @@ void causal_print(uint64_t cluster, const struct token *token, char out[CAUSAL_T
 /* From now on `token` depends on what the text does, too. False: it is no token of this cluster. */
 bool causal_take(uint64_t cluster, struct bytes text, struct token *token);
 
-/* Is it the context of siblings, as OP_SIBLINGS answers with it? */
-bool causal_is_context(struct bytes text);
-
 #endif

@@ -11,8 +11,8 @@
 /* What a block takes besides its records. */
 #define BLOCK_OVERHEAD sizeof(struct change_block)
 
-/* Records: index u64 | hlc u64 | origin u32 | op u8 | is gone u8 | key size u16 | key. */
-#define RECORD_HEAD_SIZE 24
+/* Records: index u64 | hlc u64 | origin u32 | op u16 | is gone u8 | key size u16 | key. */
+#define RECORD_HEAD_SIZE 25
 
 struct change_block {
     struct list link;       /* In changes->blocks. */
@@ -102,7 +102,7 @@ static void add(struct change_memory *memory, struct changes *changes, const str
     write_u64(&w, change->index);
     write_u64(&w, change->version.hlc);
     write_u32(&w, change->version.origin);
-    write_u8(&w, (uint8_t)change->op);
+    write_u16(&w, (uint16_t)change->op);
     write_u8(&w, change->is_gone);
     write_u16(&w, (uint16_t)change->key.size);
     write_bytes(&w, change->key);
@@ -148,30 +148,10 @@ void changes_note(struct replica *replica, raft_index index)
 /* Redis' names, where it has one. */
 static const char *change_name(enum op op, bool is_gone)
 {
-    static const struct {
-        enum op op;
-        const char *name;
-    } names[] = {{OP_SET, "set"},         {OP_MSET, "set"},
-                 {OP_APPEND, "append"},   {OP_SETRANGE, "setrange"},
-                 {OP_INCRBY, "incrby"},   {OP_INCRBYFLOAT, "incrbyfloat"},
-                 {OP_EXPIRE, "expire"},   {OP_GETEX, "expire"},
-                 {OP_PERSIST, "persist"}, {OP_RENAME, "rename_to"},
-                 {OP_RPUSH, "rpush"},     {OP_LPUSH, "lpush"},
-                 {OP_RPOP, "rpop"},       {OP_LPOP, "lpop"},
-                 {OP_LSET, "lset"},       {OP_LTRIM, "ltrim"},
-                 {OP_HSET, "hset"},       {OP_HDEL, "hdel"},
-                 {OP_HINCRBY, "hincrby"}, {OP_HINCRBYFLOAT, "hincrbyfloat"},
-                 {OP_SADD, "sadd"},       {OP_SREM, "srem"},
-                 {OP_SPOP, "spop"}};
     if (is_gone) {
         return op == OP_TICK ? "expired" : op == OP_RENAME ? "rename_from" : "del";
     }
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (names[i].op == op) {
-            return names[i].name;
-        }
-    }
-    return "changed";
+    return op_infos[op].event != NULL ? op_infos[op].event : "changed";
 }
 
 static bool next_record(struct reader *r, struct change *out_change)
@@ -182,7 +162,7 @@ static bool next_record(struct reader *r, struct change *out_change)
     out_change->index = read_u64(r);
     out_change->version.hlc = read_u64(r);
     out_change->version.origin = read_u32(r);
-    out_change->op = (enum op)read_u8(r);
+    out_change->op = (enum op)read_u16(r);
     out_change->is_gone = read_u8(r) != 0;
     out_change->key = read_bytes(r, read_u16(r));
     Q_CHECK(!r->failed);

@@ -3,6 +3,7 @@
 #define Q_NODE_CUT_PARTS_H
 
 #include "base/record.h"
+#include "db/types/type.h"
 #include "node/cut.h"
 #include "node/cut_merged.h"
 #include "node/node_private.h"
@@ -24,7 +25,7 @@ struct cut_stream {
     struct engine_iterator *keys;     /* Owned; NULL = at the end. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
     uint64_t elements_left;
-    enum record_kind holds;   /* What that is. */
+    const struct type *holds; /* What that is. */
     struct reader members;    /* Of the row of fields it is in, borrowed from `elements`. */
     bool is_in_parts;         /* Of a value that merges: ... */
     struct cut_merged merged; /* ... this one, borrowed from `keys`. */

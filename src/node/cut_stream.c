@@ -9,7 +9,7 @@
 #include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/versions.h"
-#include "db/types/elements.h"
+#include "db/types/type.h"
 #include "node/cut_parts.h"
 
 /* What is left of the present slice. */
@@ -97,10 +97,6 @@ static void end_run(struct cut_stream *stream, struct buf *out)
 
 /* ---- keys and values ---- */
 
-_Static_assert((int)RECORD_LIST == VALUE_LIST && (int)RECORD_HASH == VALUE_HASH &&
-                   (int)RECORD_FIELDS == VALUE_FIELDS,
-               "records are named as values are");
-
 /* A value of the present key; its bytes follow by copy_rest. */
 static void begin_value(struct cut_stream *stream,
                         struct bytes value,
@@ -141,37 +137,28 @@ static void begin_key(struct cut_stream *stream, const struct record *record, st
     }
 }
 
-/* What has rows of its own: elements [head, tail) of a list, all fields of a hash or a set. Q_OK or
- * Q_ECORRUPT. */
+/* A collection; its elements follow by next_element. Q_OK or Q_ECORRUPT. */
 static int begin_elements(struct cut_stream *stream,
-                          uint8_t type,
+                          uint8_t tag,
                           struct record *record,
                           struct reader *contents,
                           struct buf *out)
 {
-    const uint64_t count = read_u64(contents);
-    uint64_t head = read_u64(contents); /* Of fields: their bytes. */
-    uint64_t tail = ELEMENT_END;
-    bool is_sound = count > 0;
-    record->kind = (enum record_kind)type;
-    record->count = type == VALUE_HASH ? 2 * count : count;
-    if (type == VALUE_LIST) {
-        tail = read_u64(contents);
-        is_sound = is_sound && tail - head == count;
-    } else {
-        head = 0;
-    }
-    if (!reader_is_done(contents) || !is_sound) {
+    const struct type *type = type_of(tag);
+    const struct extent extent = value_extent(tag, read_bytes(contents, reader_left(contents)));
+    if (extent.count == 0) {
         return Q_ECORRUPT;
     }
+    record->kind = type->record;
+    record->count = extent.count * type->dump_width;
     begin_key(stream, record, out);
     struct storage_key from;
     struct storage_key to;
-    storage_key_element(&from, stream->group, record->key, head);
-    storage_key_element(&to, stream->group, record->key, tail);
+    storage_key_element(&from, stream->group, record->key, extent.from);
+    storage_key_element(&to, stream->group, record->key, extent.end);
     stream->elements = iterate(stream, &from, &to);
     stream->elements_left = record->count;
-    stream->holds = record->kind;
+    stream->holds = type;
     stream->members = (struct reader){0};
     return Q_OK;
 }
@@ -279,13 +266,8 @@ static int next_element(struct cut_stream *stream, struct buf *out, struct budge
         }
         stream->members = reader_of(ops->iterator_value(stream->elements));
     }
-    struct reader *row = &stream->members;
-    const struct bytes element =
-        stream->holds == RECORD_LIST ? read_bytes(row, reader_left(row)) : read_sized(row);
-    if (stream->holds == RECORD_FIELDS) {
-        (void)read_sized(row); /* Its value is empty. */
-    }
-    if (row->failed) {
+    const struct bytes element = stream->holds->dump(&stream->members);
+    if (stream->members.failed) {
         return Q_ECORRUPT;
     }
     budget->keys--;

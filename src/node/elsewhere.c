@@ -84,9 +84,7 @@ static void wait_a_moment(struct node *node, struct node_request *request)
 /* Its keys have been parted: each group gets its own. */
 static void part(struct node *node, struct node_request *request, struct request *decoded)
 {
-    const bool is_whole = decoded->op == OP_EXEC || decoded->op == OP_RENAME ||
-                          (decoded->op == OP_MSET && (decoded->flags & REQUEST_NX) != 0);
-    if (is_whole) {
+    if (!request_splits(decoded)) {
         request_fail(node, request, "CROSSSLOT",
                      "the keys of this %s have been moved to different shards; nothing was done",
                      decoded->op == OP_EXEC ? "transaction" : "command");

@@ -4,6 +4,8 @@
 #include "db/reply.h"
 #include "node/node_private.h"
 
+#include <stdio.h>
+
 const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
 {
     const struct cluster_map *map = node->view.map;
@@ -139,6 +141,27 @@ static const char *why_not(const struct node *node, const struct request *reques
     return NULL;
 }
 
+/* The version gate: older nodes could neither read the request nor apply it. */
+static bool is_understood(const struct node *node, struct node_request *request)
+{
+    enum op op = OP_NOTHING;
+    const uint16_t version = request_cluster_version(&request->request, &op);
+    if (node_has_version(node, version)) {
+        return true;
+    }
+    if (!node->booted) {
+        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+                                   "the cluster has not formed yet; see /status");
+        return false;
+    }
+    char text[128];
+    (void)snprintf(text, sizeof text,
+                   "%s needs cluster version %u: run `quorate upgrade finalize` first",
+                   op_infos[op].name, (unsigned)version);
+    request_refuse_unsubmitted(request, "ERR", text);
+    return false;
+}
+
 bool keyspace_admits(struct node *node, struct node_request *request)
 {
     const enum op op = request->request.op;
@@ -164,7 +187,7 @@ bool keyspace_admits(struct node *node, struct node_request *request)
                                    "that is, or use SCAN");
         return false;
     }
-    return true;
+    return is_understood(node, request);
 }
 
 group_id keyspace_group_of(const struct node *node, const struct request *request)
@@ -177,7 +200,7 @@ group_id keyspace_group_of(const struct node *node, const struct request *reques
         return node_group_of_slot(node, request->keyspace, (uint16_t)request->a);
     }
     if (request->arg_count > 0 && request->op != OP_SCAN) {
-        return node_group_of_key(node, request->keyspace, request->args[0]);
+        return node_group_of_key(node, request->keyspace, request_first_key(request));
     }
     return placement_of(node, request->keyspace)->points[0].group;
 }

@@ -321,7 +321,7 @@ void scatter_cancel(struct node *node, struct node_request *whole)
 
 static bool has_many_keys(enum op op)
 {
-    return op == OP_MGET || op == OP_MSET || op == OP_DEL || op == OP_EXISTS || op == OP_VERSIONS;
+    return (op_infos[op].flags & COMMAND_SPLITS) != 0;
 }
 
 static bool asks_all(enum op op)

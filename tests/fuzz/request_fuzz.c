@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "db/request.h"
+#include "db/types/encodings.h"
 #include "front/resp_print.h"
 
 #include <stdlib.h>
@@ -27,9 +28,12 @@ static void check_request(struct bytes in)
 
 static void check_reply(struct bytes in)
 {
-    for (int shape = SHAPE_PLAIN; shape <= SHAPE_SCAN; shape++) {
+    static const reply_adapter_fn adapters[] = {
+        NULL,        adapt_nil_to_nil_array, adapt_ok_to_one,        adapt_to_element, adapt_to_map,
+        adapt_to_ok, adapt_to_set,           adapt_type_to_encoding, adapt_zero_to_nil};
+    for (size_t i = 0; i < sizeof adapters / sizeof adapters[0]; i++) {
         struct buf out = {0};
-        resp_print_reply(&out, RESP3, (enum reply_shape)shape, in);
+        resp_print_reply(&out, RESP3, adapters[i], in);
         Q_CHECK(buf_size(&out) >= 3);
         Q_CHECK(memcmp(buf_bytes(&out).data + buf_size(&out) - 2, "\r\n", 2) == 0);
         buf_deinit(&out);

@@ -136,28 +136,28 @@ static void reply_blamed(const struct progress *progress, size_t before, struct 
     buf_deinit(&error);
 }
 
-int exec_apply(struct machine *machine, const struct request *exec, struct buf *reply)
+int exec_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    Q_CHECK(exec->args == machine->args);
+    Q_CHECK(request->args == machine->args);
     size_t place = 0;
     hlc_time version = 0;
-    int err = find_changed(machine, exec, &place, &version);
+    int err = find_changed(machine, request, &place, &version);
     if (err != Q_OK) {
         return err;
     }
-    if (place < (size_t)exec->a && !Q_PLANT(EXECBLIND)) {
+    if (place < (size_t)request->a && !Q_PLANT(EXECBLIND)) {
         Q_MARK(EXEC_WATCH_FAILED);
-        reply_changed(exec, place, version, reply);
+        reply_changed(request, place, version, reply);
         return Q_OK;
     }
     const struct shard_meta meta = machine->meta;
     const size_t operations = machine->overlay.operation_count;
     const size_t before = buf_size(reply);
     struct progress progress;
-    if (is_all_or_none(exec)) {
+    if (is_all_or_none(request)) {
         reply_array(reply, 1);
     }
-    err = run(machine, exec, reply, &progress);
+    err = run(machine, request, reply, &progress);
     if (err != Q_OK || (progress.too_big == NULL && progress.blamed.size == 0)) {
         return err;
     }

@@ -418,8 +418,10 @@ static size_t weight_of(struct bytes key, struct bytes value)
     struct reader r = reader_of(value);
     struct value_header header;
     value_header_read(&r, &header);
-    const uint64_t elements = value_has_elements(header.type) ? read_u64(&r) : 0;
-    return key.size + value.size + (size_t)(r.failed ? 0 : elements) * 64;
+    const bool has_elements = !r.failed && value_has_elements(header.type);
+    const uint64_t elements =
+        has_elements ? value_extent(header.type, bytes_of(r.at, reader_left(&r))).count : 0;
+    return key.size + value.size + (size_t)elements * 64;
 }
 
 int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, uint16_t *out_end)

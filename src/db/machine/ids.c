@@ -11,6 +11,8 @@
 #include "base/mark.h"
 #include "base/plant.h"
 #include "db/machine/machine_private.h"
+#include "db/request_id.h"
+#include "db/types/encodings.h"
 
 /* First byte of a row with a fingerprint; no reply begins with it. */
 #define ROW_WITH_FINGERPRINT 'F'
@@ -40,11 +42,6 @@ static bool is_in_window(const struct machine *machine, struct bytes id)
     Q_MARK_IF(ID_AHEAD, well_formed && ms > now + ID_AHEAD_MS);
     return well_formed && ms + ID_KEEP_MS >= now && !shard_time_has_evicted(machine, ms) &&
            ms <= now + ID_AHEAD_MS;
-}
-
-static struct bytes first_key(const struct request *request)
-{
-    return request->arg_count > 0 ? request->args[0] : (struct bytes){0};
 }
 
 bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply)
@@ -124,7 +121,7 @@ static void reply_again(const struct id_row *row, const struct request *request,
 static int read_row(struct machine *machine, const struct request *request, struct value *out_row)
 {
     struct storage_key key;
-    storage_key_id(&key, machine->group, first_key(request), request->request_id);
+    storage_key_id(&key, machine->group, request_first_key(request), request->request_id);
     return row_read(machine, storage_key_bytes(&key), out_row);
 }
 
@@ -197,7 +194,7 @@ static void withdraw(struct machine *machine, const struct request *request)
 {
     struct buf row = {0};
     ids_reply_withdrawn(&row);
-    ids_remember(machine, first_key(request), request->request_id,
+    ids_remember(machine, request_first_key(request), request->request_id,
                  &(struct id_row){.reply = buf_bytes(&row)});
     buf_deinit(&row);
 }
@@ -214,6 +211,7 @@ bool ids_is_withdrawn(struct bytes row)
     return reply_is_error(row, "WITHDRAWN");
 }
 
+/* What became of the write with that id. One that has not come by now never happens. */
 int ids_tell_outcome(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct value row;
@@ -264,12 +262,12 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
     struct id_row row = {.fingerprint = request->fingerprint,
                          .reply = bytes_of(all.data + before, all.size - before)};
     if (row.fingerprint != 0 && request_takes_version(request)) {
-        err = key_read_version(machine, first_key(request), &row.version);
+        err = key_read_version(machine, request_first_key(request), &row.version);
     }
     if (err != Q_OK) {
         return err;
     }
-    ids_remember(machine, first_key(request), request->request_id, &row);
+    ids_remember(machine, request_first_key(request), request->request_id, &row);
     ids_evict(machine, id_ms);
     return Q_OK;
 }
@@ -289,4 +287,16 @@ int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)
     }
     value_release(machine, &there);
     return err;
+}
+
+bool parse_outcome(struct parse *parse)
+{
+    if (!request_id_is_sound(parse->args[2])) {
+        return parse_refuse(parse->error,
+                            "the id must be the REQID of a write: <unix ms>-<1 to 40 of A-Z a-z "
+                            "0-9 _ ->");
+    }
+    parse->request->request_id = parse->args[2];
+    parse->request->arg_count = 1;
+    return true;
 }

@@ -117,13 +117,6 @@ bool storage_key_expiry_split(struct bytes storage_key,
 #define VALUE_EXPIRES         1   /* The flag, and all there are. */
 #define VALUE_HEADER_SIZE_MAX 18
 
-/* Whether a value of that type has rows of its own in ELEMENT; its contents begin with their number
- * (of fields: at least as many as rows), u64. */
-static inline bool value_has_elements(uint8_t type)
-{
-    return type == VALUE_LIST || type == VALUE_HASH || type == VALUE_FIELDS;
-}
-
 struct value_header {
     uint8_t type;
     hlc_time hlc;

@@ -229,7 +229,7 @@ void reply_wrong_type(struct buf *reply)
 
 /* All that it does is done by any entry: shard time rises, keys go. Or it is not done here: what a
  * checksum entry asks for is no part of the state. */
-static int tick(struct machine *machine, const struct request *request, struct buf *reply)
+int machine_tick(struct machine *machine, const struct request *request, struct buf *reply)
 {
     (void)machine;
     (void)request;
@@ -237,78 +237,25 @@ static int tick(struct machine *machine, const struct request *request, struct b
     return Q_OK;
 }
 
-/* NULL: it is answered elsewhere, or refused before it comes here. */
+/* Stands for operations that the node answers itself, or refuses before they come here. */
+int served_by_node(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)machine;
+    (void)request;
+    reply_error(reply, "ERR", "this operation cannot be replicated");
+    return Q_OK;
+}
+
 static const operation_fn operations[OP_LIMIT] = {
-    [OP_GET] = string_get,
-    [OP_SET] = string_set,
-    [OP_DEL] = key_delete,
-    [OP_EXISTS] = key_exists,
-    [OP_APPEND] = string_append,
-    [OP_STRLEN] = string_length,
-    [OP_GETRANGE] = string_range,
-    [OP_INCRBY] = string_increment,
-    [OP_MGET] = string_get_many,
-    [OP_MSET] = string_set_many,
-    [OP_RPUSH] = list_push,
-    [OP_LPUSH] = list_push,
-    [OP_LRANGE] = list_range,
-    [OP_LLEN] = list_length,
-    [OP_LPOP] = list_pop,
-    [OP_RPOP] = list_pop,
-    [OP_TYPE] = key_type,
-    [OP_SCAN] = key_scan,
-    [OP_VERSIONS] = key_versions,
-    [OP_INSPECT] = key_inspect,
-    [OP_OUTCOME] = ids_tell_outcome,
-    [OP_EXEC] = exec_apply,
-    [OP_TTL] = key_ttl,
-    [OP_EXPIRE] = key_expire,
-    [OP_PERSIST] = key_persist,
-    [OP_GETEX] = string_get_expire,
-    [OP_GETDEL] = string_get_delete,
-    [OP_CHECKSUM] = tick,
-    [OP_TICK] = tick,
-    [OP_CLOCK] = shard_time_set,
-    [OP_MAP_FOUND] = map_found,
-    [OP_MAP_CHANGE] = map_change,
-    [OP_MAP_VERSION] = map_version,
-    [OP_SLOT_KEYS] = slot_keys,
-    [OP_HAND_OVER] = handover_pass,
-    [OP_TAKE] = handover_take,
-    [OP_HSET] = hash_set,
-    [OP_HMGET] = hash_get_many,
-    [OP_HSTRLEN] = hash_value_size,
-    [OP_HINCRBYFLOAT] = hash_increment,
-    [OP_HINCRBY] = hash_increment,
-    [OP_SADD] = set_add,
-    [OP_SMISMEMBER] = set_has_many,
-    [OP_SRANDMEMBER] = set_pick,
-    [OP_SPOP] = set_pop,
-    [OP_SCARD] = fields_length,
-    [OP_HLEN] = fields_length,
-    [OP_SISMEMBER] = fields_has,
-    [OP_HEXISTS] = fields_has,
-    [OP_SREM] = fields_delete,
-    [OP_HDEL] = fields_delete,
-    [OP_SMEMBERS] = fields_list,
-    [OP_HGETALL] = fields_list,
-    [OP_SSCAN] = fields_scan,
-    [OP_HSCAN] = fields_scan,
-    [OP_INCRBYFLOAT] = string_increment_float,
-    [OP_SETRANGE] = string_set_range,
-    [OP_DELETE_IF] = key_delete_if,
-    [OP_RENAME] = key_rename,
-    [OP_LINDEX] = list_index,
-    [OP_LSET] = list_set,
-    [OP_LTRIM] = list_trim,
-    [OP_MEMORY] = key_memory,
+#define OP(id, number, flags, least, most, keys, function, event) [number] = (function),
+#include "db/ops.def"
 };
 
 int machine_operate(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const operation_fn operation = operations[request->op];
-    Q_CHECK(operation != NULL);
-    machine->overlay.tag = (uint8_t)request->op;
+    Q_CHECK(operation != NULL && operation != served_by_node);
+    machine->overlay.tag = (uint16_t)request->op;
     const uint32_t about_version = REQUEST_IF_VERSION | REQUEST_SAY_VERSION;
     return (request->flags & about_version) != 0
                ? condition_operate(machine, operation, request, reply)
@@ -317,14 +264,13 @@ int machine_operate(struct machine *machine, const struct request *request, stru
 
 static int apply_request(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    if (operations[request->op] == NULL || !op_writes(request->op)) {
-        reply_error(reply, "ERR", "this operation cannot be replicated");
-        return Q_OK;
+    if (operations[request->op] == served_by_node || !op_writes(request->op)) {
+        return served_by_node(machine, request, reply);
     }
     if (!machine_admits(machine, request, reply)) {
         return Q_OK;
     }
-    machine->overlay.tag = (uint8_t)request->op;
+    machine->overlay.tag = (uint16_t)request->op;
     return request->request_id.size == 0 ? machine_operate(machine, request, reply)
                                          : ids_apply(machine, request, reply);
 }
@@ -424,7 +370,7 @@ bool machine_next_change(const struct machine *machine,
     for (size_t i = machine->entry_start + *at; i < overlay->operation_count; i++) {
         const struct engine_operation *operation = &overlay->operations[i];
         uint64_t place = 0;
-        uint8_t op = 0;
+        uint16_t op = 0;
         if (operation->kind == ENGINE_DELETE_RANGE ||
             !storage_key_split(operation->key, &place, &out_change->key) ||
             !overlay_tag(overlay, i, &op) || op == OP_TAKE || op == OP_HAND_OVER) {
@@ -502,7 +448,7 @@ int machine_read(struct machine *machine, const struct request *request, struct 
     if (request->op == OP_NOTHING && request->a == MACHINE_SAY_INDEX) {
         return say_index(machine, reply);
     }
-    if (operations[request->op] == NULL) {
+    if (operations[request->op] == served_by_node) {
         reply_status(reply, "OK");
         return Q_OK;
     }

@@ -55,18 +55,20 @@ void reply_wrong_type(struct buf *reply);
 /* Reads the map of group 0. Q_OK, also when there is none yet; Q_ECORRUPT or the engine's error. */
 int map_load(struct machine *machine);
 
-/* Operations: each appends exactly one reply. Q_OK or the engine's error. */
-int string_get(struct machine *machine, const struct request *request, struct buf *reply);
-int string_set(struct machine *machine, const struct request *request, struct buf *reply);
-int string_append(struct machine *machine, const struct request *request, struct buf *reply);
-int string_length(struct machine *machine, const struct request *request, struct buf *reply);
-int string_range(struct machine *machine, const struct request *request, struct buf *reply);
+/* The functions that ops.def and commands.def name. Each appends exactly one reply, a user's error
+ * included, and returns Q_OK or the engine's error. Every replica runs it, so it may depend only on
+ * the request and the stored state.
+ *
+ * That of a COMMAND checks its arguments first, and reads a key (value_read) before any other row:
+ * command_parse runs it up to that read, to refuse bad arguments before they are sent. */
+typedef int (*operation_fn)(struct machine *, const struct request *, struct buf *);
+#define OP(id, number, flags, least, most, keys, function, event)                                  \
+    int function(struct machine *machine, const struct request *request, struct buf *reply);
+#include "db/ops.def"
+#include "db/types/type.h"
+
 /* What GETRANGE means of a value. */
 struct bytes string_part(struct bytes value, const struct request *range);
-int string_increment(struct machine *machine, const struct request *request, struct buf *reply);
-int string_increment_float(struct machine *machine,
-                           const struct request *request,
-                           struct buf *reply);
 /* The sum of two decimal numbers, printed; or why there is none: `not_a_number` is said of the
  * first one. */
 const char *decimal_sum(struct bytes number,
@@ -74,57 +76,17 @@ const char *decimal_sum(struct bytes number,
                         const char *not_a_number,
                         uint8_t text[DECIMAL_TEXT_MAX],
                         size_t *out_size);
-int string_set_range(struct machine *machine, const struct request *request, struct buf *reply);
-int string_get_many(struct machine *machine, const struct request *request, struct buf *reply);
-int string_set_many(struct machine *machine, const struct request *request, struct buf *reply);
-int list_push(struct machine *machine, const struct request *request, struct buf *reply);
-int list_pop(struct machine *machine, const struct request *request, struct buf *reply);
-int list_range(struct machine *machine, const struct request *request, struct buf *reply);
-int list_length(struct machine *machine, const struct request *request, struct buf *reply);
-int list_index(struct machine *machine, const struct request *request, struct buf *reply);
-int list_set(struct machine *machine, const struct request *request, struct buf *reply);
-int list_trim(struct machine *machine, const struct request *request, struct buf *reply);
-/* Hashes and sets: fields_* are for both. */
-int hash_set(struct machine *machine, const struct request *request, struct buf *reply);
-int hash_get_many(struct machine *machine, const struct request *request, struct buf *reply);
-int hash_value_size(struct machine *machine, const struct request *request, struct buf *reply);
-int hash_increment(struct machine *machine, const struct request *request, struct buf *reply);
-int set_add(struct machine *machine, const struct request *request, struct buf *reply);
-int set_has_many(struct machine *machine, const struct request *request, struct buf *reply);
-int set_pick(struct machine *machine, const struct request *request, struct buf *reply);
-int set_pop(struct machine *machine, const struct request *request, struct buf *reply);
-int fields_length(struct machine *machine, const struct request *request, struct buf *reply);
-int fields_has(struct machine *machine, const struct request *request, struct buf *reply);
-int fields_delete(struct machine *machine, const struct request *request, struct buf *reply);
-int fields_list(struct machine *machine, const struct request *request, struct buf *reply);
-int fields_scan(struct machine *machine, const struct request *request, struct buf *reply);
-int key_delete(struct machine *machine, const struct request *request, struct buf *reply);
-int key_exists(struct machine *machine, const struct request *request, struct buf *reply);
-int key_rename(struct machine *machine, const struct request *request, struct buf *reply);
-int key_delete_if(struct machine *machine, const struct request *request, struct buf *reply);
-int key_memory(struct machine *machine, const struct request *request, struct buf *reply);
-int key_type(struct machine *machine, const struct request *request, struct buf *reply);
-int key_scan(struct machine *machine, const struct request *request, struct buf *reply);
-int slot_keys(struct machine *machine, const struct request *request, struct buf *reply);
-int key_inspect(struct machine *machine, const struct request *request, struct buf *reply);
-int key_versions(struct machine *machine, const struct request *request, struct buf *reply);
-int exec_apply(struct machine *machine, const struct request *exec, struct buf *reply);
-typedef int (*operation_fn)(struct machine *, const struct request *, struct buf *);
 /* `operation` of a request with REQUEST_IF_VERSION or REQUEST_SAY_VERSION. */
 int condition_operate(struct machine *machine,
                       operation_fn operation,
                       const struct request *request,
                       struct buf *reply);
-/* The one of `request`, which is not OP_DBSIZE or OP_NOTHING, seeing what the overlay holds. */
+/* Executes a request on the state with the overlay: the one entry point of log entries, reads and
+ * the commands of a transaction. */
 int machine_operate(struct machine *machine, const struct request *request, struct buf *reply);
 
-int key_expire(struct machine *machine, const struct request *request, struct buf *reply);
-int key_persist(struct machine *machine, const struct request *request, struct buf *reply);
-int key_ttl(struct machine *machine, const struct request *request, struct buf *reply);
 /* What TTL and its like say of a key that is there; expires_ms 0 = never. */
 int64_t expiry_left(const struct request *request, uint64_t expires_ms, uint64_t now_ms);
-int string_get_expire(struct machine *machine, const struct request *request, struct buf *reply);
-int string_get_delete(struct machine *machine, const struct request *request, struct buf *reply);
 
 /* Expiry (expiry.c). True when the time has come, 0 being never; notes what a leader's clock has
  * passed for machine_read_at. */
@@ -139,13 +101,8 @@ bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
  * entries. */
 int expiry_purge(struct machine *machine, size_t limit);
 
-/* OP_CLOCK (shard_time.h). */
-int shard_time_set(struct machine *machine, const struct request *request, struct buf *reply);
-
 /* Reads which keys the shard has. Q_OK, also when it has all; Q_ECORRUPT or the engine's error. */
 int handover_load(struct machine *machine);
-int handover_pass(struct machine *machine, const struct request *request, struct buf *reply);
-int handover_take(struct machine *machine, const struct request *request, struct buf *reply);
 
 /* What values rest on elsewhere (past.c). Reads it: Q_OK, also when there is nothing; Q_ECORRUPT or
  * the engine's error. */
@@ -188,8 +145,6 @@ void ids_remember(struct machine *machine,
 /* The same for requests on several keys that may be parted (ids_many.c). */
 bool ids_are_many(const struct request *request);
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);
-/* OP_OUTCOME: what became of the write with that id. One that has not come by now never happens. */
-int ids_tell_outcome(struct machine *machine, const struct request *request, struct buf *reply);
 /* What is remembered, and answered, then. */
 void ids_reply_withdrawn(struct buf *reply);
 bool ids_is_withdrawn(struct bytes row);
@@ -197,8 +152,5 @@ bool ids_is_withdrawn(struct bytes row);
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply);
 /* False for a first map or a map command that this program cannot decode. */
 bool map_can_apply(const struct machine *machine, const struct request *request);
-int map_found(struct machine *machine, const struct request *request, struct buf *reply);
-int map_version(struct machine *machine, const struct request *request, struct buf *reply);
-int map_change(struct machine *machine, const struct request *request, struct buf *reply);
 
 #endif

@@ -276,7 +276,7 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
     return deleted > found ? OVERLAY_DELETED : say(overlay, found, out_value);
 }
 
-bool overlay_tag(const struct overlay *overlay, size_t i, uint8_t *out_tag)
+bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag)
 {
     *out_tag = overlay->notes[i].tag;
     return i + 1 == overlay->operation_count ||

@@ -19,7 +19,7 @@ struct overlay_family; /* What was written of one. */
 
 struct overlay_note {
     uint32_t older; /* The operation before in its family. */
-    uint8_t tag;
+    uint16_t tag;
 };
 
 struct overlay {
@@ -33,7 +33,7 @@ struct overlay {
     size_t family_count;
     struct overlay_block *blocks; /* Owned. */
     size_t bytes;
-    uint8_t tag; /* What the writer says of the operations to come: for overlay_tag. */
+    uint16_t tag; /* What the writer says of the operations to come: for overlay_tag. */
 };
 
 /* A zeroed struct is an empty overlay. */
@@ -72,7 +72,7 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
                                       struct bytes *out_value);
 
 /* The tag of an operation that is the newest one on its key; false: another one has followed. */
-bool overlay_tag(const struct overlay *overlay, size_t i, uint8_t *out_tag);
+bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag);
 
 /* The newest operation, put or delete, on each key of the family of `key` that is not below it, in
  * order of keys: appended to `out` as struct engine_operation, which borrows until the overlay is

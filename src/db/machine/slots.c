@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
+#include "db/types/encodings.h"
 
 /* Keys that are over cost time as well, and one turn of the loop must stay short. */
 #define VISIT_MAX (2 * SCAN_COUNT_MAX)
@@ -56,4 +57,13 @@ int slot_keys(struct machine *machine, const struct request *request, struct buf
     buf_append(reply, buf_bytes(&keys));
     buf_deinit(&keys);
     return err;
+}
+
+bool parse_slot(struct parse *parse)
+{
+    const struct request *request = parse->request;
+    return (request->a >= 0 && request->a < SLOT_COUNT && request->b >= 0) ||
+           parse_refuse(parse->error, request->op == OP_SLOT_COUNT
+                                          ? "Invalid slot"
+                                          : "Invalid slot or number of keys");
 }

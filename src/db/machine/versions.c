@@ -74,7 +74,7 @@ void stored_release(struct machine *machine, struct stored_version *stored)
     value_release(machine, &stored->row);
 }
 
-static uint8_t type_of(const struct leaderless_record *record)
+static uint8_t tag_of(const struct leaderless_record *record)
 {
     struct cells cells;
     struct cells_view view;
@@ -93,7 +93,7 @@ void stored_write(struct machine *machine,
 {
     const struct version *version = &record->version;
     const struct value_header header = {
-        .type = type_of(record),
+        .type = tag_of(record),
         .hlc = version->dot.hlc,
         .expires_ms = version->is_tombstone ? GONE_SINCE_1970_MS : hlc_to_ms(version->expires)};
     uint8_t head[HEAD_MAX];

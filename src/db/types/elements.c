@@ -37,21 +37,20 @@ void element_delete(struct machine *machine, struct bytes key, uint64_t number)
     overlay_delete_member(&machine->overlay, storage_key_bytes(&row));
 }
 
-uint64_t elements_count(struct bytes contents)
+void collection_write(struct machine *machine,
+                      struct bytes key,
+                      const struct value *value,
+                      uint64_t count_before)
 {
-    struct reader r = reader_of(contents);
-    return read_u64(&r);
-}
-
-void elements_range(const struct value *value, uint64_t *out_from, uint64_t *out_end)
-{
-    *out_from = 0;
-    *out_end = ELEMENT_END;
-    if (value->type == VALUE_LIST) {
-        struct reader r = reader_of(value->contents);
-        (void)read_u64(&r); /* Their count. */
-        *out_from = read_u64(&r);
-        *out_end = read_u64(&r);
+    if (value_extent(value->type, value->contents).count > 0) {
+        machine->meta.list_count += count_before == 0;
+        value_write_expiry(machine, key, value, value->expires_ms);
+    } else if (count_before > 0) {
+        machine->meta.list_count--;
+        struct storage_key row;
+        storage_key_of(&row, machine->group, key);
+        overlay_delete(&machine->overlay, storage_key_bytes(&row));
+        expiry_move(machine, key, value->expires_ms, 0);
     }
 }
 

@@ -19,11 +19,12 @@ int element_read(struct machine *machine,
                  struct value *out_element);
 void element_put(struct machine *machine, struct bytes key, uint64_t number, struct bytes value);
 void element_delete(struct machine *machine, struct bytes key, uint64_t number);
-/* How many a value says that it has. */
-uint64_t elements_count(struct bytes contents);
-/* The numbers [from, end) that a value has in use. Walk over these: of a list, the batch may have
- * deleted others in a way that a walk does not see. */
-void elements_range(const struct value *value, uint64_t *out_from, uint64_t *out_end);
+/* Writes the key's row of a collection, or removes it when its last element has gone. `value` has
+ * the type, the contents and the expiry time; there were `count_before` elements. */
+void collection_write(struct machine *machine,
+                      struct bytes key,
+                      const struct value *value,
+                      uint64_t count_before);
 /* Deletes those numbered [from, end), which are never read again before they are put anew. */
 void elements_delete_part(struct machine *machine, struct bytes key, uint64_t from, uint64_t end);
 /* Deletes all of a key. `count`: how many there are; a few are deleted one by one, because range
@@ -31,7 +32,8 @@ void elements_delete_part(struct machine *machine, struct bytes key, uint64_t fr
 int elements_delete(struct machine *machine, struct bytes key, uint64_t count);
 
 /* A walk over those numbered [from, end) as they are at its beginning; they may be changed
- * meanwhile. */
+ * meanwhile. Stay within the value's extent: of a list, the batch may have deleted others in a way
+ * that a walk does not see. */
 struct element_walk {
     struct machine *machine;
     uint64_t end;

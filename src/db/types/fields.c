@@ -51,22 +51,22 @@ int fields_open(struct machine *machine,
 
 void fields_close(struct machine *machine, const struct fields *fields, const struct fields *before)
 {
-    machine->meta.list_count += before->count == 0 && fields->count > 0;
-    if (fields->count > 0) {
-        uint8_t contents[16];
-        struct writer w = writer_of(contents, sizeof contents);
-        write_u64(&w, fields->count);
-        write_u64(&w, fields->bytes);
-        const struct value value = {.type = fields->type,
-                                    .contents = bytes_of(contents, sizeof contents)};
-        value_write_expiry(machine, fields->key, &value, fields->expires_ms);
-    } else if (before->count > 0) {
-        machine->meta.list_count--;
-        struct storage_key row;
-        storage_key_of(&row, machine->group, fields->key);
-        overlay_delete(&machine->overlay, storage_key_bytes(&row));
-        expiry_move(machine, fields->key, fields->expires_ms, 0);
-    }
+    uint8_t contents[16];
+    struct writer w = writer_of(contents, sizeof contents);
+    write_u64(&w, fields->count);
+    write_u64(&w, fields->bytes);
+    const struct value value = {.type = fields->type,
+                                .contents = bytes_of(contents, sizeof contents),
+                                .expires_ms = fields->expires_ms};
+    collection_write(machine, fields->key, &value, before->count);
+}
+
+bool fields_size(struct bytes contents, struct extent *out_extent)
+{
+    struct reader r = reader_of(contents);
+    *out_extent = (struct extent){.count = read_u64(&r), .end = ELEMENT_END};
+    (void)read_u64(&r); /* Their bytes. */
+    return reader_is_done(&r);
 }
 
 /* ---- rows ---- */

@@ -26,6 +26,8 @@ int fields_open(struct machine *machine,
 void fields_close(struct machine *machine,
                   const struct fields *fields,
                   const struct fields *before);
+/* For struct type. */
+bool fields_size(struct bytes contents, struct extent *out_extent);
 
 /* One field with its value (empty in a set), in a row that is pinned until value_release. */
 struct field {

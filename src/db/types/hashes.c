@@ -3,6 +3,17 @@
 #include "base/err.h"
 #include "db/types/fields.h"
 
+const struct type type_hash = {.tag = VALUE_HASH,
+                               .leaderless_tag = VALUE_MAP,
+                               .name = "hash",
+                               .encoding = "hashtable",
+                               .scan_flag = REQUEST_SCAN_HASH,
+                               .record = RECORD_HASH,
+                               .size = fields_size,
+                               .dump = read_sized,
+                               .dump_width = 2,
+                               .restore = "HSET"};
+
 static int open_hash(struct machine *machine,
                      const struct request *request,
                      struct buf *reply,

@@ -1,12 +1,14 @@
 /* Operations on whole keys of any type that are rarer: RENAME, DELEX, MEMORY USAGE. */
 #include "base/err.h"
 #include "db/types/elements.h"
+#include "db/types/encodings.h"
 
 /* What a key costs besides its bytes, about: its place in the engine's blocks and index. */
 #define KEY_OVERHEAD     40
 #define ELEMENT_OVERHEAD 40
 /* RENAME copies: what holds more is refused, so that no entry takes long. */
-#define RENAME_ELEMENTS_MAX 10000
+#define RENAME_ELEMENTS_MAX    10000
+#define MEMORY_SAMPLES_DEFAULT 5 /* As Redis. */
 
 /* ---- renaming ---- */
 
@@ -23,14 +25,13 @@ static int elements_fit(struct machine *machine,
     struct element_walk walk;
     struct bytes element;
     uint64_t number = 0;
-    uint64_t end = 0;
+    const struct extent extent = value_extent(value->type, value->contents);
     size_t bytes = 0;
-    *out_fit = elements_count(value->contents) <= RENAME_ELEMENTS_MAX;
+    *out_fit = extent.count <= RENAME_ELEMENTS_MAX;
     if (!*out_fit) {
         return Q_OK;
     }
-    elements_range(value, &number, &end);
-    element_walk_begin(&walk, machine, key, number, end);
+    element_walk_begin(&walk, machine, key, extent.from, extent.end);
     while (bytes <= REQUEST_SIZE_MAX && element_walk_next(&walk, &number, &element)) {
         bytes += element.size;
     }
@@ -46,9 +47,8 @@ static int move_elements(struct machine *machine,
     struct element_walk walk;
     struct bytes element;
     uint64_t number = 0;
-    uint64_t end = 0;
-    elements_range(value, &number, &end);
-    element_walk_begin(&walk, machine, from, number, end);
+    const struct extent extent = value_extent(value->type, value->contents);
+    element_walk_begin(&walk, machine, from, extent.from, extent.end);
     while (element_walk_next(&walk, &number, &element)) {
         element_put(machine, to, number, element);
     }
@@ -154,11 +154,10 @@ static int estimate_elements(struct machine *machine,
     struct element_walk walk;
     struct bytes element;
     uint64_t number = 0;
-    uint64_t end = 0;
+    const struct extent extent = value_extent(value->type, value->contents);
     uint64_t looked_at = 0;
     uint64_t bytes = 0;
-    elements_range(value, &number, &end);
-    element_walk_begin(&walk, machine, key, number, end);
+    element_walk_begin(&walk, machine, key, extent.from, extent.end);
     while (looked_at < samples && element_walk_next(&walk, &number, &element)) {
         looked_at++;
         bytes += element.size;
@@ -177,7 +176,7 @@ int key_memory(struct machine *machine, const struct request *request, struct bu
     }
     uint64_t bytes = KEY_OVERHEAD + key.size + value.contents.size;
     if (value.exists && value_has_elements(value.type)) {
-        const uint64_t count = elements_count(value.contents);
+        const uint64_t count = value_extent(value.type, value.contents).count;
         const uint64_t samples = request->a > 0 ? (uint64_t)request->a : count;
         uint64_t elements = 0;
         err = estimate_elements(machine, key, &value, count, samples, &elements);
@@ -190,4 +189,37 @@ int key_memory(struct machine *machine, const struct request *request, struct bu
     }
     value_release(machine, &value);
     return err;
+}
+
+/* ---- parsers (encodings.h) ---- */
+
+bool parse_delex(struct parse *parse)
+{
+    parse->request->arg_count = 1;
+    if (parse->arg_count == 2) {
+        return true;
+    }
+    const bool differs = bytes_equal_word(parse->args[2], "IFNE");
+    if (parse->arg_count != 4 || (!differs && !bytes_equal_word(parse->args[2], "IFEQ"))) {
+        return parse_syntax_error(parse->error);
+    }
+    parse->args[2] = parse->args[3];
+    parse->request->op = OP_DELETE_IF;
+    parse->request->arg_count = 2;
+    parse->request->b = differs ? CONDITION_NOT : 0;
+    return true;
+}
+
+bool parse_memory_usage(struct parse *parse)
+{
+    parse->request->arg_count = 1;
+    parse->request->a = MEMORY_SAMPLES_DEFAULT;
+    if (parse->arg_count == 3) {
+        return true;
+    }
+    if (parse->arg_count != 5 || !bytes_equal_word(parse->args[3], "SAMPLES")) {
+        return parse_syntax_error(parse->error);
+    }
+    return parse_integer(parse->args[4], &parse->request->a, parse->error) &&
+           (parse->request->a >= 0 || parse_syntax_error(parse->error));
 }

@@ -5,29 +5,9 @@
 #include "base/mark.h"
 #include "db/inspection.h"
 #include "db/types/elements.h"
+#include "db/types/encodings.h"
 
-/* SCAN TYPE, and what TYPE says. */
-static const struct type {
-    const char *name;
-    uint32_t scan_flag;
-    uint8_t type;
-} types[] = {
-    {"string", REQUEST_SCAN_STRING, VALUE_STRING}, {"list", REQUEST_SCAN_LIST, VALUE_LIST},
-    {"hash", REQUEST_SCAN_HASH, VALUE_HASH},       {"set", REQUEST_SCAN_SET, VALUE_FIELDS},
-    {"set", REQUEST_SCAN_SET, VALUE_SET},          {"hash", REQUEST_SCAN_HASH, VALUE_MAP},
-};
-
-#define TYPE_COUNT (sizeof types / sizeof types[0])
-
-/* What has no type of its own is shown as a string: versions and counters of leaderless shards. */
-static const struct type *type_of(uint8_t type)
-{
-    size_t i = TYPE_COUNT - 1;
-    while (i > 0 && types[i].type != type) {
-        i--;
-    }
-    return &types[i];
-}
+#define SCAN_COUNT_DEFAULT 10
 
 int key_remove(struct machine *machine, struct bytes key, const struct value *value)
 {
@@ -35,7 +15,7 @@ int key_remove(struct machine *machine, struct bytes key, const struct value *va
     int err = Q_OK;
     if (value_has_elements(value->type)) {
         machine->meta.list_count--;
-        err = elements_delete(machine, key, elements_count(value->contents));
+        err = elements_delete(machine, key, value_extent(value->type, value->contents).count);
     }
     struct storage_key storage_key;
     storage_key_of(&storage_key, machine->group, key);
@@ -127,7 +107,7 @@ int key_inspect(struct machine *machine, const struct request *request, struct b
     const bool has_elements = value.exists && value_has_elements(value.type);
     struct inspection inspection = {
         .holds = value.exists ? type_of(value.type)->name : "nothing",
-        .size = has_elements ? elements_count(value.contents) : value.contents.size,
+        .size = has_elements ? value_extent(value.type, value.contents).count : value.contents.size,
         .time = value.hlc,
         .expires_ms = value.expires_ms,
     };
@@ -150,8 +130,7 @@ static bool scan_wants(struct machine *machine,
     if (expiry_is_over(machine, header.expires_ms)) {
         return false;
     }
-    const uint32_t wanted = request->flags & (REQUEST_SCAN_STRING | REQUEST_SCAN_LIST |
-                                              REQUEST_SCAN_SET | REQUEST_SCAN_HASH);
+    const uint32_t wanted = request->flags & REQUEST_SCAN_TYPES;
     if (wanted != 0 && (wanted & type_of(header.type)->scan_flag) == 0) {
         return false;
     }
@@ -269,4 +248,79 @@ int machine_scan_snapshot(const struct machine *machine,
                            .meta = {.shard_time = shard_time},
                            .handover = machine->handover};
     return scan_in(&then, snapshot, request, reply);
+}
+
+/* ---- parsers (encodings.h) ---- */
+
+static bool scan_type(struct parse *parse, struct bytes name)
+{
+    const struct type *type = type_named(name);
+    if (type != NULL) {
+        parse->request->flags = type->scan_flag;
+        return true;
+    }
+    struct buf names = {0};
+    for (size_t i = 0; types[i] != NULL; i++) {
+        buf_append_format(&names, "%s%s", i > 0 ? ", " : "", types[i]->name);
+    }
+    reply_error(parse->error, "ERR", "unknown type; possible are: %.*s", (int)buf_size(&names),
+                (const char *)buf_bytes(&names).data);
+    buf_deinit(&names);
+    return false;
+}
+
+static bool scan_count(struct parse *parse, struct bytes text)
+{
+    int64_t count = 0;
+    if (!parse_integer(text, &count, parse->error)) {
+        return false;
+    }
+    if (count < 1) {
+        return parse_syntax_error(parse->error);
+    }
+    parse->request->b = count < SCAN_COUNT_MAX ? count : SCAN_COUNT_MAX;
+    return true;
+}
+
+/* A cursor and the options behind it. A pattern takes the cursor's place, as the last argument. */
+static bool scan_options(struct parse *parse, struct bytes *words, size_t count)
+{
+    if (!bytes_to_int64(words[0], &parse->request->a) || parse->request->a < 0) {
+        return parse_refuse(parse->error, "invalid cursor");
+    }
+    parse->request->b = SCAN_COUNT_DEFAULT;
+    parse->request->arg_count = (size_t)(words - parse->request->args);
+    for (size_t i = 1; i < count; i += 2) {
+        if (i + 1 == count) {
+            return parse_syntax_error(parse->error);
+        }
+        const struct bytes value = words[i + 1];
+        bool taken = true;
+        if (bytes_equal_word(words[i], "MATCH")) {
+            words[0] = value; /* The cursor was read. */
+            parse->request->arg_count = (size_t)(words - parse->request->args) + 1;
+        } else if (bytes_equal_word(words[i], "COUNT")) {
+            taken = scan_count(parse, value);
+        } else if (bytes_equal_word(words[i], "TYPE")) {
+            taken = scan_type(parse, value);
+        } else {
+            taken = parse_syntax_error(parse->error);
+        }
+        if (!taken) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool parse_scan(struct parse *parse)
+{
+    return scan_options(parse, parse->args + 1, parse->arg_count - 1);
+}
+
+/* HSCAN and SSCAN: as SCAN without TYPE, behind a key. */
+bool parse_scan_fields(struct parse *parse)
+{
+    return scan_options(parse, parse->args + 2, parse->arg_count - 2) &&
+           (parse->request->flags == 0 || parse_syntax_error(parse->error));
 }

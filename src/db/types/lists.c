@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "db/types/elements.h"
+#include "db/types/encodings.h"
 
 #define SEQ_MIDDLE ((uint64_t)1 << 63)
 /* Tag and size of an element in a reply. */
@@ -13,37 +14,49 @@
 
 struct list_value {
     uint64_t count;
-    uint64_t head; /* Number of the first element. */
-    uint64_t tail; /* One past the number of the last. */
+    uint64_t count_read; /* As it was stored. */
+    uint64_t head;       /* Number of the first element. */
+    uint64_t tail;       /* One past the number of the last. */
     uint64_t expires_ms;
     bool exists; /* There is a key: a list, or what the request takes for an empty one. */
 };
 
-static int list_parse(struct bytes contents, struct list_value *out_list)
+static bool list_size(struct bytes contents, struct extent *out_extent)
 {
     struct reader r = reader_of(contents);
-    out_list->count = read_u64(&r);
-    out_list->head = read_u64(&r);
-    out_list->tail = read_u64(&r);
-    const bool sound = reader_is_done(&r) && out_list->tail - out_list->head == out_list->count;
-    return sound ? Q_OK : Q_ECORRUPT;
+    out_extent->count = read_u64(&r);
+    out_extent->from = read_u64(&r);
+    out_extent->end = read_u64(&r);
+    return reader_is_done(&r) && out_extent->end - out_extent->from == out_extent->count;
 }
 
+static struct bytes list_dump(struct reader *row)
+{
+    return read_bytes(row, reader_left(row));
+}
+
+const struct type type_list = {.tag = VALUE_LIST,
+                               .name = "list",
+                               .encoding = "quicklist",
+                               .scan_flag = REQUEST_SCAN_LIST,
+                               .record = RECORD_LIST,
+                               .size = list_size,
+                               .dump = list_dump,
+                               .dump_width = 1,
+                               .restore = "RPUSH"};
+
+/* A list without elements is removed. */
 static void list_write(struct machine *machine, struct bytes key, const struct list_value *list)
 {
-    uint8_t value[VALUE_HEADER_SIZE_MAX + 24];
-    struct writer w = writer_of(value, sizeof value);
-    const struct value_header header = {
-        .type = VALUE_LIST, .hlc = machine->entry_hlc, .expires_ms = list->expires_ms};
-    value_header_write(&w, &header);
+    uint8_t contents[24];
+    struct writer w = writer_of(contents, sizeof contents);
     write_u64(&w, list->count);
     write_u64(&w, list->head);
     write_u64(&w, list->tail);
-    Q_CHECK(!w.failed);
-    struct storage_key storage_key;
-    storage_key_of(&storage_key, machine->group, key);
-    overlay_put(&machine->overlay, storage_key_bytes(&storage_key),
-                bytes_of(value, writer_size(&w)));
+    const struct value value = {.type = VALUE_LIST,
+                                .contents = bytes_of(contents, sizeof contents),
+                                .expires_ms = list->expires_ms};
+    collection_write(machine, key, &value, list->count_read);
 }
 
 /* Reads a key that should hold a list. `out_usable` false: the reply was given (wrong type). An
@@ -67,7 +80,12 @@ static int list_open(struct machine *machine,
     if (!*out_usable) {
         reply_wrong_type(reply);
     } else if (is_list) {
-        err = list_parse(value.contents, out_list);
+        struct extent extent;
+        err = list_size(value.contents, &extent) ? Q_OK : Q_ECORRUPT;
+        *out_list = (struct list_value){.count = extent.count,
+                                        .count_read = extent.count,
+                                        .head = extent.from,
+                                        .tail = extent.end};
     }
     out_list->exists = value.exists;
     out_list->expires_ms = value.expires_ms;
@@ -88,7 +106,6 @@ int list_push(struct machine *machine, const struct request *request, struct buf
         reply_integer(reply, 0);
         return Q_OK;
     }
-    machine->meta.list_count += list.count == 0;
     for (size_t i = 1; i < request->arg_count; i++) {
         const bool at_tail = request->op == OP_RPUSH;
         const uint64_t seq = at_tail ? list.tail++ : --list.head;
@@ -185,15 +202,7 @@ int list_pop(struct machine *machine, const struct request *request, struct buf 
             return err;
         }
     }
-    if (list.count > 0) {
-        list_write(machine, key, &list);
-        return Q_OK;
-    }
-    struct storage_key storage_key;
-    storage_key_of(&storage_key, machine->group, key);
-    overlay_delete(&machine->overlay, storage_key_bytes(&storage_key));
-    expiry_move(machine, key, list.expires_ms, 0);
-    machine->meta.list_count--;
+    list_write(machine, key, &list);
     return Q_OK;
 }
 
@@ -345,4 +354,19 @@ int list_trim(struct machine *machine, const struct request *request, struct buf
     list.count = tail - head;
     list_write(machine, key, &list);
     return Q_OK;
+}
+
+/* ---- parsers (encodings.h) ---- */
+
+bool parse_pop(struct parse *parse)
+{
+    parse->request->arg_count = 1;
+    parse->request->a = -1; /* One element, not an array. */
+    if (parse->arg_count == 2) {
+        return true;
+    }
+    parse->adapt = adapt_nil_to_nil_array;
+    return parse->arg_count > 3
+               ? parse_wrong_arity(parse)
+               : parse_count(parse->args[2], NOT_POSITIVE, &parse->request->a, parse->error);
 }

@@ -1,10 +1,29 @@
 /* Operations on the sets of raft keyspaces alone; what hashes have as well is in collections.c. */
 #include "base/err.h"
 #include "base/hash.h"
+#include "db/types/encodings.h"
 #include "db/types/fields.h"
 
 /* SRANDMEMBER with a negative count: as many looks into the engine. */
 #define PICKS_MAX 10000
+
+static struct bytes set_dump(struct reader *row)
+{
+    const struct bytes member = read_sized(row);
+    (void)read_sized(row); /* Its value is empty. */
+    return member;
+}
+
+const struct type type_set = {.tag = VALUE_FIELDS,
+                              .leaderless_tag = VALUE_SET,
+                              .name = "set",
+                              .encoding = "hashtable",
+                              .scan_flag = REQUEST_SCAN_SET,
+                              .record = RECORD_FIELDS,
+                              .size = fields_size,
+                              .dump = set_dump,
+                              .dump_width = 1,
+                              .restore = "SADD"};
 
 static int open_set(struct machine *machine,
                     const struct request *request,
@@ -183,4 +202,23 @@ int set_pop(struct machine *machine, const struct request *request, struct buf *
         reply_nil(reply);
     }
     return err;
+}
+
+/* ---- parsers (encodings.h) ---- */
+
+/* SPOP and SRANDMEMBER. */
+bool parse_pick(struct parse *parse)
+{
+    struct request *request = parse->request;
+    request->arg_count = 1;
+    request->a = PICK_ONE;
+    if (parse->arg_count != 3) {
+        return parse->arg_count == 2 || parse_syntax_error(parse->error);
+    }
+    if (request->op == OP_SPOP) {
+        parse->adapt = adapt_to_set;
+        return parse_count(parse->args[2], NOT_POSITIVE, &request->a, parse->error);
+    }
+    return parse_integer(parse->args[2], &request->a, parse->error) &&
+           (request->a != PICK_ONE || parse_syntax_error(parse->error));
 }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
+#include "db/types/encodings.h"
 
 int string_append(struct machine *machine, const struct request *request, struct buf *reply)
 {
@@ -132,4 +133,27 @@ int string_increment_float(struct machine *machine,
     }
     value_release(machine, &old);
     return Q_OK;
+}
+
+/* ---- parsers (encodings.h) ---- */
+
+bool parse_setrange(struct parse *parse)
+{
+    const struct request *request = parse->request;
+    const size_t size = request->args[1].size;
+    parse->value_size = size > 0 ? (uint64_t)request->a + size : 0;
+    return request->a >= 0 || parse_refuse(parse->error, "offset is out of range");
+}
+
+bool parse_decrby(struct parse *parse)
+{
+    return !__builtin_sub_overflow(0, parse->request->a, &parse->request->a) ||
+           parse_refuse(parse->error, "decrement would overflow");
+}
+
+bool parse_float(struct parse *parse)
+{
+    decimal delta = 0;
+    return decimal_read(parse->args[parse->arg_count - 1], &delta) ||
+           parse_refuse(parse->error, "value is not a valid float");
 }

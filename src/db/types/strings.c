@@ -3,6 +3,14 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
+#include "db/types/encodings.h"
+#include "db/version_text.h"
+
+const struct type type_string = {.tag = VALUE_STRING,
+                                 .name = "string",
+                                 .encoding = "raw",
+                                 .scan_flag = REQUEST_SCAN_STRING,
+                                 .record = RECORD_STRING};
 
 static void write_value(struct machine *machine,
                         struct bytes key,
@@ -290,4 +298,66 @@ int string_set_many(struct machine *machine, const struct request *request, stru
     }
     reply_status(reply, "OK");
     return Q_OK;
+}
+
+/* ---- parsers (encodings.h) ---- */
+
+static bool take_version(struct parse *parse, struct bytes text)
+{
+    if (version_parse(text, &parse->request->b)) {
+        return true;
+    }
+    return parse_refuse(parse->error,
+                        "IFVERSION takes a version that WITHMETA returned in this keyspace");
+}
+
+/* One option of SET at args[*at]; moves *at behind it. */
+static bool set_option(struct parse *parse, size_t *at)
+{
+    const uint32_t conditions = REQUEST_NX | REQUEST_XX | REQUEST_IFEQ | REQUEST_IF_VERSION;
+    const struct bytes option = parse->args[(*at)++];
+    uint32_t flag = 0;
+    if (bytes_equal_word(option, "GET")) {
+        parse->request->flags |= REQUEST_RETURN_OLD;
+        return true;
+    }
+    if (bytes_equal_word(option, "NX")) {
+        flag = REQUEST_NX;
+    } else if (bytes_equal_word(option, "XX")) {
+        flag = REQUEST_XX;
+    } else if (*at < parse->arg_count &&
+               (bytes_equal_word(option, "IFEQ") || bytes_equal_word(option, "IFNE"))) {
+        flag = REQUEST_IFEQ;
+        parse->request->b = bytes_equal_word(option, "IFNE") ? CONDITION_NOT : 0;
+        /* args[3] was read already: it is this option or one before it. */
+        parse->args[3] = parse->args[(*at)++];
+        parse->request->arg_count = 3;
+    } else if (bytes_equal_word(option, "IFVERSION") && *at < parse->arg_count) {
+        flag = REQUEST_IF_VERSION;
+        if (!take_version(parse, parse->args[(*at)++])) {
+            return false;
+        }
+    }
+    if (flag == 0 || (parse->request->flags & conditions) != 0) {
+        return parse_syntax_error(parse->error);
+    }
+    parse->request->flags |= flag;
+    return true;
+}
+
+bool parse_set(struct parse *parse)
+{
+    struct parsed_expiry expiry = {0};
+    parse->request->arg_count = 2;
+    for (size_t at = 3; at < parse->arg_count;) {
+        if (!parse_expiry_option(parse, &at, &expiry) && !set_option(parse, &at)) {
+            return false;
+        }
+    }
+    /* Nil would say both that there was nothing and that nothing was done. */
+    const uint32_t both = REQUEST_IF_VERSION | REQUEST_RETURN_OLD;
+    if ((parse->request->flags & both) == both) {
+        return parse_syntax_error(parse->error);
+    }
+    return parse_expiry_finish(parse, &expiry);
 }

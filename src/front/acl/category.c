@@ -57,7 +57,7 @@ static uint32_t bit_of(const struct command *parent, const struct command *comma
 /* `category` is one of ours, or "all". */
 static uint32_t members_of(const char *category, const struct command *row)
 {
-    Q_CHECK(row->subcommand_count < 32 && command_row_count <= COMMAND_SET_ROWS);
+    Q_CHECK(row->subcommand_count < 32);
     uint32_t bits = is_in(category, row, row) ? 1 : 0;
     for (size_t i = 0; i < row->subcommand_count; i++) {
         const struct command *sub = &row->subcommands[i];
@@ -122,7 +122,7 @@ bool command_set_of_category(struct bytes name, struct command_set *out_set)
         return false;
     }
     *out_set = (struct command_set){0};
-    for (size_t i = 0; i < command_row_count; i++) {
+    for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
         out_set->rows[i] = members_of(category, &command_rows[i]);
     }
     return true;

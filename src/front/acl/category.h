@@ -8,7 +8,7 @@
 
 #include "front/commands.h"
 
-#define COMMAND_SET_ROWS 192
+#define COMMAND_SET_ROWS CMD_FIRST_SUBCOMMAND
 
 /* A word for each row of the table: bit 0 is the command, bit 1 + i its subcommand i. */
 struct command_set {

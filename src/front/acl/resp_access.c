@@ -16,12 +16,12 @@ static bool find_credentials(const struct call *call, struct credentials *out)
 {
     const struct bytes *args = call->args;
     const size_t count = call->arg_count;
-    if (call->command->answer == answer_auth && (count == 2 || count == 3)) {
+    if (call->command->id == CMD_AUTH && (count == 2 || count == 3)) {
         *out = (struct credentials){count == 3 ? args[1] : bytes_of_text(USER_DEFAULT),
                                     args[count - 1]};
         return true;
     }
-    for (size_t i = 2; call->command->answer == answer_hello && i + 2 < count; i += 2) {
+    for (size_t i = 2; call->command->id == CMD_HELLO && i + 2 < count; i += 2) {
         if (bytes_equal_word(args[i], "AUTH")) {
             *out = (struct credentials){args[i + 1], args[i + 2]};
             return true;
@@ -83,10 +83,9 @@ static bool may_run(const struct call *call, const struct user *user)
         command = sub;
     }
     /* Tokens are a part of the reads and writes that they are about, and so are options. */
-    if (command_set_has(&user->commands, parent, command) || command->answer == answer_q_token ||
-        command->answer == answer_q_after || command->answer == answer_q_with ||
-        command->answer == answer_client_on_error ||
-        command->answer == answer_client_trailing_options) {
+    if (command_set_has(&user->commands, parent, command) || command->id == CMD_Q_TOKEN ||
+        command->id == CMD_Q_AFTER || command->id == CMD_Q_WITH ||
+        command->id == CMD_CLIENT_ON_ERROR || command->id == CMD_CLIENT_TRAILING_OPTIONS) {
         return true;
     }
     resp_print_error_format(
@@ -127,7 +126,7 @@ static bool has_channel(const struct user *user, struct bytes channel, bool is_p
 static bool has_channels(const struct call *call, const struct user *user)
 {
     for (size_t i = 1; i < call->arg_count; i++) {
-        if (!has_channel(user, call->args[i], call->command->answer == answer_psubscribe)) {
+        if (!has_channel(user, call->args[i], call->command->id == CMD_PSUBSCRIBE)) {
             resp_print_error_format(call->out, "NOPERM",
                                     "this user has no permissions to access one of the channels "
                                     "used as arguments");
@@ -152,21 +151,21 @@ static bool has_unnamed_keys(const struct call *call, const struct user *user)
 {
     const struct command *command = call->command;
     const bool has_argument = call->arg_count > 1; /* Else its arity is refused next. */
-    if (command->answer == answer_subscribe || command->answer == answer_psubscribe) {
+    if (command->id == CMD_SUBSCRIBE || command->id == CMD_PSUBSCRIBE) {
         return has_channels(call, user);
     }
-    if (command->start == start_keys) {
+    if (command->id == CMD_KEYS) {
         return !has_argument || user_has_matches(user, call->args[1]) || refuse_listing(call);
     }
-    if (command->start == start_q_watch) {
+    if (command->id == CMD_Q_WATCH) {
         return !has_argument || user_has_prefix(user, call->args[1]) || refuse_listing(call);
     }
     if (command->op == OP_SCAN) {
         return user_has_matches(user, pattern_of_scan(call)) || refuse_listing(call);
     }
     return (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) == 0 || command->op == OP_EXEC ||
-           command->op == OP_DBSIZE || command->op == OP_SLOT_COUNT ||
-           command->start == start_wait || command->start == start_waitaof || refuse_listing(call);
+           command->op == OP_DBSIZE || command->op == OP_SLOT_COUNT || command->id == CMD_WAIT ||
+           command->id == CMD_WAITAOF || refuse_listing(call);
 }
 
 /* ---- verdicts ---- */
@@ -185,10 +184,10 @@ static enum access_verdict judge_without_map(struct call *call, bool logs_in)
     const struct command *sub =
         call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;
     const bool changes_node =
-        sub != NULL && (sub->answer == answer_config_set || sub->answer == answer_client_kill);
-    const bool needs_map = logs_in || changes_node || command->prepare != NULL ||
-                           command->start != NULL || command->answer == answer_q_explain ||
-                           strcmp(command->group, "pubsub") == 0 ||
+        sub != NULL && (sub->id == CMD_CONFIG_SET || sub->id == CMD_CLIENT_KILL);
+    const bool needs_map = logs_in || changes_node || command_takes_options(command) ||
+                           command_handlers[command->id].start != NULL ||
+                           command->id == CMD_Q_EXPLAIN || strcmp(command->group, "pubsub") == 0 ||
                            strcmp(command->name, "acl") == 0;
     if (!needs_map) {
         return ACCESS_GRANTED;
@@ -231,8 +230,8 @@ static enum access_verdict judge(struct call *call)
         return refuse(call);
     }
     const bool is_granted =
-        may_run(call, user) &&
-        (user->has_all_keys || call->command->prepare != NULL || has_unnamed_keys(call, user));
+        may_run(call, user) && (user->has_all_keys || command_takes_options(call->command) ||
+                                has_unnamed_keys(call, user));
     return is_granted ? ACCESS_GRANTED : refuse(call);
 }
 
@@ -244,16 +243,10 @@ enum access_verdict resp_access_judge(const struct call *call)
     return judge(&judged);
 }
 
-struct key_check {
-    const struct call *call;
-    const struct user *user;
-    bool has_all;
-};
-
-static void check_key(void *context, size_t position)
+static bool has_key(void *context, struct bytes key)
 {
-    struct key_check *check = context;
-    check->has_all = check->has_all && user_has_key(check->user, check->call->args[position]);
+    const struct user *const *user = context;
+    return user_has_key(*user, key);
 }
 
 bool resp_access_has_keys(struct call *call)
@@ -265,17 +258,17 @@ bool resp_access_has_keys(struct call *call)
     if (user->has_all_keys) {
         return true;
     }
-    if (call->command->first_key == 0) {
+    if (call->command->keys.first == 0) {
         return has_unnamed_keys(call, user);
     }
-    struct key_check check = {.call = call, .user = user, .has_all = true};
-    command_each_key(call->command, call->arg_count, check_key, &check);
-    if (!check.has_all) {
+    const bool has_all =
+        command_each_key(call->command, call->args, call->arg_count, has_key, &user);
+    if (!has_all) {
         resp_print_error_format(call->out, "NOPERM",
                                 "this user has no permissions to access one of the keys used as "
                                 "arguments");
     }
-    return check.has_all;
+    return has_all;
 }
 
 void resp_access_limit_input(struct resp_session *resp)

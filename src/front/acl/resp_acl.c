@@ -133,9 +133,10 @@ static void print_commands(struct buf *out, const struct command_set *set)
 {
     struct buf names = {0};
     size_t count = 0;
-    for (size_t i = 0; i < command_row_count; i++) {
+    for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
         const struct command *row = &command_rows[i];
-        if ((row->subcommands == NULL || row->answer != NULL) && command_set_has(set, NULL, row)) {
+        if ((row->subcommands == NULL || command_arity_fits(row, 1)) &&
+            command_set_has(set, NULL, row)) {
             resp_print_text(&names, row->name);
             count++;
         }

@@ -43,20 +43,23 @@ TEST(every_row_is_served_in_one_way_and_says_so_in_its_flags)
         EXPECT(strlen(c->name) < COMMAND_NAME_MAX);
         EXPECT(c->summary[strlen(c->summary) - 1] == '.');
         EXPECT(c->arity != 0);
-        EXPECT((c->prepare != NULL) + (c->start != NULL) ==
-               (c->answer == NULL && c->subcommands == NULL));
-        if (c->prepare != NULL) {
+        const struct handler *handler = &command_handlers[c->id];
+        EXPECT(command_takes_options(c) + (handler->start != NULL) ==
+               (handler->answer == NULL && c->subcommands == NULL));
+        if (command_takes_options(c)) {
             EXPECT(((c->flags & COMMAND_WRITE) != 0) == op_writes(c->op));
             EXPECT(((c->flags & COMMAND_READONLY) != 0) == !op_writes(c->op));
             EXPECT(c->op != OP_NOTHING);
-        } else if (c->start == NULL) {
-            EXPECT((c->flags & (COMMAND_WRITE | COMMAND_READONLY)) == 0 && c->first_key == 0);
+        } else if (handler->start == NULL) {
+            EXPECT((c->flags & (COMMAND_WRITE | COMMAND_READONLY)) == 0 && c->keys.first == 0);
         }
         for (size_t j = 0; c->subcommands != NULL && j < c->subcommand_count; j++) {
             const struct command *sub = &c->subcommands[j];
-            EXPECT((sub->answer != NULL) + (sub->prepare != NULL) + (sub->start != NULL) == 1 &&
+            EXPECT((command_handlers[sub->id].answer != NULL) + command_takes_options(sub) +
+                           (command_handlers[sub->id].start != NULL) ==
+                       1 &&
                    strlen(sub->summary) > 0);
-            EXPECT(sub->first_key == 0 || sub->first_key == 2);
+            EXPECT(sub->keys.first == 0 || sub->keys.first == 2);
             EXPECT(strlen(sub->name) < COMMAND_NAME_MAX);
         }
     }

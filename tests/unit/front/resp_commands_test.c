@@ -296,7 +296,7 @@ TEST(replies_take_the_form_their_command_gives_them)
     bench_send(bench, "scan 0\r\n");
     struct buf reply = {0};
     reply_array(&reply, 2);
-    reply_integer(&reply, 42);
+    reply_bulk(&reply, bytes_of_text("42"));
     reply_array(&reply, 1);
     reply_bulk(&reply, bytes_of_text("k"));
     fake_answer(&bench->node, bench->node.submitted - 1, &reply);

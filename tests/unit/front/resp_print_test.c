@@ -60,8 +60,43 @@ TEST(a_nested_reply_is_printed_whole)
     reply_integer(&reply, 5);
     reply_nil(&reply);
     struct buf out = {0};
-    resp_print_reply(&out, RESP3, SHAPE_PLAIN, buf_bytes(&reply));
+    resp_print_reply(&out, RESP3, NULL, buf_bytes(&reply));
     EXPECT(took(&out, "*2\r\n*1\r\n:5\r\n_\r\n"));
+    buf_deinit(&reply);
+}
+
+static void write_counted(struct buf *reply, enum reply_kind kind, int64_t count)
+{
+    reply_write(reply, (struct reply_item){.kind = kind, .integer = count});
+}
+
+TEST(typed_replies_take_the_form_of_each_protocol)
+{
+    struct buf reply = {0};
+    write_counted(&reply, REPLY_MAP, 2);
+    write_counted(&reply, REPLY_INTEGER, 1);
+    write_counted(&reply, REPLY_PAIRS, 2);
+    for (int i = 0; i < 2; i++) {
+        reply_bulk(&reply, bytes_of_text("m"));
+        reply_write(&reply,
+                    (struct reply_item){.kind = REPLY_DOUBLE, .bytes = bytes_of_text("1.5")});
+    }
+    reply_integer(&reply, 2);
+    write_counted(&reply, REPLY_SET, 1);
+    write_counted(&reply, REPLY_NIL_ARRAY, 0);
+    struct buf out = {0};
+    resp_print_reply(&out, RESP2, NULL, buf_bytes(&reply));
+    EXPECT(took(
+        &out,
+        "*4\r\n:1\r\n*4\r\n$1\r\nm\r\n$3\r\n1.5\r\n$1\r\nm\r\n$3\r\n1.5\r\n:2\r\n*1\r\n*-1\r\n"));
+    resp_print_reply(&out, RESP3, NULL, buf_bytes(&reply));
+    EXPECT(took(
+        &out,
+        "%2\r\n:1\r\n*2\r\n*2\r\n$1\r\nm\r\n,1.5\r\n*2\r\n$1\r\nm\r\n,1.5\r\n:2\r\n~1\r\n_\r\n"));
+    for (size_t size = 0; size < buf_size(&reply); size++) {
+        resp_print_reply(&out, RESP3, NULL, bytes_of(buf_bytes(&reply).data, size));
+        EXPECT(took(&out, "-ERR internal error: malformed reply\r\n"));
+    }
     buf_deinit(&reply);
 }
 
@@ -73,15 +108,15 @@ TEST(a_malformed_reply_becomes_one_error)
     reply_array(&reply, 2);
     reply_integer(&reply, 5);
     const char *error = "-ERR internal error: malformed reply\r\n";
-    resp_print_reply(&out, RESP2, SHAPE_PLAIN, buf_bytes(&reply));
+    resp_print_reply(&out, RESP2, NULL, buf_bytes(&reply));
     EXPECT(took(&out, error));
     reply_integer(&reply, 6);
     reply_integer(&reply, 7);
-    resp_print_reply(&out, RESP2, SHAPE_PLAIN, buf_bytes(&reply));
+    resp_print_reply(&out, RESP2, NULL, buf_bytes(&reply));
     EXPECT(took(&out, error));
-    resp_print_reply(&out, RESP2, SHAPE_PLAIN, bytes_of(NULL, 0));
+    resp_print_reply(&out, RESP2, NULL, bytes_of(NULL, 0));
     EXPECT(took(&out, error));
-    resp_print_reply(&out, RESP2, SHAPE_PLAIN, bytes_of("B\xff\xff\xff\xff", 5));
+    resp_print_reply(&out, RESP2, NULL, bytes_of("B\xff\xff\xff\xff", 5));
     EXPECT(took(&out, error));
     buf_deinit(&reply);
 }
@@ -90,4 +125,5 @@ TEST_MAIN(CASE(values_differ_between_the_protocols_where_they_should),
           CASE(plain_values_are_exact),
           CASE(a_line_end_in_a_text_cannot_begin_another_reply),
           CASE(a_nested_reply_is_printed_whole),
+          CASE(typed_replies_take_the_form_of_each_protocol),
           CASE(a_malformed_reply_becomes_one_error))

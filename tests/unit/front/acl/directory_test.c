@@ -129,7 +129,7 @@ TEST(no_command_but_four_is_served_without_login_or_permission)
     begin(SESSION_RESP);
     as_root("ACL SETUSER app -@all");
     size_t open_count = 0;
-    for (size_t i = 0; i < command_row_count; i++) {
+    for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
         const struct command *row = &command_rows[i];
         const bool is_open = (row->flags & COMMAND_NO_AUTH) != 0;
         const bool is_token =

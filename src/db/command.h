@@ -1,0 +1,60 @@
+/* The command table (db/commands.def) as data: names, arities, flags, keys and documentation.
+ *
+ * It holds no functions, so that libquorate can link it. db/parse.c and front/commands.c attach
+ * theirs by including the same rows.
+ */
+#ifndef Q_DB_COMMAND_H
+#define Q_DB_COMMAND_H
+
+#include "db/op.h"
+
+#define COMMAND_NAME_MAX 24
+
+/* The place of each row. Not stable between builds. */
+enum command_id {
+#define COMMAND(id, ...) CMD_##id,
+#define ENCODED(id, ...) CMD_##id,
+#define SERVER(id, ...)  CMD_##id,
+#define PARENT(id, ...)  CMD_##id,
+#include "db/commands.def"
+    CMD_LIMIT,
+    CMD_FIRST_SUBCOMMAND = CMD_ACL_CAT
+};
+
+struct command {
+    enum command_id id;
+    const char *name; /* Lower case. */
+    int arity;        /* As Redis: with the name; negative = at least. Without trailing options. */
+    unsigned flags;
+    struct key_spec keys;
+    enum op op;          /* OP_NOTHING: it is served by the front. */
+    const char *group;   /* As Redis' groups: connection, server, generic, string, list ... */
+    const char *summary; /* One sentence. */
+    const char *arguments;
+    const struct command *subcommands;
+    size_t subcommand_count;
+};
+
+/* By id. */
+extern const struct command command_rows[CMD_LIMIT];
+
+/* All commands without subcommands, sorted by name; *out_count of them. */
+const struct command *commands_all(size_t *out_count);
+/* Ignores case. NULL when there is none. */
+const struct command *commands_find(struct bytes name);
+const struct command *commands_find_sub(const struct command *command, struct bytes name);
+/* True when an argument count (with the name, without trailing options) fits. */
+bool command_arity_fits(const struct command *command, size_t arg_count);
+/* True for commands that become one request, and so take LEVEL and the other options. */
+bool command_takes_options(const struct command *command);
+/* True when the options may also follow the arguments, instead of a Q.WITH prefix. */
+bool command_takes_trailing_options(const struct command *command);
+/* key_spec_each for a command line that begins with the name. */
+bool command_each_key(const struct command *command,
+                      const struct bytes *args,
+                      size_t arg_count,
+                      key_visit_fn visit,
+                      void *context);
+size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count);
+
+#endif

@@ -1,0 +1,81 @@
+/* Operations: the numbered things that a request can ask for (db/ops.def), and the flags and key
+ * positions that describe both operations and commands.
+ *
+ * libquorate compiles this header and command.c, so neither may allocate or end the process.
+ */
+#ifndef Q_DB_OP_H
+#define Q_DB_OP_H
+
+#include "base/bytes.h"
+
+enum command_flag {
+    COMMAND_WRITE = 1 << 0,
+    COMMAND_READONLY = 1 << 1,
+    COMMAND_FAST = 1 << 2,       /* Work does not grow with the value. */
+    COMMAND_ADMIN = 1 << 3,      /* About the server, not about data. */
+    COMMAND_NOT_QUEUED = 1 << 4, /* Served at once even between MULTI and EXEC. */
+    COMMAND_LATE = 1 << 5,       /* Answered when everything before it is. */
+    /* With COMMAND_TRAILING: takes any number of keys, elements or pairs, and guesses whether the
+     * last ones are options. */
+    COMMAND_GUESSES = 1 << 6,
+    COMMAND_SUBSCRIBED = 1 << 7, /* Possible in RESP2 while messages are subscribed to. */
+    COMMAND_NO_AUTH = 1 << 8,    /* For anybody, also before a login. */
+    /* Accepts trailing options although its arity is variable. Only for commands of 0.1.0: newer
+     * ones take options through Q.WITH. */
+    COMMAND_TRAILING = 1 << 9,
+    COMMAND_SINCE_0_2 = 1 << 10, /* Not in 0.1.0. Such an operation needs cluster version 2. */
+    COMMAND_SESSION = 1 << 11,   /* Changes or depends on the state of its connection. */
+    COMMAND_RANDOM = 1 << 12,    /* Its request carries a random seed in `b`. */
+    COMMAND_SPLITS = 1 << 13,    /* Operations only: each shard serves its own keys of it. */
+    COMMAND_NO_MULTI = 1 << 14   /* Names keys, but cannot be part of a transaction. */
+};
+
+/* Positions of keys in a command line, where the name is at 0. All 0 without keys. */
+struct key_spec {
+    int first;
+    int last; /* Negative from the end. */
+    int step;
+};
+
+typedef bool (*key_visit_fn)(void *context, struct bytes key);
+/* Visits the keys among `args`, which are the words after the name, until `visit` returns false.
+ * Returns whether it never did. */
+bool key_spec_each(const struct key_spec *spec,
+                   const struct bytes *args,
+                   size_t arg_count,
+                   key_visit_fn visit,
+                   void *context);
+
+enum op {
+#define OP(id, number, ...) OP_##id = (number),
+#include "db/ops.def"
+};
+
+union op_numbers {
+#define OP(id, number, ...) char op_##id[(number) + 1];
+#include "db/ops.def"
+};
+
+/* One more than the highest number. */
+#define OP_LIMIT sizeof(union op_numbers)
+/* From this number on, the arguments of an operation are the words of a command after its name. */
+#define OP_FIRST_COMMAND 128
+
+struct op_info {
+    const char *name; /* Upper case; NULL = no operation has this number. */
+    unsigned flags;
+    size_t args_min;
+    size_t args_max;
+    struct key_spec keys;
+    const char *event; /* What change feeds call its writes; NULL = nothing of its own. */
+};
+
+/* By number. */
+extern const struct op_info op_infos[OP_LIMIT];
+
+static inline bool op_writes(enum op op)
+{
+    return (op_infos[op].flags & COMMAND_WRITE) != 0;
+}
+
+#endif

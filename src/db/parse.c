@@ -1,0 +1,127 @@
+#include "db/parse.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "db/machine/machine_private.h"
+#include "db/types/encodings.h"
+
+/* How the command line of an ENCODED row becomes its operation. The words after the name are the
+ * arguments, except for those at `a_at` and `b_at`. */
+struct encoding {
+    uint32_t flags;
+    int64_t a;
+    size_t a_at; /* The position of an integer that goes into `a`; 0 = none. */
+    size_t b_at;
+    bool (*parse)(struct parse *parse); /* Does the rest; NULL = nothing is left. */
+    reply_adapter_fn adapt;
+};
+
+#define PLAIN .parse = NULL
+
+static const struct encoding encodings[CMD_LIMIT] = {
+#define ENCODED(id, name, arity, flags, keys, group, syntax, summary, op, ...)                     \
+    [CMD_##id] = {__VA_ARGS__},
+#include "db/commands.def"
+};
+
+/* Moves the words at `a_at` and `b_at` out of the arguments, into the request's numbers. */
+static bool take_integers(struct parse *parse, const struct encoding *encoding)
+{
+    struct request *request = parse->request;
+    size_t kept = encoding->a_at;
+    for (size_t i = encoding->a_at; i < parse->arg_count; i++) {
+        if (i != encoding->a_at && i != encoding->b_at) {
+            parse->args[kept++] = parse->args[i];
+        } else if (!parse_integer(parse->args[i], i == encoding->a_at ? &request->a : &request->b,
+                                  parse->error)) {
+            return false;
+        }
+    }
+    request->arg_count -= parse->arg_count - kept;
+    return true;
+}
+
+static bool encode(struct parse *parse)
+{
+    const struct encoding *encoding = &encodings[parse->command->id];
+    struct request *request = parse->request;
+    if (parse->command->id >= CMD_FIRST_SUBCOMMAND) {
+        request->args++;
+        request->arg_count--;
+    }
+    request->flags = encoding->flags;
+    request->a = encoding->a;
+    parse->adapt = encoding->adapt;
+    return (encoding->a_at == 0 || take_integers(parse, encoding)) &&
+           (encoding->parse == NULL || encoding->parse(parse));
+}
+
+static int refuse_read(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    (void)engine;
+    (void)key;
+    (void)out_value;
+    return Q_EAGAIN;
+}
+
+/* Runs the command's function on a machine that fails every read. An error that it replies before
+ * it reads its first key is about the arguments, and would be the same on any state. */
+static bool check_arguments(struct parse *parse)
+{
+    static const struct engine_ops no_rows = {.get = refuse_read};
+    struct engine engine = {.ops = &no_rows};
+    struct machine machine = {.engine = &engine};
+    struct buf reply = {0};
+    const int err = machine_operate(&machine, parse->request, &reply);
+    const bool is_refused = err == Q_OK && reply_error_text(buf_bytes(&reply)).size > 0;
+    if (is_refused) {
+        buf_append(parse->error, buf_bytes(&reply));
+    }
+    buf_deinit(&reply);
+    machine_deinit(&machine);
+    return !is_refused;
+}
+
+bool command_parse(struct parse *parse)
+{
+    const struct command *command = parse->command;
+    Q_CHECK(command_takes_options(command) && command_arity_fits(command, parse->arg_count));
+    struct request *request = parse->request;
+    request->op = command->op;
+    request->args = parse->args + 1;
+    request->arg_count = parse->arg_count - 1;
+    if ((command->flags & COMMAND_RANDOM) != 0) {
+        request->b = (int64_t)(parse->seed >> 1);
+    }
+    if (command->op < OP_FIRST_COMMAND) {
+        return encode(parse);
+    }
+    return command->keys.first == 0 || check_arguments(parse);
+}
+
+uint32_t command_request_flags(const struct command *command)
+{
+    return encodings[command->id].flags;
+}
+
+bool parse_integer(struct bytes text, int64_t *out_value, struct buf *error)
+{
+    return bytes_to_int64(text, out_value) ||
+           parse_refuse(error, "value is not an integer or out of range");
+}
+
+bool parse_count(struct bytes text, const char *refusal, int64_t *out_value, struct buf *error)
+{
+    return (bytes_to_int64(text, out_value) && *out_value >= 0) || parse_refuse(error, refusal);
+}
+
+bool parse_refuse(struct buf *error, const char *text)
+{
+    reply_error(error, "ERR", "%s", text);
+    return false;
+}
+
+bool parse_syntax_error(struct buf *error)
+{
+    return parse_refuse(error, "syntax error");
+}

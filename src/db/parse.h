@@ -1,0 +1,39 @@
+/* From a command line to a request. It needs no connection, so anything that has the words of a
+ * command can run it: command_parse, then machine_operate, then the adapter on the reply.
+ *
+ * A COMMAND row of db/commands.def keeps its arguments as they are. An ENCODED row is translated to
+ * the operation that release 0.1.0 uses for it (docs/decisions/0055-command-table.md).
+ */
+#ifndef Q_DB_PARSE_H
+#define Q_DB_PARSE_H
+
+#include "db/command.h"
+#include "db/reply.h"
+#include "db/request.h"
+
+struct parse {
+    /* Filled by the caller. */
+    const struct command *command; /* One that takes options, with an arity that fits. */
+    struct bytes *args;            /* args[0] is the name. Words other than keys may be moved. */
+    size_t arg_count;
+    uint64_t seed;           /* For COMMAND_RANDOM. */
+    struct request *request; /* Gets its operation and operands; borrows `args`. */
+    struct buf *error;       /* Empty. */
+    /* Results. */
+    reply_adapter_fn adapt; /* To be applied to the reply; NULL = it is typed already. */
+    uint64_t value_size;    /* Of the value it would build from its operands; 0 = none. */
+};
+
+/* False after appending an error reply to parse->error. */
+bool command_parse(struct parse *parse);
+/* The request flags that a command has whatever its arguments. */
+uint32_t command_request_flags(const struct command *command);
+
+/* For functions that read arguments. They return false after appending an error reply. */
+bool parse_integer(struct bytes text, int64_t *out_value, struct buf *error);
+/* An integer that is not negative; anything else is refused with `refusal`. */
+bool parse_count(struct bytes text, const char *refusal, int64_t *out_value, struct buf *error);
+bool parse_refuse(struct buf *error, const char *text);
+bool parse_syntax_error(struct buf *error);
+
+#endif

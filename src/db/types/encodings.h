@@ -1,0 +1,58 @@
+/* What the ENCODED rows of db/commands.def point at. New commands need none of this.
+ *
+ * A parser completes parse->request, and stands beside the function that executes the operation.
+ * An adapter gives an operation's reply the type that the command has in RESP. The operations
+ * cannot do that themselves: nodes of 0.1.0 send and store the same replies.
+ */
+#ifndef Q_DB_TYPES_ENCODINGS_H
+#define Q_DB_TYPES_ENCODINGS_H
+
+#include "db/parse.h"
+
+#define NOT_POSITIVE "value is out of range, must be positive"
+
+bool parse_decrby(struct parse *parse);
+bool parse_delex(struct parse *parse);
+bool parse_float(struct parse *parse); /* The last argument is a decimal number. */
+bool parse_getex(struct parse *parse);
+bool parse_memory_usage(struct parse *parse);
+bool parse_outcome(struct parse *parse);
+bool parse_pairs(struct parse *parse);
+bool parse_pick(struct parse *parse);
+bool parse_pop(struct parse *parse);
+bool parse_replace(struct parse *parse);
+bool parse_restore(struct parse *parse);
+bool parse_scan(struct parse *parse);
+bool parse_scan_fields(struct parse *parse);
+bool parse_set(struct parse *parse);
+bool parse_setrange(struct parse *parse);
+bool parse_slot(struct parse *parse);
+/* These two find the unit of their time, in ms, in request->a. */
+bool parse_expire(struct parse *parse);
+bool parse_setex(struct parse *parse);
+
+/* Appends the error and returns false. */
+bool parse_wrong_arity(struct parse *parse);
+
+struct expiry_option;
+/* What SET or GETEX says about expiry; all zero at first. */
+struct parsed_expiry {
+    const struct expiry_option *option;
+    struct bytes time;
+};
+/* Takes the option at args[*at] and moves *at behind it. False, without an error: it is no such
+ * option, or not one that may stand here. */
+bool parse_expiry_option(struct parse *parse, size_t *at, struct parsed_expiry *expiry);
+/* Puts what was taken into the request. */
+bool parse_expiry_finish(struct parse *parse, const struct parsed_expiry *expiry);
+
+void adapt_nil_to_nil_array(struct reply_item *head, struct reader *rest);
+void adapt_ok_to_one(struct reply_item *head, struct reader *rest);  /* And nil to 0. */
+void adapt_to_element(struct reply_item *head, struct reader *rest); /* Of an array of one. */
+void adapt_to_map(struct reply_item *head, struct reader *rest);
+void adapt_to_ok(struct reply_item *head, struct reader *rest);
+void adapt_to_set(struct reply_item *head, struct reader *rest);
+void adapt_type_to_encoding(struct reply_item *head, struct reader *rest);
+void adapt_zero_to_nil(struct reply_item *head, struct reader *rest);
+
+#endif
