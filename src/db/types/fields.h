@@ -64,6 +64,22 @@ int fields_walk(struct machine *machine,
                 void *context,
                 uint64_t *out_next);
 
+/* Replies with fields that the seed chooses (pick.c): an array of at most `wanted` different ones;
+ * of exactly -wanted that may repeat; or for PICK_ONE one name or nil. With LIST_VALUES among
+ * `parts` the array is of pairs. */
+int fields_pick(struct machine *machine,
+                const struct fields *fields,
+                uint64_t seed,
+                int64_t wanted,
+                int64_t parts,
+                struct buf *reply);
+/* Appends the names of `count` different fields, which there are, without an array around them. */
+int fields_pick_distinct(struct machine *machine,
+                         const struct fields *fields,
+                         uint64_t seed,
+                         uint64_t count,
+                         struct buf *reply);
+
 /* Where a field is in that order; below FIELD_HASH_END, which a cursor of SCAN can say. */
 #define FIELD_HASH_END ((uint64_t)1 << 62)
 uint64_t field_hash(struct bytes name);

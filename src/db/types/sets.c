@@ -1,11 +1,7 @@
 /* Operations on the sets of raft keyspaces alone; what hashes have as well is in collections.c. */
 #include "base/err.h"
-#include "base/hash.h"
 #include "db/types/encodings.h"
 #include "db/types/fields.h"
-
-/* SRANDMEMBER with a negative count: as many looks into the engine. */
-#define PICKS_MAX 10000
 
 static struct bytes set_dump(struct reader *row)
 {
@@ -82,48 +78,6 @@ int set_has_many(struct machine *machine, const struct request *request, struct 
 
 /* ---- members by chance ---- */
 
-struct pick {
-    struct buf *out;
-    size_t start;
-    uint64_t count;
-    uint64_t wanted;
-};
-
-static bool pick_member(void *context, struct bytes name, struct bytes value)
-{
-    (void)value;
-    struct pick *pick = context;
-    if (pick->count < pick->wanted) {
-        reply_bulk(pick->out, name);
-        pick->count++;
-    }
-    return pick->count < pick->wanted && buf_size(pick->out) - pick->start <= REPLY_SIZE_MAX;
-}
-
-/* Appends so many members that follow each other from a random one on. */
-static int pick_run(struct machine *machine,
-                    const struct fields *fields,
-                    uint64_t random,
-                    uint64_t count,
-                    struct buf *reply)
-{
-    struct pick pick = {.out = reply, .start = buf_size(reply), .wanted = count};
-    uint64_t next = 0;
-    int err = fields_walk(machine, fields, random % FIELD_HASH_END, pick_member, &pick, &next);
-    if (err == Q_OK && pick.count < pick.wanted && next == 0) {
-        err = fields_walk(machine, fields, 0, pick_member, &pick, &next);
-    }
-    const bool is_whole =
-        pick.count == pick.wanted || buf_size(reply) - pick.start > REPLY_SIZE_MAX;
-    return err == Q_OK && !is_whole ? Q_ECORRUPT : err;
-}
-
-static uint64_t mix(uint64_t seed, uint64_t i)
-{
-    const uint64_t both[] = {seed, i};
-    return hash_bytes(bytes_of(both, sizeof both));
-}
-
 int set_pick(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
@@ -132,34 +86,7 @@ int set_pick(struct machine *machine, const struct request *request, struct buf 
     if (err != Q_OK || !usable) {
         return err;
     }
-    const uint64_t seed = (uint64_t)request->b;
-    if (request->a == PICK_ONE) {
-        if (fields.count > 0) {
-            return pick_run(machine, &fields, mix(seed, 0), 1, reply);
-        }
-        reply_nil(reply);
-        return Q_OK;
-    }
-    if (request->a >= 0) {
-        const uint64_t most = (uint64_t)request->a;
-        const uint64_t count = most < fields.count ? most : fields.count;
-        reply_array(reply, count);
-        return pick_run(machine, &fields, mix(seed, 0), count, reply);
-    }
-    /* The same one may come again. */
-    if (request->a < -PICKS_MAX) {
-        reply_error(reply, "ERR", "at most %d members can be had at a time that may repeat",
-                    PICKS_MAX);
-        return Q_OK;
-    }
-    const uint64_t count = fields.count > 0 ? (uint64_t)-request->a : 0;
-    const size_t start = buf_size(reply);
-    reply_array(reply, count);
-    for (uint64_t i = 0; i < count && err == Q_OK && buf_size(reply) - start <= REPLY_SIZE_MAX;
-         i++) {
-        err = pick_run(machine, &fields, mix(seed, i), 1, reply);
-    }
-    return err;
+    return fields_pick(machine, &fields, (uint64_t)request->b, request->a, LIST_NAMES, reply);
 }
 
 int set_pop(struct machine *machine, const struct request *request, struct buf *reply)
@@ -180,7 +107,7 @@ int set_pop(struct machine *machine, const struct request *request, struct buf *
     }
     const size_t first = buf_size(reply);
     /* All replicas draw the same: by the time of the entry. */
-    err = pick_run(machine, &fields, mix(machine->entry_hlc, 0), count, reply);
+    err = fields_pick_distinct(machine, &fields, machine->entry_hlc, count, reply);
     if (err != Q_OK) {
         return err;
     }
