@@ -143,6 +143,15 @@ FIXED = [
     ("EXPIRE", "h", "100"), ("HSET", "h", "x", "y"), ("TTL", "h"), ("PERSIST", "h"), ("TTL", "h"),
     ("OBJECT", "ENCODING", "none"), ("OBJECT", "REFCOUNT", "h"), ("OBJECT", "REFCOUNT", "none"),
     ("SET", "h", "a string now"), ("HLEN", "h"), ("DEL", "h"),
+    ("HSET", "r", "f", "v"), ("HRANDFIELD", "r"), ("HRANDFIELD", "r", "0"),
+    ("HRANDFIELD", "r", "-3"), ("HRANDFIELD", "r", "-3", "withvalues"), ("HSET", "r", "g", "w"),
+    ("HRANDFIELD", "r", "2"), ("HRANDFIELD", "r", "9", "WITHVALUES"), ("HRANDFIELD", "none"),
+    ("HRANDFIELD", "r", "0", "WITHVALUES"), ("HRANDFIELD", "none", "-2", "WITHVALUES"),
+    ("HRANDFIELD",), ("HRANDFIELD", "r", "x"), ("HRANDFIELD", "r", "x", "y", "z"),
+    ("HRANDFIELD", "r", "1", "BOGUS"), ("HRANDFIELD", "r", "1", "WITHVALUES", "x"),
+    ("HRANDFIELD", "r", "WITHVALUES"), ("HRANDFIELD", "r", str(2**63 - 1)),
+    ("HRANDFIELD", "r", str(2**62 - 1), "WITHVALUES"), ("HRANDFIELD", "s"),
+    ("HRANDFIELD", "r", str(2**62), "WITHVALUES"), ("HRANDFIELD", "s", "0"), ("DEL", "r"),
     # sets
     ("SADD", "u", "a", "b", "a"), ("SADD", "u", "b", "c", "level", "5"), ("SADD", "u"),
     ("SMEMBERS", "u"), ("SMEMBERS", "none"), ("SCARD", "u"), ("SCARD", "none"),
@@ -200,6 +209,9 @@ def plain(reply, words=("",)):
         return f"-{reply}"
     if command in ("HKEYS", "HVALS", "SMEMBERS", "SPOP", "SRANDMEMBER") and isinstance(reply, list):
         return sorted(reply)
+    if command == "HRANDFIELD" and isinstance(reply, list):
+        is_flat = len(words) > 3 and reply and not isinstance(reply[0], list)
+        return sorted(zip(reply[::2], reply[1::2]) if is_flat else reply)
     if command == "HGETALL" and isinstance(reply, list):
         return sorted(zip(reply[::2], reply[1::2]))
     if command == "HSCAN" and isinstance(reply, list):
@@ -294,6 +306,7 @@ def random_words(source):
         lambda: (source.choice(["HGETALL", "HKEYS", "HVALS", "HLEN", "SMEMBERS", "SCARD"]), key()),
         lambda: ("HINCRBY", key(), value(), number()),
         lambda: ("HSETNX", key(), value(), value()),
+        lambda: ("HRANDFIELD", key(), "100", *source.choice([(), ("WITHVALUES",)])),
         lambda: ("SPOP", key(), "100"),
         lambda: ("LINDEX", key(), number()),
         lambda: ("LSET", key(), number(), value()),

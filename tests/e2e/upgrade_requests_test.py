@@ -67,6 +67,19 @@ def mixed():
             equal(command(node, "INCR", f"k{first}", "REQID", kept[first]), 1)
 
 
+@case("before finalizing a new command is refused, also in a transaction, which then does nothing")
+def gated():
+    refusal = "HRANDFIELD needs cluster version 2: run `quorate upgrade finalize`"
+    equal(command(OLD, "DEL", "hash"), 0)
+    contains(str(command(NEW, "HRANDFIELD", "hash")), refusal)
+    with Resp(cluster.resp(NEW), 30) as connection:
+        for words in (("SELECT", 1), ("MULTI",), ("HSET", "hash", "f", "v"),
+                      ("HRANDFIELD", "hash")):
+            connection.ok(*words)
+        contains(str(connection.command("EXEC")), refusal)
+    equal(command(OLD, "EXISTS", "hash"), 0)
+
+
 @case("after a reshard a cursor of 0.1.0 omits nothing, and what cannot be complete is refused")
 def resharded():
     cursor, keys = scan([OLD], at_least=60)
@@ -90,6 +103,7 @@ def finalized():
     request_id = f"{int(time.time() * 1000)}-new"
     equal(command(NEW, "INCR", "k1", "REQID", request_id), 2)
     expect(str(command(NEW, "DEL", "k1", "REQID", request_id)).startswith("REQIDREUSED "))
+    equal(command(NEW, "HRANDFIELD", "hash", 1), [])
 
 
 if __name__ == "__main__":

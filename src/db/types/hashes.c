@@ -1,6 +1,7 @@
 /* Operations on hashes alone; what sets have as well is in collections.c. */
 #include "base/decimal.h"
 #include "base/err.h"
+#include "db/parse.h"
 #include "db/types/fields.h"
 
 const struct type type_hash = {.tag = VALUE_HASH,
@@ -190,4 +191,39 @@ int hash_increment(struct machine *machine, const struct request *request, struc
         reply_integer(reply, integer);
     }
     return err;
+}
+
+/* The arguments after the key. */
+static bool read_pick(const struct request *request, int64_t *out_count, struct buf *reply)
+{
+    const bool has_values = request->arg_count > 2;
+    if (!parse_integer(request->args[1], out_count, reply)) {
+        return false;
+    }
+    if (*out_count == INT64_MIN) {
+        return parse_refuse(reply, "value is out of range, value must between "
+                                   "-9223372036854775807 and 9223372036854775807");
+    }
+    if (request->arg_count > 3 ||
+        (has_values && !bytes_equal_word(request->args[2], "WITHVALUES"))) {
+        return parse_syntax_error(reply);
+    }
+    return !has_values || (*out_count >= -(INT64_MAX / 2) && *out_count <= INT64_MAX / 2) ||
+           parse_refuse(reply, "value is out of range");
+}
+
+int hash_random_field(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    int64_t count = PICK_ONE;
+    if (request->arg_count > 1 && !read_pick(request, &count, reply)) {
+        return Q_OK;
+    }
+    struct fields fields;
+    bool usable = false;
+    const int err = open_hash(machine, request, reply, &fields, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    const int64_t parts = request->arg_count > 2 ? LIST_NAMES | LIST_VALUES : LIST_NAMES;
+    return fields_pick(machine, &fields, (uint64_t)request->b, count, parts, reply);
 }
