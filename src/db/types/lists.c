@@ -356,6 +356,116 @@ int list_trim(struct machine *machine, const struct request *request, struct buf
     return Q_OK;
 }
 
+/* ---- LPOS ---- */
+
+/* Rows are walked forwards only, so a search reads windows of elements, which grow to this size. */
+#define WINDOW_FIRST 8
+#define WINDOW_MAX   1024
+
+struct search {
+    int64_t rank;
+    int64_t count; /* 0 = all; -1 = one, and no array. */
+    int64_t length_max;
+    uint64_t matches;   /* So far, with those that the rank skips. */
+    uint64_t found;     /* Of them, those in ... */
+    struct buf indexes; /* ... these reply items. */
+};
+
+static bool read_search_option(struct bytes name,
+                               struct bytes value,
+                               struct search *search,
+                               struct buf *reply)
+{
+    if (bytes_equal_word(name, "COUNT")) {
+        return parse_count(value, "COUNT can't be negative", &search->count, reply);
+    }
+    if (bytes_equal_word(name, "MAXLEN")) {
+        return parse_count(value, "MAXLEN can't be negative", &search->length_max, reply);
+    }
+    if (!bytes_equal_word(name, "RANK")) {
+        return parse_syntax_error(reply);
+    }
+    return parse_integer(value, &search->rank, reply) &&
+           (search->rank != 0 ||
+            parse_refuse(reply,
+                         "RANK can't be zero: use 1 to start from the first match, 2 from the "
+                         "second ... or use negative to start from the end of the list"));
+}
+
+static bool search_is_done(const struct search *search)
+{
+    const uint64_t wanted = search->count < 0 ? 1 : (uint64_t)search->count;
+    return (wanted > 0 && search->found == wanted) || buf_size(&search->indexes) > REPLY_SIZE_MAX;
+}
+
+/* Searches the `size` elements from index `first` on, in the direction of the rank. */
+static int search_window(struct machine *machine,
+                         const struct request *request,
+                         const struct list_value *list,
+                         uint64_t first,
+                         uint64_t size,
+                         struct search *search)
+{
+    bool is_match[WINDOW_MAX] = {0};
+    struct element_walk walk;
+    struct bytes element;
+    uint64_t seq = 0;
+    uint64_t read = 0;
+    element_walk_begin(&walk, machine, request->args[0], list->head + first,
+                       list->head + first + size);
+    while (read < size && element_walk_next(&walk, &seq, &element)) {
+        is_match[read++] = bytes_equal(element, request->args[1]);
+    }
+    const int err = element_walk_end(&walk);
+    const uint64_t rank = search->rank < 0 ? -(uint64_t)search->rank : (uint64_t)search->rank;
+    for (uint64_t i = 0; i < size && !search_is_done(search); i++) {
+        const uint64_t place = search->rank < 0 ? size - 1 - i : i;
+        if (is_match[place] && ++search->matches >= rank) {
+            reply_integer(&search->indexes, (int64_t)(first + place));
+            search->found++;
+        }
+    }
+    return err == Q_OK && read < size ? Q_ECORRUPT : err;
+}
+
+int list_position(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct search search = {.rank = 1, .count = -1};
+    for (size_t i = 2; i < request->arg_count; i += 2) {
+        const bool is_good =
+            i + 1 < request->arg_count
+                ? read_search_option(request->args[i], request->args[i + 1], &search, reply)
+                : parse_syntax_error(reply);
+        if (!is_good) {
+            return Q_OK;
+        }
+    }
+    struct list_value list;
+    bool usable = false;
+    int err = list_open(machine, request, reply, &list, &usable);
+    if (err != Q_OK || !usable) {
+        return err;
+    }
+    const uint64_t most = (uint64_t)search.length_max;
+    const uint64_t length = most > 0 && most < list.count ? most : list.count;
+    uint64_t window = WINDOW_FIRST;
+    for (uint64_t done = 0; done < length && err == Q_OK && !search_is_done(&search);) {
+        const uint64_t size = window < length - done ? window : length - done;
+        const uint64_t first = search.rank < 0 ? list.count - done - size : done;
+        err = search_window(machine, request, &list, first, size, &search);
+        done += size;
+        window = window < WINDOW_MAX ? 2 * window : window;
+    }
+    if (search.count >= 0) {
+        reply_array(reply, search.found);
+    } else if (search.found == 0) {
+        reply_nil(reply);
+    }
+    buf_append(reply, buf_bytes(&search.indexes));
+    buf_deinit(&search.indexes);
+    return err;
+}
+
 /* ---- parsers (encodings.h) ---- */
 
 bool parse_pop(struct parse *parse)
