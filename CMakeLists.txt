@@ -32,6 +32,8 @@ set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-st
 pkg_check_modules(INIH REQUIRED inih)
 pkg_check_modules(EDIT REQUIRED libedit)
 pkg_check_modules(CRYPTO REQUIRED libcrypto)
+# Its headers only: src/cli/http_client.c loads it when it is needed.
+pkg_check_modules(CURL REQUIRED libcurl)
 
 # Every target of ours gets these; code from elsewhere (llhttp) does not.
 add_library(q_flags INTERFACE)
@@ -130,7 +132,9 @@ target_include_directories(q_front PRIVATE ${CMAKE_BINARY_DIR}/generated)
 room(q_net src/net)
 target_link_libraries(q_net PUBLIC q_wire q_base ${UV_LIBRARIES} Threads::Threads)
 room(q_cli src/cli)
-target_link_libraries(q_cli PUBLIC q_db q_wire q_base ${JANSSON_LIBRARIES} ${EDIT_LIBRARIES} m)
+target_include_directories(q_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+target_link_libraries(q_cli PUBLIC q_client q_db q_wire q_base
+  ${JANSSON_LIBRARIES} ${EDIT_LIBRARIES} m)
 room(q_client src/client)
 target_link_libraries(q_client PUBLIC q_db q_wire q_core q_base)
 room(q_simlib sim)

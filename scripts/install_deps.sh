@@ -10,10 +10,10 @@ set -euo pipefail
 run_packages=(
     gcc libc6-dev make cmake ninja-build pkg-config ccache
     librocksdb-dev libuv1-dev node-llhttp libjansson-dev libxxhash-dev libjemalloc-dev libinih-dev
-    libedit-dev libssl-dev
+    libedit-dev libssl-dev libcurl4-openssl-dev
 )
 # What the built program needs, and no more: the image of containers has these.
-runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3)
+runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4)
 test_packages=(
     libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils lld
     flake8 mypy shellcheck git

@@ -73,7 +73,7 @@ static bool identify(const char *address,
         (void)snprintf(out_identity->http, ENDPOINT_SIZE, "%.*s", (int)http.size,
                        (const char *)http.data);
         out_identity->has_option_prefix = connection->has_option_prefix;
-    } else if (is_answered && connection->items[0].kind == RESP_ERROR) {
+    } else if (is_answered && connection->items[0].type == RESP_TYPE_ERROR) {
         (void)snprintf(reason, REASON_SIZE, "%.100s refuses INFO: %.*s", address, (int)info.size,
                        (const char *)info.data);
     } else {

@@ -1,5 +1,6 @@
 #include "cli/etcd_dump.h"
 
+#include "base/base64.h"
 #include "base/err.h"
 
 #include <jansson.h>
@@ -33,35 +34,12 @@ struct document {
     double count; /* Keys in the requested range, also beyond the limit; 0 = not stated. */
 };
 
-/* 0 to 63; else -1. */
-static int digit_of(uint8_t c)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const char *found = c != '\0' ? memchr(digits, c, sizeof digits - 1) : NULL;
-    return found != NULL ? (int)(found - digits) : -1;
-}
-
 bool etcd_base64(struct bytes text, struct buf *out)
 {
-    if (text.size % 4 != 0) {
-        return false;
-    }
-    for (size_t i = 0; i < text.size; i += 4) {
-        const uint8_t *four = text.data + i;
-        const bool is_last = i + 4 == text.size;
-        const size_t padding = !is_last || four[3] != '=' ? 0 : four[2] != '=' ? 1 : 2;
-        uint32_t bits = 0;
-        for (size_t k = 0; k < 4; k++) {
-            const int digit = k >= 4 - padding ? 0 : digit_of(four[k]);
-            if (digit < 0) {
-                return false;
-            }
-            bits = bits << 6 | (uint32_t)digit;
-        }
-        const uint8_t three[] = {(uint8_t)(bits >> 16), (uint8_t)(bits >> 8), (uint8_t)bits};
-        buf_append(out, bytes_of(three, 3 - padding));
-    }
-    return true;
+    size_t size = 0;
+    const bool is_good = base64_decode(text, buf_reserve(out, text.size / 4 * 3 + 1), &size);
+    buf_added(out, is_good ? size : 0);
+    return is_good;
 }
 
 /* The next character that is no blank; EOF. */

@@ -1,96 +1,143 @@
 #include "cli/http_client.h"
 
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "cli/credentials.h"
-#include "cli/socket.h"
+#include "cli/resp_info.h"
 
+#include <curl/curl.h>
+#include <dlfcn.h>
 #include <errno.h>
-#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #define ANSWER_SIZE_MAX ((size_t)64 * 1024 * 1024)
-#define READ_SIZE       ((size_t)16 * 1024)
+#define LIBRARY         "libcurl.so.4"
 
-/* Until the end of the stream: the request asked for `Connection: close`. */
-static int receive_all(int fd, uint64_t until_ms, struct buf *in)
+/* clang-format off */
+#define FUNCTIONS(X) X(global_init) X(easy_init) X(easy_setopt) X(easy_perform) X(easy_getinfo) \
+    X(easy_cleanup) X(easy_strerror) X(slist_append) X(slist_free_all)
+/* clang-format on */
+
+static struct {
+#define X(name) __typeof__(curl_##name) *name; /* NOLINT(bugprone-macro-parentheses) */
+    FUNCTIONS(X)
+#undef X
+    bool is_loaded;
+} curl;
+
+static void load_curl(void)
 {
-    for (;;) {
-        uint8_t *room = buf_reserve(in, READ_SIZE);
-        const ssize_t count = recv(fd, room, READ_SIZE, 0);
-        if (count == 0) {
-            return Q_OK;
-        }
-        if (count > 0) {
-            buf_added(in, (size_t)count);
-            if (buf_size(in) > ANSWER_SIZE_MAX) {
-                return Q_ETOOBIG;
-            }
-        } else if (errno != EAGAIN || !socket_wait(fd, POLLIN, until_ms)) {
-            return Q_EUNAVAILABLE;
-        }
-    }
+    void *library = dlopen(LIBRARY, RTLD_NOW);
+    bool has_all = library != NULL;
+#define X(name) has_all = has_all && (*(void **)&curl.name = dlsym(library, "curl_" #name)) != NULL;
+    FUNCTIONS(X)
+#undef X
+    curl.is_loaded = has_all && curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 }
 
-/* True unless the head announces another size than what came behind it: the node died meanwhile. */
-static bool is_whole(struct bytes head, size_t body_size)
+static size_t take_body(char *data, size_t one, size_t size, void *context)
 {
-    static const char name[] = "\r\nContent-Length: ";
-    const uint8_t *at = memmem(head.data, head.size, name, sizeof name - 1);
-    if (at == NULL) {
-        return true;
-    }
-    at += sizeof name - 1;
-    const uint8_t *end = memchr(at, '\r', head.size - (size_t)(at - head.data));
-    int64_t announced = 0;
-    return end != NULL && bytes_to_int64(bytes_of(at, (size_t)(end - at)), &announced) &&
-           announced >= 0 && (size_t)announced == body_size;
+    struct buf *body = context;
+    (void)one;
+    buf_append(body, bytes_of(data, size));
+    return buf_size(body) <= ANSWER_SIZE_MAX ? size : 0;
 }
 
-/* Cuts the head off. Q_OK; Q_EPROTO: this is no HTTP/1; Q_EUNKNOWN: a part of the answer. */
-static int cut_head(struct buf *in, int *out_status)
+/* The caller frees the list. A name without a value keeps libcurl from adding that header. */
+static struct curl_slist *headers_of(const struct http_call *call)
 {
-    const struct bytes all = buf_bytes(in);
-    if (all.data == NULL || all.size < 12 || memcmp(all.data, "HTTP/1.", 7) != 0) {
-        return Q_EPROTO;
-    }
-    const uint8_t *end = memmem(all.data, all.size, "\r\n\r\n", 4);
-    if (end == NULL) {
-        return Q_EPROTO;
-    }
-    int64_t status = 0;
-    if (!bytes_to_int64(bytes_of(all.data + 9, 3), &status)) {
-        return Q_EPROTO;
-    }
-    const size_t head_size = (size_t)(end - all.data) + 4;
-    if (!is_whole(bytes_of(all.data, head_size), all.size - head_size)) {
-        return Q_EUNKNOWN;
-    }
-    buf_trim(in, head_size);
-    *out_status = (int)status;
-    return Q_OK;
-}
-
-static void print_request(struct buf *out, const struct http_call *call)
-{
-    buf_append_format(out,
-                      "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: quorate/%s\r\n"
-                      "Connection: close\r\n",
-                      call->method, call->path, call->address, QUORATE_VERSION);
+    struct buf lines = {0};
+    buf_append_text(&lines, "Accept:\r\nExpect:\r\nConnection: close\r\n");
     if (strcmp(call->method, "GET") != 0) {
-        buf_append_format(out, "Content-Type: application/json\r\nContent-Length: %zu\r\n",
-                          call->body.size);
+        buf_append_text(&lines, "Content-Type: application/json\r\n");
     }
     if (call->headers != NULL) {
-        buf_append_text(out, call->headers); /* Of a dialect, which has its own login. */
+        buf_append_text(&lines, call->headers); /* Of a dialect, which has its own login. */
     } else {
-        credentials_append_header(out);
+        credentials_append_header(&lines);
     }
-    buf_append_text(out, "\r\n");
-    buf_append(out, call->body);
+    struct curl_slist *list = NULL;
+    struct buf line = {0};
+    for (struct bytes rest = buf_bytes(&lines); rest.size > 0; buf_clear(&line)) {
+        buf_append(&line, resp_info_take(&rest, '\r'));
+        buf_append(&line, bytes_of("", 1));
+        (void)resp_info_take(&rest, '\n');
+        list = curl.slist_append(list, (const char *)buf_bytes(&line).data);
+    }
+    buf_deinit(&line);
+    buf_deinit(&lines);
+    return list;
+}
+
+static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *body)
+{
+    char url[600];
+    (void)snprintf(url, sizeof url, "http://%s/", call->address);
+    struct curl_slist *headers = headers_of(call);
+    (void)curl.easy_setopt(handle, CURLOPT_URL, url);
+    (void)curl.easy_setopt(handle, CURLOPT_REQUEST_TARGET, call->path);
+    (void)curl.easy_setopt(handle, CURLOPT_PROXY, ""); /* Whatever the environment says. */
+    (void)curl.easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
+    (void)curl.easy_setopt(handle, CURLOPT_TIMEOUT_MS,
+                           call->timeout_ms > 0 ? (long)call->timeout_ms : 1L);
+    (void)curl.easy_setopt(handle, CURLOPT_USERAGENT, "quorate/" QUORATE_VERSION);
+    (void)curl.easy_setopt(handle, CURLOPT_HTTPHEADER, headers);
+    (void)curl.easy_setopt(handle, CURLOPT_WRITEFUNCTION, take_body);
+    (void)curl.easy_setopt(handle, CURLOPT_WRITEDATA, body);
+    if (strcmp(call->method, "GET") != 0) {
+        (void)curl.easy_setopt(handle, CURLOPT_CUSTOMREQUEST, call->method);
+        (void)curl.easy_setopt(handle, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->body.size);
+        (void)curl.easy_setopt(handle, CURLOPT_POSTFIELDS,
+                               call->body.size > 0 ? (const char *)call->body.data : "");
+    }
+    const CURLcode code = curl.easy_perform(handle);
+    curl.slist_free_all(headers);
+    return code;
+}
+
+/* The result of a call that has failed. Once the request has left, it may have been done. */
+static int explain(
+    CURL *handle, CURLcode code, const struct http_call *call, char *error, size_t size)
+{
+    long sent = 0;
+    long reason = 0;
+    (void)curl.easy_getinfo(handle, CURLINFO_REQUEST_SIZE, &sent);
+    (void)curl.easy_getinfo(handle, CURLINFO_OS_ERRNO, &reason);
+    if (code == CURLE_URL_MALFORMAT) {
+        (void)snprintf(error, size, "'%.100s' is not an address HOST:PORT", call->address);
+        return Q_EINVAL;
+    }
+    if (sent == 0) {
+        reason = code == CURLE_OPERATION_TIMEDOUT ? ETIMEDOUT : reason;
+        (void)snprintf(error, size, "cannot reach %s: %s", call->address,
+                       reason != 0 ? strerrordesc_np((int)reason) : curl.easy_strerror(code));
+        return Q_EUNAVAILABLE;
+    }
+    if (code == CURLE_WRITE_ERROR) {
+        (void)snprintf(error, size, "the answer of %s is too large", call->address);
+        return Q_ETOOBIG;
+    }
+    if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY ||
+        code == CURLE_GOT_NOTHING) {
+        (void)snprintf(error, size, "%s does not speak HTTP; is it the --http address?",
+                       call->address);
+        return Q_EPROTO;
+    }
+    if (code == CURLE_PARTIAL_FILE) {
+        (void)snprintf(error, size, "%s broke off in its answer", call->address);
+    } else {
+        (void)snprintf(error, size, "no answer from %s within %d ms", call->address,
+                       call->timeout_ms);
+    }
+    return Q_EUNKNOWN;
+}
+
+/* A host and a port, and nothing else that a URL may have. */
+static bool is_address(const char *text)
+{
+    const char *colon = strrchr(text, ':');
+    return colon != NULL && colon != text && colon[1] != '\0' && strlen(text) < 512 &&
+           strpbrk(text, "/@?#") == NULL;
 }
 
 int http_call(const struct http_call *call,
@@ -98,45 +145,27 @@ int http_call(const struct http_call *call,
               char *error,
               size_t error_size)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)call->timeout_ms;
-    int fd = -1;
-    int result = socket_dial(call->address, until_ms, &fd, error, error_size);
-    if (result != Q_OK) {
-        return result;
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, load_curl);
+    CURL *handle = curl.is_loaded ? curl.easy_init() : NULL;
+    if (handle == NULL) {
+        (void)snprintf(error, error_size, "cannot load " LIBRARY ": install libcurl");
+        return Q_EINVAL;
     }
-    struct buf request = {0};
-    struct buf in = {0};
-    print_request(&request, call);
-    result = socket_send(fd, buf_bytes(&request), until_ms);
+    struct buf body = {0};
+    const CURLcode code =
+        is_address(call->address) ? perform(handle, call, &body) : CURLE_URL_MALFORMAT;
+    const int result = code == CURLE_OK ? Q_OK : explain(handle, code, call, error, error_size);
     if (result == Q_OK) {
-        result = receive_all(fd, until_ms, &in);
-    }
-    if (result == Q_EUNAVAILABLE) {
-        result = Q_EUNKNOWN; /* It was connected: what was sent may have been heard. */
-    }
-    (void)close(fd);
-    buf_deinit(&request);
-    int status = 0;
-    if (result == Q_ETOOBIG) {
-        (void)snprintf(error, error_size, "the answer of %s is too large", call->address);
-    } else if (result != Q_OK) {
-        (void)snprintf(error, error_size, "no answer from %s within %d ms", call->address,
-                       call->timeout_ms);
+        long status = 0;
+        (void)curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
+        (void)buf_reserve(&body, 1); /* Callers may look at an empty body. */
+        *out_answer = (struct http_answer){.status = (int)status, .body = body};
     } else {
-        result = cut_head(&in, &status);
-        if (result == Q_EPROTO) {
-            (void)snprintf(error, error_size, "%s does not speak HTTP; is it the --http address?",
-                           call->address);
-        } else if (result != Q_OK) {
-            (void)snprintf(error, error_size, "%s broke off in its answer", call->address);
-        }
+        buf_deinit(&body);
     }
-    if (result != Q_OK) {
-        buf_deinit(&in);
-        return result;
-    }
-    *out_answer = (struct http_answer){.status = status, .body = in};
-    return Q_OK;
+    curl.easy_cleanup(handle);
+    return result;
 }
 
 int http_get(const char *address,
@@ -149,16 +178,4 @@ int http_get(const char *address,
     const struct http_call call = {
         .address = address, .method = "GET", .path = path, .timeout_ms = timeout_ms};
     return http_call(&call, out_answer, error, error_size);
-}
-
-bool http_reaches(const char *address, int timeout_ms)
-{
-    char error[200];
-    int fd = -1;
-    if (socket_dial(address, clock_monotonic_ms() + (uint64_t)timeout_ms, &fd, error,
-                    sizeof error) != Q_OK) {
-        return false;
-    }
-    (void)close(fd);
-    return true;
 }

@@ -1,6 +1,8 @@
 /* One HTTP request to a node and its answer: what administration commands need, and no more.
  *
- * Blocking, with one deadline over everything: looking up, connecting, sending, receiving.
+ * On libcurl, which is loaded at the first call: a node that only serves never maps it, or the
+ * thirty libraries that it needs. Blocking, with one deadline over everything: looking up,
+ * connecting, sending, receiving.
  */
 #ifndef Q_CLI_HTTP_CLIENT_H
 #define Q_CLI_HTTP_CLIENT_H
@@ -35,8 +37,5 @@ int http_get(const char *address,
              struct http_answer *out_answer,
              char *error,
              size_t error_size);
-
-/* Whether anybody takes connections at host:port, whatever is spoken there. */
-bool http_reaches(const char *address, int timeout_ms);
 
 #endif

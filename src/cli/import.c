@@ -28,7 +28,7 @@ static bool take_size(void *context, size_t place, const struct resp_connection 
 {
     (void)place;
     *(uint64_t *)context = (uint64_t)connection->items[0].number;
-    return connection->items[0].kind == RESP_INTEGER;
+    return connection->items[0].type == RESP_TYPE_INTEGER;
 }
 
 static bool ask_size(struct import *import, uint64_t *out_count)
@@ -46,8 +46,8 @@ static bool ask_size(struct import *import, uint64_t *out_count)
 static bool take_ability(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
-    *(bool *)context =
-        connection->items[0].kind == RESP_ERROR && !resp_connection_failed(connection, "WRONGTYPE");
+    *(bool *)context = connection->items[0].type == RESP_TYPE_ERROR &&
+                       !resp_connection_failed(connection, "WRONGTYPE");
     return true;
 }
 

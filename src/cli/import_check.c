@@ -84,11 +84,11 @@ static void begin_key(struct import_check *check, struct bytes name, uint64_t ex
 
 static enum verdict judge_time(const struct import_check *check,
                                const struct import_question *question,
-                               const struct resp_item *item)
+                               const struct resp_reply_item *item)
 {
     const int64_t wanted_ms = question->expires_ms != 0 ? (int64_t)question->expires_ms : -1;
     const int64_t slack_ms = question->expires_ms != 0 ? (int64_t)check->expiry_slack_ms : 0;
-    if (item->kind != RESP_INTEGER) {
+    if (item->type != RESP_TYPE_INTEGER) {
         return MISSING; /* An error: the keyspace knows no such keys. */
     }
     if (item->number == -2) {

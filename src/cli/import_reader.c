@@ -34,7 +34,7 @@ int import_reader_open(struct import_reader *reader)
     if (result == Q_OK) {
         result = resp_connection_ask(reader->connection, words, 3, reader->timeout_ms);
     }
-    if (result == Q_OK && reader->connection->items[0].kind == RESP_STATUS) {
+    if (result == Q_OK && reader->connection->items[0].type == RESP_TYPE_STATUS) {
         return Q_OK;
     }
     import_reader_deinit(reader);

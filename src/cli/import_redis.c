@@ -41,7 +41,7 @@ static int scan(struct redis *redis)
         return result;
     }
     const struct resp_connection *connection = redis->connection;
-    const struct resp_item *items = connection->items;
+    const struct resp_reply_item *items = connection->items;
     if (connection->item_count < 3 || items[1].bytes.size >= sizeof redis->cursor) {
         return redis_fail(redis, Q_EPROTO, "");
     }
@@ -73,7 +73,7 @@ static int scan(struct redis *redis)
 
 static void take_type(struct redis *redis, struct redis_key *key)
 {
-    const struct resp_item *item = redis_reply(redis);
+    const struct resp_reply_item *item = redis_reply(redis);
     key->kind = redis_kind_of(item->bytes);
     if (key->kind == 0 && !bytes_equal(item->bytes, bytes_of_text("none"))) {
         import_source_leave(&redis->source, item->bytes, key->key);
@@ -173,7 +173,7 @@ static int log_in(struct redis *redis)
 /* By the last reply. In a Redis Cluster the probed key may belong to another master. */
 static bool has_command(const struct redis *redis)
 {
-    return redis_reply(redis)->kind != RESP_ERROR ||
+    return redis_reply(redis)->type != RESP_TYPE_ERROR ||
            resp_connection_failed(redis->connection, "MOVED");
 }
 

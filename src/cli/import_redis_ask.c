@@ -46,7 +46,7 @@ int redis_next(struct redis *redis)
 int redis_next_good(struct redis *redis, const char *command)
 {
     const int result = redis_next(redis);
-    if (result == Q_OK && redis_reply(redis)->kind == RESP_ERROR) {
+    if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_ERROR) {
         return redis_fail(redis, Q_OK, command);
     }
     return result;

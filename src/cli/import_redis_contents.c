@@ -142,14 +142,14 @@ static int take_whole(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *key)
 {
-    const struct resp_item *first = redis_reply(redis);
-    if (first->kind == RESP_ERROR && !resp_connection_failed(redis->connection, "WRONGTYPE")) {
+    const struct resp_reply_item *first = redis_reply(redis);
+    if (first->type == RESP_TYPE_ERROR && !resp_connection_failed(redis->connection, "WRONGTYPE")) {
         return redis_fail(redis, Q_OK, TYPES[type_of(key->kind)].whole);
     }
-    if (first->kind == RESP_BULK) {
+    if (first->type == RESP_TYPE_BULK) {
         return take_string(redis, sink, key);
     }
-    if (first->kind != RESP_ARRAY) {
+    if (first->type != RESP_TYPE_ARRAY) {
         return Q_OK;
     }
     const uint64_t items = (uint64_t)first->number;
@@ -178,7 +178,7 @@ static int ask_about(struct redis *redis,
     if (result != Q_OK) {
         return result;
     }
-    *out_is_there = redis_reply(redis)->kind != RESP_ERROR;
+    *out_is_there = redis_reply(redis)->type != RESP_TYPE_ERROR;
     if (*out_is_there || resp_connection_failed(redis->connection, "WRONGTYPE")) {
         return Q_OK;
     }

@@ -47,7 +47,7 @@ int redis_next_good(struct redis *redis, const char *command);
 int redis_ask(struct redis *redis, const struct bytes *words, size_t count, const char *command);
 /* The last reply is a refusal, or Q_EPROTO: it makes no sense. */
 int redis_fail(struct redis *redis, int result, const char *command);
-static inline const struct resp_item *redis_reply(const struct redis *redis)
+static inline const struct resp_reply_item *redis_reply(const struct redis *redis)
 {
     return &redis->connection->items[0];
 }

@@ -53,7 +53,7 @@ static int survey_without_info(struct redis *redis)
                                     is(connection->items[i].bytes, "replica"));
     }
     result = result == Q_OK ? try_command(redis, "DBSIZE", "") : result;
-    if (result == Q_OK && is_replica && redis_reply(redis)->kind == RESP_INTEGER &&
+    if (result == Q_OK && is_replica && redis_reply(redis)->type == RESP_TYPE_INTEGER &&
         redis_reply(redis)->number == 0) {
         (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
                        "%.200s is an empty replica and refuses INFO, which would tell whether it "
@@ -165,7 +165,7 @@ static int survey_cluster(struct redis *redis)
 {
     int result = try_command(redis, "READONLY", ""); /* Else a replica answers MOVED. */
     result = result == Q_OK ? try_command(redis, "CLUSTER", "NODES") : result;
-    if (result == Q_OK && redis_reply(redis)->kind == RESP_BULK) {
+    if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         survey_masters(redis, redis_reply(redis)->bytes);
     }
     return result;
@@ -175,7 +175,7 @@ int redis_survey(struct redis *redis)
 {
     bool is_quorate = false;
     int result = try_command(redis, "INFO", "");
-    if (result == Q_OK && redis_reply(redis)->kind == RESP_BULK) {
+    if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         const struct bytes info = redis_reply(redis)->bytes;
         is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
         survey_databases(redis, info);

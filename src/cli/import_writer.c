@@ -33,7 +33,6 @@ void import_writer_init(struct import_writer *writer, struct import_reader *read
     *writer = (struct import_writer){.target = {.address = reader->address,
                                                 .keyspace = reader->keyspace,
                                                 .timeout_ms = reader->timeout_ms,
-                                                .fd = -1,
                                                 .level = "quorum",
                                                 .refused = take_refusal,
                                                 .refused_context = writer,
@@ -56,12 +55,12 @@ void import_writer_deinit(struct import_writer *writer)
 static bool take_existence(void *context, size_t place, const struct resp_connection *connection)
 {
     struct import_writer *writer = context;
-    const struct resp_item *answer = &connection->items[0];
+    const struct resp_reply_item *answer = &connection->items[0];
     /* A key that is too long is not there; that it cannot be is said when it is written. */
     const bool is_too_long = resp_connection_failed(connection, "TOOBIG");
     writer->choices[place].is_wanted =
-        is_too_long || (answer->kind == RESP_INTEGER && answer->number == 0);
-    return is_too_long || answer->kind == RESP_INTEGER;
+        is_too_long || (answer->type == RESP_TYPE_INTEGER && answer->number == 0);
+    return is_too_long || answer->type == RESP_TYPE_INTEGER;
 }
 
 int import_writer_choose(void *context, struct import_key *keys, size_t count)

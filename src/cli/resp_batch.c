@@ -5,17 +5,13 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/credentials.h"
+#include "cli/resp_connection.h"
 #include "cli/resp_info.h"
-#include "cli/socket.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#define READ_SIZE  ((size_t)16 * 1024)
 #define PAUSE_MS   50
 #define REPLY_SIZE 600
 
@@ -102,48 +98,39 @@ static struct bytes command_at(const struct resp_batch *batch, size_t place)
 
 /* ---- the connection ---- */
 
-static void disconnect(struct resp_target *target)
-{
-    if (target->fd >= 0) {
-        (void)close(target->fd);
-    }
-    target->fd = -1;
-    buf_clear(&target->in);
-}
-
 void resp_target_deinit(struct resp_target *target)
 {
-    disconnect(target);
-    buf_deinit(&target->in);
+    resp_connection_free(target->connection);
+    target->connection = NULL;
 }
 
 void resp_target_select(struct resp_target *target, uint16_t keyspace)
 {
-    disconnect(target);
+    resp_target_deinit(target);
     target->keyspace = keyspace;
 }
 
-/* A reply of one line; false when the connection has failed. */
+static int ms_until(uint64_t until_ms)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    return until_ms > now_ms ? (int)(until_ms - now_ms) : 0;
+}
+
+static bool send_all(struct resp_target *target, struct bytes commands, uint64_t until_ms)
+{
+    return resp_connection_send(target->connection, commands, ms_until(until_ms)) == Q_OK;
+}
+
+/* The next reply's first line, with its type; false when the connection has failed. */
 static bool read_line(struct resp_target *target, uint64_t until_ms, char out[REPLY_SIZE])
 {
-    for (;;) {
-        const struct bytes in = buf_bytes(&target->in);
-        const uint8_t *end = in.size > 0 ? memmem(in.data, in.size, "\r\n", 2) : NULL;
-        if (end != NULL) {
-            const size_t size = (size_t)(end - in.data);
-            const size_t kept = size < REPLY_SIZE - 1 ? size : REPLY_SIZE - 1;
-            memcpy(out, in.data, kept);
-            out[kept] = '\0';
-            buf_trim(&target->in, size + 2);
-            return true;
-        }
-        const ssize_t count = recv(target->fd, buf_reserve(&target->in, READ_SIZE), READ_SIZE, 0);
-        if (count > 0) {
-            buf_added(&target->in, (size_t)count);
-        } else if (count == 0 || errno != EAGAIN || !socket_wait(target->fd, POLLIN, until_ms)) {
-            return false;
-        }
+    if (resp_connection_next(target->connection, ms_until(until_ms)) != Q_OK) {
+        return false;
     }
+    struct bytes reply = buf_bytes(&target->connection->in);
+    const struct bytes line = resp_info_take(&reply, '\r');
+    (void)snprintf(out, REPLY_SIZE, "%.*s", (int)line.size, (const char *)line.data);
+    return true;
 }
 
 /* Hangs up after the error `reply` to what a connection says first. As connect_again. */
@@ -154,7 +141,7 @@ static int give_up(struct resp_target *target, const char *reply, char error[REP
                                strncmp(reply, "-NOPERM ", 8) == 0;
     (void)snprintf(error, REPLY_SIZE, "%.*s%s", (int)(REPLY_SIZE - sizeof CREDENTIALS_HINT), reply,
                    is_about_user ? CREDENTIALS_HINT : "");
-    disconnect(target);
+    resp_target_deinit(target);
     return is_about_user ? Q_EINVAL : Q_EUNAVAILABLE;
 }
 
@@ -168,7 +155,7 @@ static int log_in(struct resp_target *target, uint64_t until_ms, char error[REPL
     struct buf command = {0};
     char reply[REPLY_SIZE] = "AUTH was not answered";
     resp_command(&command, words, 3);
-    const bool is_in = socket_send(target->fd, buf_bytes(&command), until_ms) == Q_OK &&
+    const bool is_in = send_all(target, buf_bytes(&command), until_ms) &&
                        read_line(target, until_ms, reply) && reply[0] == '+';
     buf_deinit(&command);
     return is_in ? Q_OK : give_up(target, reply, error);
@@ -182,8 +169,7 @@ static bool ask(struct resp_target *target,
 {
     char line[80];
     (void)snprintf(line, sizeof line, "%s\r\n", command);
-    return socket_send(target->fd, bytes_of_text(line), until_ms) == Q_OK &&
-           read_line(target, until_ms, out);
+    return send_all(target, bytes_of_text(line), until_ms) && read_line(target, until_ms, out);
 }
 
 /* Another cluster may have taken over the address since the last connection. As connect_again. */
@@ -191,10 +177,9 @@ static int check_cluster(struct resp_target *target, uint64_t until_ms, char err
 {
     char line[REPLY_SIZE] = "INFO was not answered";
     char id[CLUSTER_ID_TEXT_SIZE] = "";
-    bool is_up = ask(target, "INFO quorate", until_ms, line) && line[0] == '$';
-    while (is_up && line[0] != '\0') { /* One section, which ends with an empty line. */
-        is_up = read_line(target, until_ms, line);
-        (void)resp_info_cluster_id(bytes_of_text(line), id);
+    const bool is_up = ask(target, "INFO quorate", until_ms, line) && line[0] == '$';
+    if (is_up) {
+        (void)resp_info_cluster_id(target->connection->items[0].bytes, id);
     }
     if (is_up && strcmp(id, target->cluster_id) == 0) {
         return Q_OK;
@@ -218,9 +203,9 @@ static int turn_options_off(struct resp_target *target, uint64_t until_ms, char 
 /* Q_OK, Q_EUNAVAILABLE, or Q_EINVAL when that node will never do. */
 static int connect_again(struct resp_target *target, uint64_t until_ms, char error[REPLY_SIZE])
 {
-    int result = socket_dial(target->address, until_ms, &target->fd, error, REPLY_SIZE);
+    int result = resp_connection_dial(target->address, ms_until(until_ms), &target->connection,
+                                      error, REPLY_SIZE);
     if (result != Q_OK) {
-        target->fd = -1;
         return result;
     }
     result = log_in(target, until_ms, error);
@@ -240,10 +225,10 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
     (void)snprintf(text, sizeof text, "SELECT %u\r\n%s%s%s", target->keyspace,
                    has_level ? "CLIENT LEVEL " : "", has_level ? target->level : "",
                    has_level ? "\r\n" : "");
-    if (socket_send(target->fd, bytes_of_text(text), until_ms) != Q_OK ||
-        !read_line(target, until_ms, reply) || (has_level && !read_line(target, until_ms, level))) {
+    if (!send_all(target, bytes_of_text(text), until_ms) || !read_line(target, until_ms, reply) ||
+        (has_level && !read_line(target, until_ms, level))) {
         (void)snprintf(error, REPLY_SIZE, "%s closed the connection", target->address);
-        disconnect(target);
+        resp_target_deinit(target);
         return Q_EUNAVAILABLE;
     }
     if (reply[0] != '+' || level[0] != '+') {
@@ -276,7 +261,7 @@ static int exchange(struct resp_batch *batch,
                     char error[REPLY_SIZE])
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)target->timeout_ms;
-    bool is_up = socket_send(target->fd, buf_bytes(&batch->bytes), until_ms) == Q_OK;
+    bool is_up = send_all(target, buf_bytes(&batch->bytes), until_ms);
     for (size_t i = 0; i < batch->count; i++) {
         char reply[REPLY_SIZE] = "";
         is_up = is_up && read_line(target, until_ms, reply);
@@ -295,7 +280,7 @@ static int exchange(struct resp_batch *batch,
         end_command(again);
     }
     if (!is_up) {
-        disconnect(target);
+        resp_target_deinit(target);
     }
     return Q_OK;
 }
@@ -310,7 +295,8 @@ int resp_batch_run(struct resp_batch *batch,
     int result = Q_OK;
     while (batch->count > 0 && result == Q_OK) {
         const size_t count = batch->count;
-        const int connected = target->fd >= 0 ? Q_OK : connect_again(target, until_ms, text);
+        const int connected =
+            target->connection != NULL ? Q_OK : connect_again(target, until_ms, text);
         if (connected == Q_OK) {
             struct resp_batch again = {0};
             result = exchange(batch, target, &again, text);
@@ -343,7 +329,8 @@ int resp_ask_number(struct resp_target *target,
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)target->timeout_ms;
     char text[REPLY_SIZE] = "";
     while (clock_monotonic_ms() < until_ms) {
-        const int connected = target->fd >= 0 ? Q_OK : connect_again(target, until_ms, text);
+        const int connected =
+            target->connection != NULL ? Q_OK : connect_again(target, until_ms, text);
         char reply[REPLY_SIZE];
         if (connected == Q_OK && ask(target, command, until_ms, reply)) {
             if (reply[0] == ':' && bytes_to_int64(bytes_of_text(reply + 1), out_number)) {
@@ -353,7 +340,7 @@ int resp_ask_number(struct resp_target *target,
         } else if (connected == Q_EINVAL) {
             break;
         } else {
-            disconnect(target);
+            resp_target_deinit(target);
         }
         (void)poll(NULL, 0, PAUSE_MS);
     }

@@ -45,11 +45,10 @@ struct bytes resp_word_of(struct bytes command, size_t place);
 
 /* A connection that comes back. */
 struct resp_target {
-    const char *address; /* host:port */
-    uint16_t keyspace;   /* Its number. */
-    int timeout_ms;      /* So long without any progress, and it is given up. */
-    int fd;              /* -1 = not connected. */
-    struct buf in;
+    const char *address;                /* host:port */
+    uint16_t keyspace;                  /* Its number. */
+    int timeout_ms;                     /* So long without any progress, and it is given up. */
+    struct resp_connection *connection; /* Owned; NULL = not connected. */
     const char *level;       /* Of the connection, where the keyspace has it; NULL = its own. */
     resp_refused_fn refused; /* NULL: the first refusal ends the batch. */
     void *refused_context;

@@ -7,129 +7,22 @@
 #include "cli/resp_batch.h"
 #include "cli/socket.h"
 
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
 #include <stdio.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#define READ_SIZE ((size_t)64 * 1024)
-
-/* ---- replies ---- */
-
-/* The item at `at`, which moves behind it. Q_OK, Q_EAGAIN, Q_EPROTO. */
-static int read_item(struct bytes in, size_t *at, struct resp_item *out_item)
-{
-    const uint8_t *start = in.data + *at;
-    const size_t left = in.size - *at;
-    const uint8_t *end = left > 0 ? memmem(start, left, "\r\n", 2) : NULL;
-    if (end == NULL) {
-        return Q_EAGAIN;
-    }
-    struct resp_item item = {.kind = (enum resp_kind)start[0],
-                             .bytes = bytes_of(start + 1, (size_t)(end - start) - 1)};
-    size_t size = (size_t)(end - start) + 2;
-    switch (item.kind) {
-    case RESP_STATUS:
-    case RESP_ERROR: break;
-    case RESP_INTEGER:
-    case RESP_BULK:
-    case RESP_ARRAY:
-        if (!bytes_to_int64(item.bytes, &item.number)) {
-            return Q_EPROTO;
-        }
-        break;
-    case RESP_NIL:
-    default: return Q_EPROTO;
-    }
-    if (item.kind != RESP_INTEGER && item.number < 0) {
-        item.kind = RESP_NIL;
-    } else if (item.kind == RESP_BULK) {
-        if (left - size < (size_t)item.number + 2) {
-            return Q_EAGAIN;
-        }
-        item.bytes = bytes_of(start + size, (size_t)item.number);
-        size += (size_t)item.number + 2;
-    }
-    *at += size;
-    *out_item = item;
-    return Q_OK;
-}
-
-static struct resp_item *next_item(struct resp_connection *connection)
-{
-    if (connection->item_count == connection->item_room) {
-        connection->item_room = connection->item_room > 0 ? 2 * connection->item_room : 16;
-        connection->items =
-            heap_realloc(connection->items, connection->item_room * sizeof *connection->items);
-    }
-    return &connection->items[connection->item_count];
-}
-
-/* All items of the first reply that is there. Q_OK, Q_EAGAIN, Q_EPROTO, Q_ETOOBIG. */
-static int read_reply(struct resp_connection *connection)
-{
-    const struct bytes in = buf_bytes(&connection->in);
-    size_t at = 0;
-    size_t expected = 1;
-    connection->item_count = 0;
-    while (connection->item_count < expected) {
-        if (connection->item_count == RESP_ITEMS_MAX) {
-            return Q_ETOOBIG;
-        }
-        struct resp_item *item = next_item(connection);
-        const int result = read_item(in, &at, item);
-        if (result != Q_OK) {
-            return result;
-        }
-        connection->item_count++;
-        if (item->kind == RESP_ARRAY) {
-            if (item->number > RESP_ITEMS_MAX) {
-                return Q_ETOOBIG;
-            }
-            expected += (size_t)item->number;
-        }
-    }
-    connection->reply_size = at;
-    return Q_OK;
-}
-
-/* ---- the connection ---- */
-
-/* Q_OK when something came, Q_EAGAIN when nothing is there, Q_EUNKNOWN when nothing will be. */
-static int receive(struct resp_connection *connection)
-{
-    const ssize_t size =
-        recv(connection->fd, buf_reserve(&connection->in, READ_SIZE), READ_SIZE, 0);
-    if (size > 0) {
-        buf_added(&connection->in, (size_t)size);
-        return Q_OK;
-    }
-    return size < 0 && errno == EAGAIN ? Q_EAGAIN : Q_EUNKNOWN;
-}
 
 int resp_connection_send(struct resp_connection *connection, struct bytes commands, int timeout_ms)
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
     buf_clear(&connection->in);
     connection->reply_size = 0;
-    size_t sent = 0;
-    while (sent < commands.size) {
-        const ssize_t size =
-            send(connection->fd, commands.data + sent, commands.size - sent, MSG_NOSIGNAL);
-        if (size > 0) {
-            sent += (size_t)size;
-            continue;
-        }
-        /* The server may wait for its replies to be taken before it reads on. */
-        if (errno != EAGAIN || !socket_wait(connection->fd, POLLIN | POLLOUT, until_ms) ||
-            receive(connection) == Q_EUNKNOWN) {
-            return Q_EUNKNOWN;
-        }
-    }
-    return Q_OK;
+    const int result = socket_send(&connection->transport, commands, &connection->in, until_ms);
+    return result == Q_OK ? Q_OK : Q_EUNKNOWN;
+}
+
+/* Looks for a whole reply, and refuses one as soon as it announces too many items. */
+static int scan(struct resp_reply_scanner *scanner, struct bytes in)
+{
+    const int result = resp_reply_scan(scanner, in);
+    return resp_reply_announced(scanner) > RESP_ITEMS_MAX ? Q_ETOOBIG : result;
 }
 
 int resp_connection_next(struct resp_connection *connection, int timeout_ms)
@@ -137,14 +30,24 @@ int resp_connection_next(struct resp_connection *connection, int timeout_ms)
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
     buf_trim(&connection->in, connection->reply_size);
     connection->reply_size = 0;
-    int result = read_reply(connection);
+    connection->item_count = 0;
+    struct resp_reply_scanner scanner = {0};
+    int result =
+        buf_size(&connection->in) > 0 ? scan(&scanner, buf_bytes(&connection->in)) : Q_EAGAIN;
     while (result == Q_EAGAIN) {
-        const int received = receive(connection);
-        if (received == Q_OK) {
-            result = read_reply(connection);
-        } else if (received != Q_EAGAIN || !socket_wait(connection->fd, POLLIN, until_ms)) {
+        if (socket_receive(&connection->transport, &connection->in, until_ms) != Q_OK) {
             return Q_EUNKNOWN;
         }
+        result = scan(&scanner, buf_bytes(&connection->in));
+    }
+    if (result == Q_OK && scanner.item_count > connection->item_room) {
+        connection->item_room = scanner.item_count;
+        connection->items =
+            heap_realloc(connection->items, connection->item_room * sizeof *connection->items);
+    }
+    while (result == Q_OK && connection->item_count < scanner.item_count) {
+        result = resp_reply_item(buf_bytes(&connection->in), &connection->reply_size,
+                                 &connection->items[connection->item_count++]);
     }
     return result;
 }
@@ -170,7 +73,7 @@ int resp_connection_negotiate_options(struct resp_connection *connection, int ti
     const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("TRAILING-OPTIONS"),
                                   bytes_of_text("OFF")};
     const int result = resp_connection_ask(connection, words, 3, timeout_ms);
-    connection->has_option_prefix = result == Q_OK && connection->items[0].kind == RESP_STATUS;
+    connection->has_option_prefix = result == Q_OK && connection->items[0].type == RESP_TYPE_STATUS;
     return result;
 }
 
@@ -201,9 +104,9 @@ void resp_command_with_options(struct buf *out,
 
 bool resp_connection_failed(const struct resp_connection *connection, const char *prefix)
 {
-    const struct resp_item *first = &connection->items[0];
+    const struct resp_reply_item *first = &connection->items[0];
     const struct bytes wanted = bytes_of_text(prefix);
-    return connection->item_count > 0 && first->kind == RESP_ERROR &&
+    return connection->item_count > 0 && first->type == RESP_TYPE_ERROR &&
            first->bytes.size >= wanted.size &&
            memcmp(first->bytes.data, wanted.data, wanted.size) == 0;
 }
@@ -217,7 +120,7 @@ static int expect_status(struct resp_connection *connection,
     if (resp_connection_ask(connection, words, count, timeout_ms) != Q_OK) {
         return Q_EUNKNOWN;
     }
-    return connection->items[0].kind == RESP_STATUS ? Q_OK : Q_EINVAL;
+    return connection->items[0].type == RESP_TYPE_STATUS ? Q_OK : Q_EINVAL;
 }
 
 /* Logs in, and goes into the keyspace of that number. */
@@ -259,17 +162,15 @@ int resp_connection_dial(const char *address,
                          char *error,
                          size_t error_size)
 {
-    int fd = -1;
+    struct transport transport;
     *out_connection = NULL;
-    const int result =
-        socket_dial(address, clock_monotonic_ms() + (uint64_t)timeout_ms, &fd, error, error_size);
+    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
+    const int result = socket_dial(address, until_ms, &transport, error, error_size);
     if (result != Q_OK) {
         return result;
     }
-    const int yes = 1;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes); /* Else it is slower. */
     struct resp_connection *connection = heap_alloc(sizeof *connection);
-    connection->fd = fd;
+    connection->transport = transport;
     *out_connection = connection;
     return Q_OK;
 }
@@ -298,7 +199,7 @@ void resp_connection_free(struct resp_connection *connection)
     if (connection == NULL) {
         return;
     }
-    (void)close(connection->fd);
+    transport_close(&connection->transport);
     buf_deinit(&connection->in);
     heap_free(connection->items);
     heap_free(connection);

@@ -8,32 +8,19 @@
 #define Q_CLI_RESP_CONNECTION_H
 
 #include "base/os/buf.h"
+#include "client/transport.h"
+#include "wire/resp_reply.h"
 
 #include <stdbool.h>
 
 /* Of one reply; longer ones are refused. */
 #define RESP_ITEMS_MAX 1000000
 
-enum resp_kind {
-    RESP_STATUS = '+',
-    RESP_ERROR = '-',
-    RESP_INTEGER = ':',
-    RESP_BULK = '$',
-    RESP_ARRAY = '*',
-    RESP_NIL = '_'
-};
-
-struct resp_item {
-    enum resp_kind kind;
-    int64_t number;     /* INTEGER; ARRAY: its count. */
-    struct bytes bytes; /* STATUS, ERROR, BULK: borrowed until the next command. */
-};
-
 struct resp_connection {
-    int fd;
-    struct buf in;           /* Owned: the last reply, and what came behind it. */
-    size_t reply_size;       /* Of the last reply. */
-    struct resp_item *items; /* Owned. */
+    struct transport transport;
+    struct buf in;                 /* Owned: the last reply, and what came behind it. */
+    size_t reply_size;             /* Of the last reply. */
+    struct resp_reply_item *items; /* Owned; their bytes are borrowed until the next reply. */
     size_t item_count;
     size_t item_room;
     bool has_option_prefix; /* Set by resp_connection_negotiate_options. */

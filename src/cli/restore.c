@@ -112,7 +112,6 @@ static bool restore_all(struct restore *restore)
     restore->target =
         (struct resp_target){.address = restore->endpoints.resp,
                              .timeout_ms = request->client.timeout_ms,
-                             .fd = -1,
                              .level = "quorum",
                              .cluster_id = restore->endpoints.cluster_id,
                              .has_option_prefix = restore->endpoints.has_option_prefix};

@@ -7,14 +7,10 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#define FIRST_PORT   9000
-#define STRETCH      64 /* Keys in a row with the same replicas. */
-#define RECEIVE_SIZE ((size_t)64 * 1024)
+#define FIRST_PORT 9000
+#define STRETCH    64 /* Keys in a row with the same replicas. */
 
 /* --- Servers ---------------------------------------------------------------------------------- */
 
@@ -94,7 +90,7 @@ bool ring_is_replica(unsigned server, int32_t key)
 void ring_client_close(struct ring_client *client)
 {
     if (client->is_open) {
-        (void)close(client->fd);
+        transport_close(&client->transport);
     }
     client->is_open = false;
     client->answered = 0;
@@ -115,7 +111,8 @@ int ring_client_send(struct ring_client *client,
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)client->timeout_ms;
     if (!client->is_open) {
-        const int result = socket_dial(client->address, until_ms, &client->fd, error, error_size);
+        const int result =
+            socket_dial(client->address, until_ms, &client->transport, error, error_size);
         if (result != Q_OK) {
             return result;
         }
@@ -127,7 +124,8 @@ int ring_client_send(struct ring_client *client,
     thrift_write_call(&w, call);
     Q_CHECK(!w.failed);
     buf_added(&message, writer_size(&w));
-    const int result = socket_send(client->fd, buf_bytes(&message), until_ms);
+    const int result =
+        socket_send(&client->transport, buf_bytes(&message), &client->input, until_ms);
     buf_deinit(&message);
     return result == Q_OK ? Q_OK : fail(client, "has closed the connection", error, error_size);
 }
@@ -150,15 +148,12 @@ int ring_client_receive(struct ring_client *client,
         if (result != Q_EAGAIN) {
             return fail(client, "does not answer in Thrift", error, error_size);
         }
-        if (!socket_wait(client->fd, POLLIN, until_ms)) {
-            return fail(client, "does not answer", error, error_size);
+        const int received = socket_receive(&client->transport, &client->input, until_ms);
+        if (received != Q_OK) {
+            const char *what =
+                received == Q_EAGAIN ? "does not answer" : "has closed the connection";
+            return fail(client, what, error, error_size);
         }
-        uint8_t *room = buf_reserve(&client->input, RECEIVE_SIZE);
-        const ssize_t size = recv(client->fd, room, RECEIVE_SIZE, 0);
-        if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) {
-            return fail(client, "has closed the connection", error, error_size);
-        }
-        buf_added(&client->input, size > 0 ? (size_t)size : 0);
     }
 }
 

@@ -5,6 +5,7 @@
 #define Q_CLI_RING_CLIENT_H
 
 #include "base/os/buf.h"
+#include "client/transport.h"
 #include "wire/thrift.h"
 
 #define RING_CLIENT_SERVERS  4
@@ -31,7 +32,7 @@ struct ring_client {
     const char *address; /* Borrowed. */
     int timeout_ms;      /* Of one call. */
     bool is_open;
-    int fd;
+    struct transport transport;
     struct buf input; /* Owned. */
     size_t answered;  /* Of it: the reply that was returned last. */
 };

@@ -44,7 +44,7 @@ static bool ask_level(struct talk *talk)
     const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("LEVEL"),
                                   bytes_of_text(talk->level)};
     const int result = resp_connection_ask(talk->connection, words, 3, talk->shell->timeout_ms);
-    if (result == Q_OK && talk->connection->items[0].kind == RESP_STATUS) {
+    if (result == Q_OK && talk->connection->items[0].type == RESP_TYPE_STATUS) {
         return true;
     }
     if (result == Q_OK) {
@@ -78,7 +78,7 @@ static void note_choice(struct talk *talk)
         (is_word(words->words[0], "EXEC") || is_word(words->words[0], "DISCARD"))) {
         talk->is_in_multi = false;
     }
-    if (talk->connection->items[0].kind != RESP_STATUS) {
+    if (talk->connection->items[0].type != RESP_TYPE_STATUS) {
         return;
     }
     if (is_word(words->words[0], "MULTI")) {
@@ -148,7 +148,7 @@ static enum cli_exit ask(struct talk *talk)
         (void)fprintf(shell->out, "(%.2f ms)\n", (double)took_us / 1000);
     }
     note_choice(talk);
-    return talk->connection->items[0].kind == RESP_ERROR ? CLI_ERROR : CLI_OK;
+    return talk->connection->items[0].type == RESP_TYPE_ERROR ? CLI_ERROR : CLI_OK;
 }
 
 /* ---- names ---- */
@@ -165,8 +165,8 @@ static struct bytes ask_keyspaces(struct talk *talk)
         hang_up(talk);
         return bytes_of(NULL, 0);
     }
-    const struct resp_item *answer = &talk->connection->items[0];
-    return answer->kind == RESP_BULK ? answer->bytes : bytes_of(NULL, 0);
+    const struct resp_reply_item *answer = &talk->connection->items[0];
+    return answer->type == RESP_TYPE_BULK ? answer->bytes : bytes_of(NULL, 0);
 }
 
 /* Puts the number of a keyspace in the place of its name. False after saying that there is none. */

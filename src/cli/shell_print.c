@@ -37,21 +37,21 @@ static void print_array(struct printer *printer, int64_t count, int depth)
 
 static void print_item(struct printer *printer, int depth)
 {
-    const struct resp_item *item = &printer->connection->items[printer->at++];
+    const struct resp_reply_item *item = &printer->connection->items[printer->at++];
     FILE *out = printer->out;
-    switch (item->kind) {
-    case RESP_ARRAY: print_array(printer, item->number, depth); return;
-    case RESP_NIL: (void)fputs(printer->for_people ? "(nil)" : "", out); break;
-    case RESP_INTEGER:
+    switch (item->type) {
+    case RESP_TYPE_ARRAY: print_array(printer, item->number, depth); return;
+    case RESP_TYPE_NIL: (void)fputs(printer->for_people ? "(nil)" : "", out); break;
+    case RESP_TYPE_INTEGER:
         (void)fprintf(out, "%s%lld", printer->for_people ? "(integer) " : "",
                       (long long)item->number);
         break;
-    case RESP_ERROR:
+    case RESP_TYPE_ERROR:
         (void)fputs(printer->for_people ? "\x1b[31m(error)\x1b[0m " : "", out);
         print_text(printer, item->bytes, TERMINAL_MESSAGE);
         break;
-    case RESP_STATUS: print_text(printer, item->bytes, TERMINAL_MESSAGE); break;
-    case RESP_BULK:
+    case RESP_TYPE_STATUS: print_text(printer, item->bytes, TERMINAL_MESSAGE); break;
+    case RESP_TYPE_BULK:
         print_text(printer, item->bytes, printer->is_page ? TERMINAL_MESSAGE : TERMINAL_QUOTED);
         break;
     }

@@ -4,14 +4,12 @@
 #include "base/os/clock.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <poll.h>
-#include <stdio.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-bool socket_wait(int fd, short events, uint64_t until_ms)
+#define READ_SIZE ((size_t)64 * 1024)
+
+/* Waits until `fd` is ready for `events` of poll(2); false when the time is up. */
+static bool wait_for(int fd, short events, uint64_t until_ms)
 {
     for (;;) {
         const uint64_t now_ms = clock_monotonic_ms();
@@ -29,77 +27,63 @@ bool socket_wait(int fd, short events, uint64_t until_ms)
     }
 }
 
-/* -1, with errno, when nobody answers there. */
-static int connect_to(const struct addrinfo *where, uint64_t until_ms)
+int socket_dial(
+    const char *address, uint64_t until_ms, struct transport *out, char *error, size_t size)
 {
-    const int fd =
-        socket(where->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, where->ai_protocol);
-    if (fd < 0) {
-        return -1;
+    int result = transport_open(out, address, error, size);
+    while (result == Q_OK && !out->is_connected) {
+        const bool goes_on = wait_for(out->fd, POLLOUT, until_ms)
+                                 ? transport_advance(out, error, size)
+                                 : transport_try_next(out, ETIMEDOUT, error, size);
+        result = goes_on ? Q_OK : Q_EUNAVAILABLE;
     }
-    if (connect(fd, where->ai_addr, where->ai_addrlen) == 0) {
-        return fd;
+    if (result != Q_OK) {
+        transport_close(out);
     }
-    int result = errno;
-    if (result == EINPROGRESS) {
-        socklen_t size = sizeof result;
-        if (!socket_wait(fd, POLLOUT, until_ms)) {
-            result = ETIMEDOUT;
-        } else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &result, &size) != 0) {
-            result = errno;
+    return result;
+}
+
+bool socket_reaches(const char *address, int timeout_ms)
+{
+    char error[200];
+    struct transport transport;
+    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
+    const int result = socket_dial(address, until_ms, &transport, error, sizeof error);
+    transport_close(&transport);
+    return result == Q_OK;
+}
+
+static ssize_t read_some(struct transport *transport, struct buf *in)
+{
+    const ssize_t size = transport_read(transport, buf_reserve(in, READ_SIZE), READ_SIZE);
+    buf_added(in, size > 0 ? (size_t)size : 0);
+    return size;
+}
+
+int socket_send(struct transport *transport, struct bytes bytes, struct buf *in, uint64_t until_ms)
+{
+    while (bytes.size > 0) {
+        const ssize_t size = transport_write(transport, bytes);
+        if (size == 0 && !wait_for(transport->fd, POLLIN | POLLOUT, until_ms)) {
+            return Q_EAGAIN;
         }
-    }
-    if (result != 0) {
-        (void)close(fd);
-        errno = result;
-        return -1;
-    }
-    return fd;
-}
-
-int socket_dial(const char *address, uint64_t until_ms, int *out_fd, char *error, size_t size)
-{
-    char host[256];
-    const char *colon = strrchr(address, ':');
-    const size_t host_size = colon != NULL ? (size_t)(colon - address) : 0;
-    if (host_size == 0 || host_size >= sizeof host || colon[1] == '\0') {
-        (void)snprintf(error, size, "'%.100s' is not an address HOST:PORT", address);
-        return Q_EINVAL;
-    }
-    const bool has_brackets = address[0] == '[' && colon[-1] == ']';
-    (void)snprintf(host, sizeof host, "%.*s", (int)(host_size - (has_brackets ? 2 : 0)),
-                   address + (has_brackets ? 1 : 0));
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    const int looked_up = getaddrinfo(host, colon + 1, &hints, &found);
-    if (looked_up != 0) {
-        (void)snprintf(error, size, "cannot reach %s: %s", address, gai_strerror(looked_up));
-        return Q_EUNAVAILABLE;
-    }
-    int fd = -1;
-    for (const struct addrinfo *each = found; each != NULL && fd < 0; each = each->ai_next) {
-        fd = connect_to(each, until_ms);
-    }
-    const int reason = errno;
-    freeaddrinfo(found);
-    if (fd < 0) {
-        (void)snprintf(error, size, "cannot reach %s: %s", address, strerror(reason));
-        return Q_EUNAVAILABLE;
-    }
-    *out_fd = fd;
-    return Q_OK;
-}
-
-int socket_send(int fd, struct bytes bytes, uint64_t until_ms)
-{
-    size_t sent = 0;
-    while (sent < bytes.size) {
-        const ssize_t count = send(fd, bytes.data + sent, bytes.size - sent, MSG_NOSIGNAL);
-        if (count > 0) {
-            sent += (size_t)count;
-        } else if (errno != EAGAIN || !socket_wait(fd, POLLOUT, until_ms)) {
+        if (size < 0 || (size == 0 && read_some(transport, in) < 0)) {
             return Q_EUNAVAILABLE;
         }
+        bytes = bytes_of(bytes.data + size, bytes.size - (size_t)size);
     }
     return Q_OK;
+}
+
+int socket_receive(struct transport *transport, struct buf *in, uint64_t until_ms)
+{
+    for (;;) {
+        const ssize_t size = read_some(transport, in);
+        if (size != 0) {
+            return size > 0 ? Q_OK : Q_EUNAVAILABLE;
+        }
+        if (!wait_for(transport->fd, POLLIN, until_ms)) {
+            return Q_EAGAIN;
+        }
+    }
 }

@@ -1,15 +1,21 @@
-/* A connection to a node, blocking, with deadlines: times are those of clock_monotonic_ms. */
+/* Blocking calls on a client/transport, with deadlines: times are those of clock_monotonic_ms. */
 #ifndef Q_CLI_SOCKET_H
 #define Q_CLI_SOCKET_H
 
-#include "base/bytes.h"
+#include "base/os/buf.h"
+#include "client/transport.h"
 
-/* Waits until `fd` is ready for `events` of poll(2); false when the time is up. */
-bool socket_wait(int fd, short events, uint64_t until_ms);
-/* Connects to HOST:PORT. Q_OK: the caller owns *out_fd, which does not block; Q_EINVAL,
- * Q_EUNAVAILABLE: `error` says why. */
-int socket_dial(const char *address, uint64_t until_ms, int *out_fd, char *error, size_t size);
-/* Sends all of it. Q_OK or Q_EUNAVAILABLE. */
-int socket_send(int fd, struct bytes bytes, uint64_t until_ms);
+/* Connects to HOST:PORT. Q_OK: the caller calls transport_close; Q_EINVAL, Q_EUNAVAILABLE: `error`
+ * says why. */
+int socket_dial(
+    const char *address, uint64_t until_ms, struct transport *out, char *error, size_t size);
+/* Whether anybody takes connections at HOST:PORT, whatever is spoken there. */
+bool socket_reaches(const char *address, int timeout_ms);
+/* Sends all of it. A server may wait for its replies to be taken before it reads on, so what comes
+ * meanwhile is appended to `in`. Q_OK; Q_EUNAVAILABLE: the connection has failed; Q_EAGAIN: the
+ * time is up. */
+int socket_send(struct transport *transport, struct bytes bytes, struct buf *in, uint64_t until_ms);
+/* Waits until something has been appended to `in`. As socket_send. */
+int socket_receive(struct transport *transport, struct buf *in, uint64_t until_ms);
 
 #endif

@@ -62,7 +62,7 @@ static void hang_up(struct request *request)
 
 /* ---- asking ---- */
 
-static const struct resp_item *answer_to(const struct request *request)
+static const struct resp_reply_item *answer_to(const struct request *request)
 {
     Q_CHECK(request->connection != NULL);
     return &request->connection->items[0];
@@ -71,8 +71,8 @@ static const struct resp_item *answer_to(const struct request *request)
 /* CLI_OK; else the answer is an error, which is said. */
 static enum cli_exit judge(const struct request *request)
 {
-    const struct resp_item *answer = answer_to(request);
-    if (answer->kind != RESP_ERROR) {
+    const struct resp_reply_item *answer = answer_to(request);
+    if (answer->type != RESP_TYPE_ERROR) {
         return CLI_OK;
     }
     complain(request->verb, "%.*s%s", (int)answer->bytes.size, (const char *)answer->bytes.data,
@@ -236,7 +236,7 @@ enum cli_exit verb_get(const struct verb *verb, struct bytes key)
     add(&request, "GET");
     add_bytes(&request, key);
     enum cli_exit code = ask(&request);
-    if (code == CLI_OK && answer_to(&request)->kind == RESP_NIL) {
+    if (code == CLI_OK && answer_to(&request)->type == RESP_TYPE_NIL) {
         complain(verb, "there is no key '%.*s'", (int)key.size, (const char *)key.data);
         code = CLI_KEY_NOT_FOUND;
     } else if (code == CLI_OK) {
@@ -273,7 +273,7 @@ enum cli_exit verb_put(const struct verb *verb,
         add(&request, expires_ms);
     }
     enum cli_exit code = ask(&request);
-    if (code == CLI_OK && answer_to(&request)->kind == RESP_NIL) {
+    if (code == CLI_OK && answer_to(&request)->type == RESP_TYPE_NIL) {
         complain(verb, "nothing was written: the condition does not hold");
         code = CLI_CONDITION_FAILED;
     }

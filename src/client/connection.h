@@ -11,6 +11,7 @@
 #include "client/encode.h"
 #include "client/routes.h"
 #include "client/stream.h"
+#include "client/transport.h"
 #include "wire/resp_reply.h"
 
 /* As many as a node reads ahead; more would only wait there instead of here, where they can still
@@ -49,10 +50,7 @@ struct connection {
     struct place *place;
     enum route route;
     bool is_scout;
-    int fd;                     /* -1: none. */
-    struct addrinfo *addresses; /* Owned. Those that the name has, */
-    struct addrinfo *next;      /* ... and the one to try next. */
-    bool is_connected;
+    struct transport transport;
     bool is_ready;    /* All of the setup was answered. */
     bool is_silent;   /* The node answers nobody; until something comes. */
     bool is_outdated; /* It is in a keyspace that is no more. */
@@ -87,12 +85,6 @@ struct connection {
 struct connection *connection_new(struct place *place, enum route route, char *error, size_t size);
 /* Has let go of its requests before. */
 void connection_free(struct connection *connection);
-
-/* The socket is connected, or has failed: then the next address is tried. False when there is none
- * left. Nobody watches the socket. */
-bool connection_advance(struct connection *connection, char *error, size_t size);
-/* Gives up the address being tried, because of `reason`, an errno. As connection_advance. */
-bool connection_try_next(struct connection *connection, int reason, char *error, size_t size);
 
 /* Is there room for `count` more commands? */
 bool connection_has_room(const struct connection *connection, size_t count);

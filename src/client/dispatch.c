@@ -301,7 +301,7 @@ static void flush(struct quorate *db)
 {
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);
-        if (connection->is_dead || !connection->is_connected) {
+        if (connection->is_dead || !connection->transport.is_connected) {
             poll_register(db, connection);
             continue;
         }

@@ -17,14 +17,15 @@
 
 void poll_register(struct quorate *db, struct connection *connection)
 {
-    const bool writes = !connection->is_connected || stream_bytes(&connection->out).size > 0;
+    const bool writes =
+        !connection->transport.is_connected || stream_bytes(&connection->out).size > 0;
     const uint32_t wanted = EPOLLIN | (writes ? (uint32_t)EPOLLOUT : 0);
-    if (connection->is_dead || connection->fd < 0 || connection->watched == wanted) {
+    if (connection->is_dead || connection->transport.fd < 0 || connection->watched == wanted) {
         return;
     }
     struct epoll_event event = {.events = wanted, .data = {.ptr = connection}};
     const int how = connection->watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
-    if (epoll_ctl(db->poller, how, connection->fd, &event) != 0) {
+    if (epoll_ctl(db->poller, how, connection->transport.fd, &event) != 0) {
         answer_connection_broke(db, connection);
         return;
     }
@@ -34,7 +35,8 @@ void poll_register(struct quorate *db, struct connection *connection)
 void poll_forget(struct quorate *db, struct connection *connection)
 {
     if (connection->watched != 0) {
-        (void)epoll_ctl(db->poller, EPOLL_CTL_DEL, connection->fd, NULL); /* It is in there. */
+        (void)epoll_ctl(db->poller, EPOLL_CTL_DEL, connection->transport.fd,
+                        NULL); /* It is in there. */
         connection->watched = 0;
     }
 }
@@ -107,14 +109,14 @@ static void serve(struct quorate *db, struct connection *connection, uint32_t ev
     if (connection->is_dead) {
         return;
     }
-    if (!connection->is_connected) {
+    if (!connection->transport.is_connected) {
         poll_forget(db, connection); /* It may get another socket. */
-        if (!connection_advance(connection, db->trouble, sizeof db->trouble)) {
+        if (!transport_advance(&connection->transport, db->trouble, sizeof db->trouble)) {
             answer_connection_failed(db, connection, db->trouble);
             return;
         }
     }
-    if (connection->is_connected && (events & ~(uint32_t)EPOLLOUT) != 0) {
+    if (connection->transport.is_connected && (events & ~(uint32_t)EPOLLOUT) != 0) {
         const bool is_open = connection_receive(connection);
         const int reason = errno;
         connection->quiet_since_ms = clock_monotonic_ms();

@@ -85,12 +85,12 @@ static void leave_place(struct quorate *db, struct place *place, uint64_t now_ms
 /* A name may have an address where nobody is, before the one where the node is. */
 static bool try_next_address(struct quorate *db, struct connection *connection, uint64_t now_ms)
 {
-    if (connection->is_connected || connection->next == NULL) {
+    if (connection->transport.is_connected || connection->transport.next == NULL) {
         return false;
     }
     poll_forget(db, connection);
     connection->quiet_since_ms = now_ms;
-    return connection_try_next(connection, ETIMEDOUT, db->trouble, sizeof db->trouble);
+    return transport_try_next(&connection->transport, ETIMEDOUT, db->trouble, sizeof db->trouble);
 }
 
 static void watch_connection(struct quorate *db, struct connection *connection, uint64_t now_ms)

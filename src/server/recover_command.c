@@ -1,6 +1,7 @@
 /* `quorate recover ...`: flags, and who is asked whether it is really lost. */
 #include "base/check.h"
 #include "cli/http_client.h"
+#include "cli/socket.h"
 #include "core/cluster/processes.h"
 #include "server/commands.h"
 #include "server/recover.h"
@@ -110,7 +111,7 @@ static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
         if (cluster_map_node(all->plan.map, node->id) == NULL &&
-            http_reaches(node->peer.text, all->client->timeout_ms)) {
+            socket_reaches(node->peer.text, all->client->timeout_ms)) {
             answering[count++] = node->id;
             used += used < sizeof names
                         ? (size_t)snprintf(names + used, sizeof names - used, "%snode %u (%s)",

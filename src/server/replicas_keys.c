@@ -102,7 +102,7 @@ static bool read_holding(const struct replicas *replicas,
                          struct holding *out)
 {
     size_t at = connection->item_count;
-    while (at > 0 && connection->items[at - 1].kind == RESP_INTEGER) {
+    while (at > 0 && connection->items[at - 1].type == RESP_TYPE_INTEGER) {
         at--;
     }
     const size_t said = connection->item_count - at;
@@ -172,14 +172,14 @@ static struct resp_connection *ask_with_level(struct replicas *replicas,
 
 static enum found judge(const struct resp_connection *connection, struct buf *out_value)
 {
-    const struct resp_item *reply = &connection->items[0];
-    if (reply->kind == RESP_ERROR) {
+    const struct resp_reply_item *reply = &connection->items[0];
+    if (reply->type == RESP_TYPE_ERROR) {
         return FOUND_NOBODY;
     }
-    if (reply->kind == RESP_NIL) {
+    if (reply->type == RESP_TYPE_NIL) {
         return FOUND_NOTHING;
     }
-    if (reply->kind == RESP_BULK && out_value != NULL) {
+    if (reply->type == RESP_TYPE_BULK && out_value != NULL) {
         buf_append(out_value, reply->bytes);
     }
     return FOUND_DONE;

@@ -117,3 +117,13 @@ int resp_reply_scan(struct resp_reply_scanner *scanner, struct bytes in)
     } while (scanner->depth > 0);
     return Q_OK;
 }
+
+size_t resp_reply_announced(const struct resp_reply_scanner *scanner)
+{
+    size_t count = scanner->item_count;
+    for (size_t i = 0; i < scanner->depth; i++) {
+        count +=
+            scanner->left[i] - (i + 1 < scanner->depth ? 1 : 0); /* An open array is counted. */
+    }
+    return count;
+}

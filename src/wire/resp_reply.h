@@ -55,6 +55,9 @@ struct resp_reply_scanner {
  * two the connection is of no more use. */
 int resp_reply_scan(struct resp_reply_scanner *scanner, struct bytes in);
 
+/* How many items the reply has at least, by what was scanned of it. */
+size_t resp_reply_announced(const struct resp_reply_scanner *scanner);
+
 /* The item at `*at` of a reply that was found, and moves `*at` behind it. As resp_reply_scan, for
  * one item. */
 int resp_reply_item(struct bytes in, size_t *at, struct resp_reply_item *out_item);

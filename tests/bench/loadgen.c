@@ -289,7 +289,7 @@ static bool open_link(struct load_link *link,
         return false;
     }
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)plan->timeout_ms;
-    if (socket_dial(link->address, until_ms, &link->fd, error, LOAD_ERROR_SIZE) != Q_OK) {
+    if (socket_dial(link->address, until_ms, &link->transport, error, LOAD_ERROR_SIZE) != Q_OK) {
         return false;
     }
     struct session *session = heap_alloc(sizeof *session + plan->pipeline * sizeof(struct stream));
@@ -305,8 +305,8 @@ static bool open_link(struct load_link *link,
     widen_our_window(&link->out, OUR_WINDOW);
     /* A new connection is costly to etcd, and that must not fall into the run. What fails here
      * fails again there, and is told then. */
-    if (socket_send(link->fd, buf_bytes(&link->out), until_ms) == Q_OK) {
-        (void)socket_wait(link->fd, POLLIN, until_ms);
+    if (socket_send(&link->transport, buf_bytes(&link->out), &link->in, until_ms) == Q_OK) {
+        (void)socket_receive(&link->transport, &link->in, until_ms);
     }
     buf_clear(&link->out);
     return true;

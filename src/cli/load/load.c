@@ -9,8 +9,6 @@
 #include "cli/load/targets.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <signal.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
@@ -92,16 +90,16 @@ static void mark_dirty(struct run *run, struct connection *connection)
 static void flush(struct run *run, struct connection *connection)
 {
     struct load_link *link = &connection->link;
-    const struct bytes out = buf_bytes(&link->out);
-    const ssize_t sent = out.size > 0 ? send(link->fd, out.data, out.size, MSG_NOSIGNAL) : 0;
-    if (sent < 0 && errno != EAGAIN) {
+    const ssize_t sent = transport_write(&link->transport, buf_bytes(&link->out));
+    if (sent < 0) {
         fail(run, link->address, strerror(errno));
     }
     buf_trim(&link->out, sent > 0 ? (size_t)sent : 0);
     const bool awaits_room = buf_size(&link->out) > 0;
     if (awaits_room != connection->awaits_room) {
         connection->awaits_room = awaits_room;
-        watch(run, EPOLL_CTL_MOD, link->fd, awaits_room ? EPOLLIN | EPOLLOUT : EPOLLIN, connection);
+        watch(run, EPOLL_CTL_MOD, link->transport.fd, awaits_room ? EPOLLIN | EPOLLOUT : EPOLLIN,
+              connection);
     }
 }
 
@@ -189,12 +187,13 @@ static void count_reply(struct run *run, const struct load_reply *reply, uint64_
 static void serve(struct run *run, struct connection *connection)
 {
     struct load_link *link = &connection->link;
-    const ssize_t size = recv(link->fd, buf_reserve(&link->in, READ_SIZE), READ_SIZE, 0);
-    if (size == 0 || (size < 0 && errno != EAGAIN)) {
-        fail(run, link->address, size == 0 ? "the node closed the connection" : strerror(errno));
+    const ssize_t size =
+        transport_read(&link->transport, buf_reserve(&link->in, READ_SIZE), READ_SIZE);
+    if (size < 0) {
+        fail(run, link->address, errno == 0 ? "the node closed the connection" : strerror(errno));
         return;
     }
-    buf_added(&link->in, size > 0 ? (size_t)size : 0);
+    buf_added(&link->in, (size_t)size);
     const uint64_t now_us = clock_monotonic_us();
     struct load_reply reply;
     int err = run->plan->protocol->take(link, &reply);
@@ -298,7 +297,6 @@ static void drive(struct run *run)
 static bool connect_clients(struct run *run)
 {
     const struct load_plan *plan = run->plan;
-    const int yes = 1;
     run->connections_per_client = plan->slot_of != NULL ? run->targets.count : 1;
     const size_t count = plan->client_count * run->connections_per_client;
     run->connections = heap_alloc(count * sizeof *run->connections);
@@ -310,9 +308,7 @@ static bool connect_clients(struct run *run)
             return false;
         }
         run->connection_count++;
-        /* Cannot fail on a TCP socket. */
-        (void)setsockopt(connection->link.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
-        watch(run, EPOLL_CTL_ADD, connection->link.fd, EPOLLIN, connection);
+        watch(run, EPOLL_CTL_ADD, connection->link.transport.fd, EPOLLIN, connection);
     }
     for (size_t i = 0; i < plan->client_count * plan->pipeline; i++) {
         free_place(run, i % plan->client_count, 0);
@@ -327,7 +323,7 @@ static void free_run(struct run *run)
         run->plan->protocol->free_state(link->state);
         buf_deinit(&link->in);
         buf_deinit(&link->out);
-        (void)close(link->fd);
+        transport_close(&link->transport);
     }
     (void)close(run->signals);
     (void)close(run->timer);

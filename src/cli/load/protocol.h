@@ -4,6 +4,7 @@
 
 #include "base/os/buf.h"
 #include "cli/load/load.h"
+#include "client/transport.h"
 
 struct load_request {
     bool is_read;
@@ -23,14 +24,14 @@ struct load_reply {
 /* A connection. The generator moves the bytes, and owns all but `state`. */
 struct load_link {
     const char *address;
-    int fd; /* Does not block. */
+    struct transport transport;
     struct buf in;
     struct buf out;
     void *state; /* The protocol's. */
 };
 
 struct load_protocol {
-    /* Connects, and sets fd and state. False: `error` says why not. */
+    /* Connects, and sets transport and state. False: `error` says why not. */
     bool (*open)(struct load_link *link, const struct load_plan *plan, char error[LOAD_ERROR_SIZE]);
     void (*free_state)(void *state);
     /* At most plan->pipeline requests are in flight. */

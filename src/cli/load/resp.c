@@ -71,9 +71,9 @@ static bool open_link(struct load_link *link,
         resp_connection_free(connection);
         return false;
     }
-    link->fd = connection->fd;
+    link->transport = connection->transport;
     link->state = new_state(plan, connection->has_option_prefix);
-    connection->fd = -1;
+    connection->transport = (struct transport){.fd = -1};
     resp_connection_free(connection);
     return true;
 }

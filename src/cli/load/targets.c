@@ -31,18 +31,18 @@ static bool add_named(struct targets *targets, const char *list)
 }
 
 /* In the flat reply to CLUSTER SLOTS, a run is: first slot, last slot, [host, port ...]. */
-static bool is_run(const struct resp_item items[5])
+static bool is_run(const struct resp_reply_item items[5])
 {
-    return items[0].kind == RESP_INTEGER && items[1].kind == RESP_INTEGER &&
-           items[2].kind == RESP_ARRAY && items[3].kind == RESP_BULK &&
-           items[4].kind == RESP_INTEGER && items[0].number >= 0 &&
+    return items[0].type == RESP_TYPE_INTEGER && items[1].type == RESP_TYPE_INTEGER &&
+           items[2].type == RESP_TYPE_ARRAY && items[3].type == RESP_TYPE_BULK &&
+           items[4].type == RESP_TYPE_INTEGER && items[0].number >= 0 &&
            items[0].number <= items[1].number && items[1].number < TARGET_SLOTS;
 }
 
 static bool add_leaders(struct targets *targets, const struct resp_connection *connection)
 {
     for (size_t i = 0; i + 5 <= connection->item_count; i++) {
-        const struct resp_item *run = &connection->items[i];
+        const struct resp_reply_item *run = &connection->items[i];
         if (!is_run(run)) {
             continue;
         }

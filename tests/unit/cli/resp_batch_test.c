@@ -111,7 +111,7 @@ static int run(const struct canned *canned, int timeout_ms, char *error, size_t 
 {
     struct resp_batch batch = {0};
     struct resp_target target = {
-        .address = canned->address, .keyspace = 7, .timeout_ms = timeout_ms, .fd = -1};
+        .address = canned->address, .keyspace = 7, .timeout_ms = timeout_ms};
     add_del(&batch, "a");
     add_del(&batch, "b");
     add_del(&batch, "c");
@@ -174,7 +174,6 @@ TEST(where_refusals_are_heard_the_batch_goes_on)
     struct resp_target target = {.address = canned.address,
                                  .keyspace = 7,
                                  .timeout_ms = 5000,
-                                 .fd = -1,
                                  .level = "quorum",
                                  .refused = note_refusal,
                                  .refused_context = noted};
@@ -226,11 +225,11 @@ TEST(a_reply_is_a_flat_list_of_its_items)
     start(&canned, turns, 3);
     struct resp_connection *connection = open_connection(&canned);
     EXPECT(connection != NULL && ask(connection, "a") == Q_OK);
-    static const enum resp_kind kinds[] = {RESP_ARRAY,   RESP_BULK, RESP_ARRAY,
-                                           RESP_INTEGER, RESP_NIL,  RESP_BULK};
+    static const enum resp_type kinds[] = {RESP_TYPE_ARRAY,   RESP_TYPE_BULK, RESP_TYPE_ARRAY,
+                                           RESP_TYPE_INTEGER, RESP_TYPE_NIL,  RESP_TYPE_BULK};
     EXPECT(connection->item_count == 6);
     for (size_t i = 0; i < 6; i++) {
-        EXPECT(connection->items[i].kind == kinds[i]);
+        EXPECT(connection->items[i].type == kinds[i]);
     }
     EXPECT(bytes_equal(connection->items[1].bytes, bytes_of_text("\r\n$1")));
     EXPECT(connection->items[3].number == 7 && connection->items[5].bytes.size == 0);
