@@ -34,6 +34,11 @@ ROOMS = {
                "server/"],
     "sim": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "sim/"],
 }
+# The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
+# include and call those before it. docs/internals/node.md says what they do.
+SUBSYSTEMS = ["context", "peer", "replica", "request", "map", "leaderless", "health", "rebalance",
+              "lifecycle", "disaster", "membership", "backup", "", "offline"]
+NODE_API = ("node/node.h", "node/env.h", "node/node_status.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
 NOT_OF_ROOM = {
     "base": ["base/os/"],
@@ -123,6 +128,30 @@ def room_of(path):
     return "sim" if parts[0] == "sim" else None
 
 
+def subsystem_of(header):
+    """Of a path below src/; None outside the node."""
+    parts = header.split("/")
+    if parts[0] != "node":
+        return None
+    return parts[1] if len(parts) > 2 else ""
+
+
+def subsystem_fault(path, header):
+    """Why that file may not include that header; None if it may."""
+    own, other = subsystem_of(path.removeprefix("src/")), subsystem_of(header)
+    if other is None or header in NODE_API:
+        return None
+    if header.endswith("/private.h") and own != other:
+        return f"{header} is private to its folder"
+    if own is None:
+        return f"{header} is the node's own" if header == "node/context/context.h" else None
+    if own not in SUBSYSTEMS or other not in SUBSYSTEMS:
+        return "a new subsystem needs its place in SUBSYSTEMS"
+    if SUBSYSTEMS.index(other) > SUBSYSTEMS.index(own):
+        return f"{header} is above node/{own}"
+    return None
+
+
 def check_text(path, text):
     """Rules for every text file of ours, whatever its language."""
     if "\r" in text:
@@ -190,6 +219,8 @@ def check_includes(path, code):
                                             for prefix in NOT_OF_ROOM.get(room, []))
             if not allowed or refused:
                 yield number, "layer", f"{room} may not include {header}: see ARCHITECTURE.md"
+            elif fault := subsystem_fault(path, header):
+                yield number, "subsystem", fault
         elif not quoted:
             yield from check_system_header(path, room, number, header)
 
@@ -261,6 +292,22 @@ def check_marks(texts):
                                                 f"{places[row.group(1)]} places; exactly one")
 
 
+def check_node_calls(texts):
+    """Calls go down, also those of the public functions, which node.h declares for everybody."""
+    sources = {name: blank(text) for name, text in texts.items()
+               if name.endswith(".c") and subsystem_of(name.removeprefix("src/")) in SUBSYSTEMS}
+    rank = {name: SUBSYSTEMS.index(subsystem_of(name.removeprefix("src/"))) for name in sources}
+    defined = {function: name for name, code in sources.items() for function in re.findall(
+        r"^(?!static)[a-z][^\n;(]*[ *](\w+)\([^;{]*\)\n\{", code, re.M)}
+    for name, code in sources.items():
+        own = set(re.findall(r"^static [^\n;(]*?(\w+)\(", code, re.M))
+        for call in re.finditer(r"(?<![\w.>])(\w+)\(", code):
+            home = defined.get(call.group(1))
+            if home and rank[home] > rank[name] and call.group(1) not in own:
+                yield (name, code.count("\n", 0, call.start()) + 1, "upward-call",
+                       f"{call.group(1)} is in {home}: report an event (node/context/hooks.h)")
+
+
 def check_tree(root):
     texts = {}
     for name, path in files_of(root):
@@ -268,6 +315,7 @@ def check_tree(root):
         for number, rule, advice in check_file(root, name, texts[name]):
             yield name, number, rule, advice
     yield from check_marks(texts)
+    yield from check_node_calls(texts)
 
 
 HEADER = "/* A header of the self-test. */\n"
@@ -304,6 +352,11 @@ PLANTS = [
     ("layer", {"src/server/a.c": '#include "sim/world.h"\n'}, None),
     ("layer", {"src/core/a.c": '#include "harness/test.h"\n'}, None),
     ("layer", {"sim/a.c": '#include "net/loop.h"\n'}, None),
+    ("subsystem", {"src/node/replica/a.c": '#include "node/request/requests.h"\n'}, None),
+    ("subsystem", {"src/node/request/a.c": '#include "node/replica/private.h"\n'}, None),
+    ("subsystem", {"src/front/a.c": '#include "node/context/context.h"\n'}, None),
+    ("upward-call", {"src/node/peer/a.c": "int a = node_b();\n",
+                     "src/node/request/b.c": "int node_b(void)\n{\n}\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
     ("library", {"src/store/wal.c": "#include <rocksdb/c.h>\n"}, None),
     ("library", {"tests/unit/a_test.c": "#include <cmocka.h>\n"}, None),

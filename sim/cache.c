@@ -1,7 +1,7 @@
 #include "sim/cache.h"
 
 #include "base/hash.h"
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 #include "sim/draw.h"
 #include "sim/world.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/prng.h"
 #include "base/record.h"
-#include "node/cut.h"
+#include "node/backup/cut.h"
 
 struct world;
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 #include "sim/atlas.h"
 #include "sim/world.h"
 

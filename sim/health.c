@@ -1,6 +1,6 @@
 #include "sim/health.h"
 
-#include "node/reachability.h"
+#include "node/health/reachability.h"
 #include "sim/partitions.h"
 #include "sim/world.h"
 

@@ -1,8 +1,9 @@
 #include "sim/hint_audit.h"
 
+#include "base/err.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/hints.h"
-#include "node/node_private.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/replica/groups.h"
 #include "sim/atlas.h"
 #include "sim/world.h"
 
@@ -54,9 +55,9 @@ static bool lacks(struct copy *copy, const struct audited_write *write)
            dot_compare(stored, write->dot) < 0;
 }
 
-static bool holds_hint(const struct node *node, node_id target, const struct audited_write *write)
+static bool holds_hint(struct node *node, node_id target, const struct audited_write *write)
 {
-    struct hint_queue *queue = hint_store_queue(&node->copies.hints->store, target, write->group);
+    struct hint_queue *queue = hint_store_queue(hints_store(node), target, write->group);
     if (queue == NULL) {
         return false;
     }
@@ -128,7 +129,7 @@ static bool is_promised(const struct rover *rover,
     struct dot stored = {0};
     bool is_merged = false;
     return dot.origin != rover->host && rover->maps.versions[dot.origin] >= shard->changed &&
-           world->hosts[rover->host].node->copies.hints->dropped_total == 0 && copy != NULL &&
+           hints_dropped(world->hosts[rover->host].node) == 0 && copy != NULL &&
            find_stored(copy, rover->ask.key, &stored, &is_merged) &&
            dot_compare(stored, dot) == 0 && !is_merged;
 }

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/peer_message.h"
+#include "node/peer/peer_message.h"
 #include "sim/draw.h"
 #include "sim/world.h"
 

@@ -9,7 +9,7 @@
 
 #include "core/cluster/map.h"
 #include "front/session.h"
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 #include "node/node.h"
 #include "sim/clock.h"
 #include "sim/damage.h"

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/resharding.h"
+#include "node/rebalance/resharding.h"
 #include "sim/process.h"
 #include "sim/world.h"
 

@@ -1,6 +1,6 @@
 /* The end of a run: did the cluster come together, and did it tell its clients the truth. */
 #include "core/hlc/hlc.h"
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 #include "sim/atlas.h"
 #include "sim/empty_restarts.h"
 #include "sim/split_brain.h"

@@ -1,6 +1,6 @@
 #include "sim/rollout.h"
 
-#include "node/upgrade.h"
+#include "node/peer/upgrade.h"
 #include "sim/process.h"
 #include "sim/world.h"
 

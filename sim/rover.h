@@ -6,7 +6,7 @@
 
 #include "base/prng.h"
 #include "front/session.h"
-#include "node/map_change.h"
+#include "node/map/map_change.h"
 #include "sim/check/causal.h"
 #include "sim/check/erasure.h"
 #include "sim/check/merged.h"

@@ -5,7 +5,7 @@
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 #include "sim/atlas.h"
 #include "sim/draw.h"
 #include "sim/fault_kinds.h"

@@ -7,7 +7,7 @@
 #ifndef Q_SIM_STEWARD_H
 #define Q_SIM_STEWARD_H
 
-#include "node/map_change.h"
+#include "node/map/map_change.h"
 #include "sim/rollout.h"
 
 struct world;

@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/peer_message.h"
+#include "node/peer/peer_message.h"
 #include "sim/world.h"
 
 #include <inttypes.h>

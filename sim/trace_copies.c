@@ -1,7 +1,7 @@
 /* What leaderless replicas say, in words. */
 #include "base/err.h"
 #include "core/leaderless/message.h"
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 #include "node/leaderless/pieces.h"
 #include "node/node.h"
 #include "sim/trace.h"

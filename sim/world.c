@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/resharding.h"
+#include "node/rebalance/resharding.h"
 #include "sim/atlas.h"
 #include "sim/draw.h"
 #include "sim/footprint.h"

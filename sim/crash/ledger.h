@@ -16,7 +16,7 @@
 #define Q_SIM_CRASH_LEDGER_H
 
 #include "core/raft/raft.h"
-#include "node/identity.h"
+#include "node/context/identity.h"
 #include "sim/check/violation.h"
 
 #define LEDGER_NEVER SIZE_MAX

@@ -12,7 +12,7 @@
 #include "core/cluster/boot.h"
 #include "db/reply.h"
 #include "node/node.h"
-#include "node/peer_message.h"
+#include "node/peer/peer_message.h"
 #include "sim/crash/chain.h"
 #include "sim/crash/ledger.h"
 #include "sim/crash/machine.h"

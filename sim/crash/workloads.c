@@ -2,7 +2,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "node/node_private.h"
+#include "node/lifecycle/lifecycle.h"
+#include "node/replica/groups.h"
 #include "sim/crash/script.h"
 
 #include <stdio.h>

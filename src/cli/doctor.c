@@ -17,7 +17,7 @@
 #define SLOW_DISK_S 0.05
 /* Beyond, leaderless keyspaces refuse a node's times (core/leaderless/origin_clock). */
 #define CLOCK_OFF_S 0.5
-/* Two attempts at a state transfer (node/leaderless/transfer.c). */
+/* Two attempts at a state transfer (node/leaderless/repair/transfer.c). */
 #define STALLED_S   10
 #define LAG_MAX     10000
 #define FILES_SHARE 0.8

@@ -1,5 +1,5 @@
 /* Watching keys: asks all shards of a keyspace what has changed from a position on
- * (node/changes.h), and, when nothing has, waits until something does.
+ * (node/replica/changes.h), and, when nothing has, waits until something does.
  *
  * A position names, for each shard, the entry of its log to go on from. As text it is
  *
@@ -15,7 +15,7 @@
 #define Q_FRONT_FEED_H
 
 #include "front/session.h"
-#include "node/change_page.h"
+#include "node/context/change_page.h"
 
 /* Most changes of one answer, and longest wait. */
 #define FEED_COUNT_MAX     10000

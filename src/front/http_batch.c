@@ -11,7 +11,7 @@
 #include "front/http_value.h"
 #include "front/json_text.h"
 #include "front/metrics.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
 
 #include <stdio.h>
 

@@ -9,8 +9,8 @@
 #include "front/http_options.h"
 #include "front/http_refusal.h"
 #include "front/metrics.h"
-#include "node/routing.h"
-#include "node/sight.h"
+#include "node/health/routing.h"
+#include "node/health/sight.h"
 
 #include <stdio.h>
 

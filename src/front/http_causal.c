@@ -3,8 +3,8 @@
 #include "base/os/heap.h"
 #include "front/http_answer.h"
 #include "front/request_level.h"
-#include "node/causal.h"
-#include "node/sight.h"
+#include "node/context/causal.h"
+#include "node/health/sight.h"
 
 bool http_causal_take(struct http_session *http,
                       const struct cluster_keyspace *keyspace,

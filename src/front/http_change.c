@@ -6,7 +6,7 @@
 #include "db/reply.h"
 #include "front/http_answer.h"
 #include "front/http_cluster.h"
-#include "node/upgrade.h"
+#include "node/peer/upgrade.h"
 
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
 {

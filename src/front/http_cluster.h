@@ -12,14 +12,14 @@
  *   POST   /v1/cluster/upgrade/finalize    raises it, if all members support this node's
  *
  * Cuts of shards are front/http_cut's. A change goes to group 0 from whichever node is asked
- * (node/map_change); the connection waits for its answer, the loop does not. When somebody else
+ * (node/map/map_change); the connection waits for its answer, the loop does not. When somebody else
  * changed the same thing meanwhile it is decided again on the new map, some times.
  */
 #ifndef Q_FRONT_HTTP_CLUSTER_H
 #define Q_FRONT_HTTP_CLUSTER_H
 
 #include "front/http_routes.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
 
 #include <jansson.h>
 

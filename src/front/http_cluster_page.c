@@ -1,7 +1,7 @@
 /* The JSON of GET /v1/cluster: the cluster map, and what this node knows beyond it. */
 #include "front/http_answer.h"
 #include "front/http_cluster.h"
-#include "node/events.h"
+#include "node/map/events.h"
 
 #include <stdio.h>
 

@@ -5,8 +5,8 @@
 #include "front/http_cluster.h"
 #include "front/http_value.h"
 #include "front/json_text.h"
-#include "node/keyspaces.h"
 #include "node/leaderless/conflicts.h"
+#include "node/request/keyspaces.h"
 
 static struct bytes kept(const uint8_t *bytes, size_t size, size_t room)
 {

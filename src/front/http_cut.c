@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "base/record.h"
 #include "front/http_answer.h"
-#include "node/cut.h"
+#include "node/backup/cut.h"
 
 /* What a connection waits for: one of the two. */
 struct http_cut {

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "front/session.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
 
 /* Where a keyspace says nothing. */
 #define DEFAULT_REPLICATION   3

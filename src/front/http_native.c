@@ -1,8 +1,8 @@
 /* The native interface: its table of routes, and the pages that say how the node is.
  *
  * GET or HEAD of /livez (the process and its loop run), /readyz?level=linearizable|local (this
- * level can be served here and now, and the node has caught up: node/readiness.h), /status (the
- * cluster as this node sees it), /metrics and /version.
+ * level can be served here and now, and the node has caught up: node/health/readiness.h), /status
+ * (the cluster as this node sees it), /metrics and /version.
  */
 #include "db/reply.h"
 #include "front/acl/http_access.h"
@@ -17,8 +17,8 @@
 #include "front/http_routes.h"
 #include "front/http_scan.h"
 #include "front/metrics.h"
-#include "node/readiness.h"
-#include "node/sight.h"
+#include "node/health/readiness.h"
+#include "node/health/sight.h"
 
 /* A probe must hear quickly that a node is not ready, sooner than orchestrators give up. */
 #define HTTP_READY_TIMEOUT_MS 1000

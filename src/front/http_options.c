@@ -5,7 +5,7 @@
 #include "front/http_answer.h"
 #include "front/http_causal.h"
 #include "front/request_level.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "front/http_origin.h"
 
 #include "front/http_answer.h"
-#include "node/routing.h"
+#include "node/health/routing.h"
 
 /* "scheme://host:port" without scheme and port; `null`, of a page without a home, stays as it is.
  */

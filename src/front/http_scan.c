@@ -12,10 +12,10 @@
 #include "front/http_value.h"
 #include "front/json_text.h"
 #include "front/metrics.h"
-#include "node/scan_cursor.h"
-#include "node/scan_snapshot.h"
-#include "node/sight.h"
-#include "node/upgrade.h"
+#include "node/health/sight.h"
+#include "node/peer/upgrade.h"
+#include "node/request/scan_cursor.h"
+#include "node/request/scan_snapshot.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,8 @@
  * A page at a time, as one JSON document; or with `Accept: application/x-ndjson` all of them, a
  * line each, while the client reads. What is in memory is a page or two, however many keys there
  * are and however slow the client is: the node is asked for the next one when the last is nearly
- * written. With ?snapshot=1 the pages of lines come from one snapshot (node/scan_snapshot.h).
+ * written. With ?snapshot=1 the pages of lines come from one snapshot
+ * (node/request/scan_snapshot.h).
  */
 #ifndef Q_FRONT_HTTP_SCAN_H
 #define Q_FRONT_HTTP_SCAN_H

@@ -2,10 +2,10 @@
 #include "front/http_answer.h"
 #include "front/http_cluster.h"
 #include "front/http_upgrade.h"
-#include "node/copy_status.h"
-#include "node/events.h"
 #include "node/leaderless/conflicts.h"
-#include "node/resharding.h"
+#include "node/leaderless/copy_status.h"
+#include "node/map/events.h"
+#include "node/rebalance/resharding.h"
 
 #include <stdio.h>
 

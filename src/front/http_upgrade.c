@@ -1,7 +1,7 @@
 #include "front/http_upgrade.h"
 
 #include "front/http_answer.h"
-#include "node/upgrade.h"
+#include "node/peer/upgrade.h"
 
 static json_t *make_member(const struct node *node, const struct cluster_node *member)
 {

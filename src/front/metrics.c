@@ -3,10 +3,10 @@
 #include "db/reply.h"
 #include "front/metrics_time.h"
 #include "front/session.h"
-#include "node/copy_status.h"
+#include "node/health/sight.h"
 #include "node/leaderless/conflicts.h"
-#include "node/sight.h"
-#include "node/upgrade.h"
+#include "node/leaderless/copy_status.h"
+#include "node/peer/upgrade.h"
 
 #include <inttypes.h>
 #include <stdio.h>

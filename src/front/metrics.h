@@ -21,7 +21,7 @@ struct metrics {
     uint64_t errors[METRICS_ERRORS]; /* Answers that are one, by its first word. */
     struct histogram log_writes;     /* By whoever writes the log. */
     struct histogram turns;          /* By whoever drives the node. */
-    struct histogram applies;        /* By the node (node/apply_timer.h). */
+    struct histogram applies;        /* By the node (node/context/apply_timer.h). */
     /* Appends what only the process knows. */
     void (*print_process)(void *context, struct buf *out);
     void *context;

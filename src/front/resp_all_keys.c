@@ -6,7 +6,7 @@
 #include "front/resp_errand.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/routing.h"
+#include "node/health/routing.h"
 
 /* Looked at by one request, and requests: a client that has more keys is better off with SCAN,
  * which does not keep others waiting. */

@@ -3,8 +3,8 @@
 #include "base/os/heap.h"
 #include "db/version_text.h"
 #include "front/resp_handlers.h"
-#include "node/causal.h"
-#include "node/sight.h"
+#include "node/context/causal.h"
+#include "node/health/sight.h"
 
 struct token *resp_causal_token(struct resp_session *resp)
 {

@@ -5,7 +5,7 @@
 #include "front/resp_handlers.h"
 #include "front/resp_options.h"
 #include "front/resp_session.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
 
 static const char *how_raft(bool writes, enum cluster_level level)
 {

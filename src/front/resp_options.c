@@ -7,7 +7,7 @@
 #include "front/resp_causal.h"
 #include "front/resp_handlers.h"
 #include "front/resp_session.h"
-#include "node/causal.h"
+#include "node/context/causal.h"
 
 /* ---- levels ---- */
 

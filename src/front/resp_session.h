@@ -8,12 +8,12 @@
  * is their turn. Slots are allocated once and reused: a command costs no allocation here.
  *
  * Order of effects. The node keeps the order of a connection's requests per shard or key
- * (node/pipeline.h). A read also sees the connection's earlier writes to other shards: a run of
- * writes may be in flight together, or a run of reads, never both: a command of the other kind is
- * held, with all input behind it, until the run is answered. WATCH is a kind of its own: two reads
- * in flight may be served in either order, and what is read behind WATCH must be no older than the
- * version it noted. (An answer "unknown" or "unavailable" counts: the client is told, and what
- * follows goes on.)
+ * (node/request/pipeline.h). A read also sees the connection's earlier writes to other shards: a
+ * run of writes may be in flight together, or a run of reads, never both: a command of the other
+ * kind is held, with all input behind it, until the run is answered. WATCH is a kind of its own:
+ * two reads in flight may be served in either order, and what is read behind WATCH must be no older
+ * than the version it noted. (An answer "unknown" or "unavailable" counts: the client is told, and
+ * what follows goes on.)
  *
  * Back pressure. The session is full when SESSION_PIPELINE_MAX commands are in flight, when more
  * than SESSION_OUTPUT_MAX of replies wait to be written or are to be expected, or while a command

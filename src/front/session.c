@@ -8,8 +8,8 @@
 #include "front/long_poll.h"
 #include "front/resp_session.h"
 #include "front/session_private.h"
-#include "node/causal.h"
-#include "node/sight.h"
+#include "node/context/causal.h"
+#include "node/health/sight.h"
 
 #include <stdio.h>
 

@@ -20,12 +20,12 @@
 #include "core/raft/raft.h"
 #include "db/request.h"
 #include "node/env.h"
-#include "node/invite.h"
-#include "node/keyspaces.h"
+#include "node/health/routing.h"
+#include "node/map/own_keyspace.h"
+#include "node/membership/invite.h"
 #include "node/node_status.h"
-#include "node/own_keyspace.h"
-#include "node/pipeline.h"
-#include "node/routing.h"
+#include "node/request/keyspaces.h"
+#include "node/request/pipeline.h"
 #include "store/engine.h"
 #include "store/file.h"
 #include "store/wal.h"
@@ -46,8 +46,8 @@ struct node_options {
     uint32_t heartbeat_ms;
     uint32_t election_min_ms;
     uint32_t election_max_ms;
-    /* A group that had nothing to do for so long goes quiet (node/liveness.h); at least some
-     * heartbeats above election_min_ms, whatever is said; 0 = never. */
+    /* A group that had nothing to do for so long goes quiet (node/replica/liveness.h); at least
+     * some heartbeats above election_min_ms, whatever is said; 0 = never. */
     uint32_t quiet_after_ms;
     /* Shards led here are read by leases of this length (core/raft/lease.h); 0 = by ReadIndex. */
     uint32_t lease_ms;
@@ -106,7 +106,7 @@ struct node_options {
      * for what it lacks. */
     uint32_t own_copy_ms;
     /* Members that were silent for so long are asked for a sign of life, so that node_silent_ms is
-     * right whoever has something in common; 0 = only when somebody looks (node/sight.h). */
+     * right whoever has something in common; 0 = only when somebody looks (node/health/sight.h). */
     uint32_t watch_ms;
     /* After a peer was silent for RESUME_SILENCE_MS, and is the same process still, its writes to
      * leaderless shards are taken only when it has been back for so long. For clients that rely on
@@ -118,10 +118,10 @@ struct node_options {
     /* Of the hints that it keeps for other nodes (leaderless/hints.h); 0 = no hinted handoff. */
     size_t hint_bytes_max;
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
-     * node/rescue_alone.h. */
+     * node/offline/rescue_alone.h. */
     bool goes_on_alone;
     /* An empty node at a member's address replaces it at once, and the cluster map is rebuilt when
-     * such nodes were its majority: node/map_rebuild.h. The same on all nodes. */
+     * such nodes were its majority: node/membership/map_rebuild.h. The same on all nodes. */
     bool rebuilds_map;
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
@@ -131,8 +131,8 @@ struct node_options {
     /* The nonce of the first cell of its process (core/cluster/processes.h); 0 = it is that one. */
     uint64_t first_cell;
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
-    bool is_in_jar;                   /* It is looked at, and will not run: node/rescue_jar.h. */
-    struct own_keyspace own;          /* That the cluster is to have besides the first one. */
+    bool is_in_jar;          /* It is looked at, and will not run: node/offline/rescue_jar.h. */
+    struct own_keyspace own; /* That the cluster is to have besides the first one. */
     /* For tests: the node behaves like a program that supports no newer cluster version than this;
      * 0 = CLUSTER_VERSION_MAX. */
     uint16_t version_max;

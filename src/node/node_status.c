@@ -1,38 +1,44 @@
 #include "node/node_status.h"
 
 #include "base/check.h"
-#include "node/joining.h"
-#include "node/map_rebuild.h"
-#include "node/node_private.h"
-#include "node/resume_driver.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/copy_time.h"
+#include "node/membership/joining.h"
+#include "node/membership/map_rebuild.h"
+#include "node/membership/membership.h"
+#include "node/peer/cluster_clock.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+#include "node/replica/resume_driver.h"
+#include "node/request/requests.h"
 
 #include <stdio.h>
 
 size_t node_group_count(const struct node *node)
 {
-    return node->replica_count;
+    return node_replica_count(node);
 }
 
 group_id node_group_at(const struct node *node, size_t place)
 {
-    Q_CHECK(place < node->replica_count);
-    return node->replicas[place]->group;
+    Q_CHECK(place < node_replica_count(node));
+    return node_replica_at(node, place)->group;
 }
 
 void node_clock_status(const struct node *node, struct node_clock_status *out_status)
 {
-    const struct copies *copies = &node->copies;
     const uint64_t now_ms = cluster_clock_peek(node);
-    const bool has_leaderless = copies->count > 0 && copies->is_clock_set;
-    const uint64_t leaderless_ms = copies_time_ms(node) - node->copy_time.lead_ms;
+    const bool has_leaderless = copies_know_time(node);
+    const uint64_t leaderless_ms = copies_time_ms(node) - copy_time_lead_ms(node);
     *out_status = (struct node_clock_status){
         .now_ms = now_ms,
-        .sample_count = node->clock.sample_count,
+        .sample_count = cluster_clock_sample_count(node),
         .is_settled = cluster_clock_is_settled(node),
         .is_confirmed = cluster_clock_is_confirmed(node, 0),
         .has_leaderless = has_leaderless,
         .leaderless_ahead_ms = has_leaderless ? (int64_t)(leaderless_ms - now_ms) : 0,
-        .leaderless_lead_ms = node->copy_time.lead_ms,
+        .leaderless_lead_ms = copy_time_lead_ms(node),
     };
 }
 
@@ -51,8 +57,8 @@ static struct id_range refused_ids(const struct machine *machine, uint64_t now_m
 
 void node_group_status(const struct node *node, size_t place, struct node_group_status *out_status)
 {
-    Q_CHECK(place < node->replica_count);
-    const struct replica *replica = node->replicas[place];
+    Q_CHECK(place < node_replica_count(node));
+    const struct replica *replica = node_replica_at(node, place);
     const struct raft *raft = &replica->raft;
     const struct id_range refused = refused_ids(&replica->machine, cluster_clock_peek(node));
     *out_status = (struct node_group_status){
@@ -126,11 +132,11 @@ uint64_t node_clock_ms(const struct node *node, group_id group)
 
 void node_load(const struct node *node, struct node_load *out_load)
 {
-    *out_load = (struct node_load){.requests = node->request_count,
-                                   .request_bytes = node->request_bytes,
+    *out_load = (struct node_load){.requests = requests_load(node).count,
+                                   .request_bytes = requests_load(node).bytes,
                                    .is_installing = snapshot_installs_any(node)};
-    for (size_t i = 0; i < node->replica_count; i++) {
-        const struct replica *replica = node->replicas[i];
+    for (size_t i = 0; i < node_replica_count(node); i++) {
+        const struct replica *replica = node_replica_at(node, i);
         out_load->gated_messages += replica->gated_count;
         out_load->gated_bytes += replica->gated_bytes;
         out_load->payloads += (size_t)(replica->payload_last + 1 - replica->payload_first);
@@ -177,8 +183,8 @@ static void peer_status(const struct node *node,
 static void peer_statuses(const struct node *node, struct node_status *out)
 {
     bool is_self_there = node->self == NODE_NONE;
-    for (size_t i = 0; i <= node->peer_count; i++) {
-        const struct peer *peer = i < node->peer_count ? node->peers[i] : NULL;
+    for (size_t i = 0; i <= node_peer_count(node); i++) {
+        const struct peer *peer = i < node_peer_count(node) ? node_peer_at(node, i) : NULL;
         if (!is_self_there && (peer == NULL || peer->id > node->self)) {
             peer_status(node, NULL, &out->peers[out->peer_count++]);
             is_self_there = true;
@@ -195,28 +201,20 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->self = node->self;
     out_status->booted = node->booted;
     out_status->cluster_id = node_cluster_id(node);
-    out_status->waiting = node->request_count;
-    out_status->forwarded = node->forwarded_total;
-    out_status->elections = node->elections_total;
-    out_status->lease_reads = node->lease_reads_total;
-    out_status->read_index_reads = node->read_index_reads_total;
-    out_status->checksums_pending = node->checksum_count;
-    out_status->checksums = node->checksums_proposed;
-    out_status->divergences = node->divergences;
-    out_status->splits = node->splits;
-    out_status->fences = node->fences_total;
+    out_status->waiting = requests_load(node).count;
+    out_status->forwarded = node->counters.forwarded_total;
+    out_status->elections = node->counters.elections_total;
+    out_status->lease_reads = node->counters.lease_reads_total;
+    out_status->read_index_reads = node->counters.read_index_reads_total;
+    out_status->checksums_pending = checksums_pending(node);
+    out_status->checksums = node->counters.checksums_proposed;
+    out_status->divergences = node->counters.divergences;
+    out_status->splits = node->counters.splits;
+    out_status->fences = node->counters.fences_total;
     out_status->wal = wal_stats(node->wal);
     peer_statuses(node, out_status);
     node_clock_status(node, &out_status->clock);
-    joining_text(node, out_status->waiting_for, sizeof out_status->waiting_for);
-    if (node->has_boot && out_status->waiting_for[0] == '\0') {
-        (void)boot_text(&node->boot, node->now_ms, out_status->waiting_for,
-                        sizeof out_status->waiting_for);
-    }
-    if (out_status->waiting_for[0] == '\0') {
-        (void)snprintf(out_status->waiting_for, sizeof out_status->waiting_for, "%s",
-                       map_rebuild_text(node));
-    }
+    membership_text(node, out_status->waiting_for, sizeof out_status->waiting_for);
     const struct replica *replica = node_replica(node, first_group(node));
     if (replica == NULL) {
         return;

@@ -1,7 +1,7 @@
 #include "server/data_directory.h"
 
 #include "base/err.h"
-#include "node/data_version.h"
+#include "node/context/data_version.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
  * Mode 0700. LOCK is held with flock and names its holder, so a second process fails at once and
  * says who is there. VERSION is the first file ever written: a directory with data but without it
  * is not one of ours, or not whole, and is refused rather than taken for empty. A new directory
- * has version 1; the node raises it (node/data_version.h).
+ * has version 1; the node raises it (node/context/data_version.h).
  */
 #ifndef Q_SERVER_DATA_DIRECTORY_H
 #define Q_SERVER_DATA_DIRECTORY_H

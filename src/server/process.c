@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
-#include "node/identity.h"
+#include "node/context/identity.h"
 #include "server/cell_config.h"
 #include "server/server_private.h"
 

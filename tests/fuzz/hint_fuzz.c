@@ -2,7 +2,7 @@
  * decodes encodes back to the same bytes. */
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/leaderless/hint_store.h"
+#include "node/leaderless/hints/hint_store.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

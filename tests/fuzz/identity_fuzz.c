@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/identity.h"
+#include "node/context/identity.h"
 
 #define CONTENTS_MAX 8192
 

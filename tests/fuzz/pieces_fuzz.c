@@ -6,8 +6,8 @@
  * size, ends with that piece, and is delivered once. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "harness/node_inside.h"
 #include "node/leaderless/pieces.h"
-#include "node/node_private.h"
 
 #define PEERS 2
 
@@ -42,7 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct delivered delivered[PEERS] = {{0}};
     struct reader r = reader_of(bytes_of(data, size));
     node->identity.incarnation = 1;
-    node->copies.pieces = pieces_new();
+    node->copies->pieces = pieces_new();
     while (reader_left(&r) > 0 && !r.failed) {
         const node_id peer = read_u8(&r) % PEERS;
         const struct bytes piece = read_bytes(&r, read_u8(&r));
@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
         Q_CHECK(pieces_incoming(node, peer + 1).size <= size);
     }
-    pieces_free(node->copies.pieces);
+    pieces_free(node->copies->pieces);
     heap_free(node);
     return 0;
 }

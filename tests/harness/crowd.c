@@ -5,9 +5,9 @@
 #include "base/os/log.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
-#include "node/identity.h"
-#include "node/peer_message.h"
-#include "node/view.h"
+#include "node/context/identity.h"
+#include "node/context/view.h"
+#include "node/peer/peer_message.h"
 #include "sim/disk.h"
 #include "wire/frame.h"
 

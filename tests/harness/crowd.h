@@ -8,7 +8,7 @@
 
 #include "core/cluster/map.h"
 #include "node/node.h"
-#include "node/peer_message.h"
+#include "node/peer/peer_message.h"
 
 #define CROWD_TYPES_MAX 64 /* Above every enum peer_message_type. */
 

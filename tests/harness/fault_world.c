@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 
 #define LIST_KEY      "list"
 #define WAIT_STEPS    20000

@@ -1,7 +1,7 @@
 #include "harness/loose_world.h"
 
-#include "node/copy_status.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
+#include "node/leaderless/copy_status.h"
 
 #include <stdio.h>
 

@@ -7,7 +7,7 @@
 #include "db/reply.h"
 #include "harness/temporary_directory.h"
 #include "node/node.h"
-#include "node/peer_message.h"
+#include "node/peer/peer_message.h"
 
 #define WORLD_NODES_MAX 5
 /* What wall clocks say when the world begins. */

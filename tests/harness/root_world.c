@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 
 static const struct replica *root_replica(const struct world *world, node_id id)
 {

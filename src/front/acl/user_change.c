@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/rules.h"
-#include "node/map_change.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
+#include "node/map/map_change.h"
 
 #include <stdio.h>
 

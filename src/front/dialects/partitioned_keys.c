@@ -21,7 +21,7 @@
 #include "front/dialects/partitioned.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
-#include "node/causal.h"
+#include "node/context/causal.h"
 
 #define ALL_MS    800 /* For a request. */
 #define TRY_MS    250 /* For one question. */

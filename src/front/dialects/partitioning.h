@@ -16,7 +16,7 @@
 #ifndef Q_FRONT_DIALECTS_PARTITIONING_H
 #define Q_FRONT_DIALECTS_PARTITIONING_H
 
-#include "node/seating.h"
+#include "node/rebalance/seating.h"
 
 #define PARTITION_SIZE_MAX CLUSTER_REPLICAS_MAX
 #define PARTITIONS_MAX     SEATING_SHARDS_MAX

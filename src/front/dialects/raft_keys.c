@@ -5,7 +5,7 @@
 #include "db/reply.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
 #include "wire/frame.h"
 
 #include <stdio.h>

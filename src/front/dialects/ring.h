@@ -10,7 +10,7 @@
 #ifndef Q_FRONT_DIALECTS_RING_H
 #define Q_FRONT_DIALECTS_RING_H
 
-#include "node/own_keyspace.h"
+#include "node/map/own_keyspace.h"
 
 #define RING_SERVERS  4
 #define RING_REPLICAS 3

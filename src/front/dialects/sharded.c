@@ -6,8 +6,8 @@
 #include "db/reply.h"
 #include "front/http_answer.h"
 #include "front/json_text.h"
-#include "node/causal.h"
-#include "node/sight.h"
+#include "node/context/causal.h"
+#include "node/health/sight.h"
 
 #include <stdio.h>
 

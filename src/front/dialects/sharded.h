@@ -3,15 +3,15 @@
  *
  * Its keys are in a keyspace of its own, leaderless and placed by hash modulo the number of shards.
  * Each value is the JSON text that came, and goes out as the same bytes. What the clients call
- * causal metadata is a token (node/causal.h).
+ * causal metadata is a token (node/context/causal.h).
  */
 #ifndef Q_FRONT_DIALECTS_SHARDED_H
 #define Q_FRONT_DIALECTS_SHARDED_H
 
 #include "front/http_session.h"
 #include "front/json_scan.h"
-#include "node/own_keyspace.h"
-#include "node/seating.h"
+#include "node/map/own_keyspace.h"
+#include "node/rebalance/seating.h"
 
 #include <jansson.h>
 

@@ -1,6 +1,6 @@
 /* Changes of the view and of the shards, from the request to the answer: it comes when the replicas
- * are where they are to be, and the other nodes know it (node/seating.h). What is to be where is
- * decided in sharded_plan.c. */
+ * are where they are to be, and the other nodes know it (node/rebalance/seating.h). What is to be
+ * where is decided in sharded_plan.c. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -8,8 +8,8 @@
 #include "front/dialects/view.h"
 #include "front/going_alone.h"
 #include "front/http_answer.h"
-#include "node/reservation.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
+#include "node/rebalance/reservation.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,5 @@
-/* Who is to be in which shard after a change, given who is alive: the plans of node/seating.h.
+/* Who is to be in which shard after a change, given who is alive: the plans of
+ * node/rebalance/seating.h.
  *
  * A shard cannot take a new member or be resharded while it waits for a silent replica. The two
  * requests that restore fault tolerance, reshard and add-member, therefore first evict the replicas
@@ -8,8 +9,8 @@
 #include "base/err.h"
 #include "front/dialects/sharded.h"
 #include "front/dialects/view.h"
-#include "node/reservation.h"
-#include "node/sight.h"
+#include "node/health/sight.h"
+#include "node/rebalance/reservation.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 #include "front/dialects/sharded.h"
 #include "front/dialects/view.h"
 #include "front/http_answer.h"
-#include "node/reachability.h"
-#include "node/reservation.h"
+#include "node/health/reachability.h"
+#include "node/rebalance/reservation.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 #include "front/dialects/view.h"
 
 #include "base/check.h"
-#include "node/routing.h"
-#include "node/sight.h"
+#include "node/health/routing.h"
+#include "node/health/sight.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,9 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "node/node_private.h"
+#include "core/hlc/hlc.h"
+#include "node/context/context.h"
+#include "node/leaderless/private.h"
 
 struct conflicts {
     uint64_t total;
@@ -28,11 +30,11 @@ void conflicts_look(struct node *node,
         return;
     }
     Q_MARK(LEADERLESS_CONFLICT);
-    if (node->conflicts == NULL) {
-        node->conflicts = heap_alloc(sizeof *node->conflicts);
+    if (node->copies->conflicts == NULL) {
+        node->copies->conflicts = heap_alloc(sizeof *node->copies->conflicts);
     }
     struct node_conflict *conflict =
-        &node->conflicts->ring[node->conflicts->total++ % NODE_CONFLICTS_MAX];
+        &node->copies->conflicts->ring[node->copies->conflicts->total++ % NODE_CONFLICTS_MAX];
     *conflict = (struct node_conflict){
         .keyspace = of->keyspace,
         .wall_ms = node->env->wall_ms(node->env->context),
@@ -53,7 +55,7 @@ void conflicts_free(struct conflicts *conflicts)
 
 uint64_t node_conflict_total(const struct node *node)
 {
-    return node->conflicts != NULL ? node->conflicts->total : 0;
+    return node->copies->conflicts != NULL ? node->copies->conflicts->total : 0;
 }
 
 size_t node_conflict_count(const struct node *node)
@@ -65,6 +67,6 @@ size_t node_conflict_count(const struct node *node)
 const struct node_conflict *node_conflict_at(const struct node *node, size_t place)
 {
     Q_CHECK(place < node_conflict_count(node));
-    const uint64_t first = node->conflicts->total - node_conflict_count(node);
-    return &node->conflicts->ring[(first + place) % NODE_CONFLICTS_MAX];
+    const uint64_t first = node->copies->conflicts->total - node_conflict_count(node);
+    return &node->copies->conflicts->ring[(first + place) % NODE_CONFLICTS_MAX];
 }

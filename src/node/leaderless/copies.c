@@ -4,15 +4,22 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "node/leaderless/hints.h"
+#include "node/context/context.h"
+#include "node/leaderless/conflicts.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/moving.h"
+#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/moves/predecessor.h"
+#include "node/leaderless/moves/successor.h"
 #include "node/leaderless/pieces.h"
-#include "node/leaderless/predecessor.h"
-#include "node/leaderless/rounds.h"
-#include "node/leaderless/successor.h"
-#include "node/leaderless/transfer.h"
-#include "node/node_private.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+#include "node/replica/liveness.h"
+#include "node/replica/replica.h"
 
 #include <stdio.h>
 
@@ -24,7 +31,8 @@
 
 void copies_init(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = heap_alloc(sizeof *copies);
+    node->copies = copies;
     list_init(&copies->all);
     list_init(&copies->logging);
     list_init(&copies->news);
@@ -38,32 +46,32 @@ void copies_init(struct node *node)
     rounds_init(node);
 }
 
-void copies_deinit(struct node *node)
+void copies_stop(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     while (!list_is_empty(&copies->all)) {
         copy_free(LIST_ITEM(copies->all.next, struct copy, link));
     }
+}
+
+void copies_deinit(struct node *node)
+{
+    struct copies *copies = node->copies;
     rounds_deinit(node);
     merging_free(copies->merging);
     pieces_free(copies->pieces);
     hints_free(copies->hints);
     heap_free(copies->operations);
+    conflicts_free(copies->conflicts);
+    heap_free(copies);
+}
+
+size_t copies_count(const struct node *node)
+{
+    return node->copies->count;
 }
 
 /* ---- what the map says ---- */
-
-struct copy *node_copy(const struct node *node, group_id group)
-{
-    const struct route *route = node_route(node, group);
-    return route != NULL ? route->copy : NULL;
-}
-
-bool group_is_leaderless(const struct node *node, group_id group)
-{
-    const struct route *route = node_route(node, group);
-    return route != NULL && route->is_leaderless;
-}
 
 /* Heard lately; before anything was, as long as it takes to hear something. */
 bool node_peer_is_live(const struct node *node, node_id id)
@@ -95,7 +103,7 @@ struct holders copy_holders(const struct node *node, group_id group)
 {
     const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
     struct holders holders = {.map_version = node->view.map->version,
-                              .stable = node->copies.stable.time};
+                              .stable = node->copies->stable.time};
     if (shard == NULL) {
         return holders;
     }
@@ -154,9 +162,9 @@ static void find_stable_nodes(struct node *node)
             nodes[count++] = map->nodes[i].id;
         }
     }
-    stable_set_nodes(&node->copies.stable, since, nodes, count);
+    stable_set_nodes(&node->copies->stable, since, nodes, count);
     if (count == 1 && nodes[0] == node->self) {
-        node->copies.knows_stable = true;
+        node->copies->knows_stable = true;
     }
 }
 
@@ -183,7 +191,7 @@ static bool has_yet_to_speak(const struct copy *copy)
     const struct vector *applied = &copy->core.applied;
     const size_t own = vector_place(applied, copy->node->self);
     return !copy->is_new && copy_is_member(copy) && own < applied->count &&
-           applied->entries[own].hlc < copy->node->copies.stable.time;
+           applied->entries[own].hlc < copy->node->copies->stable.time;
 }
 
 static bool is_moving(const struct copy *copy)
@@ -194,9 +202,9 @@ static bool is_moving(const struct copy *copy)
 
 void copies_follow_map(struct node *node)
 {
-    struct copies *copies = &node->copies;
-    for (size_t i = 0; i < node->peer_count; i++) {
-        node->peers[i]->shares_shard = false;
+    struct copies *copies = node->copies;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        node_peer_at(node, i)->shares_shard = false;
     }
     find_stable_nodes(node);
     copies->is_moving = false;
@@ -292,7 +300,7 @@ static void add_origins(struct copy *copy)
 /* Others may not have it all yet, and there may be deletions to be forgotten. */
 static void note_what_is_left(const struct copy *copy)
 {
-    struct copies *copies = &copy->node->copies;
+    struct copies *copies = copy->node->copies;
     const uint64_t due_ms = copy->machine.meta.expiring_from_ms;
     if (due_ms != 0 && (copies->clean_at_ms == 0 || due_ms < copies->clean_at_ms)) {
         copies->clean_at_ms = due_ms;
@@ -327,7 +335,7 @@ static struct copy *copy_new(struct node *node, group_id group)
 
 static void add(struct copy *copy)
 {
-    struct copies *copies = &copy->node->copies;
+    struct copies *copies = copy->node->copies;
     struct route *route = node_route(copy->node, copy->group);
     Q_CHECK(route != NULL && route->copy == NULL);
     route->copy = copy;
@@ -348,7 +356,7 @@ static bool is_seated_late(const struct copy *copy)
     const struct cluster_map *map = node->view.map;
     const struct cluster_members *replicas = &cluster_map_shard(map, copy->group)->replicas;
     const struct cluster_node *self = cluster_map_node(map, node->self);
-    for (size_t i = 0; i < replicas->count && node->joining.is_invited && !node->booted; i++) {
+    for (size_t i = 0; i < replicas->count && node->has_joined && !node->booted; i++) {
         const struct cluster_node *other = cluster_map_node(map, replicas->nodes[i]);
         if (other->nonce != cluster_vacant_nonce(other->id) && other->changed < self->changed) {
             return true;
@@ -406,7 +414,7 @@ int copy_start(struct node *node,
     }
     note_what_is_left(copy);
     /* What others have told of times without writes is forgotten, and comes again. */
-    leaderless_recovered(&copy->core, &node->copies.clock, node->self, 0);
+    leaderless_recovered(&copy->core, &node->copies->clock, node->self, 0);
     note_own_stream(copy, found->state != NULL && !copy->is_new);
     if (found->state == NULL) {
         copy_save_state(copy);
@@ -427,7 +435,7 @@ void copy_free(struct copy *copy)
     copy_feed_deinit(copy);
     if (route != NULL && route->copy == copy) {
         route->copy = NULL;
-        node->copies.count--;
+        node->copies->count--;
         rounds_leave(node, copy->group, copy->sealed);
     }
     list_remove(&copy->link);
@@ -444,30 +452,6 @@ void copy_free(struct copy *copy)
     heap_free(copy);
 }
 
-void copies_start_wanted(struct node *node)
-{
-    static const struct copy_log_found nothing = {.state = NULL};
-    bool has_news = false;
-    for (size_t i = 0; i < node->route_count && node->failure == Q_OK; i++) {
-        const struct route *route = node->routes[i];
-        char error[512] = "";
-        if (!route->is_leaderless || route->copy != NULL ||
-            !groups_wants_replica(node, route->group) || retire_is_busy(node, route->group)) {
-            continue;
-        }
-        const int err = copy_start(node, route->group, &nothing, error, sizeof error);
-        if (err != Q_OK) {
-            node_fail(node, err, "%s", error);
-            return;
-        }
-        log_event(LOG_INFO, "copy_started", "shard=%u", route->group);
-        has_news = true;
-    }
-    if (has_news) {
-        copies_follow_map(node);
-    }
-}
-
 /* ---- turns ---- */
 
 void copies_met(struct node *node, node_id peer)
@@ -482,9 +466,9 @@ void copies_met(struct node *node, node_id peer)
 /* Even when all is quiet: one of the two may have lost something, or been away for long. */
 static void greet_peers(struct node *node)
 {
-    const struct copies *copies = &node->copies;
-    for (size_t i = 0; i < node->peer_count; i++) {
-        struct peer *peer = node->peers[i];
+    const struct copies *copies = node->copies;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        struct peer *peer = node_peer_at(node, i);
         if (peer->is_greeted || !peer->connected || !peer->shares_shard) {
             continue;
         }
@@ -503,12 +487,12 @@ static void greet_peers(struct node *node)
 static void show_life(struct node *node)
 {
     const uint64_t every_ms = node->options.election_min_ms / SIGNS_PER_TIMEOUT + 1;
-    if (node->now_ms < node->copies.life_at_ms) {
+    if (node->now_ms < node->copies->life_at_ms) {
         return;
     }
-    node->copies.life_at_ms = node->now_ms + every_ms;
-    for (size_t i = 0; i < node->peer_count; i++) {
-        const struct peer *peer = node->peers[i];
+    node->copies->life_at_ms = node->now_ms + every_ms;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
         if (peer->shares_shard && peer->connected &&
             node->now_ms >= peer->life.sent_at_ms + every_ms) {
             liveness_say(node, peer->id);
@@ -519,24 +503,24 @@ static void show_life(struct node *node)
 /* Streams that no write waits for leave once in linger_ms, so that the others sync seldom. */
 static void push_news(struct node *node)
 {
-    if (list_is_empty(&node->copies.news) || node->now_ms < node->copies.push_at_ms) {
+    if (list_is_empty(&node->copies->news) || node->now_ms < node->copies->push_at_ms) {
         return;
     }
-    node->copies.push_at_ms = node->now_ms + node->options.linger_ms;
-    struct list *link = list_first(&node->copies.news);
+    node->copies->push_at_ms = node->now_ms + node->options.linger_ms;
+    struct list *link = list_first(&node->copies->news);
     while (link != NULL) {
         list_remove(link);
         struct copy *copy = LIST_ITEM(link, struct copy, news_link);
         copy_push(copy);
         copy_feed_wake(copy);
-        link = list_first(&node->copies.news);
+        link = list_first(&node->copies->news);
     }
 }
 
 /* Successors go on by themselves: a page after the other, and not all of them in one turn. */
 static void fill(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     copies->fill_at_ms = UINT64_MAX;
     copies->own_pages = 0;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
@@ -546,7 +530,7 @@ static void fill(struct node *node)
 
 void copies_turn(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     if (!copies_may_run(node)) {
         return;
     }
@@ -585,7 +569,7 @@ void copies_turn(struct node *node)
 
 uint64_t copies_deadline(const struct node *node)
 {
-    const struct copies *copies = &node->copies;
+    const struct copies *copies = node->copies;
     if (!copies_may_run(node)) {
         return UINT64_MAX;
     }

@@ -30,11 +30,11 @@
 #include "core/leaderless/message.h"
 #include "core/leaderless/stable.h"
 #include "db/machine/machine.h"
+#include "node/context/payload.h"
 #include "node/leaderless/copy_entry.h"
 #include "node/leaderless/copy_feed.h"
-#include "node/leaderless/parting.h"
-#include "node/leaderless/scrub.h"
-#include "node/payload.h"
+#include "node/leaderless/moves/parting.h"
+#include "node/leaderless/repair/scrub.h"
 #include "store/wal.h"
 
 struct node;
@@ -123,59 +123,13 @@ struct copy {
     struct copy_feed feed;
 };
 
-/* The node's part. */
-struct copies {
-    struct list all;
-    size_t count;
-    size_t transfer_count; /* Of them: are given a state. */
-    struct list logging;
-    struct list news;
-    struct origin_clock clock;
-    struct stable stable;
-    bool knows_stable;       /* Of the others: no time below it is given out. */
-    wal_ticket clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
-    hlc_time ceiling;        /* That one. */
-    hlc_time first_stamp;    /* Of this process; 0 = none was given out yet. */
-    hlc_time low;            /* Of all copies here, as reported last. */
-    hlc_time newest;         /* Written by anybody, as far as is known. */
-    hlc_time cleaned;        /* What was stable when deletions were forgotten last ... */
-    uint64_t clean_at_ms;    /* ... and when the next key may be due, in ms since 1970; 0 = none. */
-    uint64_t wanted_until_ms; /* The clock is in use. */
-    uint64_t busy_until_ms;   /* Something is written, read or moved. */
-    bool is_moving;           /* Some shard with a copy here, or that copy is apart. */
-    bool is_parting;          /* Some copy remembers an origin that has left. */
-    int64_t wall_off_ms;      /* The wall clock here is so far ahead of it, as the log remembers. */
-    uint64_t wall_saved_at_ms;
-    int64_t time_ahead_ms; /* The nodes' common time, against the monotonic clock. */
-    uint64_t looked_at_ms; /* At those of the others. */
-    bool is_clock_set;
-    uint64_t clock_asked_ms; /* When it was needed first; 0 = never. */
-    bool is_wall_off;        /* The wall clock is far from it. */
-    uint64_t push_at_ms;     /* Until then `news` linger. */
-    uint64_t beat_at_ms;
-    uint64_t fill_at_ms; /* A successor here can go on. */
-    size_t own_pages;    /* Read for successors here, in this turn. */
-    uint64_t report_at_ms;
-    uint64_t flush_at_ms;
-    uint64_t life_at_ms;
-    struct scrubs scrubs;
-    struct list talking;                 /* Peers with messages that have not left yet. */
-    struct rounds *rounds;               /* Owned. */
-    struct merging *merging;             /* Owned. */
-    struct pieces *pieces;               /* Owned. */
-    struct hints *hints;                 /* Owned. */
-    struct origin_operation *operations; /* Owned: scratch for messages. */
-    uint32_t fetches;                    /* The last number given to one. */
-};
-
 /* ---- copies.c: life ---- */
 
 void copies_init(struct node *node);
+/* Frees the copies; copies_deinit then frees the rest. */
+void copies_stop(struct node *node);
 void copies_deinit(struct node *node);
-/* NULL when there is none here. */
-struct copy *node_copy(const struct node *node, group_id group);
-/* The map says that the group's keyspace is leaderless. */
-bool group_is_leaderless(const struct node *node, group_id group);
+size_t copies_count(const struct node *node);
 /* Starts one, with what the log has of it. Takes the payloads. */
 int copy_start(struct node *node,
                group_id group,
@@ -185,8 +139,6 @@ int copy_start(struct node *node,
 void copy_free(struct copy *copy);
 /* Peers, and whom stable time is about, as the map has them now. */
 void copies_follow_map(struct node *node);
-/* Of the newest map: replicas that are wanted here and are not. When it fails, the node has. */
-void copies_start_wanted(struct node *node);
 /* A connection came up. */
 void copies_met(struct node *node, node_id peer);
 void copies_turn(struct node *node);

@@ -5,10 +5,12 @@
 #include "base/os/heap.h"
 #include "core/leaderless/write_round.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/hints.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/rounds.h"
-#include "node/node_private.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/rounds.h"
 
 /* Questions about writes that are on their way; whoever is forgotten asks again. */
 #define HELD_MAX 4096
@@ -37,8 +39,8 @@ static struct bytes record_of(struct node *node,
         return bytes_of(NULL, 0);
     }
     /* All that a stable version rests on is everywhere, but for what it rests on in raft shards. */
-    token_settle(&record.deps, node->copies.stable.time);
-    record.has_deps = record.has_deps && token_is_kept(&record.deps, node->copies.stable.time);
+    token_settle(&record.deps, node->copies->stable.time);
+    record.has_deps = record.has_deps && token_is_kept(&record.deps, node->copies->stable.time);
     if (!with_value) {
         record.is_head = true;
         record.key = bytes_of(NULL, 0);
@@ -107,7 +109,7 @@ bool copy_repair(struct copy *copy, struct bytes record, const struct copy_retur
 {
     struct node *node = copy->node;
     const hlc_time time = leaderless_record_dot(record).hlc;
-    if (!origin_clock_take(&node->copies.clock, copies_wall_ms(node), time)) {
+    if (!origin_clock_take(&node->copies->clock, copies_wall_ms(node), time)) {
         return false;
     }
     Q_MARK(LEADERLESS_REPAIR);

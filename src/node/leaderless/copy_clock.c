@@ -11,12 +11,18 @@
  * it had given out times up to, whatever its wall clock says: else it could write nothing for as
  * long.
  */
+#include "node/leaderless/copy_clock.h"
+
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/log.h"
-#include "node/leaderless/rounds.h"
-#include "node/node_private.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_time.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/peer/cluster_clock.h"
+#include "node/peer/peers.h"
 
 #define STATE_FORMAT 0x82
 /* With the lead, from cluster version 2 on. */
@@ -75,16 +81,16 @@ static bool is_fresh(const struct node *node, const struct peer *peer)
 static bool is_misled(const struct node *node, const struct peer *peer)
 {
     return cluster_clock_outvotes(node, peer) &&
-           peer->wall_ahead_ms > node->copies.time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS &&
-           (!peer->is_wall_set || node->copies.stable.count > 2);
+           peer->wall_ahead_ms > node->copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS &&
+           (!peer->is_wall_set || node->copies->stable.count > 2);
 }
 
 /* Those of the peers: all that were heard lately, or those that go by the common time. All nodes
  * with leaderless shards hear each other, so that they come to the same median. */
 static void add_peers(const struct node *node, bool only_set, struct clocks *clocks)
 {
-    for (size_t i = 0; i < node->peer_count; i++) {
-        const struct peer *peer = node->peers[i];
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
         if (is_fresh(node, peer) && (peer->is_wall_set || !only_set) && !is_misled(node, peer)) {
             add_clock(clocks, peer->wall_ahead_ms);
         }
@@ -99,7 +105,7 @@ static int64_t median(const struct clocks *clocks)
 
 static void tell_if_off(struct node *node, int64_t wall_ahead_ms)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     const int64_t off_ms = wall_ahead_ms - copies->time_ahead_ms;
     const bool is_off = off_ms > ORIGIN_CLOCK_DRIFT_MS || off_ms < -ORIGIN_CLOCK_DRIFT_MS;
     Q_MARK_IF(LEADERLESS_CLOCK_OFF, is_off);
@@ -116,10 +122,10 @@ static void tell_if_off(struct node *node, int64_t wall_ahead_ms)
 
 static void follow_steps(struct node *node)
 {
-    for (size_t i = 0; i < node->peer_count; i++) {
-        const struct peer *peer = node->peers[i];
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
         if (peer->is_stepping && is_fresh(node, peer) &&
-            peer->wall_ahead_ms > node->copies.time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
+            peer->wall_ahead_ms > node->copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
             copy_time_step(node, peer->wall_ahead_ms);
         }
     }
@@ -128,7 +134,7 @@ static void follow_steps(struct node *node)
 /* `elapsed_ms` since the last look: time may stand still, and never goes back. */
 static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     follow_steps(node);
     const int64_t counted_ms = (int64_t)(elapsed_ms < 1000 ? elapsed_ms : 1000);
     struct clocks clocks = {.count = 0};
@@ -137,7 +143,7 @@ static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
     int64_t change_ms = median(&clocks) - copies->time_ahead_ms;
     if (clocks.count > copies->stable.count / 2 &&
         clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS) {
-        node->copy_time.is_stepping = false; /* All that are heard have followed. */
+        node->copies->copy_time.is_stepping = false; /* All that are heard have followed. */
     }
     if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS) {
         /* Whoever hears nobody must not go away from the others. */
@@ -154,7 +160,7 @@ static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
  * those that are not connected. */
 static size_t count_awaited(const struct node *node)
 {
-    const struct stable *stable = &node->copies.stable;
+    const struct stable *stable = &node->copies->stable;
     const bool has_waited = node->options.resume_alone && copies_may_run(node);
     size_t count = 0;
     for (size_t i = 0; i < stable->count; i++) {
@@ -168,7 +174,7 @@ static size_t count_awaited(const struct node *node)
  * what time it is, or nobody will. */
 static void set_clock(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     const struct env *env = node->env;
     struct clocks set = {.count = 0};
     struct clocks all = {.count = 0};
@@ -181,7 +187,7 @@ static void set_clock(struct node *node)
     if (!cluster_clock_is_settled(node)) {
         return;
     }
-    const bool knows_lead = node->copy_time.is_recovered || copies->clock.ceiling == 0;
+    const bool knows_lead = node->copies->copy_time.is_recovered || copies->clock.ceiling == 0;
     if (knows_lead && cluster_clock_is_confirmed(node, 0)) {
         copies->time_ahead_ms = copy_time_target(node);
     }
@@ -195,10 +201,11 @@ static void set_clock(struct node *node)
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) - ORIGIN_CLOCK_RESERVE_MS -
                              (int64_t)env->monotonic_ms(env->context);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
-    node->copy_time.is_stepping = node->copy_time.saved_is_stepping && least_ms > median_ms;
+    node->copies->copy_time.is_stepping =
+        node->copies->copy_time.saved_is_stepping && least_ms > median_ms;
     if (set.count > 0 && cluster_clock_is_confirmed(node, 0)) {
         /* The others' time comes with the lead that they have built up meanwhile. */
-        node->copy_time.lead_ms = copy_time_lead_of(node, median_ms);
+        node->copies->copy_time.lead_ms = copy_time_lead_of(node, median_ms);
     }
     copies->is_clock_set = true;
     copies->looked_at_ms = node->now_ms;
@@ -206,7 +213,7 @@ static void set_clock(struct node *node)
 
 uint64_t copies_wall_ms(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     if (!copies->is_clock_set) {
         set_clock(node);
     } else if (node->now_ms >= copies->looked_at_ms + LOOK_MS) {
@@ -219,7 +226,7 @@ uint64_t copies_wall_ms(struct node *node)
 uint64_t copies_time_ms(const struct node *node)
 {
     const struct env *env = node->env;
-    return (uint64_t)((int64_t)env->monotonic_ms(env->context) + node->copies.time_ahead_ms);
+    return (uint64_t)((int64_t)env->monotonic_ms(env->context) + node->copies->time_ahead_ms);
 }
 
 uint64_t copies_earliest_ms(struct node *node)
@@ -239,8 +246,8 @@ uint64_t copies_earliest_ms(struct node *node)
 uint64_t copies_tell_wall(struct node *node)
 {
     const uint64_t wall_ms = copies_wall_ms(node);
-    const uint64_t stepping = node->copy_time.is_stepping ? TOLD_STEPPING : 0;
-    return stepping | wall_ms << 1 | node->copies.is_clock_set;
+    const uint64_t stepping = node->copies->copy_time.is_stepping ? TOLD_STEPPING : 0;
+    return stepping | wall_ms << 1 | node->copies->is_clock_set;
 }
 
 void copies_heard_wall(struct node *node, node_id from, uint64_t told)
@@ -264,7 +271,7 @@ static bool may_stamp(const struct copies *copies)
 
 bool copies_stamp(struct node *node, hlc_time after, hlc_time *out_time)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     const uint64_t wall_ms = copies_wall_ms(node);
     copies->wanted_until_ms = node->now_ms + WANTED_MS;
     if (!may_stamp(copies) ||
@@ -277,7 +284,7 @@ bool copies_stamp(struct node *node, hlc_time after, hlc_time *out_time)
 
 void copies_saw(struct node *node, hlc_time time)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     if (time > copies->newest) {
         copies->newest = time;
         copies_are_busy(node);
@@ -286,13 +293,13 @@ void copies_saw(struct node *node, hlc_time time)
 
 void copies_are_busy(struct node *node)
 {
-    node->copies.busy_until_ms = node->now_ms + WANTED_MS;
-    node->copies.wanted_until_ms = node->now_ms + WANTED_MS;
+    node->copies->busy_until_ms = node->now_ms + WANTED_MS;
+    node->copies->wanted_until_ms = node->now_ms + WANTED_MS;
 }
 
 uint32_t copies_pace_ms(const struct node *node)
 {
-    const struct copies *copies = &node->copies;
+    const struct copies *copies = node->copies;
     if (copies->count > 0 && !may_stamp(copies)) {
         return PACE_MS;
     }
@@ -310,12 +317,12 @@ uint32_t copies_pace_ms(const struct node *node)
 /* Into the log: times up to the ceiling may be given out when it is durable. */
 static void save_clock(struct node *node, hlc_time ceiling)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     copies->ceiling = ceiling;
     copies->wall_off_ms = own_wall_ahead(node) - copies->time_ahead_ms;
     copies->wall_saved_at_ms = node->now_ms;
-    node->copy_time.saved_lead_ms = node->copy_time.lead_ms;
-    node->copy_time.saved_is_stepping = node->copy_time.is_stepping;
+    node->copies->copy_time.saved_lead_ms = node->copies->copy_time.lead_ms;
+    node->copies->copy_time.saved_is_stepping = node->copies->copy_time.is_stepping;
     const bool has_lead = node_has_version(node, CLUSTER_VERSION_2);
     uint8_t state[STATE_SIZE_MAX];
     struct writer w = writer_of(state, sizeof state);
@@ -324,8 +331,8 @@ static void save_clock(struct node *node, hlc_time ceiling)
     write_u64(&w, copies->stable.time);
     write_u64(&w, (uint64_t)copies->wall_off_ms);
     if (has_lead) {
-        write_u64(&w, node->copy_time.lead_ms);
-        write_u8(&w, node->copy_time.is_stepping ? 1 : 0);
+        write_u64(&w, node->copies->copy_time.lead_ms);
+        write_u8(&w, node->copies->copy_time.is_stepping ? 1 : 0);
     }
     Q_CHECK(!w.failed);
     copies->clock_ticket =
@@ -334,7 +341,7 @@ static void save_clock(struct node *node, hlc_time ceiling)
 
 void copies_reserve(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     const uint64_t wall_ms = copies_wall_ms(node);
     if (node->now_ms >= copies->wanted_until_ms || copies->clock_ticket != 0 ||
         !may_stamp(copies)) {
@@ -348,11 +355,12 @@ void copies_reserve(struct node *node)
 
 void copies_watch_wall(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     const int64_t change_ms = own_wall_ahead(node) - copies->time_ahead_ms - copies->wall_off_ms;
-    const bool is_known = change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
-                          node->copy_time.saved_lead_ms == node->copy_time.lead_ms &&
-                          node->copy_time.saved_is_stepping == node->copy_time.is_stepping;
+    const bool is_known =
+        change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
+        node->copies->copy_time.saved_lead_ms == node->copies->copy_time.lead_ms &&
+        node->copies->copy_time.saved_is_stepping == node->copies->copy_time.is_stepping;
     if (copies->is_clock_set && !is_known && copies->clock_ticket == 0 &&
         node->now_ms >= copies->wall_saved_at_ms + SAVE_WALL_MS) {
         save_clock(node, copies->clock.asked);
@@ -361,7 +369,7 @@ void copies_watch_wall(struct node *node)
 
 void copies_reserved(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     if (copies->clock_ticket != 0 && copies->clock_ticket <= wal_durable(node->wal)) {
         copies->clock_ticket = 0;
         origin_clock_reserved(&copies->clock, copies->ceiling);
@@ -371,7 +379,7 @@ void copies_reserved(struct node *node)
 
 bool copies_recover_clock(struct node *node, struct bytes state)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     struct reader r = reader_of(state);
     const uint8_t format = read_u8(&r);
     const bool has_lead = format == STATE_FORMAT_LEAD;
@@ -387,9 +395,14 @@ bool copies_recover_clock(struct node *node, struct bytes state)
     stable_adopt(&copies->stable, stable);
     copies->knows_stable = true;
     copies->wall_off_ms = wall_off_ms;
-    node->copy_time = (struct copy_time){.lead_ms = lead_ms,
-                                         .saved_lead_ms = lead_ms,
-                                         .is_recovered = has_lead,
-                                         .saved_is_stepping = is_stepping};
+    node->copies->copy_time = (struct copy_time){.lead_ms = lead_ms,
+                                                 .saved_lead_ms = lead_ms,
+                                                 .is_recovered = has_lead,
+                                                 .saved_is_stepping = is_stepping};
     return true;
+}
+
+bool copies_know_time(const struct node *node)
+{
+    return node->copies->count > 0 && node->copies->is_clock_set;
 }

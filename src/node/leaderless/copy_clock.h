@@ -31,5 +31,7 @@ void copies_saw(struct node *node, hlc_time time);
 void copies_are_busy(struct node *node);
 /* Between two beats and reports; 0 = none are needed, because all that was written is stable. */
 uint32_t copies_pace_ms(const struct node *node);
+/* There are copies here, and their clock is set. */
+bool copies_know_time(const struct node *node);
 
 #endif

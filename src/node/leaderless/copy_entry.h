@@ -3,7 +3,7 @@
 #define Q_NODE_LEADERLESS_COPY_ENTRY_H
 
 #include "core/leaderless/vector.h"
-#include "node/payload.h"
+#include "node/context/payload.h"
 #include "store/wal.h"
 
 /* What an entry of a copy's log is; the numbers are those in the log, and none of Raft's. */

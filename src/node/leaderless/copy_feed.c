@@ -3,7 +3,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "node/node_private.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/leaderless/copies.h"
+#include "node/peer/peers.h"
+#include "node/request/requests.h"
 
 /* A source that owes an answer for so long is given up; well above what a question may wait there.
  */

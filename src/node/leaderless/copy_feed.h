@@ -11,9 +11,10 @@
 #define Q_NODE_LEADERLESS_COPY_FEED_H
 
 #include "core/leaderless/record.h"
-#include "node/changes.h"
+#include "node/replica/changes.h"
 
 struct copy;
+struct node_request;
 
 struct copy_feed {
     struct changes changes; /* Without a source: nobody has asked yet. */

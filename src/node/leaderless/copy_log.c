@@ -6,10 +6,12 @@
 #include "base/plant.h"
 #include "core/leaderless/write_round.h"
 #include "db/machine/versions.h"
+#include "node/context/context.h"
 #include "node/leaderless/conflicts.h"
+#include "node/leaderless/copy_clock.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/rounds.h"
-#include "node/node_private.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/rounds.h"
 
 #define RING_FIRST     16
 #define STATE_FORMAT   0x83 /* Group states (replica.c) begin with small numbers. */
@@ -147,7 +149,7 @@ void copy_log(struct copy *copy,
     entry->ticket = wal_append_entry(copy->node->wal, &record);
     entry->answer_to = answer_to != NULL ? *answer_to : (struct copy_return){0};
     if (list_is_empty(&copy->log_link)) {
-        list_append(&copy->node->copies.logging, &copy->log_link);
+        list_append(&copy->node->copies->logging, &copy->log_link);
     }
 }
 
@@ -220,7 +222,7 @@ static void merge(struct copy *copy,
     if (entry->kind != COPY_WRITE || !vector_covers(copy_had(copy), news->version.dot)) {
         merging_store(copy, before, news);
     }
-    entry->has_replaced = !version_is_gone(&before->version, copy->node->copies.clock.hlc.last);
+    entry->has_replaced = !version_is_gone(&before->version, copy->node->copies->clock.hlc.last);
     entry->newest = merging_newest(copy, news);
     if (version_exists(&before->version)) {
         const struct dot newest = merging_newest(copy, before);
@@ -259,8 +261,8 @@ static int store(struct copy *copy, struct copy_entry *entry)
     } else if (is_news && current.dot.origin == copy->core.self && copy->node->booted) {
         conflicts_look(copy->node, copy->group, &before.record, &record);
     }
-    entry->has_replaced = !version_is_gone(&current, copy->node->copies.clock.hlc.last);
-    entry->newest = write_round_newest(stays, copy->node->copies.stable.time);
+    entry->has_replaced = !version_is_gone(&current, copy->node->copies->clock.hlc.last);
+    entry->newest = write_round_newest(stays, copy->node->copies->stable.time);
     stored_release(&copy->machine, &before);
     return Q_OK;
 }
@@ -411,11 +413,11 @@ void copies_log_done(struct node *node)
     copies_reserved(node);
     struct list waiting;
     list_init(&waiting);
-    struct list *link = list_first(&node->copies.logging);
+    struct list *link = list_first(&node->copies->logging);
     while (link != NULL) {
         list_remove(link);
         list_append(&waiting, link);
-        link = list_first(&node->copies.logging);
+        link = list_first(&node->copies->logging);
     }
     link = list_first(&waiting);
     while (link != NULL) {
@@ -423,7 +425,7 @@ void copies_log_done(struct node *node)
         list_remove(link);
         apply_durable(copy);
         if (copy->machine.meta.applied_index < copy->last && list_is_empty(&copy->log_link)) {
-            list_append(&node->copies.logging, &copy->log_link);
+            list_append(&node->copies->logging, &copy->log_link);
         }
         link = list_first(&waiting);
     }
@@ -456,10 +458,10 @@ static void drop_first(struct copy *copy)
 
 static void flush(struct node *node)
 {
-    if (node->now_ms < node->copies.flush_at_ms) {
+    if (node->now_ms < node->copies->flush_at_ms) {
         return;
     }
-    node->copies.flush_at_ms = node->now_ms + FLUSH_MS;
+    node->copies->flush_at_ms = node->now_ms + FLUSH_MS;
     const int err = node->engine->ops->flush(node->engine, false);
     if (err != Q_OK && err != Q_EBUSY) {
         node_fail_storage(node, err, "flushing db/ failed");
@@ -506,8 +508,8 @@ static void release(struct copy *copy)
 void copy_trim(struct copy *copy)
 {
     const struct node *node = copy->node;
-    leaderless_trim(&copy->core, node->copies.stable.time, SIZE_MAX);
-    drop_entries(copy, node->options.log_keep_bytes / node->copies.count, 0);
+    leaderless_trim(&copy->core, node->copies->stable.time, SIZE_MAX);
+    drop_entries(copy, node->options.log_keep_bytes / node->copies->count, 0);
     if (copy->released < copy->first - 1 && node->now_ms >= copy->release_at_ms) {
         release(copy);
     }

@@ -1,17 +1,19 @@
-#include "node/copy_status.h"
+#include "node/leaderless/copy_status.h"
 
 #include "base/check.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/hints.h"
+#include "node/context/context.h"
+#include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/transfer.h"
-#include "node/node_private.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
+#include "node/replica/groups.h"
 
 #include <string.h>
 
 size_t node_copy_count(const struct node *node)
 {
-    return node->copies.count;
+    return node->copies->count;
 }
 
 static void backlog_of(const struct copy *copy,
@@ -29,7 +31,7 @@ static void backlog_of(const struct copy *copy,
             continue;
         }
         if (out->operations == 0) {
-            const uint64_t now_ms = hlc_to_ms(node->copies.clock.hlc.last);
+            const uint64_t now_ms = hlc_to_ms(node->copies->clock.hlc.last);
             const uint64_t then_ms = hlc_to_ms(operation->hlc);
             out->age_ms = now_ms > then_ms ? now_ms - then_ms : 1;
         }
@@ -40,8 +42,8 @@ static void backlog_of(const struct copy *copy,
 
 static const struct copy *copy_at(const struct node *node, size_t place)
 {
-    Q_CHECK(place < node->copies.count);
-    struct list *link = node->copies.all.next;
+    Q_CHECK(place < node->copies->count);
+    struct list *link = node->copies->all.next;
     while (place > 0) {
         link = link->next;
         place--;
@@ -110,9 +112,9 @@ static node_id last_to_report(const struct stable *stable)
 
 void node_copies_summary(const struct node *node, struct copies_summary *out_summary)
 {
-    const struct scrubs *scrubs = &node->copies.scrubs;
-    const struct hints *hints = node->copies.hints;
-    *out_summary = (struct copies_summary){.count = node->copies.count,
+    const struct scrubs *scrubs = &node->copies->scrubs;
+    const struct hints *hints = node->copies->hints;
+    *out_summary = (struct copies_summary){.count = node->copies->count,
                                            .hints = hints->store.count,
                                            .hint_bytes = hints->store.bytes,
                                            .hints_delivered = hints->delivered_total,
@@ -120,7 +122,7 @@ void node_copies_summary(const struct node *node, struct copies_summary *out_sum
                                            .comparisons = scrubs->rounds,
                                            .repairs = scrubs->repairs,
                                            .tombstone_bytes = merging_tombstones_size(node)};
-    for (size_t i = 0; i < node->copies.count; i++) {
+    for (size_t i = 0; i < node->copies->count; i++) {
         struct copy_status status;
         node_copy_status(node, i, &status);
         out_summary->forgettable += status.forgettable;
@@ -133,7 +135,7 @@ void node_copies_summary(const struct node *node, struct copies_summary *out_sum
         }
     }
     if (out_summary->forgettable > 0) {
-        out_summary->waits_for = last_to_report(&node->copies.stable);
+        out_summary->waits_for = last_to_report(&node->copies->stable);
     }
 }
 
@@ -142,23 +144,18 @@ uint64_t node_copy_hash(struct node *node, group_id group)
     struct copy *copy = node_copy(node, group);
     uint64_t hash = 0;
     if (copy != NULL) {
-        node_judge_read(node, stored_hash(&copy->machine, node->copies.clock.hlc.last, &hash));
+        node_judge_read(node, stored_hash(&copy->machine, node->copies->clock.hlc.last, &hash));
     }
     return hash;
 }
 
 uint64_t node_copy_findings(const struct node *node)
 {
-    uint64_t findings = node->copies.scrubs.repairs;
-    for (size_t i = 0; i < node->copies.count; i++) {
+    uint64_t findings = node->copies->scrubs.repairs;
+    for (size_t i = 0; i < node->copies->count; i++) {
         findings += copy_at(node, i)->checks.splits;
     }
     return findings;
-}
-
-uint64_t node_stable_ms(const struct node *node)
-{
-    return hlc_to_ms(node->copies.stable.time);
 }
 
 bool node_copy_key_hash(struct node *node,

@@ -5,14 +5,19 @@
 #include "base/os/heap.h"
 #include "base/plant.h"
 #include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/moving.h"
+#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/moves/predecessor.h"
+#include "node/leaderless/moves/successor.h"
 #include "node/leaderless/pieces.h"
-#include "node/leaderless/predecessor.h"
-#include "node/leaderless/rounds.h"
-#include "node/leaderless/successor.h"
-#include "node/leaderless/transfer.h"
-#include "node/node_private.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+#include "node/request/requests.h"
 
 /* Of one stretch, or a single operation. */
 #define STRETCH_SIZE   ((size_t)512 * 1024)
@@ -46,10 +51,10 @@ static void flush_peer(struct node *node, struct peer *peer)
 void copies_flush(struct node *node)
 {
     pieces_turn(node);
-    struct list *link = list_first(&node->copies.talking);
+    struct list *link = list_first(&node->copies->talking);
     while (link != NULL) {
         flush_peer(node, LIST_ITEM(link, struct peer, said_link));
-        link = list_first(&node->copies.talking);
+        link = list_first(&node->copies->talking);
     }
 }
 
@@ -64,7 +69,7 @@ static struct buf *said_to(struct node *node, node_id to)
         flush_peer(node, peer);
     }
     if (list_is_empty(&peer->said_link)) {
-        list_append(&node->copies.talking, &peer->said_link);
+        list_append(&node->copies->talking, &peer->said_link);
     }
     return &peer->said;
 }
@@ -214,7 +219,7 @@ void copy_push(struct copy *copy)
 void copy_touch(struct copy *copy)
 {
     if (list_is_empty(&copy->news_link)) {
-        list_append(&copy->node->copies.news, &copy->news_link);
+        list_append(&copy->node->copies->news, &copy->news_link);
     }
 }
 
@@ -224,7 +229,7 @@ void copies_beat(struct node *node)
 {
     hlc_time time = 0;
     const bool has_time = copies_stamp(node, 0, &time);
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, link);
         if (has_time && copy_is_member(copy) && !copy->is_new) {
@@ -238,7 +243,7 @@ void copies_beat(struct node *node)
  */
 static bool misses_anybody(const struct copy *copy, const struct holders *holders)
 {
-    bool misses = !copy->node->copies.is_clock_set || parting_is_due(copy);
+    bool misses = !copy->node->copies->is_clock_set || parting_is_due(copy);
     for (size_t i = 0; i < holders->count; i++) {
         misses = misses || !holders->members[i].is_live;
     }
@@ -251,7 +256,7 @@ static bool misses_anybody(const struct copy *copy, const struct holders *holder
 /* Time becomes stable only while all nodes beat, those without a copy of that key's shard, too. */
 static void beat_until(struct node *node, hlc_time due)
 {
-    if (due > node->copies.stable.time && hlc_to_ms(due) <= copies_time_ms(node)) {
+    if (due > node->copies->stable.time && hlc_to_ms(due) <= copies_time_ms(node)) {
         copies_saw(node, due);
     }
 }
@@ -259,10 +264,11 @@ static void beat_until(struct node *node, hlc_time due)
 static void say_stable(struct node *node, node_id to)
 {
     struct leaderless_message message = message_of(node, LEADERLESS_MSG_STABLE);
-    message.low = node->copies.low;
-    message.stable = node->copies.stable.time;
-    message.due = hlc_from_ms(node->copies.clean_at_ms);
-    if (!node->copies.knows_stable && node->now_ms >= node->copies.clock_asked_ms + ASK_STABLE_MS) {
+    message.low = node->copies->low;
+    message.stable = node->copies->stable.time;
+    message.due = hlc_from_ms(node->copies->clean_at_ms);
+    if (!node->copies->knows_stable &&
+        node->now_ms >= node->copies->clock_asked_ms + ASK_STABLE_MS) {
         /* It cannot write before it hears a stable time, and idle peers that have none are silent.
          * Asking for the earliest time makes them talk. */
         message.due = hlc_from_ms(1);
@@ -306,7 +312,7 @@ static hlc_time report_copy(struct copy *copy)
 
 void copies_report(struct node *node)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     struct stable_report report = {
         .node = node->self, .map_version = node->view.map->version, .low = UINT64_MAX};
     copies->cleaned = copies->stable.time;
@@ -401,7 +407,7 @@ static void take_stretch(struct copy *copy,
     own_operations(operations, stretch->count);
     size_t new = stretch->count;
     const enum leaderless_taken taken = leaderless_take(
-        &copy->core, &node->copies.clock, copies_wall_ms(node), stretch, operations, &new);
+        &copy->core, &node->copies->clock, copies_wall_ms(node), stretch, operations, &new);
     if (taken == LEADERLESS_GAP) {
         Q_MARK(LEADERLESS_GAP_MET);
         report_gap(copy, from);
@@ -426,7 +432,7 @@ static void take_stretch(struct copy *copy,
  * out. So an old copy is found out even after it has written alone, beyond what it lacks. */
 static bool is_forgotten(const struct copy *copy, hlc_time time, hlc_time found)
 {
-    const hlc_time first = copy->node->copies.first_stamp;
+    const hlc_time first = copy->node->copies->first_stamp;
     return time > found && time > copy->core.applied.floor && (first == 0 || time < first);
 }
 
@@ -539,13 +545,13 @@ static void take_stable(struct node *node, node_id from, const struct leaderless
     const struct stable_report report = {from, message->map_version, message->low};
     if (message->map_version <= node->view.map->version) {
         /* Else it may be of replicas that this node does not know yet, and those without it. */
-        stable_reported(&node->copies.stable, &report);
+        stable_reported(&node->copies->stable, &report);
     }
-    stable_adopt(&node->copies.stable, message->stable);
-    hlc_observe(&node->copies.clock.hlc, node->copies.stable.time);
-    node->copies.knows_stable = true;
+    stable_adopt(&node->copies->stable, message->stable);
+    hlc_observe(&node->copies->clock.hlc, node->copies->stable.time);
+    node->copies->knows_stable = true;
     beat_until(node, message->due);
-    if (message->stable < node->copies.stable.time && copies_pace_ms(node) == 0) {
+    if (message->stable < node->copies->stable.time && copies_pace_ms(node) == 0) {
         say_stable(node, from); /* Who has everything is silent, and others wait for it. */
     }
 }
@@ -599,7 +605,7 @@ static bool is_being_answered(const struct node *node,
 /* False when it is malformed. */
 static bool take_message(struct node *node, node_id from, group_id group, struct bytes body)
 {
-    struct origin_operation *operations = node->copies.operations;
+    struct origin_operation *operations = node->copies->operations;
     struct leaderless_message message;
     if (leaderless_message_decode(body, &message, operations, OPERATIONS_MAX) != Q_OK) {
         return false;
@@ -637,7 +643,7 @@ static void take_piece(struct node *node, node_id from, struct bytes piece)
 
 void copies_receive(struct node *node, node_id from, struct reader *r)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     copies_heard_wall(node, from, read_u64(r));
     if (copies->operations == NULL) {
         copies->operations = heap_alloc_raw(OPERATIONS_MAX * sizeof *copies->operations);

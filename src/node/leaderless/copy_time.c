@@ -3,7 +3,11 @@
 #include "base/mark.h"
 #include "base/os/log.h"
 #include "base/plant.h"
-#include "node/node_private.h"
+#include "core/hlc/hlc.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/private.h"
+#include "node/peer/cluster_clock.h"
 
 #define LEAD_UNIT_MS 1000
 /* Between two polls of the clocks while no majority confirms a change. */
@@ -17,17 +21,17 @@ static int64_t cluster_ahead_ms(struct node *node)
 
 int64_t copy_time_target(struct node *node)
 {
-    return cluster_ahead_ms(node) + (int64_t)node->copy_time.lead_ms;
+    return cluster_ahead_ms(node) + (int64_t)node->copies->copy_time.lead_ms;
 }
 
 void copy_time_step(struct node *node, int64_t ahead_ms)
 {
-    struct copies *copies = &node->copies;
+    struct copies *copies = node->copies;
     Q_MARK(CLOCK_COPIES_STEP);
     log_event(LOG_WARN, "leaderless_time_stepped", "ms=%lld",
               (long long)(ahead_ms - copies->time_ahead_ms));
     copies->time_ahead_ms = ahead_ms;
-    node->copy_time.is_stepping = true;
+    node->copies->copy_time.is_stepping = true;
     /* Idle nodes do not tell each other their time. */
     copies_saw(node, hlc_from_ms(copies_time_ms(node)));
 }
@@ -35,7 +39,7 @@ void copy_time_step(struct node *node, int64_t ahead_ms)
 /* Only samples that were taken after a change seemed due prove that it is. */
 static bool is_proven(struct node *node)
 {
-    struct copy_time *time = &node->copy_time;
+    struct copy_time *time = &node->copies->copy_time;
     if (time->off_since_ms == 0) {
         time->off_since_ms = node->now_ms;
     }
@@ -55,9 +59,9 @@ uint64_t copy_time_lead_of(struct node *node, int64_t ahead_ms)
 
 void copy_time_follow(struct node *node, int64_t median_ahead_ms)
 {
-    struct copy_time *time = &node->copy_time;
+    struct copy_time *time = &node->copies->copy_time;
     const int64_t cluster_ms = cluster_ahead_ms(node);
-    const int64_t own_ms = node->copies.time_ahead_ms;
+    const int64_t own_ms = node->copies->time_ahead_ms;
     const bool is_behind = own_ms < cluster_ms - LEAD_UNIT_MS / 2 && !Q_PLANT(NOSTEP);
     const uint64_t lead_ms = copy_time_lead_of(node, median_ahead_ms);
     if (!cluster_clock_is_confirmed(node, 0) || (!is_behind && lead_ms == time->lead_ms)) {
@@ -75,4 +79,9 @@ void copy_time_follow(struct node *node, int64_t median_ahead_ms)
         log_event(LOG_WARN, "leaderless_lead_changed", "ms=%llu", (unsigned long long)lead_ms);
         time->lead_ms = lead_ms;
     }
+}
+
+uint64_t copy_time_lead_ms(const struct node *node)
+{
+    return node->copies->copy_time.lead_ms;
 }

@@ -1,5 +1,5 @@
 /* How the common time of leaderless shards (copy_clock.h) follows cluster time
- * (node/cluster_clock.h, docs/decisions/0041).
+ * (node/peer/cluster_clock.h, docs/decisions/0041).
  *
  * Versions and stored deadlines are in the common time, which never goes back. When it is behind a
  * confirmed cluster time it steps forward. When it is ahead it keeps its *lead*, which is added to
@@ -46,5 +46,7 @@ static inline uint64_t copy_time_to_real(uint64_t common_ms, uint64_t lead_ms)
 {
     return common_ms > lead_ms ? common_ms - lead_ms : common_ms > 0;
 }
+/* How far the time of copies is ahead of real time. */
+uint64_t copy_time_lead_ms(const struct node *node);
 
 #endif

@@ -6,7 +6,8 @@
 #include "base/os/heap.h"
 #include "base/plant.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/round_parts.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_parts.h"
 
 #include <stdlib.h>
 
@@ -71,16 +72,16 @@ static struct cells cells_of(const struct leaderless_record *record, struct buf 
 static hlc_time settled_time(const struct copy *copy)
 {
     const struct vector *applied = copy_had(copy);
-    hlc_time time = copy->node->copies.stable.time;
+    hlc_time time = copy->node->copies->stable.time;
     for (size_t i = 0; i < applied->count; i++) {
         time = applied->entries[i].hlc < time ? applied->entries[i].hlc : time;
     }
-    return Q_PLANT(CELLSREPLAY) ? copy->node->copies.stable.time : applied->count > 0 ? time : 0;
+    return Q_PLANT(CELLSREPLAY) ? copy->node->copies->stable.time : applied->count > 0 ? time : 0;
 }
 
 static struct cells merge(struct copy *copy, const struct cells *held, const struct cells *news)
 {
-    struct buf *out = &copy->node->copies.merging->merged;
+    struct buf *out = &copy->node->copies->merging->merged;
     struct writer w = writer_into(out, CELLS_HEAD_MAX + held->bytes.size + news->bytes.size);
     cells_merge(held, news, copy_had(copy), settled_time(copy), &w);
     return read_sound(written(out, &w));
@@ -98,14 +99,14 @@ static void merge_tokens(const struct copy *copy,
     if (news->has_deps) {
         token_merge(&out->deps, &news->deps);
     }
-    token_settle(&out->deps, copy->node->copies.stable.time);
-    out->has_deps = token_is_kept(&out->deps, copy->node->copies.stable.time);
+    token_settle(&out->deps, copy->node->copies->stable.time);
+    out->has_deps = token_is_kept(&out->deps, copy->node->copies->stable.time);
 }
 
 size_t merging_tombstones_size(const struct node *node)
 {
-    const struct merging *merging = node->copies.merging;
-    return merging->tombstones_time > node->copies.stable.time ? merging->tombstones_size : 0;
+    const struct merging *merging = node->copies->merging;
+    return merging->tombstones_time > node->copies->stable.time ? merging->tombstones_size : 0;
 }
 
 static void note_tombstones(struct node *node, const struct cells *cells, hlc_time time)
@@ -113,8 +114,8 @@ static void note_tombstones(struct node *node, const struct cells *cells, hlc_ti
     const size_t most = merging_tombstones_size(node);
     const size_t size = cells->bytes.size > most ? cells_size_of(cells).tombstones : 0;
     if (size > most) {
-        node->copies.merging->tombstones_size = size;
-        node->copies.merging->tombstones_time = time;
+        node->copies->merging->tombstones_size = size;
+        node->copies->merging->tombstones_time = time;
     }
 }
 
@@ -122,7 +123,7 @@ void merging_store(struct copy *copy,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news)
 {
-    struct merging *merging = copy->node->copies.merging;
+    struct merging *merging = copy->node->copies->merging;
     const struct cells held = cells_of(before, &merging->held);
     const struct cells added = cells_of(news, &merging->news);
     const struct cells cells = merge(copy, &held, &added);
@@ -144,7 +145,7 @@ void merging_store(struct copy *copy,
 struct dot merging_newest(const struct copy *copy, const struct leaderless_record *record)
 {
     if (!record->is_merged) {
-        return write_round_newest(&record->version, copy->node->copies.stable.time);
+        return write_round_newest(&record->version, copy->node->copies->stable.time);
     }
     const struct cells cells = read_sound(record->value);
     return cells_text_dot(&cells);
@@ -247,11 +248,11 @@ bool merging_is_due(const struct copy *copy, const struct round *round)
            (round_find_gap(round, copy, &gap) && node_has_version(copy->node, CLUSTER_VERSION_2));
 }
 
-/* The key as it will be when everything that the log has is applied. In node->copies.merging.held.
+/* The key as it will be when everything that the log has is applied. In node->copies->merging.held.
  */
 static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells)
 {
-    struct merging *merging = copy->node->copies.merging;
+    struct merging *merging = copy->node->copies->merging;
     struct stored_version stored;
     const int err = stored_read(&copy->machine, key, &stored);
     if (err != Q_OK) {
@@ -351,7 +352,7 @@ static bool add_number(struct round *round,
     if (node_has_version(round->node, CLUSTER_VERSION_2)) {
         const struct holders holders = copy_holders(round->node, round->request->group);
         const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
-        cover_write_history(held, round->node->copies.stable.time,
+        cover_write_history(held, round->node->copies->stable.time,
                             are_all_live ? COVER_CHECKPOINTS_FEW : COVER_CHECKPOINTS_MAX, w);
     }
     return true;
@@ -499,7 +500,7 @@ static bool replace(struct round *round,
 
 bool merging_write(struct round *round, struct copy *copy, struct leaderless_record *record)
 {
-    struct merging *merging = copy->node->copies.merging;
+    struct merging *merging = copy->node->copies->merging;
     struct cells held;
     if (!foresee(copy, round->key, &held)) {
         return refuse(round, "ERR", "the storage failed");

@@ -3,7 +3,10 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/plant.h"
-#include "node/node_private.h"
+#include "node/context/context.h"
+#include "node/leaderless/copies.h"
+#include "node/leaderless/private.h"
+#include "node/peer/peers.h"
 
 /* The largest plain value with its key and a full page or stretch before it goes whole. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)
@@ -94,13 +97,13 @@ void pieces_free(struct pieces *pieces)
 
 void pieces_set_limit(struct node *node, size_t size)
 {
-    node->copies.pieces->whole_size_max = size;
-    node->copies.pieces->piece_size = size;
+    node->copies->pieces->whole_size_max = size;
+    node->copies->pieces->piece_size = size;
 }
 
 static struct lane *find_lane(const struct node *node, node_id peer)
 {
-    struct list *lanes = &node->copies.pieces->lanes;
+    struct list *lanes = &node->copies->pieces->lanes;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
         if (lane->peer == peer) {
@@ -116,7 +119,7 @@ static struct lane *lane_to(struct node *node, node_id peer)
     if (lane == NULL) {
         lane = heap_alloc(sizeof *lane);
         lane->peer = peer;
-        list_append(&node->copies.pieces->lanes, &lane->link);
+        list_append(&node->copies->pieces->lanes, &lane->link);
     }
     return lane;
 }
@@ -125,7 +128,7 @@ static struct lane *lane_to(struct node *node, node_id peer)
 
 bool pieces_are_needed(const struct node *node, size_t size)
 {
-    return size > node->copies.pieces->whole_size_max &&
+    return size > node->copies->pieces->whole_size_max &&
            node_has_version(node, CLUSTER_VERSION_2) && !Q_PLANT(PIECELESS);
 }
 
@@ -165,7 +168,7 @@ struct buf *pieces_begin(struct node *node,
     }
     struct outgoing *outgoing = &lane->queue[lane->count++];
     *outgoing = (struct outgoing){
-        .name = name, .id = ++node->copies.pieces->last_id, .incarnation = peer->incarnation};
+        .name = name, .id = ++node->copies->pieces->last_id, .incarnation = peer->incarnation};
     (void)buf_reserve(&outgoing->message, 1 + size);
     buf_append_uint(&outgoing->message, type, 1);
     return &outgoing->message;
@@ -185,7 +188,7 @@ static void send_piece(struct node *node, struct lane *lane)
     const struct outgoing *outgoing = &lane->queue[0];
     const struct bytes message = buf_bytes(&outgoing->message);
     const size_t left = message.size - lane->taken;
-    const size_t most = node->copies.pieces->piece_size;
+    const size_t most = node->copies->pieces->piece_size;
     const struct bytes data = bytes_of(message.data + lane->taken, left < most ? left : most);
     struct buf *out = copy_send_bytes(node, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
     lane->send_at_ms = node->now_ms + RESEND_MS;
@@ -299,7 +302,7 @@ static void lane_turn(struct node *node, struct lane *lane, const struct peer *p
 
 void pieces_turn(struct node *node)
 {
-    struct list *lanes = &node->copies.pieces->lanes;
+    struct list *lanes = &node->copies->pieces->lanes;
     struct list *link = lanes->next;
     while (link != lanes) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
@@ -315,7 +318,7 @@ void pieces_turn(struct node *node)
 
 uint64_t pieces_deadline(const struct node *node)
 {
-    const struct list *lanes = &node->copies.pieces->lanes;
+    const struct list *lanes = &node->copies->pieces->lanes;
     uint64_t at_ms = UINT64_MAX;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         const struct lane *lane = LIST_ITEM(link, struct lane, link);

@@ -2,11 +2,11 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 
-#include "node/copy_status.h"
-#include "node/events.h"
+#include "node/health/readiness.h"
 #include "node/leaderless/conflicts.h"
-#include "node/readiness.h"
-#include "node/resharding.h"
+#include "node/leaderless/copy_status.h"
+#include "node/map/events.h"
+#include "node/rebalance/resharding.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 #include "unit/front/fake_upgrade.h"
 

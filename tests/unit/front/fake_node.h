@@ -11,9 +11,9 @@
 #include "db/reply.h"
 #include "front/session.h"
 #include "harness/test.h"
-#include "node/cut.h"
-#include "node/map_change.h"
-#include "node/sight.h"
+#include "node/backup/cut.h"
+#include "node/health/sight.h"
+#include "node/map/map_change.h"
 
 #include <string.h>
 

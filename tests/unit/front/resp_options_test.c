@@ -2,7 +2,7 @@
 #include "base/prng.h"
 #include "front/commands.h"
 #include "harness/test.h"
-#include "node/causal.h"
+#include "node/context/causal.h"
 #include "unit/front/fake_node.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "base/os/heap.h"
 #include "harness/fault_run.h"
 #include "harness/fault_world.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 #include "store/wal_format.h"
 
 #include <inttypes.h>

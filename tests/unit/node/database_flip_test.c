@@ -7,8 +7,8 @@
 #include "base/os/heap.h"
 #include "harness/child.h"
 #include "harness/fault_run.h"
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
-#include "node/node_private.h"
 
 #include <fcntl.h>
 #include <signal.h>

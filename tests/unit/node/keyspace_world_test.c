@@ -4,9 +4,9 @@
 #include "base/prng.h"
 #include "db/transaction.h"
 #include "harness/cluster_maps.h"
+#include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/node_private.h"
 
 #include <stdio.h>
 
@@ -390,7 +390,7 @@ TEST(who_waits_for_a_keyspace_that_is_dropped_is_told)
     key_elsewhere(mod, key, sizeof key, &holder);
     node_peer_changed(world.places[1].node, holder, false);
     ask_both(&read, &write, mod, key);
-    EXPECT(world.places[1].node->parked_count == 2);
+    EXPECT(world.places[1].node->requests->parked_count == 2);
     drop(mod);
     root_run_for(&world, 500);
     EXPECT(answer_starts(&read, "ERR the keyspace was dropped; nothing was done"));
@@ -423,7 +423,7 @@ TEST(a_write_that_was_sent_on_is_in_doubt_when_its_keyspace_is_dropped)
     key_elsewhere(mod, key, sizeof key, &holder);
     world.judge = lose_forwards;
     ask_both(&read, &write, mod, key);
-    EXPECT(world.places[1].node->parked_count == 0);
+    EXPECT(world.places[1].node->requests->parked_count == 0);
     root_step(&world);
     root_step(&world);
     world.judge = NULL; /* They are lost. */

@@ -1,8 +1,8 @@
 /* A listed node that starts after a majority has founded the cluster takes its own seat, once. */
 #include "base/err.h"
 #include "harness/loose_world.h"
-#include "node/node_private.h"
-#include "node/sight.h"
+#include "harness/node_inside.h"
+#include "node/health/sight.h"
 
 static void run_until_member(node_id place)
 {

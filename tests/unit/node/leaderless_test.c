@@ -3,11 +3,11 @@
  */
 #include "base/err.h"
 #include "harness/loose_world.h"
-#include "node/copy_status.h"
+#include "harness/node_inside.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/moving.h"
-#include "node/leaderless/transfer.h"
-#include "node/node_private.h"
+#include "node/leaderless/copy_status.h"
+#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/repair/transfer.h"
 
 #include <stdio.h>
 
@@ -184,8 +184,8 @@ TEST(what_was_written_an_hour_ahead_does_not_stop_quorums)
     world.judge = lose_what_copies_of_3_say;
     root_run_for(&world, 6000);
     world.places[3].wall_ahead_ms += 3600000;
-    loose_node(3)->copies.is_clock_set = false;
-    loose_node(3)->copies.clock_asked_ms = 0;
+    loose_node(3)->copies->is_clock_set = false;
+    loose_node(3)->copies->clock_asked_ms = 0;
     root_run_for(&world, 3000);
     loose_set(3, LEVEL_ONE, "k", "later");
     world.judge = NULL;
@@ -264,7 +264,7 @@ static void be_away(uint64_t log_keep_bytes)
 TEST(who_was_away_is_sent_what_it_missed)
 {
     be_away(1 << 20);
-    EXPECT(loose_node(2)->copies.transfer_count == 0);
+    EXPECT(loose_node(2)->copies->transfer_count == 0);
     loose_close();
 }
 
@@ -394,7 +394,7 @@ TEST(replicas_come_and_go_with_all_they_have)
     size_t copies = 0;
     for (node_id at = 1; at <= 4; at++) {
         copies += node_copy_count(loose_node(at));
-        EXPECT(loose_node(at)->unclean_count == 0);
+        EXPECT(loose_node(at)->lifecycle->unclean_count == 0);
     }
     EXPECT(copies == 1);
     loose_close();

@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/prng.h"
 #include "harness/loose_world.h"
-#include "node/node_private.h"
-#include "node/scan_cursor.h"
-#include "node/scan_page.h"
+#include "harness/node_inside.h"
+#include "node/request/scan_cursor.h"
+#include "node/request/scan_page.h"
 
 #include <stdio.h>
 
@@ -183,8 +183,8 @@ TEST(a_node_with_the_map_from_before_a_reshard_misses_no_key)
     REQUIRE(keyspace()->shard_count == 3);
     struct node *node = loose_node(stale);
     REQUIRE(node_keyspace(node, loose)->shard_count == 1);
-    node->exchange.ask_at_ms = node->now_ms + 2000;
-    node->exchange.probe_at_ms = node->now_ms + 2000;
+    node->metadata->exchange.ask_at_ms = node->now_ms + 2000;
+    node->metadata->exchange.probe_at_ms = node->now_ms + 2000;
     loose_cut_off(stale, false);
     read_rest(&listing, stale, 1000);
     EXPECT(count_seen(&listing, 1) == KEYS);

@@ -5,8 +5,8 @@
 #include "harness/child.h"
 #include "harness/failing_heap.h"
 #include "harness/fault_run.h"
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
-#include "node/node_private.h"
 
 #include <unistd.h>
 

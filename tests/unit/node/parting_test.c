@@ -1,6 +1,6 @@
 /* Origins that have left a leaderless shard: more of them than V has room for (parting.h). */
 #include "harness/loose_world.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 
 #include <stdio.h>
 
@@ -37,7 +37,7 @@ static void write_of(origin_id origin, const char *key)
     size_t new = 0;
     REQUIRE(leaderless_add_origin(&copy->core, origin, 0) != NULL);
     copy_make_stream_room(copy, origin, 1);
-    REQUIRE(leaderless_take(&copy->core, &node->copies.clock, copies_wall_ms(node), &stretch,
+    REQUIRE(leaderless_take(&copy->core, &node->copies->clock, copies_wall_ms(node), &stretch,
                             &operation, &new) == LEADERLESS_TAKEN);
     copies_saw(node, time);
     copy_log(copy, COPY_WRITE, payload, NULL);

@@ -1,8 +1,8 @@
 /* Groups that are not on every node: where they are, and that any node serves every key. */
 #include "base/err.h"
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
-#include "node/node_private.h"
 
 #define NODES  5
 #define GROUPS 8
@@ -85,7 +85,7 @@ TEST(any_node_serves_every_key_whether_it_has_a_replica_or_not)
     for (unsigned i = 0; i < 40; i++) {
         set_and_get(&world, 1 + i % NODES, 1 + (i + 3) % NODES, i);
     }
-    EXPECT(world.places[1].node->forwarded_total > 0);
+    EXPECT(world.places[1].node->counters.forwarded_total > 0);
     world_close(&world);
 }
 
@@ -176,7 +176,7 @@ TEST(nodes_that_share_no_group_find_each_other_again_when_their_connection_broke
     for (unsigned i = 0; i < 20; i++) {
         set_and_get(&world, 1 + i % NODES, 1 + (i + 3) % NODES, i);
     }
-    EXPECT(world.places[1].node->forwarded_total > 0);
+    EXPECT(world.places[1].node->counters.forwarded_total > 0);
     world_close(&world);
 }
 

@@ -1,9 +1,9 @@
 /* Groups that move at random while nodes crash, links break and clients count. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/node_private.h"
 
 #define NODES       5
 #define SHARDS      3

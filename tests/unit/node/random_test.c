@@ -2,8 +2,8 @@
  * answer says, and no read is older than what was answered before it was asked. Once on three nodes
  * that all have it, and once on five among which its group moves to and fro. */
 #include "base/os/heap.h"
+#include "harness/node_inside.h"
 #include "harness/root_world.h"
-#include "node/node_private.h"
 
 #define CLIENTS 8
 

@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "harness/fault_run.h"
 #include "harness/fault_world.h"
+#include "harness/node_inside.h"
 #include "harness/rescue_world.h"
-#include "node/node_private.h"
 
 #include <string.h>
 

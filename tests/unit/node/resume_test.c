@@ -1,8 +1,8 @@
 /* A node that comes back on an old copy of its directory: noticed by those it has made promises to,
  * before it can break them. */
 #include "base/err.h"
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
-#include "node/node_private.h"
 
 #include <string.h>
 

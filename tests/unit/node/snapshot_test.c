@@ -1,7 +1,7 @@
 /* Snapshots from node to node: a bad network, crashes in every phase, a leader that steps down. */
 #include "base/os/heap.h"
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
-#include "node/node_private.h"
 
 #define KEYS       100
 #define VALUE_SIZE ((size_t)20 * 1024)
@@ -62,7 +62,7 @@ static const struct raft *raft_at(const struct scene *scene, node_id id)
 
 static bool is_sending(const struct scene *scene)
 {
-    return !list_is_empty(&scene->world.places[scene->leader].node->streams);
+    return !list_is_empty(&scene->world.places[scene->leader].node->groups->streams);
 }
 
 static bool has_caught_up(struct scene *scene)
@@ -351,7 +351,7 @@ TEST(a_leader_that_is_gone_leaves_no_half_snapshot)
     for (int i = 0; i < 5000 && !exists(&scene, "snapshots/incoming"); i++) {
         world_step(&scene.world);
     }
-    EXPECT(scene.world.places[scene.lagging].node->receiver != NULL);
+    EXPECT(scene.world.places[scene.lagging].node->groups->receiver != NULL);
     world_crash(&scene.world, scene.leader, 0);
     world_run_for(&scene.world, 1500);
     /* The two others go on: the lagging one installs what the new leader has. */

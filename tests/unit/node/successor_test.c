@@ -1,7 +1,7 @@
 /* Leaderless keyspaces get another number of shards while they are used. */
 #include "base/err.h"
 #include "harness/loose_world.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 
 #include <stdio.h>
 

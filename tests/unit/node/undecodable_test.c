@@ -1,7 +1,7 @@
 /* A committed entry that a replica cannot decode stops its node instead of being skipped. */
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
-#include "node/node_private.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* Changes of a copy, as a node answers for them. */
 #include "harness/loose_world.h"
-#include "node/change_page.h"
+#include "node/context/change_page.h"
 
 /* From where `before` has ended. The page borrows from `answer`. */
 static struct change_page ask(node_id at, struct change_page before)

@@ -1,6 +1,6 @@
 /* The time of leaderless shards follows a majority of wall clocks, and no minority. */
 #include "harness/loose_world.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 
 #define HOUR_MS INT64_C(3600000)
 
@@ -125,11 +125,11 @@ TEST(nodes_follow_one_that_has_stepped)
     loose_open(3, 3, 1);
     int64_t version = 0;
     expect_time(0, &version);
-    copy_time_step(loose_node(1), loose_node(1)->copies.time_ahead_ms + HOUR_MS);
+    copy_time_step(loose_node(1), loose_node(1)->copies->time_ahead_ms + HOUR_MS);
     root_run_for(&world, 3000);
     expect_time(0, &version);
     for (node_id id = 1; id <= 3; id++) {
-        const struct copy_time *time = &loose_node(id)->copy_time;
+        const struct copy_time *time = &loose_node(id)->copies->copy_time;
         EXPECT(time->lead_ms == HOUR_MS && !time->is_stepping);
     }
     loose_close();

@@ -1,9 +1,9 @@
 /* No key stops repair: values that exceed a frame, many siblings, many tombstones. */
 #include "harness/loose_world.h"
-#include "node/copy_status.h"
+#include "harness/node_inside.h"
+#include "node/leaderless/copy_status.h"
 #include "node/leaderless/pieces.h"
-#include "node/leaderless/transfer.h"
-#include "node/node_private.h"
+#include "node/leaderless/repair/transfer.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * from an old copy of its directory. */
 #include "base/err.h"
 #include "harness/loose_world.h"
-#include "node/node_private.h"
+#include "harness/node_inside.h"
 
 #include <stdio.h>
 

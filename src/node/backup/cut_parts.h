@@ -1,0 +1,49 @@
+/* What the two files of cuts share: cut.c (which there are) and cut_stream.c (what is in them). */
+#ifndef Q_NODE_BACKUP_CUT_PARTS_H
+#define Q_NODE_BACKUP_CUT_PARTS_H
+
+#include "base/record.h"
+#include "db/types/type.h"
+#include "node/backup/cut.h"
+#include "node/backup/cut_merged.h"
+#include "node/context/context.h"
+
+/* What one turn spends on pages: bytes read or copied, and keys looked at. */
+#define CUT_SLICE_BYTES ((size_t)256 * 1024)
+#define CUT_SLICE_KEYS  1000
+
+/* A run of pages. */
+struct cut_stream {
+    struct engine *engine;            /* Borrowed. */
+    struct engine_snapshot *snapshot; /* Borrowed. */
+    group_id group;
+    bool is_leaderless;
+    enum cut_content content;
+    unsigned format;
+    uint64_t alive_ms;                /* As times are stored, ... */
+    uint64_t lead_ms;                 /* ... which is so far ahead of what records say. */
+    struct engine_iterator *keys;     /* Owned; NULL = at the end. */
+    struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
+    uint64_t elements_left;
+    const struct type *holds; /* What that is. */
+    struct reader members;    /* Of the row of fields it is in, borrowed from `elements`. */
+    bool is_in_parts;         /* Of a value that merges: ... */
+    struct cut_merged merged; /* ... this one, borrowed from `keys`. */
+    struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
+    bool is_over;      /* The END is written. */
+    /* Of the key it is in. */
+    uint64_t key_digest;
+    uint64_t key_size;
+    /* Of the slot it is in, and of all. */
+    struct record slot;
+    uint64_t total_keys;
+    uint64_t total_digest;
+};
+
+/* `slot_from` is below `slot_to`. */
+void cut_stream_begin(struct cut_stream *stream, uint32_t slot_from, uint32_t slot_to);
+void cut_stream_end(struct cut_stream *stream);
+/* Appends at most a slice, and stops at CUT_PAGE_SIZE. Q_OK or the engine's error. */
+int cut_stream_slice(struct cut_stream *stream, struct buf *out);
+
+#endif

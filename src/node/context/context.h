@@ -1,0 +1,82 @@
+/* What all subsystems of a node share. Their own state is behind opaque pointers, and is defined
+ * in the private.h of their folder (docs/internals/node.md). */
+#ifndef Q_NODE_CONTEXT_CONTEXT_H
+#define Q_NODE_CONTEXT_CONTEXT_H
+
+#include "base/err.h"
+#include "base/prng.h"
+#include "db/machine/machine.h"
+#include "node/context/apply_timer.h"
+#include "node/context/hooks.h"
+#include "node/context/identity.h"
+#include "node/context/view.h"
+#include "node/node.h"
+#include "store/wal.h"
+
+/* For metrics, since the start of the process. */
+struct node_counters {
+    uint64_t forwarded_total;
+    uint64_t elections_total;
+    uint64_t lease_reads_total;
+    uint64_t read_index_reads_total;
+    uint64_t checksums_proposed;
+    uint64_t fences_total;
+    uint64_t divergences; /* Found as a leader; of any replica. */
+    uint64_t splits;      /* Comparisons in which nobody could tell who is wrong. */
+};
+
+struct node {
+    struct node_options options;
+    const struct env *env; /* Borrowed. */
+    struct files *files;   /* Borrowed. */
+    struct engine *engine; /* Borrowed. */
+    struct wal *wal;       /* Owned. */
+    struct prng prng;
+    struct identity identity;
+    uint64_t incarnation_before; /* Of the start before this one. */
+    struct cluster_list list;    /* That boot works on. Sorted; ids are places + 1. */
+    node_id self;
+    struct view view; /* Before it is booted: as the genesis will make it. */
+    bool booted;      /* The map is stored and the replicas run. */
+    bool has_joined;  /* It has joined its cluster since its start. */
+    /* `ready` is under way. */
+    bool has_seen_removal; /* This process has had a map in which its node is being removed. */
+    int failure;      /* Q_OK, or why the node must stop. */
+    char failure_text[1024];
+    uint64_t now_ms;
+    uint64_t started_at_ms;
+    struct apply_timer apply_timer;
+    struct node_counters counters;
+
+    /* Scratch memory, good within one call. */
+    struct bytes *args;           /* Owned: scratch of REQUEST_ARGS_MAX, for decoding requests. */
+    struct machine_shared shared; /* `args` above, and tables of reshards. */
+    struct machine_scratch machine_scratch;
+    struct buf scratch;
+
+    const struct node_hooks *hooks;
+    const struct leaderless_ops *leaderless;
+
+    /* The subsystems, from the lowest up; owned. */
+    struct peering *peering;
+    struct groups *groups;
+    struct requests *requests;
+    struct metadata *metadata;
+    struct copies *copies;
+    struct health *health;
+    struct rebalance *rebalance;
+    struct lifecycle *lifecycle;
+    struct rescued *rescued; /* NULL = the directory has never been recovered. */
+    struct membership *membership;
+    struct cuts *cuts; /* NULL = nobody has asked for a backup. */
+};
+
+void node_fail(struct node *node, int err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* As node_fail; `what` failed in db/, and the engine may know more. */
+void node_fail_storage(struct node *node, int err, const char *what);
+/* What a read of the engine came to. Damaged data stop the node: another replica has them whole,
+ * and this one would answer with errors for ever. Any other failure may pass. */
+void node_judge_read(struct node *node, int err);
+
+#endif

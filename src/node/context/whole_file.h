@@ -1,0 +1,41 @@
+/* A small file that is always replaced as a whole.
+ *
+ * It is written beside the old one, synced and renamed over it, and the directory is synced: a
+ * crash leaves the old or the new content, never a mixture. Layout: magic (8), format version u16,
+ * sized (u32) body, XXH3-64 of all before it. Blocking; for what changes rarely.
+ */
+#ifndef Q_NODE_CONTEXT_WHOLE_FILE_H
+#define Q_NODE_CONTEXT_WHOLE_FILE_H
+
+#include "base/bytes.h"
+#include "base/os/buf.h"
+#include "store/file.h"
+
+struct whole_file {
+    const char *path;     /* Below the data directory. */
+    const char *path_new; /* Beside it, while it is written. */
+    const uint8_t *magic; /* Eight bytes. */
+    uint16_t version;     /* Written; it and all earlier ones are read. */
+    size_t body_max;
+};
+
+/* The body is appended to `body`. Q_OK; Q_ENOTFOUND: there is no such file; Q_ECORRUPT: damaged, of
+ * a later version, or larger than body_max; Q_EIO. */
+int whole_file_load(const struct whole_file *kind,
+                    struct files *files,
+                    struct buf *body,
+                    uint16_t *out_version);
+
+/* As whole_file_store, but with exactly these contents: no header and no checksum. */
+int whole_file_replace(struct files *files,
+                       const char *path,
+                       const char *path_new,
+                       struct bytes contents);
+
+/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
+int whole_file_store(const struct whole_file *kind, struct files *files, struct bytes body);
+
+/* Durable when it returns Q_OK, also when there was none. Q_EIO. */
+int whole_file_remove(struct files *files, const char *path);
+
+#endif

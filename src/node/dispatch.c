@@ -1,0 +1,246 @@
+/* Messages and connection changes from peers, passed to the subsystem that they are for. */
+#include "base/mark.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/disaster/rescued.h"
+#include "node/health/reachability.h"
+#include "node/health/sight.h"
+#include "node/leaderless/copies.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/map/map_exchange.h"
+#include "node/membership/about.h"
+#include "node/membership/hosting.h"
+#include "node/membership/joining.h"
+#include "node/membership/map_rebuild.h"
+#include "node/membership/membership.h"
+#include "node/peer/cluster_clock.h"
+#include "node/peer/peer_message.h"
+#include "node/peer/peers.h"
+#include "node/peer/strangers.h"
+#include "node/peer/upgrade.h"
+#include "node/replica/checksum.h"
+#include "node/replica/fence.h"
+#include "node/replica/groups.h"
+#include "node/replica/liveness.h"
+#include "node/replica/replica.h"
+#include "node/replica/resume_driver.h"
+#include "node/request/requests.h"
+
+/* Takes note of the sender's incarnation. False: the message is from an earlier one. */
+static bool note_peer(struct node *node, node_id from, const struct peer_header *header)
+{
+    struct peer *peer = node_peer(node, from);
+    if (header->from_incarnation < peer->incarnation) {
+        return false;
+    }
+    if (header->from_incarnation > peer->incarnation) {
+        const bool known_before = peer->incarnation != 0;
+        peer->incarnation = header->from_incarnation;
+        peer->resumes_at_ms = 0;
+        resume_driver_meet(node, from, header->from_incarnation);
+        peer->asked_at_ms = 0;
+        peer->forwards = (struct forwards_taken){0};
+        if (known_before) {
+            Q_MARK(NODE_PEER_RESTARTED);
+            forward_peer_lost(node, from);
+        }
+        liveness_renewed(node, peer);
+        about_tell(node, peer, true);
+    } else if (node->options.resume_delay_ms > 0 && sight_was_away(node, peer)) {
+        peer->resumes_at_ms = node->now_ms + node->options.resume_delay_ms;
+    }
+    peer->heard_at_ms = node->now_ms;
+    peer->may_have_restarted = false;
+    return true;
+}
+
+static void receive_raft(struct node *node,
+                         node_id from,
+                         enum peer_message_type type,
+                         struct reader *r)
+{
+    group_id group = 0;
+    struct bytes message;
+    while (peer_raft_next(r, type, &group, &message)) {
+        struct replica *replica = node_replica(node, group);
+        if (replica != NULL) {
+            replica_receive(replica, from, message);
+        }
+    }
+}
+
+static void receive_chunk(struct node *node, node_id from, struct reader *r)
+{
+    struct snapshot_chunk chunk;
+    snapshot_chunk_read(r, &chunk);
+    struct replica *replica = r->failed ? NULL : node_replica(node, chunk.group);
+    if (replica != NULL && replica->resume.is_done) {
+        snapshot_receive_chunk(replica, from, &chunk);
+    }
+}
+
+static void receive_report(struct node *node, node_id from, struct reader *r)
+{
+    struct checksum_report report;
+    checksum_report_read(r, &report);
+    struct replica *replica = r->failed ? NULL : node_replica(node, report.group);
+    if (replica != NULL && replica->resume.is_done) {
+        checksum_report_receive(replica, from, &report);
+    }
+}
+
+static void receive_verdict(struct node *node,
+                            node_id from,
+                            const struct peer_header *header,
+                            struct reader *r)
+{
+    struct checksum_verdict verdict;
+    checksum_verdict_read(r, &verdict);
+    struct replica *replica = r->failed ? NULL : node_replica(node, verdict.group);
+    if (replica != NULL && header->to_incarnation == node->identity.incarnation) {
+        checksum_verdict_receive(replica, from, &verdict);
+    }
+}
+
+static void receive_rebuild(struct node *node, node_id from, struct reader *r)
+{
+    struct rebuild_request request;
+    rebuild_request_read(r, &request);
+    struct replica *replica = r->failed ? NULL : node_replica(node, request.group);
+    if (replica != NULL && replica->resume.is_done) {
+        fence_request_receive(replica, from, &request);
+    }
+}
+
+static void receive_by_type(struct node *node,
+                            node_id from,
+                            const struct peer_header *header,
+                            struct reader *r)
+{
+    struct snapshot_ack ack;
+    switch (header->type) {
+    case PEER_HELLO:
+    case PEER_JOIN:
+    case PEER_INVITE:
+    case PEER_JOIN_ANSWER:
+    case PEER_WHO: return;     /* receive_from_anybody. */
+    case PEER_VERSION: return; /* upgrade_admits. */
+    case PEER_PROBE:
+    case PEER_PROBE_ANSWER: return; /* map_rebuild_intercepts. */
+    case PEER_RAFT:
+    case PEER_RAFT_BATCH: receive_raft(node, from, header->type, r); return;
+    case PEER_RESUME: resume_driver_question(node, from, header, r); return;
+    case PEER_RESUME_ANSWER: resume_driver_answer(node, from, r); return;
+    case PEER_FORWARD:
+    case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
+    case PEER_ABOUT: about_receive(node, from, r); return;
+    case PEER_ALIVE: liveness_heard(node, from, r); return;
+    case PEER_LINKS: reachability_receive(node, from, header, r); return;
+    case PEER_CLOCK: cluster_clock_receive(node, from, r); return;
+    case PEER_MAP_ASK: map_asked(node, from, r); return;
+    case PEER_MAP: map_answered(node, r); return;
+    case PEER_FORWARD_REPLY:
+        if (header->to_incarnation == node->identity.incarnation) {
+            forward_reply_receive(node, from, r);
+        }
+        return;
+    case PEER_CHECKSUM: receive_report(node, from, r); return;
+    case PEER_REBUILD: receive_rebuild(node, from, r); return;
+    case PEER_LEADERLESS: copies_receive(node, from, r); return;
+    case PEER_HINTS: hints_receive(node, from, header->map_version, r); return;
+    case PEER_HINTS_ACK: hints_acknowledged(node, from, r); return;
+    case PEER_CHECKSUM_VERDICT: receive_verdict(node, from, header, r); return;
+    case PEER_SNAPSHOT_CHUNK: receive_chunk(node, from, r); return;
+    case PEER_SNAPSHOT_ACK:
+        snapshot_ack_read(r, &ack);
+        if (!r->failed && header->to_incarnation == node->identity.incarnation) {
+            snapshot_send_ack(node, from, &ack);
+        }
+        return;
+    }
+}
+
+/* Messages that may come from strangers, whose numbers and incarnations mean nothing to us: what is
+ * in them says who they are. False: it is none of them. */
+static bool receive_from_anybody(struct node *node,
+                                 node_id from,
+                                 uint64_t cluster_id,
+                                 const struct peer_header *header,
+                                 struct reader *r)
+{
+    const bool is_ours = node->booted && cluster_id == node_cluster_id(node);
+    if (header->type == PEER_HELLO) {
+        boot_driver_receive(node, read_bytes(r, reader_left(r)));
+    } else if (header->type == PEER_JOIN) {
+        hosting_receive(node, from, cluster_id, header, r);
+    } else if (header->type == PEER_INVITE) {
+        joining_invited(node, cluster_id, r);
+    } else if (header->type == PEER_JOIN_ANSWER && node->booted) {
+        rescued_told(node, cluster_id, r);
+    } else if (header->type == PEER_JOIN_ANSWER) {
+        joining_answered(node, r);
+    } else if (header->type == PEER_WHO) {
+        joining_asked_who(node, r);
+    } else if (header->type == PEER_MAP && is_ours && node_peer(node, from) == NULL) {
+        map_answered(node, r); /* Of a member that came while this node was away. */
+    } else {
+        return false;
+    }
+    return true;
+}
+
+void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct bytes body)
+{
+    if (node->failure != Q_OK) {
+        return;
+    }
+    /* Leases rest on this being read after the message has arrived. */
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    struct reader r = reader_of(body);
+    struct peer_header header;
+    peer_header_read(&r, &header);
+    if (r.failed || !upgrade_can_read(node, &header)) {
+        return;
+    }
+    if (node->booted && cluster_id != node_cluster_id(node)) {
+        rescued_hear(node, from, cluster_id);
+    }
+    if (map_rebuild_intercepts(node, from, cluster_id, &header, &r) ||
+        receive_from_anybody(node, from, cluster_id, &header, &r)) {
+        return;
+    }
+    const bool is_ours = cluster_id == node_cluster_id(node) || Q_PLANT(CLUSTERID);
+    Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->booted);
+    if (!node->booted || !is_ours || node_peer(node, from) == NULL ||
+        !upgrade_admits(node, from, &header, &r)) {
+        return;
+    }
+    if (peer_message_is_sign_of_life(header.type) && !note_peer(node, from, &header)) {
+        return; /* Of an earlier process. */
+    }
+    receive_by_type(node, from, &header, &r);
+    map_heard(node, from, header.map_version);
+}
+
+void node_peer_changed(struct node *node, node_id id, bool connected)
+{
+    struct peer *peer = node_peer(node, id);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    if (peer == NULL) {
+        strangers_changed(node, id, connected);
+        return;
+    }
+    peer->connected = connected;
+    peer->may_have_restarted = true;
+    about_tell(node, peer, false);
+    if (!node->booted) {
+        return;
+    }
+    schedule_peer_changed(node, id, connected);
+    if (connected) {
+        copies_met(node, id);
+        resume_driver_hurry(node); /* It may not have got the last question. */
+    } else {
+        forward_peer_lost(node, id);
+    }
+}

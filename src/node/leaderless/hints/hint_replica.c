@@ -1,0 +1,118 @@
+/* The replicas' side of hinted handoff (hints.h): offering a hint, and taking delivery. */
+#include "base/check.h"
+#include "base/plant.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_parts.h"
+#include "node/peer/peer_message.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+#include "node/request/requests.h"
+
+void hints_offer(const struct round *round)
+{
+    const struct node *node = round->node;
+    struct hint hint = {.group = round->request->group,
+                        .map_version = node->view.map->version,
+                        .record = payload_bytes(round->record)};
+    if (node->options.hint_bytes_max == 0 || !request_is_remote(round->request) ||
+        !node_has_version(node, CLUSTER_VERSION_2) || leaderless_record_merges(hint.record)) {
+        return;
+    }
+    struct remote_request *remote = LIST_ITEM(round->request, struct remote_request, base);
+    const struct holders holders = copy_holders(node, hint.group);
+    for (size_t i = 0; i < holders.count; i++) {
+        const struct holder *holder = &holders.members[i];
+        if (holder->is_now && !write_round_has(&round->write, holder->node)) {
+            hint.targets[hint.target_count++] = holder->node;
+        }
+    }
+    if (hint.target_count == 0) {
+        return;
+    }
+    const size_t most = HINT_HEAD_MAX + hint.record.size;
+    struct writer w = writer_of(buf_reserve(&remote->hint, most), most);
+    hint_write(&w, &hint);
+    Q_CHECK(!w.failed);
+    buf_added(&remote->hint, writer_size(&w));
+}
+
+void hints_acknowledge(struct copy *copy, node_id to, uint64_t batch_id)
+{
+    /* It would be a sign of life. The coordinator sends the batch again. */
+    if (!copies_may_run(copy->node)) {
+        return;
+    }
+    uint8_t ack[HINT_BATCH_HEAD_SIZE];
+    struct writer w = writer_of(ack, sizeof ack);
+    hint_batch_write(&w, &(struct hint_batch){.id = batch_id, .group = copy->group});
+    Q_CHECK(!w.failed);
+    if (to == copy->node->self) {
+        struct reader r = reader_of(bytes_of(ack, sizeof ack));
+        hints_acknowledged(copy->node, to, &r);
+        return;
+    }
+    struct buf *out = node_send_begin(copy->node, to, PEER_HINTS_ACK);
+    if (out != NULL) {
+        buf_append(out, bytes_of(ack, sizeof ack));
+        node_send_end(copy->node, to);
+    }
+}
+
+/* A new copy does not know what was deleted, and a sealed one is being read by its successor. With
+ * resume_alone a node takes hints while it waits for its peers, so that it has them before its
+ * first answer. */
+static bool can_take(const struct copy *copy, uint64_t map_version)
+{
+    const struct node *node = copy->node;
+    return (copies_may_run(node) || node->options.resume_alone) && !copy->is_new &&
+           copy->sealed == 0 && copy_is_member(copy) && map_version <= node->view.map->version &&
+           wal_appended(node->wal) - wal_durable(node->wal) <= LOG_PENDING_MAX;
+}
+
+static bool is_needed(const struct copy *copy, const struct holders *holders, struct bytes record)
+{
+    return Q_PLANT(HINTOVERWRITES) || hint_is_needed(leaderless_record_dot(record), copy_had(copy),
+                                                     copy->node->copies->stable.time, holders);
+}
+
+/* False when it is stamped too far ahead of the clock here. */
+static bool take(struct copy *copy, struct bytes record, const struct copy_return *answer_to)
+{
+    if (!copy_repair(copy, record, answer_to)) {
+        return false;
+    }
+    if (Q_PLANT(HINTOVERWRITES)) {
+        copy->entries[copy->last & (copy->capacity - 1)].kind = COPY_RESTORE;
+    }
+    return true;
+}
+
+void hints_receive(struct node *node, node_id from, uint64_t map_version, struct reader *r)
+{
+    struct hint_batch batch;
+    hint_batch_read(r, &batch);
+    struct copy *copy = r->failed ? NULL : node_copy(node, batch.group);
+    if (copy == NULL || !can_take(copy, map_version)) {
+        return;
+    }
+    const struct holders holders = copy_holders(node, batch.group);
+    struct reader records = reader_of(batch.records);
+    struct bytes last = bytes_of(NULL, 0); /* Needed, and not logged yet. */
+    while (reader_left(&records) > 0) {
+        const struct bytes record = read_sized(&records);
+        if (!is_needed(copy, &holders, record)) {
+            continue;
+        }
+        if (last.size > 0 && !take(copy, last, NULL)) {
+            return;
+        }
+        last = record;
+    }
+    if (last.size == 0) {
+        hints_acknowledge(copy, from, batch.id);
+        return;
+    }
+    /* When it is refused, the batch comes again. */
+    (void)take(copy, last, &(struct copy_return){from, batch.id, COPY_RETURN_HINTS});
+}

@@ -1,0 +1,258 @@
+#include "node/leaderless/hints/hints.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/leaderless/private.h"
+#include "node/peer/peer_message.h"
+#include "node/peer/peers.h"
+#include "node/request/requests.h"
+
+/* Of a batch, unless it is a single hint. */
+#define BATCH_SIZE ((size_t)256 * 1024)
+/* Between attempts; it doubles. The first attempt waits as well: a live target usually has the
+ * write from its origin by then, and need not log it twice. */
+#define PAUSE_MIN_MS 100
+#define PAUSE_MAX_MS 2000
+
+struct held_reply {
+    struct list link; /* In hints->replies. */
+    wal_ticket ticket;
+    node_id from;
+    struct buf body; /* Owned: of a FORWARD_REPLY. */
+};
+
+struct hints *hints_new(void)
+{
+    struct hints *hints = heap_alloc(sizeof *hints);
+    hint_store_init(&hints->store);
+    list_init(&hints->replies);
+    return hints;
+}
+
+static void free_reply(struct held_reply *held)
+{
+    list_remove(&held->link);
+    buf_deinit(&held->body);
+    heap_free(held);
+}
+
+void hints_free(struct hints *hints)
+{
+    struct list *link = hints->replies.next;
+    while (link != &hints->replies) {
+        struct held_reply *held = LIST_ITEM(link, struct held_reply, link);
+        link = link->next;
+        free_reply(held);
+    }
+    hint_store_clear(&hints->store);
+    heap_free(hints);
+}
+
+/* ---- storing ---- */
+
+/* Never more than the log keeps, or compaction would rewrite the hints without end. */
+static bool has_room(const struct node *node, const struct hint *hint)
+{
+    const size_t bytes = node->copies->hints->store.bytes + hint->record.size + HINT_OVERHEAD;
+    return bytes <= node->options.hint_bytes_max && bytes <= node->options.log_keep_bytes;
+}
+
+static void pass_on(struct node *node, struct held_reply *held)
+{
+    struct reader r = reader_of(buf_bytes(&held->body));
+    list_remove(&held->link);
+    if (node_peer(node, held->from) != NULL) {
+        forward_reply_receive(node, held->from, &r);
+    }
+    free_reply(held);
+}
+
+void hints_take_reply(struct node *node, node_id from, uint64_t id, struct bytes reply)
+{
+    struct hints *hints = node->copies->hints;
+    struct reader r = reader_of(reply);
+    struct hint hint;
+    hint_read(&r, &hint);
+    const struct bytes rest = read_bytes(&r, reader_left(&r));
+    if (r.failed || rest.size == 0 || rest.data[0] == FORWARD_HINTED) {
+        return; /* The request ends at its deadline. */
+    }
+    struct held_reply *held = heap_alloc(sizeof *held);
+    held->from = from;
+    buf_append_uint(&held->body, id, 8);
+    buf_append(&held->body, rest);
+    list_append(&hints->replies, &held->link);
+    if (!has_room(node, &hint)) {
+        hints->dropped_total += node->options.hint_bytes_max > 0 ? hint.target_count : 0;
+        pass_on(node, held);
+        return;
+    }
+    held->ticket = hint_store_add(&hints->store, node->wal, &hint);
+    const uint64_t due_ms = node->now_ms + PAUSE_MIN_MS;
+    hints->look_at_ms = due_ms < hints->look_at_ms ? due_ms : hints->look_at_ms;
+    for (size_t i = 0; i < hint.target_count; i++) {
+        struct hint_queue *queue = hint_store_queue(&hints->store, hint.targets[i], hint.group);
+        queue->send_at_ms = queue->send_at_ms == 0 ? due_ms : queue->send_at_ms;
+    }
+}
+
+void hints_log_done(struct node *node)
+{
+    struct list *replies = &node->copies->hints->replies;
+    struct list *link = list_first(replies);
+    while (link != NULL &&
+           LIST_ITEM(link, struct held_reply, link)->ticket <= wal_durable(node->wal)) {
+        pass_on(node, LIST_ITEM(link, struct held_reply, link));
+        link = list_first(replies);
+    }
+}
+
+/* ---- delivering ---- */
+
+static void make_due(struct node *node, struct hint_queue *queue)
+{
+    queue->send_at_ms = node->now_ms;
+    queue->pause_ms = 0;
+    node->copies->hints->look_at_ms = node->now_ms;
+}
+
+void hints_met(struct node *node, node_id peer)
+{
+    struct list *queues = &node->copies->hints->store.queues;
+    for (struct list *link = queues->next; link != queues; link = link->next) {
+        struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
+        if (queue->target == peer) {
+            make_due(node, queue);
+        }
+    }
+}
+
+void hints_acknowledged(struct node *node, node_id from, struct reader *r)
+{
+    struct hints *hints = node->copies->hints;
+    struct hint_batch ack;
+    hint_batch_read(r, &ack);
+    struct hint_queue *queue = r->failed ? NULL : hint_store_queue(&hints->store, from, ack.group);
+    if (queue == NULL || queue->batch_count == 0 || queue->batch_id != ack.id) {
+        return;
+    }
+    const size_t count = queue->batch_count;
+    queue->batch_count = 0;
+    make_due(node, queue);
+    hints->delivered_total += hint_store_remove(&hints->store, node->wal, queue, count);
+}
+
+static struct bytes record_at(struct list *link)
+{
+    return payload_bytes(LIST_ITEM(link, struct hint_item, link)->hint->record);
+}
+
+/* A batch keeps its id and its hints until it is acknowledged, so any acknowledgement of it counts.
+ * The id is random because one that is late may reach the next process of this node. */
+static void begin_batch(struct node *node, struct hint_queue *queue)
+{
+    size_t size = 0;
+    queue->batch_id = prng_next(&node->prng);
+    for (struct list *link = queue->items.next; link != &queue->items && size < BATCH_SIZE;
+         link = link->next) {
+        size += record_at(link).size;
+        queue->batch_count++;
+    }
+}
+
+static void append_batch(struct node *node, struct hint_queue *queue, struct buf *out)
+{
+    if (queue->batch_count == 0) {
+        begin_batch(node, queue);
+    }
+    struct writer w = writer_of(buf_reserve(out, HINT_BATCH_HEAD_SIZE), HINT_BATCH_HEAD_SIZE);
+    hint_batch_write(&w, &(struct hint_batch){.id = queue->batch_id, .group = queue->group});
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    struct list *link = queue->items.next;
+    for (size_t i = 0; i < queue->batch_count; i++) {
+        copy_append_record(out, record_at(link));
+        link = link->next;
+    }
+}
+
+/* The target is this node if it forwarded the write while its own copy did not serve yet. The queue
+ * may then be gone on return. */
+static void send_batch(struct node *node, struct hint_queue *queue)
+{
+    if (queue->target == node->self) {
+        struct buf batch = {0};
+        append_batch(node, queue, &batch);
+        struct reader r = reader_of(buf_bytes(&batch));
+        hints_receive(node, node->self, node->view.map->version, &r);
+        buf_deinit(&batch);
+        return;
+    }
+    const struct peer *peer = node_peer(node, queue->target);
+    const bool may_send =
+        peer != NULL && peer->connected && node_has_version(node, CLUSTER_VERSION_2);
+    struct buf *out = may_send ? node_send_begin(node, queue->target, PEER_HINTS) : NULL;
+    if (out != NULL) {
+        append_batch(node, queue, out);
+        node_send_end(node, queue->target);
+    }
+}
+
+static bool has_target_left(const struct node *node, const struct hint_queue *queue)
+{
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, queue->group);
+    return node->view.map->version >= queue->map_version &&
+           (shard == NULL || !cluster_members_have(&shard->replicas, queue->target));
+}
+
+static void back_off(const struct node *node, struct hint_queue *queue)
+{
+    const uint32_t pause_ms = queue->pause_ms > 0 ? 2 * queue->pause_ms : PAUSE_MIN_MS;
+    queue->pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
+    queue->send_at_ms = node->now_ms + queue->pause_ms;
+}
+
+void hints_turn(struct node *node)
+{
+    struct hints *hints = node->copies->hints;
+    if (node->now_ms < hints_deadline(node)) {
+        return;
+    }
+    hints->look_at_ms = UINT64_MAX;
+    struct list *link = hints->store.queues.next;
+    while (link != &hints->store.queues) {
+        struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
+        link = link->next;
+        if (has_target_left(node, queue)) {
+            hints->dropped_total += hint_store_remove(&hints->store, node->wal, queue, SIZE_MAX);
+            continue;
+        }
+        const bool is_due = node->now_ms >= queue->send_at_ms;
+        if (is_due) {
+            back_off(node, queue);
+        }
+        if (queue->send_at_ms < hints->look_at_ms) {
+            hints->look_at_ms = queue->send_at_ms;
+        }
+        if (is_due) {
+            send_batch(node, queue);
+        }
+    }
+}
+
+uint64_t hints_deadline(const struct node *node)
+{
+    const struct hints *hints = node->copies->hints;
+    return hints->store.count > 0 && copies_may_run(node) ? hints->look_at_ms : UINT64_MAX;
+}
+
+struct hint_store *hints_store(struct node *node)
+{
+    return &node->copies->hints->store;
+}
+
+uint64_t hints_dropped(const struct node *node)
+{
+    return node->copies->hints->dropped_total;
+}

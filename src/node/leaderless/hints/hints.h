@@ -1,0 +1,68 @@
+/* Hinted handoff: a coordinator that is no replica keeps a write for the replicas that lack it.
+ *
+ * DESIGN
+ *
+ * A replica keeps what its peers lack in its own log. A node without a replica forwards the write,
+ * and so would keep nothing: if the replica that took it dies, the others cannot get it. With
+ * node_options.hint_bytes_max the replica returns a hint with its reply, and the coordinator logs
+ * the hint before it answers the client.
+ *
+ *   client ─> coordinator ── FORWARD ──> replica
+ *             coordinator <─ reply, hint ─┘
+ *   client <─ (hint is durable)
+ *             coordinator ── HINTS ──> target: logs them like a read repair
+ *             coordinator <─ HINTS_ACK ─┘      (durable there)
+ *
+ * A delivered write keeps its dot, so it loses against anything newer, and does not raise the
+ * target's vector. docs/decisions/0050 has the safety argument.
+ */
+#ifndef Q_NODE_LEADERLESS_HINTS_HINTS_H
+#define Q_NODE_LEADERLESS_HINTS_HINTS_H
+
+#include "node/leaderless/copies.h"
+#include "node/leaderless/hints/hint_store.h"
+
+struct round;
+
+/* copy_return.number of an entry that ends a batch of hints; `request` is the batch's id. */
+#define COPY_RETURN_HINTS UINT32_MAX
+
+struct hints {
+    struct hint_store store;
+    struct list replies; /* Forwarded replies that wait for their hint to be durable. */
+    uint64_t look_at_ms; /* No queue is due before. */
+    uint64_t delivered_total;
+    uint64_t dropped_total; /* Not stored for lack of room, or their target has left the shard. */
+};
+
+/* ---- hints.c: the coordinator ---- */
+
+/* The caller owns the result. */
+struct hints *hints_new(void);
+void hints_free(struct hints *hints);
+/* For recovery and compaction of the log. */
+struct hint_store *hints_store(struct node *node);
+uint64_t hints_dropped(const struct node *node);
+/* Takes the hint in a FORWARD_HINTED reply to the forward `id`, and passes what follows it to
+ * forward_reply_receive once the hint is durable. */
+void hints_take_reply(struct node *node, node_id from, uint64_t id, struct bytes reply);
+/* The log is durable further on. */
+void hints_log_done(struct node *node);
+/* A connection came up: its hints are due at once. */
+void hints_met(struct node *node, node_id peer);
+/* PEER_HINTS_ACK. */
+void hints_acknowledged(struct node *node, node_id from, struct reader *r);
+/* Sends the batches that are due, and drops the hints of targets that have left. */
+void hints_turn(struct node *node);
+uint64_t hints_deadline(const struct node *node);
+
+/* ---- hint_replica.c: the replicas ---- */
+
+/* Adds a hint to the reply to a completed write, if it was forwarded and a replica lacks it. */
+void hints_offer(const struct round *round);
+/* PEER_HINTS, from a node with that version of the map. */
+void hints_receive(struct node *node, node_id from, uint64_t map_version, struct reader *r);
+/* Tells the coordinator that the batch is durable here. */
+void hints_acknowledge(struct copy *copy, node_id to, uint64_t batch_id);
+
+#endif

@@ -1,0 +1,319 @@
+/* Replicas of a leaderless shard come and go in two steps, each of which ends with a PLACED in the
+ * cluster map.
+ *
+ * - replicas {1,2,3}, target {1,2,4}: 4 is given what there is (transfer.c). A quorum is a majority
+ *   of both sets, so what is written meanwhile is in either.
+ * - replicas {1,2,4}, abandoned {3}: 3 takes no more writes; what only it has goes to the others.
+ * - replicas {1,2,4}: done.
+ *
+ * Both steps wait for the same: some have to be heard, together they have the vector `aim`, and the
+ * replicas of the target have to reach it. In the first step half of the replicas are heard,
+ * for whatever a majority has acknowledged, one of them has; or all but those that are lost. In the
+ * second it is everybody who leaves. Reports count when they were made under the map that began the
+ * step: who has it no longer coordinates by the one before.
+ *
+ * A replica that leaves and cannot be reached is waited for, unless its node is being removed: that
+ * is how an operator says that it will not come back. When that goes for all of them, there is no
+ * one to fetch anything from: the shard begins empty only with node_options.gives_up_lost, or when
+ * the map knows that a replica's directory is lost (core/cluster/epoch.h).
+ *
+ * The first replica of the target that is alive asks for the PLACED. Two that both think so do no
+ * harm: the map takes the first one and knows the second.
+ */
+#include "node/leaderless/moves/moving.h"
+
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "base/plant.h"
+#include "core/cluster/epoch.h"
+#include "node/context/context.h"
+#include "node/leaderless/copies.h"
+#include "node/map/map_change.h"
+
+/* After an answer: the new map is on its way, or something has to change first. */
+#define PAUSE_MS 500
+
+struct report {
+    node_id node;
+    bool is_done; /* It writes nothing here any more, and all it wrote is in V. */
+    struct vector applied;
+};
+
+struct moving {
+    uint64_t about; /* step_version */
+    size_t count;
+    struct report reports[REPLICAS_MAX];
+    struct vector aim;
+    bool has_aim;
+    bool is_asking;
+    uint64_t wait_until_ms;
+    struct map_change change;
+};
+
+static const struct cluster_shard *shard_of(const struct copy *copy)
+{
+    return cluster_map_shard(copy->node->view.map, copy->group);
+}
+
+void moving_stop(struct copy *copy)
+{
+    if (copy->moving != NULL) {
+        node_change_map_cancel(copy->node, &copy->moving->change);
+        heap_free(copy->moving);
+        copy->moving = NULL;
+    }
+}
+
+/* A step begins anew when a replica is lost: its aim may hold what only that one had. */
+static uint64_t step_version(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    const struct cluster_members *sets[] = {&shard->replicas, &shard->abandoned};
+    uint64_t version = shard->changed;
+    for (size_t i = 0; i < 2; i++) {
+        for (size_t k = 0; k < sets[i]->count; k++) {
+            const struct cluster_node *member = cluster_map_node(map, sets[i]->nodes[k]);
+            if (cluster_node_is_lost(member) && member->changed > version) {
+                version = member->changed;
+            }
+        }
+    }
+    return version;
+}
+
+/* What is known of this step; NULL when there is none, or others see to it. */
+static struct moving *step_of(struct copy *copy, const struct cluster_shard *shard)
+{
+    const bool is_due = shard != NULL && cluster_shard_is_moving(shard) &&
+                        cluster_members_have(&shard->target, copy->node->self);
+    const uint64_t about = is_due ? step_version(copy->node->view.map, shard) : 0;
+    if (copy->moving != NULL && (!is_due || copy->moving->about != about)) {
+        moving_stop(copy);
+    }
+    if (copy->moving == NULL && is_due) {
+        copy->moving = heap_alloc(sizeof *copy->moving);
+        copy->moving->about = about;
+    }
+    return copy->moving;
+}
+
+static void note(struct moving *moving, node_id node, bool is_done, const struct vector *applied)
+{
+    size_t at = 0;
+    while (at < moving->count && moving->reports[at].node != node) {
+        at++;
+    }
+    if (at == REPLICAS_MAX) {
+        return;
+    }
+    moving->count += at == moving->count;
+    moving->reports[at] = (struct report){node, is_done, *applied};
+}
+
+static const struct report *report_of(const struct moving *moving, node_id node)
+{
+    for (size_t i = 0; i < moving->count; i++) {
+        if (moving->reports[i].node == node) {
+            return &moving->reports[i];
+        }
+    }
+    return NULL;
+}
+
+void moving_reported(struct copy *copy, node_id from, const struct leaderless_message *report)
+{
+    const struct cluster_shard *shard = shard_of(copy);
+    struct moving *moving = step_of(copy, shard);
+    if (moving != NULL && (report->map_version >= shard->changed || Q_PLANT(COPYSTALEREPORT))) {
+        note(moving, from, report->is_done, &report->applied);
+    }
+}
+
+/* ---- what has to be reached ---- */
+
+/* Merges what they reported into `aim`. Returns how many did. */
+static size_t merge(const struct moving *moving,
+                    const struct cluster_members *members,
+                    struct vector *aim)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct report *report = report_of(moving, members->nodes[i]);
+        if (report != NULL) {
+            (void)vector_merge(aim, &report->applied);
+            count++;
+        }
+    }
+    return count;
+}
+
+static bool is_lost(const struct node *node, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(node->view.map, id);
+    return member == NULL || cluster_node_is_lost(member) ||
+           (member->state == CLUSTER_NODE_REMOVING &&
+            node_silent_ms(node, id) >= node_dead_after_ms(node));
+}
+
+static bool may_give_up(const struct node *node, const struct cluster_members *replicas)
+{
+    bool may = node->options.gives_up_lost;
+    for (size_t i = 0; i < replicas->count; i++) {
+        may = may || cluster_node_is_lost(cluster_map_node(node->view.map, replicas->nodes[i]));
+    }
+    return may;
+}
+
+bool moving_is_from_nothing(const struct copy *copy)
+{
+    const struct cluster_shard *shard = shard_of(copy);
+    if (shard == NULL || !may_give_up(copy->node, &shard->replicas) ||
+        !cluster_members_have(&shard->target, copy->node->self)) {
+        return false;
+    }
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        if (!is_lost(copy->node, shard->replicas.nodes[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* All who leave have said their last, or will never do. */
+static bool have_drained(const struct copy *copy, const struct cluster_shard *shard)
+{
+    bool have = true;
+    for (size_t i = 0; i < shard->abandoned.count && have; i++) {
+        const node_id id = shard->abandoned.nodes[i];
+        const struct report *report = report_of(copy->moving, id);
+        have = (report != NULL && report->is_done) || is_lost(copy->node, id);
+    }
+    return have || Q_PLANT(COPYUNDRAINED);
+}
+
+/* At least half, which meets every majority; or all who are not lost: of a shard with three
+ * replicas, two of which will never come back, the last one has whatever there is. */
+static bool is_enough(const struct copy *copy, const struct cluster_members *replicas, size_t heard)
+{
+    bool are_lost = heard > 0 || may_give_up(copy->node, replicas);
+    for (size_t i = 0; i < replicas->count; i++) {
+        const node_id id = replicas->nodes[i];
+        are_lost = are_lost && (report_of(copy->moving, id) != NULL || is_lost(copy->node, id));
+    }
+    return (heard > 0 && 2 * heard >= replicas->count) || are_lost;
+}
+
+static bool find_aim(const struct copy *copy, const struct cluster_shard *shard)
+{
+    struct moving *moving = copy->moving;
+    const bool is_first_step = !cluster_members_same(&shard->replicas, &shard->target);
+    moving->aim = (struct vector){0};
+    const size_t heard = merge(moving, &shard->replicas, &moving->aim);
+    if (!is_enough(copy, &shard->replicas, heard) ||
+        (!is_first_step && !have_drained(copy, shard))) {
+        return false;
+    }
+    if (!is_first_step) {
+        (void)merge(moving, &shard->abandoned, &moving->aim);
+    }
+    return true;
+}
+
+/* A majority has it, and so has everybody without whom the step would be none: first those who are
+ * new, then all. Whoever is left behind in the second would have nobody to hear the rest from. */
+static bool is_reached(const struct copy *copy, const struct cluster_shard *shard)
+{
+    const struct moving *moving = copy->moving;
+    const bool is_first_step = !cluster_members_same(&shard->replicas, &shard->target);
+    size_t count = 0;
+    size_t lost = 0; /* Replicas that only keep a seat for their successors. */
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const node_id id = shard->target.nodes[i];
+        if (cluster_node_is_lost(cluster_map_node(copy->node->view.map, id)) &&
+            cluster_members_have(&shard->replicas, id)) {
+            lost++;
+            continue;
+        }
+        const struct report *report = report_of(moving, id);
+        const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id) : true;
+        const bool has = report != NULL && vector_dominates(&report->applied, &moving->aim);
+        if (must && !has) {
+            return false;
+        }
+        count += has;
+    }
+    return count > (shard->target.count - lost) / 2;
+}
+
+/* ---- steps ---- */
+
+static void answered(struct map_change *change)
+{
+    struct copy *copy = change->owner;
+    copy->moving->is_asking = false;
+    copy->moving->wait_until_ms = copy->node->now_ms + PAUSE_MS;
+}
+
+static void tell_of_lost(const struct copy *copy, const struct cluster_shard *shard)
+{
+    for (size_t i = 0; i < shard->abandoned.count; i++) {
+        const node_id id = shard->abandoned.nodes[i];
+        if (report_of(copy->moving, id) == NULL) {
+            log_event(LOG_WARN, "lost_origin",
+                      "shard=%u node=%u writes that only this node had are lost", copy->group, id);
+        }
+    }
+}
+
+static void ask_for_placed(struct copy *copy, const struct cluster_shard *shard)
+{
+    struct moving *moving = copy->moving;
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_PLACED,
+        .made_for = shard->changed,
+        .group = shard->group,
+        .epoch = shard->epoch,
+        .members = shard->target,
+    };
+    if (cluster_members_same(&shard->replicas, &shard->target)) {
+        Q_MARK(LEADERLESS_DRAINED);
+        tell_of_lost(copy, shard);
+    } else {
+        Q_MARK(LEADERLESS_MOVED);
+    }
+    moving->is_asking = true;
+    moving->change.done = answered;
+    moving->change.owner = copy;
+    node_change_map(copy->node, &moving->change, &command, 0);
+}
+
+static bool is_first_alive(const struct node *node, const struct cluster_members *target)
+{
+    size_t at = 0;
+    while (at < target->count && !node_peer_is_live(node, target->nodes[at])) {
+        at++;
+    }
+    return at < target->count && target->nodes[at] == node->self;
+}
+
+void moving_turn(struct copy *copy)
+{
+    const struct node *node = copy->node;
+    const struct cluster_shard *shard = shard_of(copy);
+    struct moving *moving = step_of(copy, shard);
+    if (moving == NULL) {
+        return;
+    }
+    if (!copy->is_new) {
+        note(moving, node->self, false, &copy->core.applied);
+    }
+    if (moving->is_asking || node->now_ms < moving->wait_until_ms ||
+        !is_first_alive(node, &shard->target)) {
+        return;
+    }
+    moving->has_aim = moving->has_aim || find_aim(copy, shard);
+    if (moving->has_aim && is_reached(copy, shard)) {
+        ask_for_placed(copy, shard);
+    }
+}

@@ -1,0 +1,128 @@
+#include "node/leaderless/moves/predecessor.h"
+
+#include "base/mark.h"
+#include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/leaderless/repair/page.h"
+
+/* Looked at for one page. Fewer than for a transfer: a successor on the same node takes them in
+ * before anybody else is heard. */
+#define KEYS_MAX 1024
+
+/* ---- the seal ---- */
+
+void predecessor_follow_map(struct copy *copy)
+{
+    const struct cluster_map *map = copy->node->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, copy->group);
+    const struct cluster_keyspace *successor = cluster_map_successor(map, shard->keyspace);
+    const uint64_t sealed = successor != NULL ? successor->sealed : 0;
+    copy->successor = successor != NULL ? successor->id : KEYSPACE_NONE;
+    copy->since = cluster_map_keyspace(map, shard->keyspace)->since;
+    if (copy->sealed != sealed) {
+        copy->sealed = sealed;
+        copy->seals = (struct vector){0};
+    }
+}
+
+static bool has_logged_all(const struct copy *copy)
+{
+    const size_t self = vector_place(&copy->core.applied, copy->node->self);
+    return copy->core.origins[self].logged <= copy->core.applied.entries[self].hlc;
+}
+
+void predecessor_reported(struct copy *copy, node_id from, const struct leaderless_message *report)
+{
+    const bool is_sealed = copy->sealed != 0 && report->map_version >= copy->sealed;
+    const bool is_first = vector_place(&copy->seals, from) == copy->seals.count;
+    if (is_sealed && report->is_done && is_first) {
+        (void)vector_add(&copy->seals, (struct dot){vector_time(&report->applied, from), from});
+    }
+}
+
+/* Everything that was ever written to this shard is in the state. */
+static bool has_everything(const struct copy *copy, const struct holders *holders)
+{
+    bool has = copy->sealed != 0 && !copy->is_apart && has_logged_all(copy);
+    for (size_t i = 0; i < holders->count && has; i++) {
+        const origin_id origin = holders->members[i].origin;
+        const size_t place = vector_place(&copy->seals, origin);
+        has = holders->members[i].node == copy->node->self ||
+              (place < copy->seals.count &&
+               vector_covers(&copy->core.applied, copy->seals.entries[place]));
+    }
+    return has;
+}
+
+/* ---- answers ---- */
+
+/* What came after `upto`, out of the streams; raises it to what is in the page. False when one of
+ * them does not reach back that far. */
+static bool add_news(const struct copy *copy, struct page *page, struct vector *upto)
+{
+    if (upto->floor < copy->core.applied.floor) {
+        return false; /* An origin has left since: its stream is gone, and its place in V. */
+    }
+    for (size_t i = 0; i < copy->core.applied.count; i++) {
+        const struct dot entry = copy->core.applied.entries[i];
+        const struct origin_stream *stream = &copy->core.origins[i].stream;
+        struct stretch stretch;
+        while (!vector_covers(upto, entry) && buf_size(&page->records) < PAGE_SIZE &&
+               page->count < KEYS_MAX) {
+            const enum stream_found found = leaderless_relay(
+                &copy->core, entry.origin, vector_time(upto, entry.origin), PAGE_SIZE, &stretch);
+            if (found != STREAM_STRETCH) {
+                return false;
+            }
+            for (size_t k = 0; k < stretch.count; k++) {
+                page_add_operation(page, origin_stream_at(stream, stretch.first + k)->payload);
+            }
+            if (!vector_raise(upto, (struct dot){stretch.until, entry.origin})) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* Versions in the order of keys, from message->next on; the vector is that of before. */
+static int add_stored(struct copy *copy,
+                      struct page *page,
+                      const struct vector *known,
+                      struct leaderless_message *message)
+{
+    message->applied = copy->core.applied;
+    return stored_walk(&copy->machine, &message->next, known, KEYS_MAX, page_add, page);
+}
+
+void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+{
+    struct node *node = copy->node;
+    const struct cluster_shard *asks = cluster_map_shard(node->view.map, question->other);
+    if (copy->is_new || copy->is_apart || question->map_version > node->view.map->version ||
+        asks == NULL || asks->keyspace != copy->successor || copy->successor == KEYSPACE_NONE) {
+        return;
+    }
+    const struct holders holders = copy_holders(node, copy->group);
+    struct page page = {.node = node, .keyspace = copy->successor, .group = question->other};
+    struct leaderless_message message = {
+        .number = question->number, .place = question->place, .other = copy->group};
+    const bool knows_some = question->applied.count > 0 || question->applied.floor > 0;
+    int err = Q_OK;
+    message.applied = question->applied;
+    if (question->place != 0 || !knows_some || !add_news(copy, &page, &message.applied)) {
+        Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, question->place == 0 && knows_some);
+        buf_clear(&page.records);
+        page.count = 0;
+        message.next = question->place;
+        err = add_stored(copy, &page, &question->applied, &message);
+    }
+    message.is_done =
+        has_everything(copy, &holders) && vector_dominates(&message.applied, &copy->core.applied);
+    message.are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
+    if (err == Q_OK) {
+        page_send(&page, node, from, question->other, &message);
+    }
+    buf_deinit(&page.records);
+    node_judge_read(node, err);
+}

@@ -1,0 +1,444 @@
+#include "node/leaderless/moves/successor.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/leaderless/moves/predecessor.h"
+#include "node/leaderless/pieces.h"
+#include "node/leaderless/private.h"
+#include "node/map/map_change.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+
+/* Without an answer a question is asked again, and then another replica. What has come since is
+ * asked for after a while. */
+#define ASK_AGAIN_MS  300
+#define GIVE_UP_MS    1500
+#define FOLLOW_MS     200
+#define SEALED_ASK_MS 5 /* Nobody may write meanwhile. */
+/* Questions under way at a time, each of which has an answer of up to a page. */
+#define QUESTIONS_MAX 4
+/* Pages that a node reads for itself in one turn, for all its successors: each may take
+ * milliseconds, and leaders have to be heard. */
+#define OWN_PAGES_MAX 2
+/* As long as nobody may write; somebody is away, or it takes too long to fetch the last of it. */
+#define SEALED_MS 2000
+/* Then the next try has to wait, each time twice as long, up to a minute. */
+#define REST_MS     2000
+#define DOUBLES_MAX 5
+#define PAUSE_MS    200 /* After a change that could not be made. */
+
+/* A shard of the keyspace as it is. */
+struct source {
+    group_id group;
+    uint64_t epoch;     /* Of the shard, when the first page was asked for. */
+    node_id from;       /* Which of its replicas is asked: one for all pages. */
+    uint32_t number;    /* Of the question, whatever times it was asked. */
+    bool is_asked;      /* There is no answer yet. */
+    uint64_t since_ms;  /* Of the question, ... */
+    uint64_t asked_ms;  /* ... and when it was asked last. */
+    uint64_t place;     /* Of the page that is asked for; 0 = the first, or what is new. */
+    struct vector has;  /* Of that shard, what was to come here has come up to this. */
+    struct vector will; /* The same when the last page is here. */
+    bool has_all;       /* Once. */
+    bool has_last;      /* Nothing more will come: of this seal. */
+    bool will_be_last;
+    bool are_all_live; /* Its replicas, as one of them said. */
+};
+
+struct filling {
+    uint64_t about;     /* The version in which the successor was made, ... */
+    uint64_t sealed;    /* ... and its seal, as of the last turn. */
+    uint64_t sealed_ms; /* Since when, here. */
+    uint32_t seals;     /* That came to nothing. */
+    uint64_t rest_until_ms;
+    wal_ticket ticket; /* The log says that everything is here. */
+    bool is_asking;
+    uint64_t wait_until_ms;
+    struct map_change change;
+    bool is_unsealing;
+    struct map_change unseal;
+    size_t count;
+    struct source sources[];
+};
+
+static const struct cluster_shard *shard_of(const struct copy *copy)
+{
+    return cluster_map_shard(copy->node->view.map, copy->group);
+}
+
+static const struct cluster_keyspace *keyspace_of(const struct copy *copy)
+{
+    return cluster_map_keyspace(copy->node->view.map, shard_of(copy)->keyspace);
+}
+
+void successor_stop(struct copy *copy)
+{
+    if (copy->filling != NULL) {
+        node_change_map_cancel(copy->node, &copy->filling->change);
+        node_change_map_cancel(copy->node, &copy->filling->unseal);
+        heap_free(copy->filling);
+        copy->filling = NULL;
+    }
+}
+
+static void start(struct copy *copy, const struct cluster_keyspace *successor)
+{
+    const struct cluster_map *map = copy->node->view.map;
+    const size_t count = cluster_map_keyspace(map, successor->succeeds)->shard_count;
+    struct filling *filling = heap_alloc(sizeof *filling + count * sizeof filling->sources[0]);
+    filling->about = successor->created;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == successor->succeeds) {
+            filling->sources[filling->count++].group = map->shards[i].group;
+        }
+    }
+    Q_CHECK(filling->count == count);
+    copy->filling = filling;
+}
+
+/* ---- the end ---- */
+
+static bool is_filled(const struct copy *copy)
+{
+    return copy->filled != 0 && copy->filled == keyspace_of(copy)->filled;
+}
+
+bool successor_is(const struct copy *copy)
+{
+    return copy->is_new && (keyspace_of(copy)->succeeds != KEYSPACE_NONE || is_filled(copy));
+}
+
+/* The shard is in force: from now on it has everything that was written before. */
+static void take_over(struct copy *copy)
+{
+    if (copy->takes_over) {
+        return; /* It is on its way through the log. */
+    }
+    Q_MARK(SUCCESSOR_TAKES_OVER);
+    const struct vector all = {.floor = keyspace_of(copy)->since};
+    copy->takes_over = true;
+    copy_log_jump(copy, &all);
+}
+
+/* ---- questions ---- */
+
+/* This node's own, if it has one, and another one with each try that came to nothing. */
+static node_id choose_replica(const struct copy *copy, const struct source *source)
+{
+    const struct node *node = copy->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, source->group);
+    const size_t count = shard != NULL ? shard->replicas.count : 0;
+    if (count > 0 && source->number == 0 && cluster_members_have(&shard->replicas, node->self)) {
+        return node->self;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const node_id id = shard->replicas.nodes[(source->number + i) % count];
+        const struct peer *peer = node_peer(node, id);
+        if (id == node->self || (peer != NULL && peer->connected)) {
+            return id;
+        }
+    }
+    return NODE_NONE;
+}
+
+/* Of a replica that is lost others may have something that no vector tells: everything is looked at
+ * again. */
+static void follow_epoch(const struct copy *copy, struct source *source)
+{
+    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, source->group);
+    if (shard != NULL && shard->epoch != source->epoch) {
+        *source = (struct source){.group = source->group, .epoch = shard->epoch};
+    }
+}
+
+static void ask_here(struct copy *copy,
+                     struct source *source,
+                     const struct leaderless_message *question)
+{
+    struct node *node = copy->node;
+    struct copy *here = node_copy(node, source->group);
+    if (node->copies->own_pages == OWN_PAGES_MAX) {
+        source->is_asked = false;
+        source->asked_ms = 0;
+        source->since_ms = 0;
+        node->copies->fill_at_ms = node->now_ms;
+    } else if (here != NULL) {
+        node->copies->own_pages++;
+        predecessor_asked(here, node->self, question);
+    }
+}
+
+static void ask(struct copy *copy, struct source *source)
+{
+    struct node *node = copy->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, source->group);
+    const bool has_left = shard == NULL || !cluster_members_have(&shard->replicas, source->from);
+    const bool is_silent = node->now_ms >= source->since_ms + GIVE_UP_MS &&
+                           node->now_ms >= pieces_heard_at_ms(node, source->from) + GIVE_UP_MS;
+    const bool gives_up = source->is_asked && (has_left || is_silent);
+    if (gives_up || has_left) {
+        /* Another one may be behind what the first has said at the beginning. */
+        source->from = choose_replica(copy, source);
+        source->place = 0;
+    }
+    if (gives_up || !source->is_asked) {
+        source->number = ++node->copies->fetches;
+        source->since_ms = node->now_ms;
+        source->is_asked = true;
+    }
+    source->asked_ms = node->now_ms;
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_FETCH,
+        .map_version = node->view.map->version,
+        .number = source->number,
+        .other = copy->group,
+        .place = source->place,
+        .applied = source->has,
+    };
+    if (source->from == node->self) {
+        ask_here(copy, source, &message);
+    } else if (source->from != NODE_NONE) {
+        (void)copy_send(node, source->from, source->group, &message, 0);
+    }
+}
+
+static bool is_due(const struct copy *copy, const struct source *source)
+{
+    const uint64_t now_ms = copy->node->now_ms;
+    if (source->is_asked) {
+        return now_ms >= source->asked_ms + ASK_AGAIN_MS;
+    }
+    if (source->place != 0) {
+        return true; /* Another page. */
+    }
+    if (copy->filling->sealed != 0) {
+        return !source->has_last && now_ms >= source->asked_ms + SEALED_ASK_MS;
+    }
+    return !source->has_all || now_ms >= source->since_ms + FOLLOW_MS;
+}
+
+static void ask_what_is_due(struct copy *copy)
+{
+    struct filling *filling = copy->filling;
+    const struct wal *wal = copy->node->wal;
+    const uint64_t now_ms = copy->node->now_ms;
+    size_t open = 0;
+    if (wal_appended(wal) - wal_durable(wal) > LOG_PENDING_MAX) {
+        return; /* What comes would only wait in memory. */
+    }
+    for (size_t i = 0; i < filling->count; i++) {
+        struct source *source = &filling->sources[i];
+        follow_epoch(copy, source);
+        open += source->is_asked && now_ms < source->asked_ms + ASK_AGAIN_MS;
+    }
+    for (size_t i = 0; i < filling->count && open < QUESTIONS_MAX; i++) {
+        if (is_due(copy, &filling->sources[i])) {
+            ask(copy, &filling->sources[i]);
+            open++;
+        }
+    }
+}
+
+/* ---- answers ---- */
+
+static struct source *find_source(const struct copy *copy, group_id group)
+{
+    struct filling *filling = copy->filling;
+    for (size_t i = 0; filling != NULL && i < filling->count; i++) {
+        if (filling->sources[i].group == group) {
+            return &filling->sources[i];
+        }
+    }
+    return NULL;
+}
+
+/* Of a page only the first one says what there is when the last one has come. */
+static void note(struct source *source, const struct leaderless_message *answer, uint64_t sealed)
+{
+    if (answer->place == 0) {
+        source->will = answer->applied;
+        source->will_be_last = answer->is_done && answer->map_version >= sealed && sealed != 0;
+    }
+    source->are_all_live = answer->are_all_live;
+    source->place = answer->next;
+    if (answer->next == 0) {
+        (void)vector_merge(&source->has, &source->will);
+        source->has_all = true;
+        source->has_last = source->has_last || source->will_be_last;
+    }
+}
+
+void successor_answered(struct copy *copy,
+                        const struct leaderless_message *answer,
+                        const struct origin_operation *records)
+{
+    struct node *node = copy->node;
+    struct source *source = find_source(copy, answer->other);
+    if (source == NULL || !source->is_asked || source->number != answer->number ||
+        source->place != answer->place) {
+        return; /* A second answer, or one that came too late. */
+    }
+    for (size_t i = 0; i < answer->record_count; i++) {
+        if (!copy_repair(copy, records[i].payload, NULL)) {
+            return; /* From the future: it will come again. */
+        }
+    }
+    source->is_asked = false;
+    note(source, answer, copy->filling->sealed);
+    /* The next question need not wait for the next beat; nor, when nobody may write, what others
+     * have to be told. */
+    const uint64_t sealed_ms = node->now_ms + SEALED_ASK_MS;
+    if (source->place != 0) {
+        node->copies->fill_at_ms = node->now_ms;
+    } else if (copy->filling->sealed != 0 && sealed_ms < node->copies->beat_at_ms) {
+        node->copies->beat_at_ms = sealed_ms;
+    }
+}
+
+/* ---- reports ---- */
+
+static void answered(struct map_change *change)
+{
+    struct copy *copy = change->owner;
+    copy->filling->is_asking = false;
+    copy->filling->wait_until_ms = copy->node->now_ms + (change->result == Q_OK ? 0 : PAUSE_MS);
+}
+
+static void report(struct copy *copy)
+{
+    struct filling *filling = copy->filling;
+    struct node *node = copy->node;
+    const struct cluster_shard *shard = shard_of(copy);
+    size_t place = 0;
+    while (place < shard->replicas.count && shard->replicas.nodes[place] != node->self) {
+        place++;
+    }
+    if (filling->is_asking || node->now_ms < filling->wait_until_ms ||
+        place == shard->replicas.count || (shard->passed >> place & 1) != 0) {
+        return;
+    }
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_FILLED,
+        .group = copy->group,
+        .epoch = shard->epoch,
+        .filler = node->self,
+        .sealed = filling->sealed,
+        .time = filling->sealed != 0 ? node->copies->clock.hlc.last : 0,
+    };
+    filling->is_asking = true;
+    filling->change.done = answered;
+    filling->change.owner = copy;
+    node_change_map(node, &filling->change, &command, 0);
+}
+
+static void unsealed(struct map_change *change)
+{
+    struct copy *copy = change->owner;
+    copy->filling->is_unsealing = false;
+    copy->filling->sealed_ms = copy->node->now_ms; /* Once more, if it was not done. */
+}
+
+static void unseal(struct copy *copy)
+{
+    struct filling *filling = copy->filling;
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_UNSEAL,
+        .made_for = filling->sealed,
+        .keyspace = {.id = shard_of(copy)->keyspace},
+    };
+    Q_MARK(SUCCESSOR_UNSEALS);
+    filling->is_unsealing = true;
+    filling->unseal.done = unsealed;
+    filling->unseal.owner = copy;
+    node_change_map(copy->node, &filling->unseal, &command, 0);
+}
+
+/* ---- turns ---- */
+
+static void note_seal(struct copy *copy, uint64_t sealed)
+{
+    struct filling *filling = copy->filling;
+    const uint64_t now_ms = copy->node->now_ms;
+    if (filling->sealed == sealed) {
+        return;
+    }
+    if (sealed == 0) {
+        const uint32_t doubles = filling->seals < DOUBLES_MAX ? filling->seals : DOUBLES_MAX;
+        filling->rest_until_ms = now_ms + ((uint64_t)REST_MS << doubles);
+        filling->seals++;
+    }
+    filling->sealed = sealed;
+    filling->sealed_ms = now_ms;
+    filling->ticket = 0;
+    for (size_t i = 0; i < filling->count; i++) {
+        filling->sources[i].has_last = false;
+        filling->sources[i].will_be_last = false;
+    }
+}
+
+/* All that came is in the state, durably: who has reported may crash. */
+static bool is_applied(const struct copy *copy)
+{
+    return copy->machine.meta.applied_index == copy->last;
+}
+
+/* Before the seal: nobody is to wait for those who are away. */
+static bool is_following(const struct copy *copy)
+{
+    const struct filling *filling = copy->filling;
+    bool is = copy->node->now_ms >= filling->rest_until_ms;
+    for (size_t i = 0; i < filling->count; i++) {
+        is = is && filling->sources[i].has_all && filling->sources[i].are_all_live;
+    }
+    return is;
+}
+
+static bool has_the_last(struct copy *copy)
+{
+    struct filling *filling = copy->filling;
+    for (size_t i = 0; i < filling->count; i++) {
+        if (!filling->sources[i].has_last) {
+            return false;
+        }
+    }
+    if (!is_applied(copy)) {
+        return false;
+    }
+    if (filling->ticket == 0) {
+        copy->filled = filling->sealed;
+        copy_save_state(copy);
+        filling->ticket = wal_appended(copy->node->wal);
+    }
+    return filling->ticket <= wal_durable(copy->node->wal);
+}
+
+void successor_turn(struct copy *copy)
+{
+    const struct cluster_keyspace *keyspace = keyspace_of(copy);
+    if (keyspace->succeeds == KEYSPACE_NONE) {
+        successor_stop(copy);
+        if (copy->is_new && is_filled(copy)) {
+            take_over(copy);
+        }
+        return;
+    }
+    if (copy->filling != NULL && copy->filling->about != keyspace->created) {
+        successor_stop(copy);
+    }
+    if (copy->filling == NULL) {
+        start(copy, keyspace);
+    }
+    note_seal(copy, keyspace->sealed);
+    ask_what_is_due(copy);
+    if (keyspace->sealed == 0 ? is_following(copy) : has_the_last(copy)) {
+        report(copy);
+    }
+    if (keyspace->sealed != 0 && !copy->filling->is_unsealing &&
+        copy->node->now_ms >= copy->filling->sealed_ms + SEALED_MS) {
+        unseal(copy);
+    }
+}

@@ -1,0 +1,55 @@
+/* The state of the leaderless subsystem. */
+#ifndef Q_NODE_LEADERLESS_PRIVATE_H
+#define Q_NODE_LEADERLESS_PRIVATE_H
+
+#include "node/leaderless/copies.h"
+#include "node/leaderless/copy_time.h"
+
+/* The node's copies. */
+struct copies {
+    struct list all;
+    size_t count;
+    size_t transfer_count; /* Of them: are given a state. */
+    struct list logging;
+    struct list news;
+    struct origin_clock clock;
+    struct stable stable;
+    bool knows_stable;       /* Of the others: no time below it is given out. */
+    wal_ticket clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
+    hlc_time ceiling;        /* That one. */
+    hlc_time first_stamp;    /* Of this process; 0 = none was given out yet. */
+    hlc_time low;            /* Of all copies here, as reported last. */
+    hlc_time newest;         /* Written by anybody, as far as is known. */
+    hlc_time cleaned;        /* What was stable when deletions were forgotten last ... */
+    uint64_t clean_at_ms;    /* ... and when the next key may be due, in ms since 1970; 0 = none. */
+    uint64_t wanted_until_ms; /* The clock is in use. */
+    uint64_t busy_until_ms;   /* Something is written, read or moved. */
+    bool is_moving;           /* Some shard with a copy here, or that copy is apart. */
+    bool is_parting;          /* Some copy remembers an origin that has left. */
+    int64_t wall_off_ms;      /* The wall clock here is so far ahead of it, as the log remembers. */
+    uint64_t wall_saved_at_ms;
+    int64_t time_ahead_ms; /* The nodes' common time, against the monotonic clock. */
+    uint64_t looked_at_ms; /* At those of the others. */
+    bool is_clock_set;
+    uint64_t clock_asked_ms; /* When it was needed first; 0 = never. */
+    bool is_wall_off;        /* The wall clock is far from it. */
+    uint64_t push_at_ms;     /* Until then `news` linger. */
+    uint64_t beat_at_ms;
+    uint64_t fill_at_ms; /* A successor here can go on. */
+    size_t own_pages;    /* Read for successors here, in this turn. */
+    uint64_t report_at_ms;
+    uint64_t flush_at_ms;
+    uint64_t life_at_ms;
+    struct scrubs scrubs;
+    struct list talking;                 /* Peers with messages that have not left yet. */
+    struct rounds *rounds;               /* Owned. */
+    struct merging *merging;             /* Owned. */
+    struct pieces *pieces;               /* Owned. */
+    struct hints *hints;                 /* Owned. */
+    struct origin_operation *operations; /* Owned: scratch for messages. */
+    uint32_t fetches;                    /* The last number given to one. */
+    struct copy_time copy_time;
+    struct conflicts *conflicts; /* Owned; NULL = there was none. */
+};
+
+#endif

@@ -1,0 +1,86 @@
+#include "node/leaderless/repair/page.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/leaderless/moves/successor.h"
+#include "node/replica/groups.h"
+
+static bool takes(const struct page *page, struct bytes key)
+{
+    return page->keyspace == KEYSPACE_NONE ||
+           view_group_of_key(&page->node->view, page->keyspace, key) == page->group;
+}
+
+bool page_add(void *context, const struct leaderless_record *record)
+{
+    struct page *page = context;
+    if (!takes(page, record->key)) {
+        return true;
+    }
+    const size_t most = 4 + LEADERLESS_RECORD_HEAD_MAX + record->key.size + record->value.size;
+    struct writer w = writer_of(buf_reserve(&page->records, most), most);
+    uint8_t *start = w.at;
+    write_u32(&w, 0);
+    leaderless_record_encode(record, &w);
+    Q_CHECK(!w.failed);
+    struct writer size = writer_of(start, 4);
+    write_u32(&size, (uint32_t)(writer_size(&w) - 4));
+    buf_added(&page->records, writer_size(&w));
+    page->count++;
+    return buf_size(&page->records) < PAGE_SIZE;
+}
+
+void page_add_operation(struct page *page, struct bytes operation)
+{
+    struct leaderless_record record;
+    const int err = leaderless_record_decode(operation, &record);
+    Q_CHECK(err == Q_OK);
+    if (takes(page, record.key)) {
+        copy_append_record(&page->records, operation);
+        page->count++;
+    }
+}
+
+/* To a successor on this node: nobody else asks himself. */
+static void deliver(const struct page *page,
+                    struct node *node,
+                    group_id group,
+                    const struct leaderless_message *message)
+{
+    struct copy *copy = node_copy(node, group);
+    struct origin_operation *operations = heap_alloc(page->count * sizeof *operations + 1);
+    struct reader r = reader_of(buf_bytes(&page->records));
+    for (size_t i = 0; i < page->count; i++) {
+        operations[i].payload = read_sized(&r);
+    }
+    Q_CHECK(reader_is_done(&r));
+    if (copy != NULL) {
+        successor_answered(copy, message, operations);
+    }
+    heap_free(operations);
+}
+
+void page_send(struct page *page,
+               struct node *node,
+               node_id to,
+               group_id group,
+               struct leaderless_message *message)
+{
+    message->kind = LEADERLESS_MSG_STATE;
+    message->map_version = node->view.map->version;
+    message->record_count = page->count;
+    if (to == node->self) {
+        deliver(page, node, group, message);
+        buf_clear(&page->records);
+        page->count = 0;
+        return;
+    }
+    struct buf *out = copy_send(node, to, group, message, buf_size(&page->records));
+    if (out != NULL) {
+        buf_append(out, buf_bytes(&page->records));
+    }
+    buf_deinit(&page->records);
+    page->count = 0;
+}

@@ -1,0 +1,500 @@
+/* Comparing copies: when, with whom, and what comes of it. */
+#include "node/leaderless/repair/scrub.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/scrub_parts.h"
+
+/* Looked at in one turn. Who is asked may have more there, and says so up to a limit. */
+#define SLICE_KEYS   256
+#define SLICE_BYTES  ((size_t)256 * 1024)
+#define ANSWER_KEYS  ((size_t)4 * SLICE_KEYS)
+#define ANSWER_BYTES ((size_t)2 * SLICE_BYTES)
+/* A step whose slice has no answer by then is given up, and made again later. */
+#define GIVE_UP_MS 1000
+/* So often a slice is asked about that is written to meanwhile. */
+#define TRIES_MAX 3
+/* A round that left something open waits for twice as long each time, up to so many times. */
+#define REPEATS_MAX 10
+
+/* A step under way: some slices of one copy, one after the other. */
+struct scrub {
+    struct copy *copy;
+    struct slice slice; /* As of the question. */
+    uint64_t map_version;
+    uint32_t number; /* Of the question. */
+    uint64_t asked_at_ms;
+    uint64_t bytes_left;
+    uint32_t tries;
+    bool is_second;      /* This slice had differences, which count if they are still there. */
+    struct buf findings; /* Owned: those, by opinions_hash. */
+    size_t count;
+    struct opinion opinions[REPLICAS_MAX]; /* The first one is the own. */
+};
+
+/* ---- whose turn it is ---- */
+
+static void wait_until(struct copy *copy, uint64_t due_ms)
+{
+    struct scrubs *scrubs = &copy->node->copies->scrubs;
+    copy->checks.is_waiting = true;
+    copy->checks.due_ms = due_ms;
+    scrubs->look_at_ms = due_ms < scrubs->look_at_ms ? due_ms : scrubs->look_at_ms;
+}
+
+void scrub_schedule(struct copy *copy)
+{
+    const struct node *node = copy->node;
+    const uint64_t due_ms = node->now_ms + node->options.checksum_every_ms;
+    if (node->options.checksum_every_ms > 0 &&
+        (!copy->checks.is_waiting || copy->checks.due_ms > due_ms)) {
+        copy->checks.repeats = 0;
+        wait_until(copy, due_ms);
+    }
+}
+
+/* It has a whole state, and so have the others; nobody comes or goes. */
+static bool may_compare(const struct copy *copy)
+{
+    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
+    return !copy->is_new && !copy->is_apart && copy->transfer == NULL && copy_is_member(copy) &&
+           !cluster_shard_is_moving(shard);
+}
+
+static void free_step(struct node *node)
+{
+    struct scrub *step = node->copies->scrubs.step;
+    if (step == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < step->count; i++) {
+        buf_deinit(&step->opinions[i].records);
+    }
+    buf_deinit(&step->slice.page.records);
+    buf_deinit(&step->findings);
+    heap_free(step);
+    node->copies->scrubs.step = NULL;
+    node->copies->scrubs.look_at_ms = node->now_ms;
+}
+
+void scrub_leave(struct copy *copy)
+{
+    const struct scrub *step = copy->node->copies->scrubs.step;
+    if (step != NULL && step->copy == copy) {
+        free_step(copy->node);
+    }
+}
+
+/* The next step begins where this one has come to. */
+static void end_step(struct scrub *step)
+{
+    struct copy *copy = step->copy;
+    wait_until(copy, copy->node->now_ms + copy->node->options.checksum_every_ms);
+    free_step(copy->node);
+}
+
+static void end_round(struct scrub *step)
+{
+    struct copy *copy = step->copy;
+    struct node *node = copy->node;
+    struct copy_checks *checks = &copy->checks;
+    node->copies->scrubs.rounds++;
+    checks->place = 0;
+    checks->is_waiting = false;
+    checks->differing = checks->splits;
+    if (checks->is_open) {
+        checks->repeats += checks->repeats < REPEATS_MAX ? 1 : 0;
+        wait_until(copy,
+                   node->now_ms + ((uint64_t)node->options.checksum_every_ms << checks->repeats));
+    } else if (copy->machine.meta.applied_index > checks->begun) {
+        scrub_schedule(copy);
+    }
+    free_step(node);
+}
+
+/* ---- asking ---- */
+
+static void send_question(const struct scrub *step, node_id to, bool asks)
+{
+    struct copy *copy = step->copy;
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_COMPARE,
+        .map_version = copy->node->view.map->version,
+        .number = step->number,
+        .asks = asks,
+        .place = step->slice.place,
+        .next = step->slice.next,
+        .low = step->slice.now,
+        .hash = step->slice.hash,
+    };
+    (void)copy_send(copy->node, to, copy->group, &message, 0);
+}
+
+/* Asks about the slice from `place` on, up to `end` if that is not 0. */
+static void ask(struct scrub *step, uint64_t place, uint64_t end)
+{
+    struct node *node = step->copy->node;
+    step->slice.place = place;
+    step->slice.end = end;
+    step->slice.now = node->copies->clock.hlc.last;
+    const int err = slice_read(step->copy, &step->slice, SLICE_KEYS, SLICE_BYTES);
+    if (err != Q_OK) {
+        node_judge_read(node, err);
+        end_step(step);
+        return;
+    }
+    step->number = ++node->copies->scrubs.number;
+    step->asked_at_ms = node->now_ms;
+    for (size_t i = 1; i < step->count; i++) {
+        step->opinions[i].has_spoken = false;
+        step->opinions[i].is_wrong = false;
+        send_question(step, step->opinions[i].node, false);
+    }
+}
+
+/* A majority could be asked without the others; but whatever they miss would have to be done again.
+ */
+static bool all_are_live(const struct copy *copy)
+{
+    const struct holders holders = copy_holders(copy->node, copy->group);
+    bool are_live = true;
+    for (size_t i = 0; i < holders.count; i++) {
+        are_live = are_live && (holders.members[i].is_live || !holders.members[i].is_now);
+    }
+    return are_live;
+}
+
+static void begin_step(struct copy *copy)
+{
+    struct node *node = copy->node;
+    struct copy_checks *checks = &copy->checks;
+    if (!may_compare(copy) || !all_are_live(copy)) {
+        wait_until(copy, node->now_ms + node->options.checksum_every_ms);
+        return;
+    }
+    if (checks->place == 0) {
+        checks->begun = copy->machine.meta.applied_index;
+        checks->is_open = false;
+        checks->splits = 0;
+    }
+    const struct holders holders = copy_holders(node, copy->group);
+    const uint64_t wanted = node->options.checksum_step_bytes;
+    struct scrub *step = heap_alloc(sizeof *step);
+    node->copies->scrubs.step = step;
+    step->copy = copy;
+    step->map_version = node->view.map->version;
+    step->bytes_left = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
+    for (size_t i = 0; i < holders.count; i++) { /* Itself first. */
+        if (holders.members[i].is_now) {
+            step->opinions[step->count++].node = holders.members[i].node;
+        }
+    }
+    if (step->count > 1) {
+        ask(step, checks->place, 0);
+    } else {
+        end_round(step);
+    }
+}
+
+/* ---- answers ---- */
+
+/* A slice has been dealt with up to `next`. */
+static void go_on(struct scrub *step, uint64_t next)
+{
+    struct copy *copy = step->copy;
+    uint64_t size = SLICE_KEYS + buf_size(&step->slice.page.records);
+    for (size_t i = 1; i < step->count; i++) {
+        size += buf_size(&step->opinions[i].records);
+    }
+    step->bytes_left -= size < step->bytes_left ? size : step->bytes_left;
+    step->tries = 0;
+    step->is_second = false;
+    buf_clear(&step->findings);
+    copy->checks.place = next;
+    if (next == 0) {
+        end_round(step);
+    } else if (step->bytes_left == 0) {
+        end_step(step);
+    } else {
+        ask(step, next, 0);
+    }
+}
+
+/* The version is dead: a deletion takes its place, and is forgotten as any other. */
+static struct payload *make_deletion(const struct leaderless_record *of)
+{
+    const struct leaderless_record deletion = {
+        .version = {.dot = of->version.dot, .is_tombstone = true}, .key = of->key};
+    struct payload *payload = payload_new(LEADERLESS_RECORD_HEAD_MAX + of->key.size);
+    struct writer w = writer_of(payload->data, payload->size);
+    leaderless_record_encode(&deletion, &w);
+    Q_CHECK(!w.failed);
+    payload->size = writer_size(&w);
+    return payload;
+}
+
+/* Takes what a majority has, in the place of whatever there is: nothing else can set right what V
+ * covers. False when the key is being written. */
+static bool repair(struct copy *copy, const struct opinion *own, const struct opinion *right)
+{
+    struct node *node = copy->node;
+    if (copy_is_writing(copy, own->is_at ? own->record.key : right->record.key)) {
+        return false;
+    }
+    struct payload *payload = NULL;
+    if (right->hash == 0) {
+        payload = make_deletion(&own->record);
+    } else {
+        payload = payload_new(right->payload.size);
+        memcpy(payload->data, right->payload.data, payload->size);
+    }
+    copy_log(copy, COPY_RESTORE, payload, NULL);
+    copies_saw(node, node->copies->clock.hlc.last); /* Deletions are forgotten while it is busy. */
+    return true;
+}
+
+struct outcome {
+    size_t repaired;
+    size_t split;
+};
+
+/* All replicas have stood by what they say of this key. */
+static void settle(struct scrub *step, struct outcome *outcome)
+{
+    struct copy *copy = step->copy;
+    const size_t right = opinions_majority(step->opinions, step->count);
+    const struct opinion *own = &step->opinions[0];
+    if (right == step->count) {
+        outcome->split++;
+        return;
+    }
+    for (size_t i = 1; i < step->count; i++) {
+        struct opinion *opinion = &step->opinions[i];
+        opinion->is_wrong = opinion->is_wrong || opinion->hash != step->opinions[right].hash;
+    }
+    if (own->hash == step->opinions[right].hash) {
+        return;
+    }
+    if (repair(copy, own, &step->opinions[right])) {
+        outcome->repaired++;
+    } else {
+        copy->checks.is_open = true;
+    }
+}
+
+static bool was_found(const struct scrub *step, uint64_t finding)
+{
+    const struct bytes all = buf_bytes(&step->findings);
+    for (size_t at = 0; at < all.size; at += sizeof finding) {
+        if (memcmp(all.data + at, &finding, sizeof finding) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void tell(struct scrub *step, const struct outcome *outcome)
+{
+    struct copy *copy = step->copy;
+    copy->node->copies->scrubs.repairs += outcome->repaired;
+    copy->checks.splits += outcome->split;
+    if (outcome->repaired > 0) {
+        Q_MARK(SCRUB_REPAIRED);
+        log_event(LOG_ERROR, "copy_repaired",
+                  "shard=%u keys=%zu reason=\"a majority of the replicas had something else\"",
+                  copy->group, outcome->repaired);
+    }
+    if (outcome->split > 0) {
+        log_event(LOG_ERROR, "copies_disagree",
+                  "shard=%u keys=%zu reason=\"no majority agrees, so that nobody can tell which "
+                  "replica is wrong\"",
+                  copy->group, outcome->split);
+    }
+    for (size_t i = 1; i < step->count; i++) {
+        if (step->opinions[i].is_wrong) {
+            send_question(step, step->opinions[i].node, true);
+        }
+    }
+}
+
+/* Goes through the keys up to `end`. True when differences were found that are new. */
+static bool judge(struct scrub *step, uint64_t end)
+{
+    struct outcome outcome = {0};
+    bool has_news = false;
+    opinions_begin(step->opinions, step->count);
+    while (opinions_next(step->opinions, step->count, end)) {
+        const enum opinions_verdict verdict =
+            opinions_judge(step->opinions, step->count, step->slice.now);
+        if (verdict == OPINIONS_AGREE) {
+            continue;
+        }
+        const uint64_t finding = opinions_hash(step->opinions, step->count);
+        if (verdict == OPINIONS_DIFFER && (was_found(step, finding) || Q_PLANT(SCRUBHASTE))) {
+            settle(step, &outcome);
+        } else if (verdict == OPINIONS_DIFFER && !step->is_second) {
+            buf_append(&step->findings, bytes_of(&finding, sizeof finding));
+            has_news = true;
+        } else {
+            step->copy->checks.is_open = true;
+        }
+    }
+    tell(step, &outcome);
+    return has_news;
+}
+
+/* All have spoken. */
+static void conclude(struct scrub *step)
+{
+    struct copy *copy = step->copy;
+    struct opinion *own = &step->opinions[0];
+    struct slice now = step->slice;
+    bool is_same = true;
+    uint64_t end = step->slice.next;
+    for (size_t i = 1; i < step->count; i++) {
+        const struct opinion *opinion = &step->opinions[i];
+        is_same = is_same && opinion->is_same;
+        end = opinion->next != 0 && (end == 0 || opinion->next < end) ? opinion->next : end;
+    }
+    if (is_same) {
+        go_on(step, end);
+        return;
+    }
+    now.end = step->slice.next;
+    now.page.records = own->records;
+    const int err = slice_read(copy, &now, ANSWER_KEYS, ANSWER_BYTES);
+    own->records = now.page.records;
+    own->applied = copy->core.applied;
+    if (err != Q_OK) {
+        node_judge_read(copy->node, err);
+        end_step(step);
+        return;
+    }
+    const bool has_changed = now.hash != step->slice.hash;
+    if (has_changed && step->tries++ < TRIES_MAX) {
+        ask(step, step->slice.place, 0);
+        return;
+    }
+    if (has_changed) {
+        copy->checks.is_open = true;
+    } else if (judge(step, end)) {
+        step->is_second = true;
+        ask(step, step->slice.place, end);
+        return;
+    }
+    go_on(step, end);
+}
+
+void scrub_answered(struct copy *copy,
+                    node_id from,
+                    const struct leaderless_message *answer,
+                    const struct origin_operation *records)
+{
+    struct scrub *step = copy->node->copies->scrubs.step;
+    if (step == NULL || step->copy != copy || step->number != answer->number ||
+        step->map_version != copy->node->view.map->version) {
+        return;
+    }
+    bool all_have_spoken = true;
+    for (size_t i = 1; i < step->count; i++) {
+        struct opinion *opinion = &step->opinions[i];
+        if (opinion->node == from && !opinion->has_spoken) {
+            opinion->has_spoken = true;
+            opinion->is_same = answer->is_done;
+            opinion->next = answer->next;
+            opinion->applied = answer->applied;
+            buf_clear(&opinion->records);
+            for (size_t k = 0; k < answer->record_count; k++) {
+                copy_append_record(&opinion->records, records[k].payload);
+            }
+        }
+        all_have_spoken = all_have_spoken && opinion->has_spoken;
+    }
+    if (all_have_spoken && may_compare(copy)) {
+        conclude(step);
+    }
+}
+
+/* ---- the replica that is asked ---- */
+
+void scrub_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+{
+    struct node *node = copy->node;
+    struct slice slice = {.place = question->place, .end = question->next, .now = question->low};
+    if (!may_compare(copy) || question->map_version != node->view.map->version) {
+        return;
+    }
+    if (question->asks) { /* A majority has something else there. */
+        copy->checks.is_open = true;
+        scrub_schedule(copy);
+        return;
+    }
+    const int err = slice_read(copy, &slice, ANSWER_KEYS, ANSWER_BYTES);
+    const bool is_same = slice.hash == question->hash && slice.next == question->next;
+    if (is_same) {
+        buf_clear(&slice.page.records);
+    }
+    const struct leaderless_message answer = {
+        .kind = LEADERLESS_MSG_COMPARED,
+        .map_version = node->view.map->version,
+        .number = question->number,
+        .is_done = is_same,
+        .next = slice.next,
+        .applied = copy->core.applied,
+        .record_count = is_same ? 0 : slice.page.count,
+    };
+    struct buf *out =
+        err == Q_OK ? copy_send(node, from, copy->group, &answer, buf_size(&slice.page.records))
+                    : NULL;
+    if (out != NULL) {
+        buf_append(out, buf_bytes(&slice.page.records));
+    }
+    buf_deinit(&slice.page.records);
+    node_judge_read(node, err);
+}
+
+/* ---- turns ---- */
+
+/* The copy that has waited longest. */
+static struct copy *first_due(const struct node *node)
+{
+    struct copy *first = NULL;
+    const struct list *all = &node->copies->all;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct copy *copy = LIST_ITEM(link, struct copy, link);
+        if (copy->checks.is_waiting &&
+            (first == NULL || copy->checks.due_ms < first->checks.due_ms)) {
+            first = copy;
+        }
+    }
+    return first;
+}
+
+void scrubs_turn(struct node *node)
+{
+    struct scrubs *scrubs = &node->copies->scrubs;
+    if (scrubs->step != NULL && node->now_ms >= scrubs->step->asked_at_ms + GIVE_UP_MS) {
+        end_step(scrubs->step);
+    }
+    if (scrubs->step != NULL || node->now_ms < scrubs->look_at_ms) {
+        return;
+    }
+    struct copy *copy = first_due(node);
+    scrubs->look_at_ms = copy != NULL ? copy->checks.due_ms : UINT64_MAX;
+    if (copy != NULL && scrubs->look_at_ms <= node->now_ms) {
+        begin_step(copy);
+    }
+}
+
+uint64_t scrubs_deadline(const struct node *node)
+{
+    const struct scrubs *scrubs = &node->copies->scrubs;
+    return scrubs->step != NULL ? scrubs->step->asked_at_ms + GIVE_UP_MS : scrubs->look_at_ms;
+}

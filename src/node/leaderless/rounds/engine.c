@@ -1,0 +1,102 @@
+/* The leaderless engine as the request layer sees it (struct leaderless_ops). */
+#include "base/check.h"
+#include "core/hlc/hlc.h"
+#include "core/leaderless/cells.h"
+#include "core/leaderless/record.h"
+#include "core/leaderless/version.h"
+#include "db/inspection.h"
+#include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/leaderless/copies.h"
+#include "node/leaderless/copy_time.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/pieces.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/peer/peer_message.h"
+#include "node/request/requests.h"
+
+#include <inttypes.h>
+
+static void describe_copy(const struct copy *copy,
+                          const struct leaderless_record *record,
+                          struct inspection *out)
+{
+    const struct version *version = &record->version;
+    const bool is_there = version_exists(version);
+    struct cells_view view;
+    merging_view(record, 0, &view);
+    out->holds = !is_there               ? "nothing"
+                 : version->is_tombstone ? "deleted"
+                                         : cells_kind_name(view.kind);
+    out->size = record->value.size;
+    out->time = version->dot.hlc;
+    out->origin = version->dot.origin;
+    out->expires_ms =
+        copy_time_to_real(hlc_to_ms(version->expires), copy->node->copies->copy_time.lead_ms);
+    const struct vector *applied = &copy->core.applied;
+    for (size_t i = 0; i < applied->count; i++) {
+        buf_append_format(&out->has, "%s%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",
+                          applied->entries[i].origin, hlc_to_ms(applied->entries[i].hlc));
+    }
+    for (size_t i = 0; record->has_deps && i < record->deps.exact_count; i++) {
+        const struct token_exact *exact = &record->deps.exact[i];
+        buf_append_format(&out->after, "%s%" PRIu32 "/%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",
+                          exact->shard, exact->dot.origin, hlc_to_ms(exact->dot.hlc));
+    }
+}
+
+static void answer_from_copy(struct copy *copy, struct node_request *request)
+{
+    struct node *node = copy->node;
+    struct request decoded;
+    struct stored_version stored;
+    int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    err = stored_read(&copy->machine, decoded.args[0], &stored);
+    if (err != Q_OK) {
+        request_fail(node, request, "ERR", "storage: %s", err_text(err));
+        node_judge_read(node, err);
+        return;
+    }
+    struct inspection inspection = {0};
+    struct buf reply = {0};
+    describe_copy(copy, &stored.record, &inspection);
+    inspection_print(&inspection, &reply);
+    inspection_deinit(&inspection);
+    stored_release(&copy->machine, &stored);
+    request_finish(node, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+static bool is_filling(const struct copy *copy)
+{
+    return copy->is_new;
+}
+
+static hlc_time stable_time(const struct node *node)
+{
+    return node->copies->stable.time;
+}
+
+static struct buf *begin_large_reply(struct node *node,
+                                     const struct remote_request *remote,
+                                     size_t size)
+{
+    const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
+    return pieces_begin(node, remote->origin, PEER_FORWARD_REPLY, name, size);
+}
+
+const struct leaderless_ops LEADERLESS_OPS = {
+    .take = rounds_take,
+    .expire = round_expire,
+    .drop = round_drop,
+    .take_hinted_reply = hints_take_reply,
+    .is_filling = is_filling,
+    .inspect = answer_from_copy,
+    .stable_time = stable_time,
+    .is_large = pieces_are_needed,
+    .begin_large_reply = begin_large_reply,
+};

@@ -1,0 +1,95 @@
+/* What the files of rounds share. */
+#ifndef Q_NODE_LEADERLESS_ROUNDS_ROUND_PARTS_H
+#define Q_NODE_LEADERLESS_ROUNDS_ROUND_PARTS_H
+
+#include "core/leaderless/cover.h"
+#include "core/leaderless/past_round.h"
+#include "core/leaderless/read_round.h"
+#include "core/leaderless/write_round.h"
+#include "node/context/context.h"
+#include "node/leaderless/rounds/rounds.h"
+
+/* Of the read that may precede a write. */
+enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
+
+struct round {
+    struct list link;    /* In rounds->open. */
+    struct list id_link; /* In rounds->by_number. */
+    struct node *node;
+    struct node_request *request; /* Borrowed. */
+    uint64_t number;              /* Its name in messages. */
+    enum leaderless_level level;
+    bool is_write;
+    bool is_deletion;
+    /* Until then the copy here may get what the client has seen; then it is refused. 0 = others are
+     * asked at once. */
+    uint64_t alone_until_ms;
+    bool is_begun;     /* Else it waits for a newer map, or for a time to stamp it with. */
+    bool is_going_on;  /* On the stack: what is answered at once is looked at there. */
+    bool has_replaced; /* Writes: the key had a value. */
+    int64_t answer;    /* Of what adds to a value that merges. */
+    uint64_t sealed;   /* copy->sealed, when the copy has gone. */
+    struct token token;
+    struct bytes key;   /* Borrowed from the request's payload, as ... */
+    struct bytes value; /* ... of a SET, or the member asked for. */
+    hlc_time expires;
+    struct payload *record; /* Writes: as it was logged last. */
+    struct write_round write;
+    enum past_stage past_stage;
+    struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
+    struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
+    /* Last: they are large, and not initialised before they have begun. */
+    union {
+        struct read_round read;
+        struct past_round past;
+    };
+};
+
+/* round_write.c, round_read.c: goes as far as it can. True when the round is over, and gone. */
+bool round_go_on_writing(struct round *round);
+bool round_go_on_reading(struct round *round);
+/* Answers a write that has been made. */
+void round_end_write(struct round *round);
+
+/* round_scan.c: the same of a SCAN, whose read has found the replicas to ask. */
+bool round_go_on_scanning(struct round *round, struct copy *copy);
+void round_scan_free(struct round *round);
+/* Answers from the keys that this copy has: what others may have besides is not looked for. */
+void rounds_read_here(struct copy *copy, struct node_request *request);
+
+/* round_past.c: brings into the copy what the write has to cover, as far as it can be reached. Call
+ * it until it is done. */
+enum past_outcome round_learn_past(struct round *round,
+                                   struct copy *copy,
+                                   const struct holders *holders);
+/* An ANSWER to its question. */
+void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer);
+/* True when the client may have seen writes to merged values that the copy still lacks. */
+bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap);
+
+/* With its arguments, which are in node->args until the next request is decoded. */
+struct request round_request(const struct round *round);
+/* The copy that coordinates, which may have gone meanwhile. */
+struct copy *round_copy(const struct round *round);
+/* This node is none of the shard's replicas any more: another one is asked, unless something was
+ * written. */
+void round_move_on(struct round *round);
+/* Ends it with that answer, and tells the client's token. */
+void round_finish(struct round *round, struct bytes reply);
+/* Ends it: nothing was done. */
+void round_refuse(struct round *round, const char *prefix, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* ... because too few replicas can be reached for its level. */
+void round_refuse_short(struct round *round, const struct holders *holders);
+
+/* round_reply.c: the answer to a read that found this; a record without a version is nothing. */
+void round_reply(const struct round *round,
+                 const struct leaderless_record *found,
+                 uint64_t now_ms,
+                 struct buf *reply);
+/* round_elements.c: the same of a read of a set or a hash, given all its parts. */
+void round_reply_elements(const struct request *request,
+                          struct cells_parts parts,
+                          struct buf *reply);
+
+#endif

@@ -1,0 +1,148 @@
+/* What a write has to know before it is made (core/leaderless/past_round.h). */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/plant.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_parts.h"
+
+/* Of a larger value only the version is asked for at first: most often the copy has the same. */
+#define SMALL_VALUE_SIZE 4096
+
+/* Of the writes in the client's token, those up to `limit` that neither the copy nor any answer
+ * has. What is stable is here, or was lost with its origin; own writes are in the log. */
+static bool find_gap(const struct round *round,
+                     const struct copy *copy,
+                     hlc_time limit,
+                     struct cover_gap *out_gap)
+{
+    const struct node *node = round->node;
+    const struct holders holders = copy_holders(node, copy->group);
+    out_gap->had = copy->core.applied;
+    if (round->past_stage != PAST_UNASKED) {
+        (void)vector_merge(&out_gap->had, &round->past.seen);
+    }
+    vector_raise_floor(&out_gap->had, node->copies->stable.time);
+    (void)vector_raise(&out_gap->had, (struct dot){UINT64_MAX, node->self});
+    token_find_missing(&round->token, copy->group, &holders, &out_gap->had, limit,
+                       &out_gap->wanted);
+    return out_gap->wanted.count > 0;
+}
+
+bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap)
+{
+    const hlc_time limit = token_merged_time(&round->token);
+    if (Q_PLANT(PASTDROPPED)) {
+        return false;
+    }
+    return limit > round->node->copies->stable.time && !Q_PLANT(PASTUNREAD) &&
+           find_gap(round, copy, limit, out_gap);
+}
+
+/* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
+static bool is_overwrite(const struct round *round)
+{
+    const struct request *request = &round->request->request;
+    return (request->op == OP_SET || request->op == OP_MSET) &&
+           (request->flags & REQUEST_SAY_REPLACED) == 0 && !round->write.is_addition;
+}
+
+static bool is_covered(const struct round *round, const struct copy *copy)
+{
+    struct cover_gap gap;
+    return is_overwrite(round) ? !round_find_gap(round, copy, &gap)
+                               : !find_gap(round, copy, UINT64_MAX, &gap);
+}
+
+/* An overwrite at `quorum` or `all` normally goes ahead without a read: a replica that holds more
+ * than a string says so when it confirms, and the write is then made again. */
+static bool must_ask(const struct round *round, struct copy *copy)
+{
+    if (round->level == LEADERLESS_ONE || Q_PLANT(PASTUNREAD)) {
+        return false;
+    }
+    if (round->level >= LEADERLESS_QUORUM && (!is_overwrite(round) || round->write.missed_parts ||
+                                              merging_has_parts(copy, round->key))) {
+        return true;
+    }
+    return !is_covered(round, copy);
+}
+
+static void begin(struct round *round, struct copy *copy)
+{
+    const struct node *node = round->node;
+    const uint64_t deadline_ms = round->request->deadline_ms;
+    const uint64_t half_ms = deadline_ms > node->now_ms ? (deadline_ms - node->now_ms) / 2 : 0;
+    const uint64_t silence_ms = node->options.election_max_ms;
+    past_round_begin(&round->past, round->level, node->self,
+                     node->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
+    round->past.wants_values = merging_size_of(copy, round->key) <= SMALL_VALUE_SIZE;
+    round->past_stage = PAST_ASKING;
+}
+
+static void ask(const struct round *round, const struct holders *holders)
+{
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_ASK,
+        .map_version = round->node->view.map->version,
+        .request = round->number,
+        .number = 1,
+        .asks = round->past.wants_values,
+        .key = round->key,
+    };
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct holder *holder = &holders->members[i];
+        if (holder->is_live && !past_round_has(&round->past, holder->node)) {
+            (void)copy_send(round->node, holder->node, round->request->group, &message, 0);
+        }
+    }
+}
+
+enum past_outcome round_learn_past(struct round *round,
+                                   struct copy *copy,
+                                   const struct holders *holders)
+{
+    const uint64_t now_ms = round->node->now_ms;
+    if (round->past_stage == PAST_KNOWN) {
+        return PAST_DONE;
+    }
+    if (round->past_stage == PAST_UNASKED) {
+        if (!must_ask(round, copy)) {
+            return PAST_DONE;
+        }
+        begin(round, copy);
+    }
+    const enum past_outcome outcome =
+        past_round_judge(&round->past, holders, is_covered(round, copy), now_ms);
+    if (outcome == PAST_DONE) {
+        round->past_stage = PAST_KNOWN;
+    } else if (outcome == PAST_WAITS && past_round_is_due(&round->past, now_ms)) {
+        ask(round, holders);
+    }
+    return outcome;
+}
+
+void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer)
+{
+    struct copy *copy = round_copy(round);
+    if (copy == NULL || round->past_stage != PAST_ASKING || past_round_has(&round->past, from)) {
+        return;
+    }
+    struct leaderless_record record = {0};
+    if (answer->record.size > 0) {
+        const int err = leaderless_record_decode(answer->record, &record);
+        Q_CHECK(err == Q_OK); /* The message was decoded. */
+        record.key = round->key;
+    }
+    if (version_exists(&record.version) && merging_is_news(copy, &record)) {
+        if (record.is_head) {
+            past_round_want_values(&round->past);
+            return;
+        }
+        /* The write follows it in the log, so nothing has to wait for the disk. */
+        if (!copy_repair(copy, answer->record, NULL)) {
+            return;
+        }
+    }
+    past_round_answered(&round->past, from, answer->map_version, &answer->applied);
+}

@@ -1,0 +1,247 @@
+/* A read: questions to replicas, this one first, until their answers are enough. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "db/machine/versions.h"
+#include "db/reply.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_parts.h"
+
+/* What came with the chosen version; a record without one when there is none. */
+static struct leaderless_record found(const struct round *round)
+{
+    const struct read_round *read = &round->read;
+    struct leaderless_record record = {.version = read->chosen};
+    for (size_t i = 0; i < read->place_count && version_exists(&read->chosen); i++) {
+        const struct payload *answer = round->answers[i];
+        const node_id node = read->places[i].node;
+        if (answer == NULL || (read->source != NODE_NONE && read->source != node) ||
+            dot_compare(leaderless_record_dot(payload_bytes(answer)), read->chosen.dot) != 0) {
+            continue;
+        }
+        const int err = leaderless_record_decode(payload_bytes(answer), &record);
+        Q_CHECK(err == Q_OK);
+        break;
+    }
+    record.is_head = false;
+    record.key = round->key; /* That of a deletion came without one. */
+    return record;
+}
+
+/* The chosen version as bytes, to be written back. */
+static struct payload *whole_record(const struct round *round)
+{
+    const struct leaderless_record record = found(round);
+    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
+    struct payload *payload = payload_new(most);
+    struct writer w = writer_of(payload->data, most);
+    leaderless_record_encode(&record, &w);
+    Q_CHECK(!w.failed);
+    payload->size = writer_size(&w);
+    return payload;
+}
+
+/* What that replica answered with. */
+static struct bytes whole_answer(const struct round *round, node_id node)
+{
+    size_t i = 0;
+    while (round->read.places[i].node != node) {
+        i++;
+        Q_CHECK(i < round->read.place_count);
+    }
+    return payload_bytes(round->answers[i]);
+}
+
+static void ask_here(struct round *round, struct copy *copy, const struct read_ask *ask)
+{
+    const struct copy_return answer_to = {round->node->self, round->number, ask->number};
+    if (ask->takes_in != NODE_NONE) {
+        Q_MARK(LEADERLESS_TAKEN_IN);
+        (void)copy_repair(copy, whole_answer(round, ask->takes_in), &answer_to);
+        return;
+    }
+    if (ask->is_writeback) {
+        (void)copy_repair(copy, payload_bytes(round->record), &answer_to);
+        return;
+    }
+    const struct leaderless_message question = {.request = round->number,
+                                                .number = ask->number,
+                                                .asks = ask->wants_value,
+                                                .key = round->key};
+    copy_asked(copy, round->node->self, &question);
+}
+
+/* The next question that is due; false when there is none now. */
+static bool ask_next(struct round *round, struct copy *copy, const struct holders *holders)
+{
+    struct node *node = round->node;
+    struct read_ask ask;
+    if (!read_round_next(&round->read, holders, node->now_ms, &ask)) {
+        return false;
+    }
+    if (ask.is_writeback && round->record == NULL) {
+        round->record = whole_record(round);
+    }
+    if (ask.node == node->self) {
+        ask_here(round, copy, &ask);
+        return true;
+    }
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_ASK,
+        .map_version = node->view.map->version,
+        .request = round->number,
+        .number = ask.number,
+        .asks = ask.wants_value,
+        .key = round->key,
+        .record = ask.is_writeback ? payload_bytes(round->record) : bytes_of(NULL, 0),
+    };
+    (void)copy_send(node, ask.node, round->request->group, &message, 0);
+    return true;
+}
+
+/* It depends on the write that it has read, or on all that are in the value, and on what those rest
+ * on. */
+static void learn(struct round *round, const struct leaderless_record *record)
+{
+    const group_id group = round->request->group;
+    const struct dot dot = record->version.dot;
+    struct cells cells = {0};
+    const bool is_sound = !record->is_merged || cells_read(record->value, &cells);
+    Q_CHECK(is_sound);
+    token_saw(&round->token, group, dot, record->has_deps ? &record->deps : NULL);
+    for (size_t i = 0; i < cells.seen.count; i++) {
+        token_need(&round->token, group, cells.seen.entries[i]);
+    }
+    if (cells.bytes.size > 0 && !cells_are_text(&cells)) {
+        token_need_merged(&round->token, dot.hlc);
+    }
+}
+
+/* The version that the client is told. A merge can change a value without changing its newest
+ * write, so where several origins have a share in it, a hash of the value stands for the origin. */
+static struct dot version_of(const struct leaderless_record *record, hlc_time now)
+{
+    struct dot version = record->version.dot;
+    struct cells cells;
+    if (!record->is_merged || version_is_gone(&record->version, now) ||
+        !cells_read(record->value, &cells) || (cells.seen.count <= 1 && cells.seen.floor == 0) ||
+        cells_show_only(&cells, version, now)) {
+        return version;
+    }
+    version.origin = (origin_id)stored_hash_one(record, now, 1) | UINT32_C(1) << 31;
+    return version;
+}
+
+static void finish(struct round *round)
+{
+    struct node *node = round->node;
+    const struct leaderless_record record = found(round);
+    struct buf reply = {0};
+    /* What the client has seen expire must not come back because of a slow clock. */
+    const uint64_t wall_ms = copies_wall_ms(node);
+    const uint64_t seen_ms = hlc_to_ms(round->token.seen);
+    const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
+    round_reply(round, &record, now_ms, &reply);
+    if (version_exists(&record.version)) {
+        learn(round, &record);
+    }
+    round->request->version = version_of(&record, hlc_from_ms(now_ms));
+    if (round->request->seen != NULL) {
+        *round->request->seen = round->read.seen;
+    }
+    round_finish(round, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+static void refuse_unsatisfied(struct round *round)
+{
+    Q_MARK(LEADERLESS_UNSATISFIED);
+    round_refuse(
+        round, "CAUSAL",
+        "this client has seen writes of node %u that have not come to any replica that can "
+        "be reached; ask again later, ask that node, or read with LEVEL one",
+        round->read.missing.origin);
+}
+
+/* The missing write is of an origin that has left the shard, and no replica has it: all have
+ * answered, or those that can while its time is stable. The cluster has given it up. */
+static bool is_missing_lost(const struct round *round, const struct holders *holders)
+{
+    const struct read_round *read = &round->read;
+    if (!read->is_short || read->is_chosen || holders_has_origin(holders, read->missing.origin) ||
+        vector_covers(&read->seen, read->missing)) {
+        return false;
+    }
+    const bool is_stable = read->missing.hlc <= round->node->copies->stable.time;
+    for (size_t i = 0; i < holders->count; i++) {
+        bool has_answered = false;
+        for (size_t k = 0; k < read->place_count; k++) {
+            has_answered |=
+                read->places[k].node == holders->members[i].node && read->places[k].answered != 0;
+        }
+        if (!has_answered && (holders->members[i].is_live || !is_stable)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static enum read_outcome judge(struct round *round, const struct holders *holders)
+{
+    const uint64_t now_ms = round->node->now_ms;
+    enum read_outcome outcome = read_round_judge(&round->read, holders, now_ms);
+    while (outcome == READ_WAITS && is_missing_lost(round, holders)) {
+        token_drop_origin(&round->token, round->request->group, round->read.missing.origin);
+        round->read.is_short = false;
+        outcome = read_round_judge(&round->read, holders, now_ms);
+    }
+    return outcome;
+}
+
+bool round_go_on_reading(struct round *round)
+{
+    struct node *node = round->node;
+    struct copy *copy = round_copy(round);
+    const struct holders holders = copy_holders(node, round->request->group);
+    if (copy == NULL) {
+        return false;
+    }
+    if (round->scan != NULL) {
+        return round_go_on_scanning(round, copy);
+    }
+    if (!round->is_begun) {
+        if (copy->sealed != 0 && round->level >= LEADERLESS_QUORUM) {
+            return false; /* New shards may be in force, and this node has yet to hear of it. */
+        }
+        const int err = read_round_begin(&round->read, round->level, round->request->group,
+                                         &round->token, &holders, round->request->deadline_ms);
+        if (err == Q_EUNAVAILABLE) {
+            round_refuse_short(round, &holders);
+            return true;
+        }
+        round->is_begun = err == Q_OK;
+        if (!round->is_begun) {
+            return false;
+        }
+    }
+    enum read_outcome outcome = judge(round, &holders);
+    while (outcome == READ_WAITS && ask_next(round, copy, &holders)) {
+        outcome = judge(round, &holders);
+    }
+    if (outcome == READ_DONE && round->request->request.op == OP_SCAN) {
+        return round_go_on_scanning(round, copy);
+    }
+    switch (outcome) {
+    case READ_DONE: finish(round); return true;
+    case READ_UNSATISFIED: refuse_unsatisfied(round); return true;
+    case READ_UNAVAILABLE:
+        Q_MARK(LEADERLESS_READ_LATE);
+        round_refuse(round, "NOREPLICAS", "too few replicas have answered in time");
+        return true;
+    case READ_WAITS:
+    case READ_NEEDS_MAP: return false;
+    }
+    return false;
+}

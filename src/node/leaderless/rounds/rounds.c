@@ -1,0 +1,560 @@
+#include "node/leaderless/rounds/rounds.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_parts.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+#include "node/request/requests.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define BUCKETS 1024
+/* Rounds that nothing happens to are looked at so often: half of the time after which a question is
+ * asked again. */
+#define LOOK_MS (READ_ROUND_RETRY_MS / 2)
+
+struct rounds {
+    struct list open;
+    struct list by_number[BUCKETS];
+    uint64_t last_number;
+    uint64_t look_at_ms;
+};
+
+void rounds_init(struct node *node)
+{
+    struct rounds *rounds = heap_alloc(sizeof *rounds);
+    list_init(&rounds->open);
+    for (size_t i = 0; i < BUCKETS; i++) {
+        list_init(&rounds->by_number[i]);
+    }
+    rounds->look_at_ms = UINT64_MAX;
+    node->copies->rounds = rounds;
+}
+
+void rounds_deinit(struct node *node)
+{
+    heap_free(node->copies->rounds);
+    node->copies->rounds = NULL;
+}
+
+/* ---- the end ---- */
+
+void round_drop(struct node_request *request)
+{
+    struct round *round = request->round;
+    if (round == NULL) {
+        return;
+    }
+    request->round = NULL;
+    round_scan_free(round);
+    list_remove(&round->link);
+    list_remove(&round->id_link);
+    payload_unref(round->record);
+    for (size_t i = 0; i < REPLICAS_MAX; i++) {
+        payload_unref(round->answers[i]);
+    }
+    heap_free(round);
+}
+
+/* Of another seal than the last one nothing is known: the copy was none of the shard's any more, or
+ * slept through it. */
+static bool has_successor_taken_over(const struct round *round)
+{
+    const struct node *node = round->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, round->request->request.keyspace);
+    const struct copy *copy = round_copy(round);
+    const uint64_t sealed = copy != NULL ? copy->sealed : round->sealed;
+    return cluster_map_shard(node->view.map, round->request->group) == NULL && keyspace != NULL &&
+           sealed != 0 && sealed == keyspace->filled;
+}
+
+void round_move_on(struct round *round)
+{
+    struct node *node = round->node;
+    struct node_request *request = round->request;
+    if (round->is_write && round->is_begun) {
+        if (!has_successor_taken_over(round)) {
+            request_say_unknown(node, request);
+            return;
+        }
+        /* Everything that was written is in the new shards: so is this, or what has replaced it. */
+        if (dot_compare(round->write.dot, round->write.newest) >= 0 && !round->write.missed_parts) {
+            round_end_write(round);
+            return;
+        }
+    }
+    round_drop(request);
+    request_unlink_state(node, request);
+    request_route(node, request);
+}
+
+struct request round_request(const struct round *round)
+{
+    struct request decoded;
+    const int err =
+        request_decode(payload_bytes(round->request->payload), &decoded, round->node->args);
+    Q_CHECK(err == Q_OK);
+    return decoded;
+}
+
+struct copy *round_copy(const struct round *round)
+{
+    return node_copy(round->node, round->request->group);
+}
+
+void round_finish(struct round *round, struct bytes reply)
+{
+    struct node *node = round->node;
+    struct node_request *request = round->request;
+    round->token.map_version = node->view.map->version;
+    token_settle(&round->token, node->copies->stable.time);
+    if (request->token != NULL) {
+        token_merge(request->token, &round->token);
+    }
+    request_finish(node, request, reply);
+}
+
+void round_refuse(struct round *round, const char *prefix, const char *format, ...)
+{
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    request_refuse(round->node, round->request, prefix, text);
+}
+
+void round_refuse_short(struct round *round, const struct holders *holders)
+{
+    static const char *const LEVELS[] = {"one", "causal", "quorum", "all"};
+    size_t live = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        live += holders->members[i].is_live;
+    }
+    Q_MARK(LEADERLESS_UNAVAILABLE);
+    round_refuse(round, "NOREPLICAS",
+                 "level %s needs more replicas of the shard than can be reached (%zu of %zu); "
+                 "nothing was done",
+                 LEVELS[round->level], live, holders->count);
+}
+
+/* ---- the beginning ---- */
+
+static enum leaderless_level level_of(const struct node *node, const struct node_request *request)
+{
+    switch (request->request.level) {
+    case LEVEL_ONE: return LEADERLESS_ONE;
+    case LEVEL_QUORUM: return LEADERLESS_QUORUM;
+    case LEVEL_ALL: return LEADERLESS_ALL;
+    case LEVEL_CAUSAL: return LEADERLESS_CAUSAL;
+    case LEVEL_DEFAULT:
+    case LEVEL_LINEARIZABLE:
+    case LEVEL_LOCAL: break;
+    }
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, request->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
+    const enum cluster_level level = keyspace != NULL ? keyspace->level : CLUSTER_LEVEL_CAUSAL;
+    return level == CLUSTER_LEVEL_ONE      ? LEADERLESS_ONE
+           : level == CLUSTER_LEVEL_QUORUM ? LEADERLESS_QUORUM
+           : level == CLUSTER_LEVEL_ALL    ? LEADERLESS_ALL
+                                           : LEADERLESS_CAUSAL;
+}
+
+static struct round *round_new(struct node *node, struct node_request *request)
+{
+    struct rounds *rounds = node->copies->rounds;
+    struct request decoded;
+    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
+    Q_CHECK(err == Q_OK && (decoded.arg_count > 0 || decoded.op == OP_SCAN));
+    struct round *round = heap_alloc_raw(sizeof *round);
+    memset(round, 0, offsetof(struct round, read));
+    round->node = node;
+    round->request = request;
+    round->number = ++rounds->last_number;
+    /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
+     * for it. */
+    round->level = decoded.args[0].size > 0 ? level_of(node, request) : LEADERLESS_ONE;
+    round->is_write = op_writes(decoded.op);
+    if (node->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
+        round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
+    }
+    /* A SCAN reads any key, to find replicas that suffice. */
+    round->key = decoded.op == OP_SCAN ? bytes_of("", 1) : decoded.args[0];
+    if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_RESTORE) {
+        round->value = decoded.args[1];
+    }
+    if (decoded.op == OP_REPLACE && decoded.arg_count == 3) {
+        round->value = decoded.args[2];
+    }
+    round->is_deletion =
+        decoded.op == OP_DEL || (decoded.op == OP_REPLACE && decoded.arg_count == 2);
+    if (request->token != NULL) {
+        round->token = *request->token;
+    }
+    request->round = round;
+    request->state = REQUEST_COORDINATED;
+    list_append(&rounds->open, &round->link);
+    list_append(&rounds->by_number[round->number % BUCKETS], &round->id_link);
+    if (rounds->look_at_ms > node->now_ms + LOOK_MS) {
+        rounds->look_at_ms = node->now_ms + LOOK_MS;
+    }
+    return round;
+}
+
+/* True: the copy here lacks something that the client has seen, and nobody else is to be asked. */
+static bool lacks_past(const struct round *round)
+{
+    const struct copy *copy = round_copy(round);
+    if (round->alone_until_ms == 0 || round->is_begun || copy == NULL) {
+        return false;
+    }
+    const struct holders holders = copy_holders(round->node, round->request->group);
+    struct vector missing;
+    token_find_missing(&round->token, round->request->group, &holders, &copy->core.applied,
+                       UINT64_MAX, &missing);
+    bool lacks = round->token.map_version > holders.map_version;
+    for (size_t i = 0; i < missing.count; i++) {
+        /* What is stable and of an origin that has left was lost with it. */
+        lacks = lacks || holders_has_origin(&holders, missing.entries[i].origin) ||
+                missing.entries[i].hlc > round->node->copies->stable.time;
+    }
+    return lacks;
+}
+
+static bool wait_for_past(struct round *round)
+{
+    if (round->node->now_ms < round->alone_until_ms) {
+        return false;
+    }
+    round_refuse(round, "CAUSAL",
+                 "this client has seen writes that have not come to this replica yet; nothing was "
+                 "done, ask again later");
+    return true;
+}
+
+static bool take_step(struct round *round)
+{
+    if (lacks_past(round)) {
+        return wait_for_past(round);
+    }
+    return round->is_write ? round_go_on_writing(round) : round_go_on_reading(round);
+}
+
+static void go_on(struct round *round)
+{
+    if (round->is_going_on) {
+        return;
+    }
+    round->is_going_on = true;
+    const bool is_over = take_step(round);
+    if (!is_over) {
+        round->is_going_on = false;
+    }
+}
+
+void rounds_read_here(struct copy *copy, struct node_request *request)
+{
+    struct node *node = copy->node;
+    const enum op op = request->request.op;
+    copy->machine.meta.shard_time = hlc_from_ms(copies_wall_ms(node));
+    if (op == OP_DBSIZE || op == OP_SLOT_COUNT) {
+        counting_begin(node, &copy->machine, request);
+        return;
+    }
+    struct request decoded;
+    struct buf reply = {0};
+    int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    err = machine_read(&copy->machine, &decoded, &reply);
+    request_finish(node, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+    node_judge_read(node, err);
+}
+
+static bool needs_round(const struct node *node, const struct node_request *request)
+{
+    const enum op op = request->request.op;
+    if (op == OP_SCAN) {
+        return level_of(node, request) != LEADERLESS_ONE;
+    }
+    return op != OP_DBSIZE && op != OP_SLOT_COUNT && op != OP_SLOT_KEYS && op != OP_NOTHING;
+}
+
+/* A SCAN at LEVEL_LOCAL is the question of a round to one replica (round_scan.c), which answers
+ * with what it has, even while it is filled. Nobody can answer in its place. */
+static void take_scan_of_replica(struct node *node, struct node_request *request, struct copy *copy)
+{
+    const bool is_mine = request_is_remote(request) || request->only_to == node->self;
+    if (is_mine && copy != NULL && copies_may_run(node)) {
+        rounds_read_here(copy, request);
+    } else if (is_mine || request->forwarded_to != NODE_NONE ||
+               !forward_send(node, request, request->only_to)) {
+        request_refuse(node, request, "TRYAGAIN", "the replica has gone");
+    }
+}
+
+/* One that was heard lately: the same for all requests of this node, so that it has what their
+ * clients wrote before, and another one with each attempt. Else one that may answer all the same:
+ * nodes that have nothing in common do not talk. */
+static node_id choose_replica(const struct node *node, struct node_request *request)
+{
+    const struct holders holders = copy_holders(node, request->group);
+    const size_t first = (size_t)node->self + request->group + request->attempts;
+    node_id chosen = NODE_NONE;
+    for (size_t i = 0; i < holders.count; i++) {
+        const struct holder *holder = &holders.members[(first + i) % holders.count];
+        if (!holder->is_live || !holder->is_now || holder->node == node->self) {
+            continue;
+        }
+        if (peer_answers(node, node_peer(node, holder->node))) {
+            chosen = holder->node;
+            break;
+        }
+        chosen = chosen != NODE_NONE ? chosen : holder->node;
+    }
+    const uint64_t salt = request->id + request->attempts++;
+    return chosen != NODE_NONE ? chosen : groups_guess_leader(node, request->group, salt);
+}
+
+void rounds_take(struct node *node, struct node_request *request)
+{
+    struct copy *copy = node_copy(node, request->group);
+    if (request->request.op == OP_SCAN && request->request.level == LEVEL_LOCAL &&
+        (request->only_to != NODE_NONE || request_is_remote(request))) {
+        take_scan_of_replica(node, request, copy);
+        return;
+    }
+    if (cluster_map_shard(node->view.map, request->group) == NULL && !request_is_remote(request)) {
+        request_regroup(node, request); /* Its keyspace has other shards now. */
+        return;
+    }
+    const bool is_feed = request->request.op == OP_CHANGES;
+    if (is_feed && copy_feed_forward(node, request)) {
+        return;
+    }
+    if (copy != NULL && copy_may_serve(copy)) {
+        if (is_feed) {
+            copy_feed_read(copy, request);
+        } else if (needs_round(node, request)) {
+            go_on(round_new(node, request));
+        } else {
+            rounds_read_here(copy, request);
+        }
+        return;
+    }
+    if (request_is_remote(request)) {
+        forward_reply_retry(node, request);
+        return;
+    }
+    const node_id to = choose_replica(node, request);
+    if (to == NODE_NONE || !forward_send(node, request, to)) {
+        request_park(node, request);
+    }
+}
+
+void round_expire(struct node *node, struct node_request *request)
+{
+    struct round *round = request->round;
+    const struct holders holders = copy_holders(node, request->group);
+    if (round->is_begun) {
+        go_on(round); /* The rounds of core/leaderless know the same deadline. */
+    } else if (round->token.map_version > holders.map_version) {
+        round_refuse(round, "TRYAGAIN",
+                     "this node has an older cluster map than the client has met; nothing was "
+                     "done");
+    } else if (round_copy(round)->sealed != 0) {
+        round_refuse(round, "TRYAGAIN",
+                     "the keyspace is about to have other shards, and one of its nodes does not "
+                     "answer; nothing was done");
+    } else if (round->past_stage == PAST_ASKING) {
+        round_refuse(round, "NOREPLICAS",
+                     "too few replicas have answered in time; nothing was done");
+    } else {
+        round_refuse(round, "TRYAGAIN",
+                     "this node's clock has not passed the times it gave out before its restart; "
+                     "nothing was done");
+    }
+}
+
+/* ---- events ---- */
+
+static struct round *find(const struct node *node, uint64_t number)
+{
+    struct list *bucket = &node->copies->rounds->by_number[number % BUCKETS];
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct round *round = LIST_ITEM(link, struct round, id_link);
+        if (round->number == number) {
+            return round;
+        }
+    }
+    return NULL;
+}
+
+static void confirmed(struct node *node, uint64_t number, const struct write_confirm *confirm)
+{
+    struct round *round = find(node, number);
+    if (round != NULL && round->is_write && round->is_begun) {
+        write_round_confirmed(&round->write, confirm);
+        go_on(round);
+    }
+}
+
+void rounds_written(struct node *node, const struct copy_entry *entry)
+{
+    struct round *round = find(node, entry->answer_to.request);
+    const struct write_confirm confirm = {.node = node->self,
+                                          .map_version = node->view.map->version,
+                                          .dot = entry->dot,
+                                          .newest = entry->newest};
+    if (round != NULL) {
+        /* Stamped again, it replaces itself. */
+        round->has_replaced = round->has_replaced || entry->has_replaced;
+    }
+    confirmed(node, entry->answer_to.request, &confirm);
+}
+
+void rounds_confirmed(struct node *node, node_id from, const struct leaderless_message *message)
+{
+    const struct write_confirm confirm = {.node = from,
+                                          .map_version = message->map_version,
+                                          .dot = message->dot,
+                                          .newest = message->newest,
+                                          .has_parts = message->has_parts};
+    confirmed(node, message->request, &confirm);
+}
+
+/* What is to be returned is not given up for what the key has become since. */
+static bool is_chosen(const struct round *round, const struct payload *answer)
+{
+    return round->read.is_chosen && answer != NULL &&
+           dot_compare(leaderless_record_dot(payload_bytes(answer)), round->read.chosen.dot) == 0;
+}
+
+/* Keeps what belongs to the version that the place is known to have. */
+static void keep_answer(struct round *round, node_id from, struct bytes bytes, bool has_value)
+{
+    for (size_t i = 0; i < round->read.place_count; i++) {
+        const struct read_place *place = &round->read.places[i];
+        if (place->node != from || is_chosen(round, round->answers[i])) {
+            continue;
+        }
+        const bool is_its = dot_compare(leaderless_record_dot(bytes), place->version.dot) == 0;
+        if (is_its && (has_value || !place->has_value)) {
+            payload_unref(round->answers[i]);
+            round->answers[i] = payload_new(bytes.size);
+            memcpy(round->answers[i]->data, bytes.data, bytes.size);
+        }
+    }
+}
+
+/* Written with a clock that was wrong. Nobody else takes it before its time has come, so no quorum
+ * can hold it until then: whoever answers with it is no help, and others are asked. */
+static bool is_from_the_future(struct node *node, const struct version *version)
+{
+    return hlc_to_ms(version->dot.hlc) > copies_earliest_ms(node) + ORIGIN_CLOCK_DRIFT_MS;
+}
+
+void rounds_answered(struct node *node, node_id from, const struct leaderless_message *message)
+{
+    struct round *round = find(node, message->request);
+    if (round != NULL && round->is_write) {
+        round_take_past(round, from, message);
+        go_on(round);
+        return;
+    }
+    if (round == NULL || !round->is_begun) {
+        return;
+    }
+    struct leaderless_record record = {.is_head = true};
+    if (message->record.size > 0) {
+        const int err = leaderless_record_decode(message->record, &record);
+        Q_CHECK(err == Q_OK); /* The message was decoded. */
+    }
+    if (round->level >= LEADERLESS_QUORUM && is_from_the_future(node, &record.version)) {
+        return;
+    }
+    struct cells cells = {0};
+    if (record.is_merged) {
+        (void)cells_read(record.value, &cells);
+    }
+    const struct read_answer answer = {
+        .node = from,
+        .number = message->number,
+        .map_version = message->map_version,
+        .applied = &message->applied,
+        .version = record.version,
+        .state = record.is_merged ? &cells.seen : NULL,
+        .has_value = !record.is_head,
+    };
+    if (read_round_answered(&round->read, &answer) && message->record.size > 0) {
+        keep_answer(round, from, message->record, !record.is_head);
+    }
+    go_on(round);
+}
+
+void rounds_leave(struct node *node, group_id group, uint64_t sealed)
+{
+    struct rounds *rounds = node->copies->rounds;
+    struct list left;
+    list_init(&left);
+    struct list *link = rounds->open.next;
+    while (link != &rounds->open) {
+        struct round *round = LIST_ITEM(link, struct round, link);
+        link = link->next;
+        if (round->request->group == group) {
+            round->sealed = sealed;
+            list_remove(&round->link);
+            list_append(&left, &round->link);
+        }
+    }
+    link = list_first(&left);
+    while (link != NULL) {
+        round_move_on(LIST_ITEM(link, struct round, link));
+        link = list_first(&left);
+    }
+}
+
+/* ---- time ---- */
+
+void rounds_hurry(struct node *node)
+{
+    node->copies->rounds->look_at_ms = node->now_ms;
+}
+
+void rounds_turn(struct node *node)
+{
+    struct rounds *rounds = node->copies->rounds;
+    if (node->now_ms < rounds->look_at_ms) {
+        return;
+    }
+    /* Moved aside first: who goes on waiting comes to the same list again. */
+    struct list due;
+    list_init(&due);
+    struct list *link = list_first(&rounds->open);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&due, link);
+        link = list_first(&rounds->open);
+    }
+    link = list_first(&due);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&rounds->open, link);
+        go_on(LIST_ITEM(link, struct round, link));
+        link = list_first(&due);
+    }
+    rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : node->now_ms + LOOK_MS;
+}
+
+uint64_t rounds_deadline(const struct node *node)
+{
+    return node->copies->rounds->look_at_ms;
+}

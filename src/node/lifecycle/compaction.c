@@ -1,0 +1,202 @@
+/* How far the logs of the groups are cut off, and when the engine is asked to flush for it.
+ *
+ * What is bounded is the sum over all groups: log_keep_bytes in memory, and on disk what that comes
+ * to in segments of the log. Past the first, all groups give what they have above a common level;
+ * past the second, those that hold the oldest segments, however small their own logs are: one idle
+ * group must not keep the disk from being given back.
+ */
+#include "base/mark.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/lifecycle/private.h"
+#include "node/replica/groups.h"
+#include "node/replica/replica.h"
+
+#define COMPACT_EVERY_MS 100
+/* While a snapshot is sent the log may grow to this many times log_keep_bytes. */
+#define STREAM_KEEP_FACTOR 4
+/* Segments that may be on disk besides twice what is kept: the one being written, one that is only
+ * partly needed, and one that has just become free. */
+#define SEGMENTS_SPARE 3
+/* The level is found in so many rounds, nearly always in two or three. */
+#define LEVEL_ROUNDS 16
+/* Groups cut off in one look for the sake of the disk. */
+#define HOLDERS_MAX 64
+
+/* How far the log could go if all of the state were persistent. A follower that is being sent a
+ * snapshot will want what follows it: else, under a steady load, it would need another one each
+ * time. That is held back up to a limit. */
+static raft_index compaction_bound(const struct replica *replica)
+{
+    const uint64_t keep = replica->node->options.log_keep_bytes;
+    const raft_index applied = replica->raft.applied_index;
+    const raft_index streamed = snapshot_send_index(replica);
+    if (replica->raft.log.bytes < keep * STREAM_KEEP_FACTOR && streamed < applied) {
+        Q_MARK(REPLICA_COMPACT_HELD_BY_STREAM);
+        return streamed;
+    }
+    return applied;
+}
+
+/* How far the log goes: `level` bytes of it stay, or what follows `wanted` when that is further,
+ * and nothing goes that a crash could still need. */
+static raft_index compaction_target(const struct replica *replica,
+                                    uint64_t level,
+                                    raft_index wanted,
+                                    raft_index end)
+{
+    const struct raft_log *log = &replica->raft.log;
+    uint64_t bytes = log->bytes;
+    raft_index target = log->start_index;
+    while (target < end && (bytes > level || target < wanted)) {
+        target++;
+        bytes -= raft_entry_size(raft_log_at(log, target));
+    }
+    return target;
+}
+
+/* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
+ * and one after the other would wear the engine out. A flush is for all groups. */
+static void flush_for_compaction(struct replica *replica, raft_index bound, raft_index persisted)
+{
+    struct node *node = replica->node;
+    const bool is_flushing = replica->flush_index > persisted;
+    if (persisted >= bound || is_flushing) {
+        return;
+    }
+    const int err = node->engine->ops->flush(node->engine, false);
+    if (err == Q_OK) {
+        Q_MARK(REPLICA_COMPACT_HELD_BY_FLUSH);
+        for (size_t i = 0; i < node_replica_count(node); i++) {
+            node_replica_at(node, i)->flush_index = node_replica_at(node, i)->raft.applied_index;
+        }
+    } else if (err != Q_EBUSY) {
+        node_fail_storage(node, err, "flushing db/ failed");
+    }
+}
+
+/* Does the leader give up entries that a follower has not got? It will need a snapshot. */
+static void mark_lagging(const struct raft *raft, raft_index target)
+{
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        Q_MARK_IF(REPLICA_COMPACT_BELOW_FOLLOWER,
+                  raft->role == RAFT_LEADER && raft->progress[i].match_index < target);
+    }
+}
+
+/* Cuts the log of one group to about `level` bytes, and up to `wanted`. */
+static void compact(struct replica *replica, uint64_t level, raft_index wanted)
+{
+    struct node *node = replica->node;
+    const struct raft_log *log = &replica->raft.log;
+    if (snapshot_is_installing(replica)) {
+        return;
+    }
+    uint64_t persisted = 0;
+    const int err = machine_persisted(&replica->machine, &persisted);
+    if (err != Q_OK) {
+        /* An engine that cannot make its state persistent would let the log grow for ever. */
+        node_fail_storage(node, err, "making db/ persistent failed");
+        return;
+    }
+    if (Q_PLANT(B26)) {
+        persisted = UINT64_MAX;
+    }
+    const raft_index bound = compaction_bound(replica);
+    const raft_index target =
+        compaction_target(replica, level, wanted, persisted < bound ? persisted : bound);
+    if (target > log->start_index) {
+        mark_lagging(&replica->raft, target);
+        raft_compact(&replica->raft, target);
+        replica_sync_payloads(replica);
+        struct raft_hard_state hard = replica->raft.hard;
+        if (Q_PLANT(COMPACTVOTE)) {
+            hard.vote = NODE_NONE;
+        }
+        (void)replica_save_state(replica, hard);
+        wal_release(node->wal, replica->group, target);
+        replica_note_log(replica);
+    }
+    if (log->bytes > level * 2 || log->start_index < wanted) {
+        flush_for_compaction(replica, bound, persisted);
+    }
+}
+
+/* The level to which logs are cut so that all of them come to `keep` bytes: what is below it is
+ * kept whole. */
+static uint64_t find_level(const struct node *node, uint64_t keep)
+{
+    uint64_t level = keep / node_replica_count(node);
+    for (int round = 0; round < LEVEL_ROUNDS; round++) {
+        uint64_t small = 0; /* Bytes of the logs below the level. */
+        size_t large = 0;
+        for (size_t i = 0; i < node_replica_count(node); i++) {
+            const uint64_t bytes = node_replica_at(node, i)->raft.log.bytes;
+            large += bytes > level;
+            small += bytes > level ? 0 : bytes;
+        }
+        const uint64_t next = large > 0 && small < keep ? (keep - small) / large : level;
+        if (next <= level) {
+            break;
+        }
+        level = next;
+    }
+    return level;
+}
+
+static bool memory_is_over(const struct node *node)
+{
+    return groups_log_bytes(node) > node->options.log_keep_bytes;
+}
+
+/* Segments on disk beyond what there should be; spares are there whatever is kept. */
+static size_t segments_over(const struct node *node)
+{
+    const struct wal_stats stats = wal_stats(node->wal);
+    const uint64_t segment_size = wal_segment_size(node->wal);
+    const uint64_t most =
+        node->options.log_keep_bytes * 2 + (stats.spares + SEGMENTS_SPARE) * segment_size;
+    return stats.disk_bytes > most ? (stats.disk_bytes - most) / segment_size + 1 : 0;
+}
+
+uint64_t compaction_deadline(const struct node *node)
+{
+    return memory_is_over(node) ? node->lifecycle->compact_at_ms : UINT64_MAX;
+}
+
+void compaction_tick(struct node *node)
+{
+    if (node->now_ms < node->lifecycle->compact_at_ms || !node->booted) {
+        return;
+    }
+    node->lifecycle->compact_at_ms = node->now_ms + COMPACT_EVERY_MS;
+    if (memory_is_over(node) && node_replica_count(node) > 0) {
+        const uint64_t level = find_level(node, node->options.log_keep_bytes / 2);
+        for (size_t i = 0; i < node_replica_count(node) && node->failure == Q_OK; i++) {
+            if (node_replica_at(node, i)->raft.log.bytes > level) {
+                compact(node_replica_at(node, i), level, 0);
+            }
+        }
+    }
+    const size_t over = segments_over(node);
+    if (node->failure != Q_OK || over == 0) {
+        return;
+    }
+    struct wal_holder holders[HOLDERS_MAX];
+    const size_t count = wal_holders(node->wal, over, holders, HOLDERS_MAX);
+    for (size_t i = 0; i < count && node->failure == Q_OK; i++) {
+        struct replica *replica = node_replica(node, holders[i].stream);
+        struct copy *copy = node_copy(node, holders[i].stream);
+        if (holders[i].stream == GROUP_HINTS) {
+            hint_store_rewrite(hints_store(node), node->wal);
+        }
+        if (copy != NULL) {
+            copy_let_go(copy, holders[i].index);
+        }
+        if (replica != NULL) {
+            Q_MARK(COMPACT_OLDEST_SEGMENT);
+            compact(replica, UINT64_MAX / 2, holders[i].index);
+        }
+    }
+}

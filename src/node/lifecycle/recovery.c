@@ -1,0 +1,556 @@
+/* What the log and the engine hold at start, and how they fit together.
+ *
+ * One pass over the log feeds all groups. For each it gives entries and the group's STATE (term,
+ * vote, start of the log); the engine gives the applied index. Normally start <= applied <= last.
+ * Applied beyond the log, or an entry there with another term, means that the state came from an
+ * installed snapshot whose reset of the log was not durable yet: the log is discarded and begins
+ * anew after applied.
+ */
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/lifecycle/lifecycle.h"
+#include "node/lifecycle/private.h"
+#include "node/rebalance/placing.h"
+#include "node/replica/groups.h"
+#include "node/replica/resume_driver.h"
+
+#include <stdio.h>
+
+#define ADVICE                                                                                     \
+    "leave this node stopped and let the others go on; started on an empty data directory it "     \
+    "comes back as a new member"
+
+#define ENTRIES_FIRST 16
+
+/* What the log said of one group. */
+struct stream {
+    group_id group;
+    struct group_state state;
+    bool has_state;
+    struct copy_state copy; /* Instead, of a leaderless shard. */
+    bool has_copy;
+    struct raft_entry *entries; /* Owned, and so are their payloads. */
+    size_t count;
+    size_t capacity;
+    raft_index first; /* Index of entries[0]. */
+};
+
+struct recovery {
+    struct stream **streams; /* Owned, sorted by group. */
+    size_t stream_count;
+    struct stream *last; /* The last one asked for: entries of a group come in a row. */
+    struct node *node;   /* Borrowed: its clock is in the log, too. */
+    bool malformed;
+};
+
+/* The place of the group, or where it would be. */
+static size_t stream_place(const struct recovery *recovery, group_id group)
+{
+    size_t low = 0;
+    size_t high = recovery->stream_count;
+    while (low < high) {
+        const size_t middle = (low + high) / 2;
+        if (recovery->streams[middle]->group < group) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Made when there is none. */
+static struct stream *stream_of(struct recovery *recovery, group_id group)
+{
+    if (recovery->last != NULL && recovery->last->group == group) {
+        return recovery->last;
+    }
+    const size_t place = stream_place(recovery, group);
+    if (place == recovery->stream_count || recovery->streams[place]->group != group) {
+        recovery->streams =
+            heap_realloc(recovery->streams, (recovery->stream_count + 1) * sizeof(struct stream *));
+        memmove(recovery->streams + place + 1, recovery->streams + place,
+                (recovery->stream_count - place) * sizeof(struct stream *));
+        recovery->stream_count++;
+        recovery->streams[place] = heap_alloc(sizeof(struct stream));
+        recovery->streams[place]->group = group;
+    }
+    recovery->last = recovery->streams[place];
+    return recovery->last;
+}
+
+static void drop_after(struct stream *stream, size_t count)
+{
+    while (stream->count > count) {
+        stream->count--;
+        const struct bytes payload = stream->entries[stream->count].payload;
+        if (payload.size > 0) {
+            payload_unref(payload_of(payload));
+        }
+    }
+}
+
+static void visit_entry(void *context, const struct wal_entry *entry)
+{
+    if (entry->stream == GROUP_HINTS) {
+        struct recovery *all = context;
+        struct hint_store *hints = hints_store(all->node);
+        all->malformed = !hint_store_replay(hints, entry) || all->malformed;
+        return;
+    }
+    struct stream *stream = stream_of(context, entry->stream);
+    const raft_index next = stream->first + stream->count;
+    if (stream->count == 0 || entry->index > next || entry->index < stream->first) {
+        /* The first, or a log that began anew further on. */
+        drop_after(stream, 0);
+        stream->first = entry->index;
+    } else {
+        Q_MARK_IF(RECOVERY_TAIL_REPLACED, entry->index < next);
+        drop_after(stream, (size_t)(entry->index - stream->first) + (Q_PLANT(B30) ? 1 : 0));
+    }
+    if (stream->count == stream->capacity) {
+        stream->capacity = stream->capacity > 0 ? stream->capacity * 2 : ENTRIES_FIRST;
+        stream->entries = heap_realloc(stream->entries, stream->capacity * sizeof *stream->entries);
+    }
+    struct raft_entry *out = &stream->entries[stream->count++];
+    *out = (struct raft_entry){
+        .term = entry->term, .hlc = entry->hlc, .kind = (enum raft_entry_kind)entry->kind};
+    if (entry->payload.size > 0) {
+        struct payload *payload = payload_new(entry->payload.size);
+        memcpy(payload->data, entry->payload.data, payload->size);
+        out->payload = payload_bytes(payload);
+    }
+    if (!raft_entry_is_valid(out) && !copy_entry_is_known((unsigned)out->kind)) {
+        ((struct recovery *)context)->malformed = true;
+    }
+}
+
+static void visit_state(void *context, group_id group, struct bytes state)
+{
+    struct recovery *all = context;
+    if (group == GROUP_CLOCK) {
+        all->malformed = !copies_recover_clock(all->node, state) || all->malformed;
+        return;
+    }
+    struct stream *known = stream_of(all, group);
+    if (copy_state_read(state, &known->copy)) {
+        known->has_copy = true;
+        return;
+    }
+    all->malformed = !group_state_read(state, &known->state) || all->malformed;
+    known->has_state = true;
+    if (known->state.is_retired) {
+        drop_after(known, 0);
+    }
+}
+
+static void visit_reset(void *context, group_id group)
+{
+    if (group == GROUP_HINTS) {
+        hint_store_clear(hints_store(((struct recovery *)context)->node));
+        return;
+    }
+    Q_MARK(RECOVERY_RESET);
+    drop_after(stream_of(context, group), 0);
+}
+
+static void visit_forget(void *context, group_id group)
+{
+    struct stream *stream = stream_of(context, group);
+    drop_after(stream, 0);
+    stream->state = (struct group_state){.start_index = 0};
+    stream->has_state = false;
+    stream->has_copy = false;
+}
+
+int recovery_open_log(struct node *node, struct recovery **out, char *error, size_t error_size)
+{
+    struct recovery *recovery = heap_alloc(sizeof *recovery);
+    recovery->node = node;
+    const struct wal_visitor visitor = {
+        .context = recovery,
+        .entry = visit_entry,
+        .state = visit_state,
+        .reset = visit_reset,
+        .forget = visit_forget,
+    };
+    const struct wal_options options = {
+        .segment_size = node->options.wal_segment_size,
+        .spare_max = 2,
+        .seed = prng_next(&node->prng),
+    };
+    int err = wal_open(node->files, &options, &visitor, &node->wal, error, error_size);
+    if (err == Q_OK && recovery->malformed) {
+        (void)snprintf(error, error_size, "the log holds records this version does not know");
+        err = Q_ECORRUPT;
+    }
+    if (err != Q_OK) {
+        recovery_free(recovery);
+        return err;
+    }
+    *out = recovery;
+    return Q_OK;
+}
+
+int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size)
+{
+    if (recovery->stream_count == 0) {
+        return Q_OK;
+    }
+    (void)snprintf(error, error_size,
+                   "wal/ holds a log, but the identity file knows no cluster: it is not the one "
+                   "that belongs to it, or was lost; " ADVICE);
+    return Q_ECORRUPT;
+}
+
+/* NULL when the log says nothing of the group. */
+static struct stream *find_stream(const struct recovery *recovery, group_id group)
+{
+    const size_t place = stream_place(recovery, group);
+    const bool is_there =
+        place < recovery->stream_count && recovery->streams[place]->group == group;
+    return is_there ? recovery->streams[place] : NULL;
+}
+
+static bool is_forgotten(const struct stream *stream)
+{
+    return !stream->has_state && !stream->has_copy && stream->count == 0;
+}
+
+bool recovery_has_replica(const struct recovery *recovery, group_id group)
+{
+    const struct stream *stream = find_stream(recovery, group);
+    return stream != NULL && !is_forgotten(stream) && !stream->state.is_retired &&
+           !stream->copy.is_retired;
+}
+
+int recovery_expect_known(struct node *node,
+                          const struct recovery *recovery,
+                          char *error,
+                          size_t error_size)
+{
+    for (size_t i = 0; i < recovery->stream_count; i++) {
+        const struct stream *stream = recovery->streams[i];
+        const group_id group = stream->group;
+        if (is_forgotten(stream) || node_replica(node, group) != NULL ||
+            node_copy(node, group) != NULL || retire_is_busy(node, group)) {
+            continue;
+        }
+        if (cluster_map_is_gone(node->view.map, CLUSTER_GONE_SHARD, group)) {
+            retire_remember(node, group, &stream->state);
+            groups_forget(node, group);
+        } else if (stream->has_copy && stream->copy.is_retired) {
+            retire_remember_copy(node, group);
+        } else if (stream->state.is_retired) {
+            retire_remember(node, group, &stream->state);
+        } else {
+            (void)snprintf(error, error_size,
+                           "wal/ holds a log of group %u, of which this node should have no "
+                           "replica: it belongs to another cluster, or to another number of "
+                           "shards; " ADVICE,
+                           group);
+            return Q_ECORRUPT;
+        }
+    }
+    return Q_OK;
+}
+
+struct recovery *recovery_empty(void)
+{
+    return heap_alloc(sizeof(struct recovery));
+}
+
+void recovery_free(struct recovery *recovery)
+{
+    if (recovery == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < recovery->stream_count; i++) {
+        drop_after(recovery->streams[i], 0);
+        heap_free(recovery->streams[i]->entries);
+        heap_free(recovery->streams[i]);
+    }
+    heap_free(recovery->streams);
+    heap_free(recovery);
+}
+
+static void drop_before(struct stream *stream, raft_index first)
+{
+    size_t dropped = 0;
+    while (dropped < stream->count && stream->first + dropped < first) {
+        const struct bytes payload = stream->entries[dropped].payload;
+        if (payload.size > 0) {
+            payload_unref(payload_of(payload));
+        }
+        dropped++;
+    }
+    if (dropped > 0) {
+        Q_MARK(RECOVERY_BEFORE_START);
+        memmove(stream->entries, stream->entries + dropped,
+                (stream->count - dropped) * sizeof *stream->entries);
+        stream->count -= dropped;
+        stream->first += dropped;
+    }
+}
+
+/* Whether the log, from its start on, agrees with the applied state. */
+static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
+{
+    const raft_index start = stream->state.start_index;
+    const raft_index applied = meta->applied_index;
+    if (applied == start) {
+        return meta->applied_term == stream->state.start_term;
+    }
+    if (applied > start + stream->count) {
+        return false;
+    }
+    return stream->entries[applied - start - 1].term == meta->applied_term;
+}
+
+static struct raft_config raft_config_of(struct node *node, group_id group)
+{
+    const size_t append_max = node->options.append_size_max;
+    const size_t apply_max = node->options.apply_size_max;
+    const size_t inflight_max = node->options.inflight_max;
+    return (struct raft_config){
+        .self = node->self,
+        .heartbeat_ms = node->options.heartbeat_ms,
+        .election_min_ms = node->options.election_min_ms,
+        .election_max_ms = node->options.election_max_ms,
+        .linger_ms = node->options.linger_ms,
+        .append_bytes_max = append_max > 0 ? append_max : APPEND_SIZE_MAX,
+        .window = {.messages_max = inflight_max > 0 ? inflight_max : INFLIGHT_MESSAGES_MAX,
+                   .bytes_max = INFLIGHT_BYTES_MAX},
+        .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
+        .apply_bytes_max = apply_max > 0 ? apply_max : APPLY_BYTES_MAX,
+        .quiet_after_ms = liveness_quiet_after_ms(node),
+        .lease_ms = group == CLUSTER_GROUP_ROOT ? 0 : node->options.lease_ms,
+        .seed = prng_next(&node->prng),
+    };
+}
+
+/* Moves the recovered entries into raft's ring. */
+static void fill_log(struct replica *replica, struct stream *stream)
+{
+    replica_make_room(replica, stream->count);
+    for (size_t i = 0; i < stream->count; i++) {
+        const struct raft_entry *entry = &stream->entries[i];
+        raft_recover_entry(&replica->raft, entry);
+        replica_sync_payloads(replica);
+        if (entry->payload.size > 0) {
+            replica_set_payload(replica, stream->first + i, payload_of(entry->payload));
+        }
+        hlc_observe(&replica->clock, entry->hlc);
+    }
+    stream->count = 0; /* The payloads are the replica's now. */
+}
+
+/* Q_OK, or Q_ECORRUPT with a text when what is left of db/ and wal/ cannot belong together. */
+static int judge(const struct stream *stream,
+                 const struct shard_meta *meta,
+                 char *error,
+                 size_t error_size)
+{
+    const unsigned long long start = stream->state.start_index;
+    if (meta->applied_index > 0 && !stream->has_state) {
+        /* Entries are applied only once they and the term are in the log. */
+        (void)snprintf(
+            error, error_size,
+            "db/ holds applied entries of group %u but wal/ holds no term and vote of it: wal/ was "
+            "lost or replaced; " ADVICE,
+            stream->group);
+        return Q_ECORRUPT;
+    }
+    if (stream->count > 0 && stream->first != start + 1) {
+        (void)snprintf(error, error_size,
+                       "wal/ goes on with entry %llu of group %u after %llu: files of it are "
+                       "missing, or the end of the newest one is damaged; " ADVICE,
+                       (unsigned long long)stream->first, stream->group, start);
+        return Q_ECORRUPT;
+    }
+    if (meta->applied_index < start) {
+        (void)snprintf(
+            error, error_size,
+            "db/ holds the state of group %u as of entry %llu but the log begins after %llu: db/ "
+            "was lost or replaced by an older copy; " ADVICE,
+            stream->group, (unsigned long long)meta->applied_index, start);
+        return Q_ECORRUPT;
+    }
+    return Q_OK;
+}
+
+static void discard_log(struct replica *replica, const struct stream *stream)
+{
+    const struct shard_meta *meta = &replica->machine.meta;
+    log_event(LOG_WARN, "log_discarded", "group=%u applied=%llu log_start=%llu", replica->group,
+              (unsigned long long)meta->applied_index,
+              (unsigned long long)stream->state.start_index);
+    Q_MARK(RECOVERY_LOG_DISCARDED);
+    raft_log_reset(&replica->raft.log, meta->applied_index, meta->applied_term);
+    replica_sync_payloads(replica);
+    (void)wal_append_reset(replica->node->wal, replica->group);
+    (void)replica_save_state(replica, stream->state.hard);
+}
+
+/* The members that the group began with. All replicas begin with them, whenever they are started,
+ * for members are part of the state. One that comes later campaigns by them in vain: a majority of
+ * them has promised more than its log holds. */
+static struct raft_configuration first_members(const struct node *node, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    Q_CHECK(shard != NULL);
+    const struct cluster_members *first = &shard->first;
+    struct raft_configuration members = {.voter_count = first->count};
+    for (size_t i = 0; i < first->count; i++) {
+        size_t place = i;
+        while (place > 0 && members.voters[place - 1] > first->nodes[i]) {
+            members.voters[place] = members.voters[place - 1];
+            place--;
+        }
+        members.voters[place] = first->nodes[i];
+    }
+    return members;
+}
+
+/* Those as of the start of the log: it knows them itself, and the state those as of its last
+ * entry, which is where a log begins that does not fit. A state without any is that of no entry, or
+ * older than members in states; then nothing has changed since the group began. */
+static struct raft_configuration members_at_start(struct replica *replica,
+                                                  const struct stream *stream,
+                                                  bool fits)
+{
+    const bool known = stream->has_state && stream->state.knows_members;
+    const struct shard_meta *meta = &replica->machine.meta;
+    if (raft_configuration_is_none(&meta->members)) {
+        const struct raft_configuration first =
+            known ? stream->state.members : first_members(replica->node, replica->group);
+        machine_set_members(&replica->machine, &first);
+    }
+    return fits && known ? stream->state.members : meta->members;
+}
+
+/* Gives raft what the log and the engine hold, which fit together. */
+static void fill_replica(struct replica *replica, struct stream *stream)
+{
+    struct node *node = replica->node;
+    const struct shard_meta *meta = &replica->machine.meta;
+    const struct raft_config config = raft_config_of(node, replica->group);
+    const bool fits = log_fits(stream, meta);
+    const struct raft_configuration members = members_at_start(replica, stream, fits);
+    replica->state_durable = stream->has_state;
+    /* What happened to the state while nobody ran it is to be looked at. */
+    checksum_written(replica, meta->applied_index);
+    raft_init(&replica->raft, &config, &members, replica->slots, replica->capacity,
+              stream->state.hard);
+    raft_recover_promise(&replica->raft, stream->state.promised_term, stream->state.promised_index);
+    hlc_observe(&replica->clock, meta->shard_time);
+    replica->raft.last_hlc = meta->shard_time;
+    if (fits) {
+        Q_MARK_IF(RECOVERY_EMPTY, stream->count == 0 && meta->applied_index == 0);
+        Q_MARK_IF(RECOVERY_SNAPSHOT_ONLY, stream->count == 0 && meta->applied_index > 0);
+        Q_MARK_IF(RECOVERY_APPLIES,
+                  meta->applied_index < stream->state.start_index + stream->count);
+        raft_log_reset(&replica->raft.log, stream->state.start_index, stream->state.start_term);
+        replica_sync_payloads(replica);
+        fill_log(replica, stream);
+    } else {
+        discard_log(replica, stream);
+    }
+    raft_recovered(&replica->raft, node->now_ms,
+                   Q_PLANT(B31) ? replica->raft.log.start_index : meta->applied_index);
+    wal_release(node->wal, replica->group, replica->raft.log.start_index);
+    fence_recover(replica, stream->state.fenced_at);
+    replica->noted_commit = stream->state.committed;
+    replica->role = replica->raft.role;
+    replica->term = replica->raft.hard.term;
+}
+
+static int start(struct node *node,
+                 struct stream *stream,
+                 struct replica **out_replica,
+                 char *error,
+                 size_t error_size)
+{
+    const group_id group = stream->group;
+    struct replica *replica = replica_new(node, group);
+    placing_enter(replica);
+    int err = machine_init_with(&replica->machine, node->engine, group, &node->shared);
+    replica->machine.purge_max = node->options.purge_max;
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size,
+                       "the state of group %u in db/ cannot be read: %s (%s); " ADVICE, group,
+                       err_text(err), node->engine->ops->error_text(node->engine));
+    } else {
+        drop_before(stream, stream->state.start_index + 1);
+        err = judge(stream, &replica->machine.meta, error, error_size);
+    }
+    if (err != Q_OK) {
+        placing_leave(replica);
+        replica_free(replica);
+        return err;
+    }
+    fill_replica(replica, stream);
+    if (stream->state
+            .is_retired) { /* Else its entries would be taken for those of its last life. */
+        (void)replica_save_state(replica, replica->raft.hard);
+    }
+    groups_add(node, replica);
+    *out_replica = replica;
+    return Q_OK;
+}
+
+int recovery_start_replica(
+    struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size)
+{
+    struct stream nothing = {.group = group};
+    struct stream *found = find_stream(recovery, group);
+    struct replica *replica = NULL;
+    const int err = start(node, found != NULL ? found : &nothing, &replica, error, error_size);
+    if (err == Q_OK) {
+        resume_driver_start(replica);
+    }
+    return err;
+}
+
+int recovery_start_copy(
+    struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size)
+{
+    struct stream *stream = find_stream(recovery, group);
+    struct copy_log_found found = {.state = NULL};
+    if (stream != NULL && stream->has_copy && stream->copy.is_retired) {
+        retire_remember_copy(node, group); /* It is started anew when its rows are gone. */
+        return Q_OK;
+    }
+    if (stream != NULL) {
+        found = (struct copy_log_found){.state = stream->has_copy ? &stream->copy : NULL,
+                                        .entries = stream->entries,
+                                        .count = stream->count,
+                                        .first = stream->first};
+        stream->count = 0; /* The payloads are the copy's now. */
+    }
+    return copy_start(node, group, &found, error, error_size);
+}
+
+int recovery_start_anew(struct node *node,
+                        group_id group,
+                        const struct group_state *left,
+                        char *error,
+                        size_t error_size)
+{
+    struct stream stream = {.group = group, .has_state = left != NULL};
+    if (left != NULL) {
+        stream.state = *left;
+    }
+    struct replica *replica = NULL;
+    const int err = start(node, &stream, &replica, error, error_size);
+    if (err == Q_OK) {
+        resume_driver_start(replica);
+    }
+    return err;
+}

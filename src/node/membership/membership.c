@@ -1,0 +1,38 @@
+/* The life cycle of the membership subsystem. */
+#include "node/membership/membership.h"
+
+#include "base/os/heap.h"
+#include "core/cluster/boot.h"
+#include "node/context/context.h"
+#include "node/membership/about.h"
+#include "node/membership/hosting.h"
+#include "node/membership/joining.h"
+#include "node/membership/map_rebuild.h"
+#include "node/membership/private.h"
+
+#include <stdio.h>
+
+void membership_init(struct node *node)
+{
+    node->membership = heap_alloc(sizeof *node->membership);
+    node->membership->about = about_book_new();
+    hosting_init(node);
+}
+
+void membership_deinit(struct node *node)
+{
+    about_book_free(node->membership->about);
+    map_rebuild_stop(node);
+    heap_free(node->membership);
+}
+
+void membership_text(const struct node *node, char *out, size_t size)
+{
+    joining_text(node, out, size);
+    if (node->membership->has_boot && out[0] == '\0') {
+        (void)boot_text(&node->membership->boot, node->now_ms, out, size);
+    }
+    if (out[0] == '\0') {
+        (void)snprintf(out, size, "%s", map_rebuild_text(node));
+    }
+}

@@ -1,0 +1,21 @@
+/* How a node founds or joins a cluster, and what members do for those who join. */
+#ifndef Q_NODE_MEMBERSHIP_MEMBERSHIP_H
+#define Q_NODE_MEMBERSHIP_MEMBERSHIP_H
+
+#include "base/bytes.h"
+
+struct node;
+
+void membership_init(struct node *node);
+void membership_deinit(struct node *node);
+/* What the node waits for to become a member, terminated; empty when it is one. */
+void membership_text(const struct node *node, char *out, size_t size);
+
+/* boot_driver.c */
+int boot_driver_start(struct node *node, char *error, size_t error_size);
+void boot_driver_tick(struct node *node);
+/* A hello, from whomever. */
+void boot_driver_receive(struct node *node, struct bytes body);
+uint64_t boot_driver_deadline(const struct node *node);
+
+#endif

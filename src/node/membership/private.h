@@ -1,0 +1,33 @@
+/* The state of the membership subsystem. */
+#ifndef Q_NODE_MEMBERSHIP_PRIVATE_H
+#define Q_NODE_MEMBERSHIP_PRIVATE_H
+
+#include "core/cluster/boot.h"
+#include "node/map/map_change.h"
+#include "node/peer/join_message.h"
+
+struct joining {
+    bool is_wanted;               /* There is no cluster yet, and this node is to join one. */
+    struct cluster_list contacts; /* Members it was told of; not sorted. */
+    size_t next;
+    uint64_t ask_at_ms;
+    uint64_t log_at_ms;
+    bool has_lost_disk;      /* The cluster has a member at this address, with another directory. */
+    uint64_t answered_at_ms; /* 0 = never. */
+    struct join_answer answer;
+
+    node_id knocked; /* The peer that was asked last whether it knows this node. */
+    struct map_change ready;
+    uint64_t report_at_ms;
+    bool is_reporting; };
+
+struct membership {
+    struct boot boot;
+    bool has_boot; /* `boot` runs: this node is a founder, or wants to be one. */
+    struct joining joining;
+    struct hosting *hosting;         /* Owned. */
+    struct about_book *about;        /* Owned. */
+    struct map_rebuild *map_rebuild; /* Owned. */
+};
+
+#endif

@@ -1,0 +1,256 @@
+#include "node/replica/changes.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/replica/private.h"
+#include "node/replica/replica.h"
+
+/* A block is full then. Small ones, because the oldest is forgotten as a whole. */
+#define BLOCK_SIZE ((size_t)32 * 1024)
+/* What a block takes besides its records. */
+#define BLOCK_OVERHEAD sizeof(struct change_block)
+
+/* Records: index u64 | hlc u64 | origin u32 | op u16 | is gone u8 | key size u16 | key. */
+#define RECORD_HEAD_SIZE 25
+
+struct change_block {
+    struct list link;       /* In changes->blocks. */
+    struct list age_link;   /* In the node's. */
+    struct changes *owner;  /* Borrowed. */
+    raft_index first_index; /* Of its first record. */
+    struct buf records;
+    size_t counted; /* Its part of the node's bytes. */
+};
+
+static struct change_block *block_at(struct list *link)
+{
+    return LIST_ITEM(link, struct change_block, link);
+}
+
+void changes_init(struct changes *changes)
+{
+    *changes = (struct changes){0};
+    list_init(&changes->blocks);
+}
+
+/* ---- remembering ---- */
+
+static void forget_block(struct change_memory *memory, struct change_block *block)
+{
+    memory->bytes -= block->counted;
+    list_remove(&block->link);
+    list_remove(&block->age_link);
+    buf_deinit(&block->records);
+    heap_free(block);
+}
+
+/* Nothing is known of the entries before `first`. */
+static void begin_anew(struct change_memory *memory, struct changes *changes, raft_index first)
+{
+    while (!list_is_empty(&changes->blocks)) {
+        forget_block(memory, block_at(list_first(&changes->blocks)));
+    }
+    changes->first = first;
+    changes->last = first - 1;
+}
+
+void changes_clear(struct node *node, struct changes *changes)
+{
+    begin_anew(&node->groups->change_memory, changes, 1);
+}
+
+/* The oldest of the node goes, but for the one that is being written. */
+static void keep_within_limit(struct change_memory *memory)
+{
+    while (memory->bytes > memory->bytes_max &&
+           list_first(&memory->blocks)->next != &memory->blocks) {
+        struct change_block *oldest =
+            LIST_ITEM(list_first(&memory->blocks), struct change_block, age_link);
+        struct changes *owner = oldest->owner;
+        struct list *next = oldest->link.next;
+        Q_MARK(CHANGES_FORGOTTEN);
+        owner->first = next != &owner->blocks ? block_at(next)->first_index : owner->last + 1;
+        forget_block(memory, oldest);
+    }
+}
+
+/* The block that takes the next record, of entry `index`: an entry is in one alone. */
+static struct change_block *block_for(struct change_memory *memory,
+                                      struct changes *changes,
+                                      raft_index index)
+{
+    struct list *newest = changes->blocks.previous;
+    if (newest != &changes->blocks &&
+        (buf_size(&block_at(newest)->records) < BLOCK_SIZE || changes->last == index)) {
+        return block_at(newest);
+    }
+    struct change_block *block = heap_alloc(sizeof *block);
+    block->owner = changes;
+    block->first_index = index;
+    list_append(&changes->blocks, &block->link);
+    list_append(&memory->blocks, &block->age_link);
+    return block;
+}
+
+static void add(struct change_memory *memory, struct changes *changes, const struct change *change)
+{
+    struct change_block *block = block_for(memory, changes, change->index);
+    changes->last = change->index;
+    const size_t size = RECORD_HEAD_SIZE + change->key.size;
+    struct writer w = writer_of(buf_reserve(&block->records, size), size);
+    write_u64(&w, change->index);
+    write_u64(&w, change->version.hlc);
+    write_u32(&w, change->version.origin);
+    write_u16(&w, (uint16_t)change->op);
+    write_u8(&w, change->is_gone);
+    write_u16(&w, (uint16_t)change->key.size);
+    write_bytes(&w, change->key);
+    Q_CHECK(!w.failed);
+    buf_added(&block->records, size);
+    memory->bytes -= block->counted;
+    block->counted = BLOCK_OVERHEAD + block->records.capacity;
+    memory->bytes += block->counted;
+}
+
+void changes_add(struct node *node, struct changes *changes, const struct change *change)
+{
+    Q_CHECK(change->index == changes->last + 1);
+    add(&node->groups->change_memory, changes, change);
+    keep_within_limit(&node->groups->change_memory);
+}
+
+void changes_note(struct replica *replica, raft_index index)
+{
+    struct changes *changes = &replica->changes;
+    if (index != changes->last + 1) {
+        /* The state came by a snapshot, or this is the first entry since the start. */
+        begin_anew(&replica->node->groups->change_memory, changes, index);
+    }
+    struct machine_change written;
+    size_t at = 0;
+    while (machine_next_change(&replica->machine, &at, &written)) {
+        const struct change change = {.index = index,
+                                      .version = {replica->machine.entry_hlc, ORIGIN_RAFT},
+                                      .op = written.op,
+                                      .is_gone = written.is_gone,
+                                      .key = written.key};
+        if (!Q_PLANT(CHANGELOST) || index % 16 != 0) {
+            add(&replica->node->groups->change_memory, changes, &change);
+        }
+    }
+    changes->last = index;
+    keep_within_limit(&replica->node->groups->change_memory);
+}
+
+/* ---- answering ---- */
+
+/* Redis' names, where it has one. */
+static const char *change_name(enum op op, bool is_gone)
+{
+    if (is_gone) {
+        return op == OP_TICK ? "expired" : op == OP_RENAME ? "rename_from" : "del";
+    }
+    return op_infos[op].event != NULL ? op_infos[op].event : "changed";
+}
+
+static bool next_record(struct reader *r, struct change *out_change)
+{
+    if (reader_left(r) == 0) {
+        return false;
+    }
+    out_change->index = read_u64(r);
+    out_change->version.hlc = read_u64(r);
+    out_change->version.origin = read_u32(r);
+    out_change->op = (enum op)read_u16(r);
+    out_change->is_gone = read_u8(r) != 0;
+    out_change->key = read_bytes(r, read_u16(r));
+    Q_CHECK(!r->failed);
+    return true;
+}
+
+struct page {
+    struct buf records; /* Of the reply. */
+    size_t count;
+    size_t count_max;
+    raft_index next;
+};
+
+static bool begins_with(struct bytes key, struct bytes prefix)
+{
+    return key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix);
+}
+
+/* False: the page is full. */
+static bool take_block(const struct change_block *block,
+                       raft_index from,
+                       struct bytes prefix,
+                       struct page *page)
+{
+    struct reader r = reader_of(buf_bytes(&block->records));
+    struct change change;
+    while (next_record(&r, &change)) {
+        if (change.index < from) {
+            continue;
+        }
+        const bool is_full =
+            page->count >= page->count_max || buf_size(&page->records) >= CHANGES_PAGE_SIZE;
+        if (is_full && change.index >= page->next) {
+            page->next = change.index;
+            return false;
+        }
+        if (begins_with(change.key, prefix)) {
+            const struct change_event event = {
+                change.key, bytes_of_text(change_name(change.op, change.is_gone)), change.version};
+            change_event_print(&event, &page->records);
+            page->count++;
+        }
+        page->next = change.index + 1;
+    }
+    return true;
+}
+
+/* Blocks that end before `from` are passed over. */
+static void fill_page(const struct changes *changes,
+                      raft_index from,
+                      struct bytes prefix,
+                      struct page *page)
+{
+    const struct list *end = &changes->blocks;
+    for (struct list *link = end->next; link != end; link = link->next) {
+        const bool is_before = link->next != end && block_at(link->next)->first_index <= from;
+        if (!is_before && !take_block(block_at(link), from, prefix, page)) {
+            return;
+        }
+    }
+    page->next = changes->last + 1;
+}
+
+void changes_skip_to(struct node *node, struct changes *changes, raft_index applied)
+{
+    if (changes->last != applied) {
+        begin_anew(&node->groups->change_memory, changes, applied + 1);
+    }
+}
+
+struct change_page changes_page(const struct changes *changes,
+                                const struct request *asked,
+                                struct buf *out_events)
+{
+    const raft_index from = asked->a > 0 ? (raft_index)asked->a : changes->last + 1;
+    const size_t wanted = asked->b == CHANGES_WAIT ? CHANGES_WAIT_PAGE : (size_t)asked->b;
+    struct page page = {.next = from,
+                        .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX};
+    if (from >= changes->first && from <= changes->last) {
+        fill_page(changes, from, asked->args[0], &page);
+    }
+    Q_MARK_IF(CHANGES_TOO_OLD, from < changes->first);
+    *out_events = page.records;
+    return (struct change_page){.next = page.next,
+                                .first = changes->first,
+                                .source = changes->source,
+                                .count = page.count,
+                                .events = buf_bytes(out_events)};
+}

@@ -1,0 +1,567 @@
+/* Requests sent on to the leader, and requests taken from other nodes.
+ *
+ * A FORWARD is sent once and never repeated. Its id and the receiver's incarnation in the header
+ * let the receiver refuse copies that the network made. A forwarded request is never forwarded
+ * again: a node that is not the leader answers RETRY, and the node the client talks to looks for
+ * the leader.
+ *
+ * A request of a pipeline (node/request/pipeline.h) goes as FORWARD_ORDERED. The leader takes it
+ * only if no later one of its stream has arrived. It takes a write only in the term that the write
+ * names, and only if it has appended the predecessor that the write names. So a write that is
+ * delayed cannot enter the log behind a later one of its connection, under this leader or any
+ * other.
+ */
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/peer/peer_message.h"
+#include "node/peer/peers.h"
+#include "node/replica/groups.h"
+#include "node/replica/replica.h"
+#include "node/request/pipeline_lanes.h"
+#include "node/request/private.h"
+#include "node/request/requests.h"
+
+/* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
+#define FORWARD_MARGIN_PERCENT 90
+/* Nodes asked one after the other, each named by the one before. */
+#define HOPS_MAX 2
+
+/* What stands before the request in a FORWARD_ORDERED. */
+#define FORWARD_HEAD_MAX 33
+
+/* What a frame carries of a reply, with plenty for its headers. */
+#define FORWARD_REPLY_MAX (FRAME_SIZE_MAX - 128)
+
+static enum forward_status done_status(const struct remote_request *remote)
+{
+    const struct token *token = &remote->token;
+    if (remote->base.token == NULL) {
+        return FORWARD_DONE;
+    }
+    const bool is_time = token->exact_count == 1 && token->exact[0].dot.origin == ORIGIN_RAFT &&
+                         token->exact[0].shard == remote->base.group && token->others_count == 0 &&
+                         token->seen == 0 && token->map_version == 0;
+    return is_time ? FORWARD_DONE_TIME : FORWARD_DONE_TOKEN;
+}
+
+static void remote_done(struct node_request *request, struct bytes reply);
+
+bool request_is_remote(const struct node_request *request)
+{
+    return request->done == remote_done;
+}
+
+static struct remote_request *remote_of(struct node_request *request)
+{
+    return LIST_ITEM(request, struct remote_request, base);
+}
+
+/* ---- the asking side ---- */
+
+raft_term forward_term(const struct node *node, group_id group)
+{
+    const struct route *route = node_route(node, group);
+    const struct raft *raft = route->replica != NULL ? &route->replica->raft : NULL;
+    /* Only a term that has a leader: no earlier leader can commit anything new then. */
+    const raft_term here = raft != NULL && raft->leader != NODE_NONE ? raft->hard.term : 0;
+    return here > route->leader_term ? here : route->leader_term;
+}
+
+static void write_order(struct node *node, struct node_request *request, struct writer *w)
+{
+    const struct node_request *previous = request->order.previous;
+    const bool is_write = request_is_write(request);
+    request->order.term = is_write ? forward_term(node, request->group) : 0;
+    request->order.is_chainable = request->order.term != 0;
+    write_u64(w, request->order.term);
+    write_u64(w, is_write && previous != NULL ? previous->id : 0);
+    write_u8(w, (uint8_t)((request->pipeline->id * 7 + request->group) % FORWARD_STREAMS));
+}
+
+bool forward_send(struct node *node, struct node_request *request, node_id to)
+{
+    struct peer *peer = node_peer(node, to);
+    if (peer == NULL || peer->incarnation == 0 || peer->may_have_restarted ||
+        request->deadline_ms <= node->now_ms || !groups_any_takes_part(node)) {
+        Q_MARK_IF(FORWARD_NOT_SENT, peer != NULL && peer->may_have_restarted);
+        return false;
+    }
+    const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
+                            !group_is_leaderless(node, request->group) &&
+                            (request->order.is_queued || request_is_write(request)) &&
+                            node_has_version(node, CLUSTER_VERSION_2);
+    struct buf *out = node_send_begin(node, to, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
+    if (out == NULL) {
+        return false;
+    }
+    /* A new id each time: a request may be forwarded again after a RETRY. */
+    request->id = ++node->requests->last_request_id;
+    const uint64_t left = request->deadline_ms - node->now_ms;
+    const size_t room = FORWARD_HEAD_MAX + request->payload->size;
+    struct writer w = writer_of(buf_reserve(out, room), room);
+    write_u64(&w, request->id);
+    write_u32(&w, (uint32_t)(left * FORWARD_MARGIN_PERCENT / 100));
+    write_u32(&w, request->group);
+    if (is_ordered) {
+        write_order(node, request, &w);
+    }
+    write_bytes(&w, payload_bytes(request->payload));
+    buf_added(out, writer_size(&w));
+    node_send_end(node, to);
+    request->state = REQUEST_FORWARDED;
+    request->forwarded_to = to;
+    peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : node->now_ms;
+    list_append(&node->requests->forwarded[request->id % ID_BUCKETS], &request->id_link);
+    list_append(&node_route(node, request->group)->forwarded, &request->link);
+    node->counters.forwarded_total++;
+    return true;
+}
+
+static struct node_request *find_forwarded(struct node *node, uint64_t id)
+{
+    struct list *bucket = &node->requests->forwarded[id % ID_BUCKETS];
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, id_link);
+        if (request->id == id) {
+            return request;
+        }
+    }
+    return NULL;
+}
+
+/* Certainly not done there. Whoever was asked may know the leader; else it is not routed at once:
+ * who leads may be news to us as well. */
+static void forward_retried(struct node *node, struct node_request *request, node_id hint)
+{
+    Q_MARK(FORWARD_RETRIED);
+    struct route *route = node_route(node, request->group);
+    const bool is_useful = node_peer(node, hint) != NULL;
+    route->hint = is_useful ? hint : NODE_NONE;
+    request_unlink_state(node, request);
+    if (lanes_take_back(node, request)) {
+        return;
+    }
+    if (route->is_gone) {
+        request_regroup(node, request); /* Its keyspace has other shards now. */
+        return;
+    }
+    /* Two nodes that take each other for the leader must not play ball with it. */
+    if (is_useful && request->hops < HOPS_MAX) {
+        request->hops++;
+        if (forward_send(node, request, hint)) {
+            Q_MARK(FORWARD_HINTED);
+            return;
+        }
+    }
+    request->hops = 0;
+    request_park(node, request);
+}
+
+/* The leader did not take it, and told its term. It is asked again at once unless it is deposed. */
+static void take_term(struct node *node, struct node_request *request, raft_term term)
+{
+    const bool is_current = term >= forward_term(node, request->group);
+    if (is_current) {
+        node_route(node, request->group)->leader_term = term;
+    }
+    if (is_current && request_is_write(request) && term > request->order.term) {
+        request->hops = 0; /* Terms only grow: this cannot loop. */
+    }
+    forward_retried(node, request, is_current ? request->forwarded_to : NODE_NONE);
+}
+
+/* What the client depends on from now on stands before the answer. False: it is malformed. */
+static bool take_token(struct node *node,
+                       struct node_request *request,
+                       enum forward_status status,
+                       struct reader *r)
+{
+    struct token token = {0};
+    request->version.origin = status == FORWARD_DONE_TOKEN ? read_u32(r) : ORIGIN_RAFT;
+    request->version.hlc = read_u64(r);
+    if (status == FORWARD_DONE_TOKEN) {
+        token_decode(r, &token);
+    } else {
+        token_need(&token, request->group, (struct dot){read_u64(r), ORIGIN_RAFT});
+    }
+    if (r->failed) {
+        return false;
+    }
+    if (request->token != NULL) {
+        token_merge(request->token, &token);
+    }
+    causality_confirmed(node, request, token_raft_time(&token, request->group));
+    return true;
+}
+
+static void take_answer(struct node *node,
+                        struct node_request *request,
+                        enum forward_status status,
+                        struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    if (status != FORWARD_DONE && !take_token(node, request, status, &r)) {
+        return; /* The request ends at its deadline. */
+    }
+    struct route *route = node_route(node, request->group);
+    if (route->replica == NULL && !route->is_leaderless && request->only_to == NODE_NONE) {
+        /* One here knows earlier when that leader is none any more. */
+        route->hint = request->forwarded_to;
+    }
+    request_finish(node, request, read_bytes(&r, reader_left(&r)));
+}
+
+void forward_reply_receive(struct node *node, node_id from, struct reader *r)
+{
+    node_peer(node, from)->asked_at_ms = 0;
+    const uint64_t id = read_u64(r);
+    const uint8_t status = read_u8(r);
+    const struct bytes reply = read_bytes(r, reader_left(r));
+    struct node_request *request = find_forwarded(node, id);
+    if (r->failed || request == NULL || status > FORWARD_HINTED) {
+        Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
+        return; /* Malformed, a copy, or given up meanwhile. */
+    }
+    if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
+        take_answer(node, request, (enum forward_status)status, reply);
+        return;
+    }
+    if (status == FORWARD_HINTED) {
+        node->leaderless->take_hinted_reply(node, from, id, reply);
+        return;
+    }
+    if (status == FORWARD_REFUSED) {
+        request_refused_elsewhere(node, request, reply);
+        return;
+    }
+    struct reader rest = reader_of(reply);
+    if (status == FORWARD_OUT_OF_ORDER) {
+        take_term(node, request, read_u64(&rest));
+        return;
+    }
+    const node_id hint = read_u32(&rest);
+    forward_retried(node, request, rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
+}
+
+/* Moves out what was forwarded of the group to `peer`, or to all but `peer`. Gathered before
+ * anything is done with it: what is tried again may be forwarded anew, and would be met a second
+ * time. */
+static void gather(struct route *route, node_id peer, bool to_peer, struct list *out)
+{
+    list_init(out);
+    struct list *link = route->forwarded.next;
+    while (link != &route->forwarded) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        /* Who was asked for what it has itself is asked whoever leads. */
+        const bool may_move = to_peer || request->only_to == NODE_NONE;
+        if ((request->forwarded_to == peer) == to_peer && may_move) {
+            list_remove(&request->link);
+            list_append(out, &request->link);
+        }
+    }
+}
+
+static void route_lost(struct node *node, struct route *route, node_id peer)
+{
+    struct list lost;
+    gather(route, peer, true, &lost);
+    struct list *link = list_first(&lost);
+    while (link != NULL) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        if (request_is_write(request)) {
+            Q_MARK(FORWARD_LOST_WRITE);
+            request_unknown(node, request);
+        } else {
+            Q_MARK(FORWARD_LOST_READ);
+            request_retry(node, request);
+        }
+        link = list_first(&lost);
+    }
+}
+
+void forward_peer_lost(struct node *node, node_id peer)
+{
+    for (size_t i = 0; i < node_route_count(node); i++) {
+        if (node_route_at(node, i)->hint == peer) {
+            node_route_at(node, i)->hint = NODE_NONE;
+        }
+        route_lost(node, node_route_at(node, i), peer);
+    }
+}
+
+void forward_leader_changed(struct node *node, struct route *route, node_id leader)
+{
+    struct list others;
+    gather(route, leader, false, &others);
+    const uint64_t patience_ms = node->now_ms + node->options.election_max_ms;
+    struct list *link = list_first(&others);
+    while (link != NULL) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        if (!request_is_write(request)) {
+            Q_MARK(FORWARD_MOVED_READ);
+            request_retry(node, request);
+        } else if (request->request.request_id.size > 0) {
+            Q_MARK(FORWARD_MOVED_ID);
+            request_unknown(node, request);
+        } else {
+            list_remove(link);
+            list_append(&route->forwarded, link);
+            if (request->deadline_ms > patience_ms) {
+                /* A leader that handed over still answers what it has in its log; a dead or paused
+                 * one never does, and the client should not wait for it until the end. */
+                Q_MARK(FORWARD_MOVED_WRITE);
+                request->deadline_ms = patience_ms;
+                list_remove(&request->deadline_link);
+                request_link_deadline(node, request);
+            }
+        }
+        link = list_first(&others);
+    }
+}
+
+/* ---- the asked side ---- */
+
+/* What a leaderless shard answers may exceed a frame, as its values may. */
+static bool goes_in_pieces(const struct node *node,
+                           const struct remote_request *remote,
+                           size_t size)
+{
+    return node->leaderless->is_large(node, size) && group_is_leaderless(node, remote->base.group);
+}
+
+static void send_reply(struct node *node,
+                       const struct remote_request *remote,
+                       enum forward_status status,
+                       struct bytes reply)
+{
+    /* An origin that restarted has nobody waiting. */
+    const struct peer *origin = node_peer(node, remote->origin);
+    if (origin == NULL || origin->incarnation != remote->origin_incarnation) {
+        Q_MARK(FORWARD_ORIGIN_GONE);
+        return;
+    }
+    const size_t size = buf_size(&remote->hint) + reply.size;
+    const bool is_large = goes_in_pieces(node, remote, size);
+    struct buf *out =
+        is_large ? node->leaderless->begin_large_reply(node, remote, 22 + TOKEN_SIZE_MAX + size)
+                 : node_send_begin(node, remote->origin, PEER_FORWARD_REPLY);
+    if (out == NULL) {
+        return;
+    }
+    buf_append_uint(out, remote->origin_id, 8);
+    if (buf_size(&remote->hint) > 0) {
+        buf_append_uint(out, FORWARD_HINTED, 1);
+        buf_append(out, buf_bytes(&remote->hint));
+    }
+    buf_append_uint(out, (uint64_t)status, 1);
+    if (status == FORWARD_DONE_TOKEN) {
+        uint8_t head[12 + TOKEN_SIZE_MAX];
+        struct writer w = writer_of(head, sizeof head);
+        write_u32(&w, remote->base.version.origin);
+        write_u64(&w, remote->base.version.hlc);
+        token_encode(&remote->token, &w);
+        buf_append(out, bytes_of(head, writer_size(&w)));
+    } else if (status == FORWARD_DONE_TIME) {
+        buf_append_uint(out, remote->base.version.hlc, 8);
+        buf_append_uint(out, remote->token.exact[0].dot.hlc, 8);
+    }
+    buf_append(out, reply);
+    if (!is_large) {
+        node_send_end(node, remote->origin);
+    }
+}
+
+static void remote_done(struct node_request *request, struct bytes reply)
+{
+    struct remote_request *remote = remote_of(request);
+    struct buf too_big = {0};
+    if (reply.size > FORWARD_REPLY_MAX && !goes_in_pieces(request->owner, remote, reply.size)) {
+        /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
+        reply_error(&too_big, "TOOBIG",
+                    "the reply is too large to be passed on by another node; ask for a smaller "
+                    "range, or the leader");
+        reply = buf_bytes(&too_big);
+    }
+    send_reply(request->owner, remote, request->refused ? FORWARD_REFUSED : done_status(remote),
+               reply);
+    buf_deinit(&too_big);
+    buf_deinit(&remote->hint);
+    heap_free(remote);
+}
+
+/* Says with it who leads the group, as far as is known here. */
+static void send_retry(struct node *node, const struct remote_request *remote)
+{
+    const struct replica *replica = node_replica(node, remote->base.group);
+    uint8_t leader[4];
+    struct writer w = writer_of(leader, sizeof leader);
+    write_u32(&w, replica != NULL ? replica->raft.leader : NODE_NONE);
+    send_reply(node, remote, FORWARD_RETRY, bytes_of(leader, writer_size(&w)));
+}
+
+void forward_reply_retry(struct node *node, struct node_request *request)
+{
+    struct remote_request *remote = remote_of(request);
+    send_retry(node, remote);
+    node_cancel(node, request);
+    heap_free(remote);
+}
+
+static bool bit_is_set(const uint64_t *window, uint64_t id)
+{
+    return (window[id % FORWARD_WINDOW / 64] >> id % 64 & 1) != 0;
+}
+
+static void bit_set(uint64_t *window, uint64_t id, bool value)
+{
+    uint64_t *word = &window[id % FORWARD_WINDOW / 64];
+    *word = (*word & ~(UINT64_C(1) << id % 64)) | (uint64_t)value << id % 64;
+}
+
+static bool is_in_window(const struct forwards_taken *taken, uint64_t id)
+{
+    return id <= taken->id_max && taken->id_max - id < FORWARD_WINDOW;
+}
+
+/* True the first time an id of the peer's current incarnation is seen. */
+static bool forward_is_new(struct forwards_taken *taken, uint64_t id)
+{
+    if (id > taken->id_max && id - taken->id_max >= FORWARD_WINDOW) {
+        memset(taken->seen, 0, sizeof taken->seen);
+        memset(taken->chainable, 0, sizeof taken->chainable);
+        taken->id_max = id;
+    }
+    while (taken->id_max < id) {
+        taken->id_max++;
+        bit_set(taken->seen, taken->id_max, false);
+        bit_set(taken->chainable, taken->id_max, false);
+    }
+    if (Q_PLANT(B13)) {
+        return true;
+    }
+    if (!is_in_window(taken, id)) {
+        return false; /* Too old to tell: the asker will say "outcome unknown". */
+    }
+    const bool seen = bit_is_set(taken->seen, id);
+    Q_MARK_IF(FORWARD_COPY, seen);
+    bit_set(taken->seen, id, true);
+    return !seen;
+}
+
+bool forward_is_ordered(const struct node_request *request)
+{
+    return request_is_remote(request) && ((const struct remote_request *)request)->is_ordered;
+}
+
+void forward_note_chainable(struct node *node, const struct node_request *request)
+{
+    if (forward_is_ordered(request)) {
+        const struct remote_request *remote = (const struct remote_request *)request;
+        bit_set(node_peer(node, remote->origin)->forwards.chainable, remote->origin_id, true);
+    }
+}
+
+/* What FORWARD_ORDERED says of its place. */
+struct forward_order {
+    raft_term term;       /* 0 for a read. */
+    uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
+    uint8_t stream;
+};
+
+static bool is_in_order(const struct replica *replica,
+                        const struct remote_request *remote,
+                        const struct forward_order *order,
+                        uint64_t sender_map_version)
+{
+    const struct node *node = replica->node;
+    struct forwards_taken *taken = &node_peer(node, remote->origin)->forwards;
+    uint64_t *id_max = &taken->stream_id_max[order->stream % FORWARD_STREAMS];
+    if (remote->origin_id < *id_max) {
+        return false;
+    }
+    *id_max = remote->origin_id;
+    if (!op_writes(remote->base.request.op)) {
+        return true;
+    }
+    /* Sent before a reshard: its key may have left, been written elsewhere, and come back. */
+    const bool predates_reshard = sender_map_version < handover_job(&replica->machine.handover) &&
+                                  sender_map_version < node->view.map->version;
+    const bool has_predecessor = order->predecessor == 0 || Q_PLANT(ORDER_GAP) ||
+                                 (is_in_window(taken, order->predecessor) &&
+                                  bit_is_set(taken->chainable, order->predecessor));
+    return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
+}
+
+/* False after answering: it cannot be taken now, or not here. */
+static bool admit_ordered(struct node *node,
+                          const struct remote_request *remote,
+                          const struct forward_order *order,
+                          uint64_t sender_map_version)
+{
+    const struct replica *replica = node_replica(node, remote->base.group);
+    if (replica == NULL ||
+        (replica->raft.role != RAFT_LEADER && op_writes(remote->base.request.op))) {
+        return true; /* Routing sends it back, with the leader's name. */
+    }
+    if (is_in_order(replica, remote, order, sender_map_version)) {
+        return true;
+    }
+    uint8_t term[8];
+    struct writer w = writer_of(term, sizeof term);
+    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
+    send_reply(node, remote, FORWARD_OUT_OF_ORDER, bytes_of(term, sizeof term));
+    return false;
+}
+
+void forward_receive(struct node *node,
+                     node_id from,
+                     const struct peer_header *header,
+                     struct reader *r)
+{
+    const uint64_t id = read_u64(r);
+    const uint32_t timeout_ms = read_u32(r);
+    const group_id group = read_u32(r);
+    struct forward_order order = {0};
+    if (header->type == PEER_FORWARD_ORDERED) {
+        order.term = read_u64(r);
+        order.predecessor = read_u64(r);
+        order.stream = read_u8(r);
+    }
+    const struct bytes body = read_bytes(r, reader_left(r));
+    if (r->failed ||
+        (header->to_incarnation != node->identity.incarnation && !Q_PLANT(FORWARDREPLAY)) ||
+        !forward_is_new(&node_peer(node, from)->forwards, id)) {
+        return;
+    }
+    struct remote_request *remote = heap_alloc(sizeof *remote);
+    remote->base.group = group;
+    remote->origin = from;
+    remote->origin_incarnation = header->from_incarnation;
+    remote->origin_id = id;
+    remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
+    remote->base.done = remote_done;
+    remote->base.owner = node;
+    remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
+    if (node_route(node, group) == NULL ||
+        request_decode(body, &remote->base.request, node->args) != Q_OK) {
+        send_retry(node, remote);
+        heap_free(remote);
+        return;
+    }
+    if (remote->is_ordered && !admit_ordered(node, remote, &order, header->map_version)) {
+        heap_free(remote);
+        return;
+    }
+    if (remote->base.request.token.size > 0) {
+        struct reader token = reader_of(remote->base.request.token);
+        token_decode(&token, &remote->token); /* What was malformed counts as nothing. */
+    }
+    if (remote->base.request.token.size > 0 || !group_is_leaderless(node, group)) {
+        remote->base.token = &remote->token;
+    }
+    request_submit(node, &remote->base, group);
+}

@@ -1,0 +1,208 @@
+#include "node/request/keyspaces.h"
+
+#include "base/check.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/request/private.h"
+#include "node/request/requests.h"
+
+#include <stdio.h>
+
+const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
+{
+    const struct cluster_map *map = node->view.map;
+    return id == KEYSPACE_NONE ? cluster_map_keyspace_by_number(map, 0)
+                               : cluster_map_keyspace(map, id);
+}
+
+const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number)
+{
+    return number == CLUSTER_NUMBER_NONE ? NULL
+                                         : cluster_map_keyspace_by_number(node->view.map, number);
+}
+
+const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
+{
+    return cluster_map_keyspace_by_name(node->view.map, name);
+}
+
+size_t node_keyspace_count(const struct node *node)
+{
+    const struct cluster_map *map = node->view.map;
+    size_t count = 0;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        count += map->keyspaces[i].succeeds == KEYSPACE_NONE;
+    }
+    return count;
+}
+
+const struct cluster_keyspace *node_keyspace_at(const struct node *node, size_t place)
+{
+    const struct cluster_map *map = node->view.map;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].succeeds == KEYSPACE_NONE && place-- == 0) {
+            return &map->keyspaces[i];
+        }
+    }
+    Q_CHECK(false);
+    return NULL;
+}
+
+const char *node_keyspace_missing(const struct node *node, keyspace_id id, const char **out_prefix)
+{
+    if (!node->booted && node->view.map->keyspace_count == 0) {
+        *out_prefix = "CLUSTERDOWN";
+        return "this node is not a member of a cluster yet; see /status";
+    }
+    *out_prefix = "ERR";
+    return id == KEYSPACE_NONE
+               ? "there is no keyspace of number 0; SELECT another one: `quorate keyspace list` "
+                 "shows them"
+               : "the keyspace was dropped; nothing was done. SELECT another one: `quorate "
+                 "keyspace list` shows them";
+}
+
+static const struct placement *placement_of(const struct node *node, keyspace_id keyspace)
+{
+    const struct placement *placement = view_placement(&node->view, keyspace);
+    Q_CHECK(placement != NULL);
+    return placement;
+}
+
+group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+{
+    return view_group_of_key(&node->view, keyspace, key);
+}
+
+group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint16_t slot)
+{
+    return view_group_of_slot(&node->view, keyspace, slot);
+}
+
+uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+{
+    return placement_point_of_key(placement_of(node, keyspace), key);
+}
+
+/* A probe where there is no keyspace to be asked for. */
+static bool answer_nothing(const struct node *node, struct node_request *request)
+{
+    if (!node->booted) {
+        const char *prefix = NULL;
+        const char *text = node_keyspace_missing(node, KEYSPACE_NONE, &prefix);
+        request_refuse_unsubmitted(request, prefix, text);
+        return false;
+    }
+    struct buf reply = {0};
+    reply_status(&reply, "OK");
+    request->state = REQUEST_DONE;
+    request->done(request, buf_bytes(&reply));
+    buf_deinit(&reply);
+    return false;
+}
+
+bool keyspace_is_leaderless(const struct node *node, keyspace_id id)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(node, id);
+    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
+}
+
+/* In the log of a leaderless shard, a record without a key is not a write. */
+static bool writes_empty_key(const struct request *request)
+{
+    const bool has_several = request->op == OP_DEL || request->op == OP_MSET;
+    const size_t step = request->op == OP_MSET ? 2 : 1;
+    for (size_t i = 0; i < request->arg_count && (i == 0 || has_several); i += step) {
+        if (request->args[i].size == 0) {
+            return op_writes(request->op);
+        }
+    }
+    return false;
+}
+
+/* NULL: the keyspace has that command. */
+static const char *why_not(const struct node *node, const struct request *request)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(node, request->keyspace);
+    if (request_is_about_siblings(request->op) && !keyspace->keeps_siblings) {
+        return "this keyspace keeps no siblings: make one with quorate keyspace create NAME "
+               "--conflicts siblings";
+    }
+    if (request->op == OP_RESTORE && keyspace->engine != CLUSTER_ENGINE_LEADERLESS) {
+        return "Q.RESTORE is for leaderless keyspaces";
+    }
+    if (request->op == OP_RESTORE && !node_has_version(node, CLUSTER_VERSION_2)) {
+        return "Q.RESTORE needs cluster version 2: run `quorate upgrade finalize` first";
+    }
+    if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        const char *why = request_needs_order(request);
+        return why == NULL && writes_empty_key(request)
+                   ? "a key in a leaderless keyspace cannot be empty; nothing was done"
+                   : why;
+    }
+    return NULL;
+}
+
+/* The version gate: older nodes could neither read the request nor apply it. */
+static bool is_understood(const struct node *node, struct node_request *request)
+{
+    enum op op = OP_NOTHING;
+    const uint16_t version = request_cluster_version(&request->request, &op);
+    if (node_has_version(node, version)) {
+        return true;
+    }
+    if (!node->booted) {
+        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+                                   "the cluster has not formed yet; see /status");
+        return false;
+    }
+    char text[128];
+    (void)snprintf(text, sizeof text,
+                   "%s needs cluster version %u: run `quorate upgrade finalize` first",
+                   op_infos[op].name, (unsigned)version);
+    request_refuse_unsubmitted(request, "ERR", text);
+    return false;
+}
+
+bool keyspace_admits(struct node *node, struct node_request *request)
+{
+    const enum op op = request->request.op;
+    if (op == OP_NOTHING) {
+        return node->view.map->shard_count > 0 || answer_nothing(node, request);
+    }
+    const struct placement *placement = view_placement(&node->view, request->request.keyspace);
+    if (placement == NULL) {
+        const char *prefix = NULL;
+        const char *text = node_keyspace_missing(node, request->request.keyspace, &prefix);
+        request_refuse_unsubmitted(request, prefix, text);
+        return false;
+    }
+    const char *why = why_not(node, &request->request);
+    if (why != NULL) {
+        request_refuse_unsubmitted(request, "ERR", why);
+        return false;
+    }
+    const bool has_slots = placement->kind == CLUSTER_PLACEMENT_SLOTS;
+    if ((op == OP_SLOT_COUNT || op == OP_SLOT_KEYS) && !has_slots) {
+        request_refuse_unsubmitted(request, "ERR",
+                                   "this keyspace is not placed by hash slots: ask for a keyspace "
+                                   "that is, or use SCAN");
+        return false;
+    }
+    return is_understood(node, request);
+}
+
+group_id keyspace_group_of(const struct node *node, const struct request *request)
+{
+    if (request->op == OP_NOTHING) {
+        Q_CHECK(node->view.map->shard_count > 0);
+        return node->view.map->shards[0].group;
+    }
+    if (request->op == OP_SLOT_COUNT || request->op == OP_SLOT_KEYS) {
+        return node_group_of_slot(node, request->keyspace, (uint16_t)request->a);
+    }
+    if (request->arg_count > 0 && request->op != OP_SCAN) {
+        return node_group_of_key(node, request->keyspace, request_first_key(request));
+    }
+    return placement_of(node, request->keyspace)->points[0].group;
+}

@@ -1,0 +1,756 @@
+/* A request from submit to its one reply. */
+#include "node/request/requests.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "db/fingerprint.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/peer/peers.h"
+#include "node/replica/changes.h"
+#include "node/replica/groups.h"
+#include "node/replica/liveness.h"
+#include "node/replica/replica.h"
+#include "node/replica/shard_clock.h"
+#include "node/request/pipeline_lanes.h"
+#include "node/request/private.h"
+
+#define SPARE_REPLY_MAX ((size_t)16 * 1024)
+/* As READ_REPLIES_MAX, for what takes long: SCAN looks at thousands of keys. */
+#define READ_MS_MAX 4
+
+void requests_init(struct node *node)
+{
+    node->requests = heap_alloc(sizeof *node->requests);
+    list_init(&node->requests->deadlines);
+    list_init(&node->requests->counting);
+    list_init(&node->requests->scan_snapshots);
+    node->requests->forwarded = heap_alloc(ID_BUCKETS * sizeof *node->requests->forwarded);
+    for (size_t i = 0; i < ID_BUCKETS; i++) {
+        list_init(&node->requests->forwarded[i]);
+    }
+    lanes_init(node);
+    elsewhere_init(node);
+}
+
+void requests_deinit(struct node *node)
+{
+    lanes_deinit(node);
+    buf_deinit(&node->requests->spare_reply);
+    heap_free(node->requests->forwarded);
+    heap_free(node->requests);
+}
+
+static struct node_request *item(struct list *link)
+{
+    return LIST_ITEM(link, struct node_request, link);
+}
+
+bool request_is_write(const struct node_request *request)
+{
+    return op_writes(request->request.op);
+}
+
+/* ---- routing ---- */
+
+void request_park(struct node *node, struct node_request *request)
+{
+    if (lanes_take_back(node, request)) {
+        return;
+    }
+    request->state = REQUEST_PARKED;
+    node->requests->parked_count++;
+    list_append(&node_route(node, request->group)->parked, &request->link);
+}
+
+/* True when the state must not be read, and the request has been sent elsewhere. */
+static bool is_turned_away(struct replica *replica, struct node_request *request)
+{
+    if (!replica->fence.is_up || Q_PLANT(FENCEOPEN)) {
+        return false;
+    }
+    if (request->request.level == LEVEL_LOCAL) {
+        Q_MARK(FENCE_READ_REFUSED);
+        request_fail(replica->node, request, "TRYAGAIN",
+                     "the data of this replica were found to differ from the others' and are "
+                     "being replaced; ask another node");
+    } else {
+        request_route(replica->node, request);
+    }
+    return true;
+}
+
+/* The replica answers for itself, whoever leads. */
+static bool is_own_answer(const struct node_request *request)
+{
+    return request->request.level == LEVEL_LOCAL ||
+           (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
+}
+
+static void read_now(struct replica *replica, struct node_request *request)
+{
+    struct node *node = replica->node;
+    if (is_turned_away(replica, request) || elsewhere_delays_scan(replica, request)) {
+        return;
+    }
+    if (!is_own_answer(request)) {
+        causality_confirmed(node, request, replica->machine.meta.shard_time);
+    }
+    /* What no leader has confirmed goes by shard time alone. The clock is read once: keys that come
+     * due while the read waits for others need not be waited for. */
+    if (!is_own_answer(request) && request->read_now_ms == 0) {
+        request->read_now_ms = Q_PLANT(EXPIRYCLOCK) ? node->env->wall_ms(node->env->context)
+                                                    : expiring_clock_ms(replica);
+    }
+    struct request decoded;
+    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    if (decoded.op == OP_CHANGES || decoded.op == OP_ACKNOWLEDGED) {
+        const bool is_watch = decoded.op == OP_CHANGES;
+        (is_watch ? changes_read : acknowledged_read)(replica, request, &decoded);
+        return;
+    }
+    /* Taken away, not shared: whoever is answered may read again at once. */
+    struct buf reply = buf_take_spare(&node->requests->spare_reply);
+    if (decoded.op == OP_DBSIZE || decoded.op == OP_SLOT_COUNT) {
+        if (machine_admits(&replica->machine, &decoded, &reply)) {
+            counting_start(replica, request);
+        } else {
+            request_finish(node, request, buf_bytes(&reply));
+        }
+        buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
+        return;
+    }
+    uint64_t due_ms = 0;
+    const int read_err =
+        machine_read_at(&replica->machine, &decoded, request->read_now_ms, &reply, &due_ms);
+    request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
+    node->requests->read_bytes += buf_size(&reply);
+    if (read_err != Q_OK || !expiring_wait(replica, request, due_ms)) {
+        request_finish(node, request, buf_bytes(&reply));
+    }
+    buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
+    node_judge_read(node, read_err);
+}
+
+void request_read_again(struct replica *replica, struct node_request *request)
+{
+    read_now(replica, request);
+}
+
+void request_read_local(struct replica *replica, struct node_request *request)
+{
+    struct node *node = replica->node;
+    const uint64_t age = replica_age_ms(replica);
+    const uint64_t limit = request->request.max_stale_ms;
+    Q_MARK_IF(REPLICA_NEVER_FRESH, age == UINT64_MAX);
+    if (snapshot_is_installing(replica)) {
+        Q_MARK(REQUEST_LOCAL_INSTALLING);
+        request_fail(node, request, "TRYAGAIN", "this replica is installing a snapshot");
+    } else if (limit > 0 && age > limit && replica->raft.quiet) {
+        /* Nobody has said lately how old it is, because nothing happens. The leader knows, or finds
+         * out; and for a while after that all of them know again. */
+        Q_MARK(REQUEST_LOCAL_IN_QUIET);
+        request_route(node, request);
+    } else if (limit > 0 && age > limit) {
+        Q_MARK(REQUEST_LOCAL_TOO_OLD);
+        request_fail(node, request, "TRYAGAIN",
+                     "local data may be older than MAXSTALE %llu ms; ask another node, raise "
+                     "MAXSTALE or use LEVEL linearizable",
+                     (unsigned long long)limit);
+    } else {
+        Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
+        read_now(replica, request);
+    }
+}
+
+/* Keeps the list sorted; nearly always the place is the end. */
+static void insert_proposed(struct replica *replica, struct node_request *request)
+{
+    struct list *before = &replica->proposed;
+    while (before->previous != &replica->proposed &&
+           item(before->previous)->index > request->index) {
+        before = before->previous;
+    }
+    list_append(before, &request->link);
+}
+
+/* Whether an entry proposed now finds its keys where they are in the applied state. If not, it may
+ * be sent on to another shard when it is applied, and a write that followed it would come first. */
+static bool keys_stay(const struct replica *replica)
+{
+    return replica->machine.meta.applied_term == replica->raft.hard.term &&
+           replica->machine.meta.applied_index >= replica->handover_index;
+}
+
+static void note_proposed(struct replica *replica, struct node_request *request)
+{
+    if (request->request.op == OP_TAKE || request->request.op == OP_HAND_OVER) {
+        replica->handover_index = request->index;
+    }
+    request->order.term = request->term;
+    request->order.is_chainable = keys_stay(replica);
+    if (request->order.is_chainable && request_is_remote(request)) {
+        forward_note_chainable(replica->node, request);
+    }
+}
+
+static void propose(struct replica *replica, struct node_request *request)
+{
+    struct node *node = replica->node;
+    /* Once committed, it would stop every replica. A forwarded request was decoded on arrival. */
+    struct request decoded;
+    if (!request_is_remote(request) &&
+        request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
+        request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
+        return;
+    }
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_index index = 0;
+    if (request->request.op == OP_TAKE && !Q_PLANT(TAKECLOCK)) {
+        /* Keys that have expired where they come from must not come back here. */
+        shard_clock_observe_giver(replica, &request->request);
+    }
+    const hlc_time hlc = shard_clock_stamp(replica);
+    const int err = raft_propose(&replica->raft, hlc, payload_bytes(request->payload), &index);
+    if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
+        Q_MARK(REQUEST_PARKED_IN_TRANSFER);
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+        return;
+    }
+    if (err != Q_OK) {
+        request_refuse(node, request, "BUSY", "too many writes are waiting to be committed");
+        return;
+    }
+    replica_touch(replica);
+    replica_sync_payloads(replica);
+    replica_set_payload(replica, index, payload_ref(request->payload));
+    request->state = REQUEST_PROPOSED;
+    request->index = index;
+    request->term = replica->raft.hard.term;
+    insert_proposed(replica, request);
+    note_proposed(replica, request);
+}
+
+static void start_read(struct replica *replica, struct node_request *request)
+{
+    request->read_now_ms = 0;
+    if (Q_PLANT(B34) || (Q_PLANT(QUIETREAD) && replica->raft.quiet)) {
+        read_now(replica, request);
+        return;
+    }
+    if (leasing_read(replica, request)) {
+        return;
+    }
+    replica_wake(replica);
+    const int err = raft_read_index(&replica->raft, &request->read_context);
+    if (err != Q_OK) {
+        request_park(replica->node, request);
+        return;
+    }
+    replica_touch(replica);
+    request->state = REQUEST_READING;
+    list_append(&replica->reading, &request->link);
+}
+
+void request_refuse_gone(struct node *node, struct node_request *request)
+{
+    request_refuse(node, request, "ERR", "the keyspace was dropped; nothing was done");
+}
+
+/* The map wants a replica of the group here. One that has been taken out of its group, and is not
+ * gone yet, hears nothing of it any more: what it knows of its leader is of no use. */
+static bool is_member(const struct node *node, const struct replica *replica)
+{
+    const struct cluster_shard *shard =
+        replica != NULL ? cluster_map_shard(node->view.map, replica->group) : NULL;
+    return shard != NULL && (cluster_members_have(&shard->replicas, node->self) ||
+                             cluster_members_have(&shard->target, node->self));
+}
+
+/* Who led the group when it was last asked; not one that leaves questions unanswered since. */
+static node_id hint_of(const struct node *node, const struct route *route)
+{
+    const struct peer *peer = node_peer(node, route->hint);
+    return peer != NULL && !peer_answers(node, peer) ? NODE_NONE : route->hint;
+}
+
+static void take_as_leader(struct replica *replica, struct node_request *request)
+{
+    if (!lanes_may_send(request, NODE_NONE, replica->raft.hard.term)) {
+        request_park(replica->node, request);
+    } else if (elsewhere_turns_away(replica, request)) {
+        return;
+    } else if (!shard_clock_admits(replica, &request->request)) {
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(replica->node, request);
+    } else if (request_is_write(request)) {
+        propose(replica, request);
+    } else {
+        start_read(replica, request);
+    }
+}
+
+static void dispatch(struct node *node, struct node_request *request)
+{
+    Q_CHECK(request->link.next == &request->link);
+    if (request->request.op == OP_INSPECT) {
+        /* It was asked once, and nobody can answer in its place. */
+        request_refuse(node, request, "TRYAGAIN", "the replica has gone, or its keys have");
+        return;
+    }
+    if (node_route(node, request->group) == NULL) {
+        if (request_is_remote(request)) {
+            forward_reply_retry(node, request);
+        } else {
+            request_regroup(node, request);
+        }
+        return;
+    }
+    if (group_is_leaderless(node, request->group)) {
+        node->leaderless->take(node, request);
+        return;
+    }
+    struct replica *replica = node_replica(node, request->group);
+    if (replica != NULL && causality_is_here(replica, request)) {
+        read_now(replica, request);
+        return;
+    }
+    causality_ask_leader(node, request);
+    const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
+    if (leads && !snapshot_is_installing(replica) && !replica->fence.is_up) {
+        take_as_leader(replica, request);
+        return;
+    }
+    if (request_is_remote(request) && !Q_PLANT(FORWARDLOOP)) {
+        Q_MARK(FORWARD_HOP_REFUSED);
+        forward_reply_retry(node, request);
+        return;
+    }
+    const bool knows = replica != NULL && is_member(node, replica);
+    const node_id known = knows ? replica->raft.leader : NODE_NONE;
+    node_id leader = known != NODE_NONE ? known : hint_of(node, node_route(node, request->group));
+    if (!knows && leader == NODE_NONE && node->booted) {
+        /* Whoever has a replica may know more; each attempt asks another one. */
+        leader = groups_guess_leader(node, request->group, request->id + request->attempts++);
+    }
+    const bool is_other = leader != NODE_NONE && leader != node->self;
+    if (is_other && !lanes_may_send(request, leader, forward_term(node, request->group))) {
+        request_park(node, request);
+        return;
+    }
+    if (is_other && forward_send(node, request, leader)) {
+        return;
+    }
+    if (!knows) {
+        /* A hint that leads nowhere (its node is down) is not followed for ever: who is asked next
+         * may know better by now. */
+        node_route(node, request->group)->hint = NODE_NONE;
+    }
+    Q_MARK_IF(REQUEST_PARKED, node->booted && leader == NODE_NONE);
+    request_park(node, request);
+}
+
+void request_route(struct node *node, struct node_request *request)
+{
+    if (!lanes_take_back(node, request)) {
+        dispatch(node, request);
+    }
+}
+
+void request_first_try(struct node *node, struct node_request *request)
+{
+    struct replica *replica = node_replica(node, request->group);
+    if (request->request.op == OP_INSPECT) {
+        request_inspect(node, request);
+    } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
+               !request_is_write(request) && !replica_is_filling(replica)) {
+        request_read_local(replica, request);
+    } else {
+        dispatch(node, request);
+    }
+}
+
+/* ---- submit ---- */
+
+void request_link_deadline(struct node *node, struct node_request *request)
+{
+    struct list *before = &node->requests->deadlines;
+    while (before->previous != &node->requests->deadlines &&
+           LIST_ITEM(before->previous, struct node_request, deadline_link)->deadline_ms >
+               request->deadline_ms) {
+        before = before->previous;
+    }
+    list_append(before, &request->deadline_link);
+}
+
+/* A lone request is never too large. */
+static bool is_full(const struct node *node)
+{
+    const size_t bytes_max =
+        node->options.waiting_bytes_max > 0 ? node->options.waiting_bytes_max : WAITING_BYTES_MAX;
+    return node->requests->request_count > node->options.parked_max ||
+           (node->requests->request_bytes > bytes_max && node->requests->request_count > 1);
+}
+
+static struct payload *encoding_of(const struct request *request)
+{
+    const size_t size = request_encoded_size(request);
+    struct payload *payload = payload_new(size);
+    struct writer w = writer_of(payload->data, size);
+    request_encode(request, &w);
+    Q_CHECK(!w.failed && writer_size(&w) == size);
+    return payload;
+}
+
+void request_encode_token(struct node *node, struct node_request *request)
+{
+    uint8_t token[TOKEN_SIZE_MAX];
+    struct writer w = writer_of(token, sizeof token);
+    token_encode(request->token, &w);
+    struct payload *old = request->payload;
+    struct request decoded;
+    const int err = request_decode(payload_bytes(old), &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    decoded.token = bytes_of(token, writer_size(&w));
+    request->payload = encoding_of(&decoded);
+    node->requests->request_bytes =
+        node->requests->request_bytes - old->size + request->payload->size;
+    payload_unref(old);
+}
+
+/* Takes the caller's bytes, which are borrowed only now: from here on the encoding speaks. */
+static void encode(struct node *node, struct node_request *request)
+{
+    uint8_t token[TOKEN_SIZE_MAX];
+    request->request.token = causality_to_send(node, request, token);
+    request->payload = encoding_of(&request->request);
+    /* The flag that an idempotency id is there must outlive the arguments. */
+    request->request.args = NULL;
+    request->request.arg_count = 0;
+    request->request.token = bytes_of(NULL, 0);
+    node->requests->request_count++;
+    node->requests->request_bytes += request->payload->size;
+}
+
+void request_submit(struct node *node, struct node_request *request, group_id group)
+{
+    Q_CHECK(request->done != NULL);
+    list_init(&request->link);
+    list_init(&request->deadline_link);
+    list_init(&request->id_link);
+    request->id = ++node->requests->last_request_id;
+    request->index = 0;
+    request->term = 0;
+    request->read_now_ms = 0;
+    request->forwarded_to = NODE_NONE;
+    request->maybe_executed = false;
+    request->refused = false;
+    request->attempts = 0;
+    request->turned_away = 0;
+    request->hops = 0;
+    request->group = group;
+    request->round = NULL;
+    request->version = (struct dot){0};
+    request->confirms = 0;
+    if (request->token != NULL &&
+        (request->request.level == LEVEL_CAUSAL || group_is_leaderless(node, group))) {
+        request->token->is_bound = true;
+    }
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    const uint32_t timeout =
+        request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
+    request->deadline_ms = node->now_ms + timeout;
+    request->state = REQUEST_SUBMITTED;
+    encode(node, request);
+    request_link_deadline(node, request);
+    struct route *route = node_route(node, group);
+    if (route != NULL && !request_is_remote(request)) {
+        route->requests++;
+    }
+    if (node->failure != Q_OK) {
+        request_refuse(node, request, "CLUSTERDOWN", node->failure_text);
+    } else if (!request->is_part && is_full(node)) {
+        Q_MARK(REQUEST_QUEUE_FULL);
+        request_refuse(node, request, "BUSY", "too many requests are in flight on this node");
+    } else if (lanes_enter(node, request)) {
+        request_first_try(node, request);
+    }
+}
+
+void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text)
+{
+    struct buf reply = {0};
+    reply_error(&reply, prefix, "%s", text);
+    request->state = REQUEST_DONE;
+    request->refused = true;
+    request->forwarded_to = NODE_NONE;
+    if (request->pipeline != NULL) {
+        pipeline_note_error(request->pipeline, reply_error_text(buf_bytes(&reply)));
+    }
+    request->done(request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+void node_submit(struct node *node, struct node_request *request)
+{
+    if (request->only_group != CLUSTER_GROUP_ROOT) {
+        const enum op op = request->request.op;
+        Q_CHECK(op == OP_DBSIZE || op == OP_CHANGES || op == OP_ACKNOWLEDGED);
+        request->is_part = false;
+        if (!keyspace_admits(node, request)) {
+            return;
+        }
+        if (cluster_map_shard(node->view.map, request->only_group) == NULL) {
+            /* Its route may be there still, and is about to go. */
+            request_refuse_unsubmitted(request, "TRYAGAIN",
+                                       "the shard has gone: its keyspace was resharded");
+            return;
+        }
+        request_submit(node, request, request->only_group);
+        return;
+    }
+    if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&
+        node_has_version(node, CLUSTER_VERSION_2)) {
+        request->request.fingerprint = request_fingerprint(&request->request, node->args);
+    }
+    if (!keyspace_admits(node, request) || scatter_submit(node, request) ||
+        scan_submit(node, request)) {
+        return;
+    }
+    request->is_part = false;
+    request_submit(node, request, keyspace_group_of(node, &request->request));
+}
+
+/* ---- events ---- */
+
+void requests_applied(struct replica *replica, raft_index index, raft_term term, size_t reply_start)
+{
+    struct list *link = list_first(&replica->proposed);
+    while (link != NULL && item(link)->index <= index) {
+        struct node_request *request = item(link);
+        list_remove(link);
+        list_append(&replica->completing, link);
+        request->state = REQUEST_COMPLETING;
+        request->reply_start = reply_start;
+        /* Where another entry was committed in its place it never takes effect. */
+        const bool mine = request->index == index && request->term == term;
+        request->reply_size = mine ? replica_batch_replies(replica).size - reply_start : SIZE_MAX;
+        request->version = (struct dot){replica->machine.entry_hlc, ORIGIN_RAFT};
+        link = list_first(&replica->proposed);
+    }
+}
+
+void requests_deliver(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct list *link = list_first(&replica->completing);
+    while (link != NULL) {
+        struct node_request *request = item(link);
+        if (request->reply_size == SIZE_MAX) {
+            Q_MARK(REQUEST_OVERWRITTEN);
+            request_retry(node, request);
+        } else {
+            const struct bytes all = replica_batch_replies(replica);
+            Q_CHECK(request->reply_start + request->reply_size <= all.size);
+            request_finish(node, request,
+                           bytes_of(all.data + request->reply_start, request->reply_size));
+        }
+        link = list_first(&replica->completing);
+    }
+}
+
+size_t node_reads_waiting(const struct node *node, group_id group, uint64_t context)
+{
+    const struct replica *replica = node_replica(node, group);
+    Q_CHECK(replica != NULL);
+    size_t count = 0;
+    for (struct list *link = replica->reading.next; link != &replica->reading; link = link->next) {
+        count += item(link)->read_context <= context;
+    }
+    return count;
+}
+
+void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_index index)
+{
+    struct list *link = list_first(&replica->reading);
+    while (link != NULL && item(link)->read_context <= context) {
+        struct node_request *request = item(link);
+        list_remove(link);
+        replica->node->counters.read_index_reads_total++;
+        request->state = REQUEST_READY;
+        request->index = index;
+        list_append(&replica->ready, link);
+        link = list_first(&replica->reading);
+    }
+    requests_serve_ready(replica);
+}
+
+bool node_has_read_enough(const struct node *node)
+{
+    /* What was small was quick. */
+    return node->requests->read_bytes > READ_REPLIES_MAX ||
+           (node->requests->read_bytes > READ_REPLIES_MAX / 64 &&
+            node->env->monotonic_ms(node->env->context) > node->now_ms + READ_MS_MAX);
+}
+
+void requests_serve_ready(struct replica *replica)
+{
+    struct list *link = list_first(&replica->ready);
+    Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
+              link != NULL && item(link)->index > replica->raft.applied_index);
+    while (link != NULL &&
+           (item(link)->index <= replica->raft.applied_index || Q_PLANT(READAPPLY))) {
+        if (node_has_read_enough(replica->node)) {
+            replica_touch(replica); /* The rest next turn: a later state is as good. */
+            return;
+        }
+        struct node_request *request = item(link);
+        list_remove(link);
+        read_now(replica, request);
+        link = list_first(&replica->ready);
+    }
+}
+
+void requests_go_on_reading(struct replica *replica)
+{
+    /* While a snapshot replaces the state there is nothing to be read: requests_jumped goes on. */
+    if (!list_is_empty(&replica->ready) && !snapshot_is_installing(replica)) {
+        requests_serve_ready(replica);
+    }
+}
+
+void requests_route_all(struct node *node, struct list *from)
+{
+    /* Moved aside first: a request that must wait again goes to the end of the same list. */
+    struct list moved;
+    list_init(&moved);
+    struct list *link = list_first(from);
+    while (link != NULL) {
+        request_unlink_state(node, item(link));
+        list_append(&moved, link);
+        link = list_first(from);
+    }
+    link = list_first(&moved);
+    while (link != NULL) {
+        list_remove(link);
+        request_route(node, item(link));
+        link = list_first(&moved);
+    }
+}
+
+void requests_role_changed(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct route *route = node_route(node, replica->group);
+    if (Q_PLANT(B36)) {
+        while (list_first(&replica->reading) != NULL) {
+            struct node_request *request = item(list_first(&replica->reading));
+            list_remove(&request->link);
+            read_now(replica, request);
+        }
+    }
+    Q_MARK_IF(REQUEST_READ_REROUTED, !list_is_empty(&replica->reading));
+    requests_route_all(node, &replica->reading);
+    requests_route_all(node, &replica->due_reads);
+    requests_route_all(node, &route->parked);
+    if (replica->raft.leader != NODE_NONE) {
+        forward_leader_changed(node, route, replica->raft.leader);
+    }
+}
+
+void requests_fenced(struct replica *replica)
+{
+    struct node *node = replica->node;
+    if (Q_PLANT(FENCEOPEN)) {
+        return;
+    }
+    requests_route_all(node, &replica->reading);
+    requests_route_all(node, &replica->ready);
+    requests_route_all(node, &replica->due_reads);
+    struct list counts;
+    list_init(&counts);
+    struct list *link = node->requests->counting.next;
+    while (link != &node->requests->counting) {
+        struct node_request *request = item(link);
+        link = link->next;
+        if (request->group == replica->group) {
+            list_remove(&request->link);
+            list_append(&counts, &request->link);
+        }
+    }
+    link = list_first(&counts);
+    while (link != NULL) {
+        counting_stop(item(link));
+        request_unlink_state(node, item(link));
+        (void)is_turned_away(replica, item(link));
+        link = list_first(&counts);
+    }
+}
+
+void requests_jumped(struct replica *replica, raft_index index)
+{
+    struct list *link = list_first(&replica->proposed);
+    while (link != NULL && item(link)->index <= index) {
+        struct node_request *request = item(link);
+        Q_MARK(REQUEST_JUMPED);
+        request_unknown(replica->node, request);
+        link = list_first(&replica->proposed);
+    }
+    requests_serve_ready(replica);
+}
+
+void requests_leave(struct replica *replica)
+{
+    struct node *node = replica->node;
+    Q_CHECK(list_is_empty(&replica->completing));
+    struct list *link = list_first(&replica->proposed);
+    while (link != NULL) {
+        request_unknown(node, item(link));
+        link = list_first(&replica->proposed);
+    }
+    requests_route_all(node, &replica->reading);
+    requests_route_all(node, &replica->ready);
+    requests_route_all(node, &replica->due_reads);
+}
+
+void requests_group_gone(struct node *node, group_id group)
+{
+    struct route *route = node_route(node, group);
+    Q_CHECK(route != NULL && route->replica == NULL);
+    struct list *link = list_first(&route->parked);
+    while (link != NULL) {
+        request_unlink_state(node, item(link));
+        request_regroup(node, item(link));
+        link = list_first(&route->parked);
+    }
+    /* Replicas that take writes answer for the last of them, too. */
+    link = route->is_leaderless ? NULL : list_first(&route->forwarded);
+    while (link != NULL) {
+        struct node_request *request = item(link);
+        const bool is_write = request_is_write(request);
+        if (is_write && request->request.request_id.size == 0) {
+            request_say_unknown(node, request);
+        } else {
+            request->maybe_executed = request->maybe_executed || is_write;
+            request_unlink_state(node, request);
+            request_regroup(node, request);
+        }
+        link = list_first(&route->forwarded);
+    }
+}
+
+void requests_begin_turn(struct node *node)
+{
+    node->requests->read_bytes = 0;
+    lanes_turn(node);
+}
+
+struct request_load requests_load(const struct node *node)
+{
+    return (struct request_load){.count = node->requests->request_count,
+                                 .bytes = node->requests->request_bytes};
+}

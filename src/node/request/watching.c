@@ -1,0 +1,65 @@
+/* Answers those who watch keys, from the changes that replicas and copies remember. */
+#include "node/context/change_page.h"
+#include "node/context/context.h"
+#include "node/replica/changes.h"
+#include "node/replica/replica.h"
+#include "node/request/private.h"
+#include "node/request/requests.h"
+
+static void answer(struct node *node, struct node_request *request, const struct change_page *page)
+{
+    struct buf reply = {0};
+    change_page_print(page, &reply);
+    request_finish(node, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+/* Who hears of a write and then reads the key must find it, whichever copy answers. */
+static void depend_on(const struct node *node, struct node_request *request, struct bytes events)
+{
+    struct token told = {.map_version = node->view.map->version};
+    struct reader r = reader_of(events);
+    struct change_event event;
+    while (change_event_read(&r, &event)) {
+        token_need(&told, request->group, event.version);
+    }
+    token_settle(&told, node->leaderless->stable_time(node));
+    token_merge(request->token, &told);
+}
+
+void changes_read(struct replica *replica,
+                  struct node_request *request,
+                  const struct request *asked)
+{
+    struct changes *changes = &replica->changes;
+    const raft_index applied = replica->machine.meta.applied_index;
+    changes_skip_to(replica->node, changes, applied);
+    if ((raft_index)asked->a > applied && asked->b == CHANGES_WAIT) {
+        /* Also when another replica was further: this one will get there. */
+        request->due_ms = 0;
+        request->state = REQUEST_DUE;
+        list_append(&replica->due_reads, &request->link);
+        return;
+    }
+    changes_answer(replica->node, changes, request, asked);
+}
+
+void changes_answer(struct node *node,
+                    const struct changes *changes,
+                    struct node_request *request,
+                    const struct request *asked)
+{
+    struct buf events = {0};
+    const struct change_page found = changes_page(changes, asked, &events);
+    if (request->token != NULL && changes->source.node != NODE_NONE) {
+        depend_on(node, request, found.events);
+    }
+    answer(node, request, &found);
+    buf_deinit(&events);
+}
+
+void changes_answer_nothing(struct node *node, struct node_request *request)
+{
+    const struct change_page nothing = {0};
+    answer(node, request, &nothing);
+}

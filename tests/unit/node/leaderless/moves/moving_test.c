@@ -1,0 +1,133 @@
+/* Replicas of a leaderless shard move while a node is down. */
+#include "base/err.h"
+#include "harness/loose_world.h"
+#include "harness/node_inside.h"
+
+/* Less than it takes for a silent node to count as dead. */
+#define PATIENCE_MS 5000
+
+_Static_assert(PATIENCE_MS < DEAD_AFTER_MS, "silence alone moves nothing in these tests");
+
+static const struct cluster_shard *shard_now(void)
+{
+    return cluster_map_shard(root_map(&world), loose_shard());
+}
+
+static node_id outsider(void)
+{
+    node_id id = 1;
+    while (cluster_members_have(&shard_now()->replicas, id)) {
+        id++;
+    }
+    return id;
+}
+
+static void move_to(const node_id *nodes, uint8_t count)
+{
+    const struct cluster_command command = root_target(&world, loose_shard(), nodes, count);
+    REQUIRE(root_change(&world, root_leader(&world), &command) == Q_OK);
+}
+
+static bool comes_to_be_on(node_id a, node_id b)
+{
+    const struct cluster_members wanted = {.count = 2, .nodes = {a, b}};
+    for (int i = 0; i < PATIENCE_MS && !cluster_members_same(&shard_now()->replicas, &wanted);
+         i++) {
+        root_step(&world);
+    }
+    root_run_for(&world, 100);
+    return cluster_members_same(&shard_now()->replicas, &wanted);
+}
+
+static void tell_refused(node_id stopped, bool replaces)
+{
+    root_run_for(&world, 10);
+    for (node_id at = 1; at <= world.count; at++) {
+        if (loose_node(at) != NULL) {
+            loose_node(at)->options.replaces_stopped = replaces;
+            node_peer_refused(loose_node(at), stopped);
+        }
+    }
+}
+
+TEST(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later)
+{
+    loose_open(3, 2, 1);
+    const node_id dead = shard_now()->replicas.nodes[0];
+    const node_id stays = shard_now()->replicas.nodes[1];
+    const node_id comes = outsider();
+    loose_set(dead, LEVEL_QUORUM, "k", "both");
+    loose_cut_off(dead, true);
+    loose_set(dead, LEVEL_ONE, "alone", "mine");
+    world_crash(&world, dead, 0);
+    root_run_for(&world, 2000);
+    move_to((node_id[]){stays, comes}, 2);
+    EXPECT(comes_to_be_on(stays, comes));
+    EXPECT(loose_holds(comes, LEVEL_QUORUM, "k", "both"));
+    EXPECT(cluster_members_have(&shard_now()->abandoned, dead));
+    loose_cut_off(dead, false);
+    root_start(&world, dead);
+    loose_settle();
+    EXPECT(loose_holds(comes, LEVEL_ONE, "alone", "mine"));
+    loose_close();
+}
+
+TEST(a_dead_node_in_the_target_does_not_block_reads_with_a_token)
+{
+    struct token token = {0};
+    loose_open(3, 2, 1);
+    const struct cluster_members replicas = shard_now()->replicas;
+    const node_id dead = outsider();
+    answer.request.token = &token;
+    loose_set(replicas.nodes[0], LEVEL_QUORUM, "k", "value");
+    root_run_for(&world, 3000);
+    EXPECT(loose_holds(replicas.nodes[0], LEVEL_QUORUM, "k", "value") && token.floor > 0);
+    world_crash(&world, dead, 0);
+    root_run_for(&world, 2000);
+    move_to((node_id[]){replicas.nodes[0], replicas.nodes[1], dead}, 3);
+    root_run_for(&world, 200);
+    REQUIRE(cluster_members_have(&shard_now()->target, dead));
+    EXPECT(loose_holds(replicas.nodes[0], LEVEL_QUORUM, "k", "value"));
+    EXPECT(loose_holds(replicas.nodes[1], LEVEL_CAUSAL, "k", "value"));
+    loose_close();
+}
+
+TEST(a_node_that_refuses_connections_is_replaced_only_where_that_is_set)
+{
+    loose_open(3, 2, 1);
+    const node_id dead = shard_now()->replicas.nodes[0];
+    const node_id stays = shard_now()->replicas.nodes[1];
+    const node_id comes = outsider();
+    loose_set(dead, LEVEL_QUORUM, "k", "value");
+    world_crash(&world, dead, 0);
+    tell_refused(dead, false);
+    root_run_for(&world, 3000);
+    EXPECT(cluster_members_have(&shard_now()->target, dead));
+    tell_refused(dead, true);
+    EXPECT(comes_to_be_on(stays, comes));
+    EXPECT(loose_holds(comes, LEVEL_ALL, "k", "value"));
+    loose_close();
+}
+
+TEST(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up)
+{
+    loose_open(3, 2, 1);
+    const node_id dead = shard_now()->replicas.nodes[0];
+    const node_id leaves = shard_now()->replicas.nodes[1];
+    const node_id comes = outsider();
+    loose_set(dead, LEVEL_QUORUM, "k", "value");
+    world_crash(&world, dead, 0);
+    root_run_for(&world, 2000);
+    move_to((node_id[]){dead, comes}, 2);
+    root_run_for(&world, 1000);
+    EXPECT(cluster_members_have(&shard_now()->replicas, leaves));
+    tell_refused(dead, true);
+    EXPECT(comes_to_be_on(leaves, comes));
+    EXPECT(loose_holds(comes, LEVEL_ALL, "k", "value"));
+    loose_close();
+}
+
+TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
+          CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
+          CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
+          CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up))
