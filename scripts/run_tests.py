@@ -55,8 +55,8 @@ LONG_LIMIT_S = 7200
 REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
 REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanosleep|alarm)\(")
 # They test the simulator, not the product: only the long run has them under the sanitizers.
-SLOW_SIMULATOR_UNITS = ("unit_sim_check_linear", "unit_sim_crash_crash", "unit_sim_damage",
-                        "unit_sim_faults", "unit_sim_history_random")
+SLOW_SIMULATOR_UNITS = ("unit_sim_check_history_linear", "unit_sim_crash_crash",
+                        "unit_sim_fault_damage", "unit_sim_fault_faults", "unit_sim_history_random")
 RECENT_SEEDS = 40
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5

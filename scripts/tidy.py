@@ -58,7 +58,7 @@ LIBRARIES = {
     r"llhttp\.h": r"src/wire/http\w*\.[ch]$",
     r"jansson\.h": r"(src/(front|cli|server)|tests)/",
     r"ini\.h": r"src/(server|cli)/",
-    r"editline/.*": r"src/cli/shell_line\.c$",
+    r"editline/.*": r"src/cli/shell/shell_line\.c$",
     r"curl/.*": r"src/cli/http_client\.c$",
     r"openssl/.*": r"src/server/password_worker\.c$",
     r"xxhash\.h": r"src/base/hash\.c$",
@@ -121,8 +121,13 @@ def blank(text, keep_strings=False):
     return re.sub(pattern, spaces, text, flags=re.S)
 
 
+def in_its_room(path):
+    """A dialect has a folder for each room that it is in: compat/ring/front/a.h is of front."""
+    return re.sub(r"^(src/)?compat/\w+/", r"\1", path)
+
+
 def room_of(path):
-    parts = path.split("/")
+    parts = in_its_room(path).split("/")
     if parts[0] == "src" and len(parts) > 2:
         return parts[1]
     return "sim" if parts[0] == "sim" else None
@@ -213,7 +218,7 @@ def check_includes(path, code):
             continue
         quoted, header = match.group(1) == '"', match.group(2)
         if quoted and room in ROOMS:
-            allowed = any(header.startswith(prefix) for prefix in ROOMS[room])
+            allowed = any(in_its_room(header).startswith(prefix) for prefix in ROOMS[room])
             inside_os = path.startswith("src/base/os/")
             refused = not inside_os and any(header.startswith(prefix)
                                             for prefix in NOT_OF_ROOM.get(room, []))
@@ -228,7 +233,7 @@ def check_includes(path, code):
 def check_system_header(path, room, number, header):
     for library, place in LIBRARIES.items():
         if re.fullmatch(library, header):
-            if not re.match(place, path):
+            if not re.match(place, in_its_room(path)):
                 yield number, "library", f"<{header}> stays behind its own room's interface"
             return
     pure = room in ("core", "wire") or (room == "base" and not path.startswith("src/base/os/"))
@@ -349,7 +354,7 @@ PLANTS = [
     ("layer", {"src/cli/a.c": '#include "node/node.h"\n'}, None),
     ("layer", {"src/client/a.c": '#include "front/commands.h"\n'}, None),
     ("layer", {"src/client/a.c": '#include "base/os/heap.h"\n'}, None),
-    ("layer", {"src/server/a.c": '#include "sim/world.h"\n'}, None),
+    ("layer", {"src/server/a.c": '#include "sim/world/world.h"\n'}, None),
     ("layer", {"src/core/a.c": '#include "harness/test.h"\n'}, None),
     ("layer", {"sim/a.c": '#include "net/loop.h"\n'}, None),
     ("subsystem", {"src/node/replica/a.c": '#include "node/request/requests.h"\n'}, None),
@@ -357,6 +362,7 @@ PLANTS = [
     ("subsystem", {"src/front/a.c": '#include "node/context/context.h"\n'}, None),
     ("upward-call", {"src/node/peer/a.c": "int a = node_b();\n",
                      "src/node/request/b.c": "int node_b(void)\n{\n}\n"}, None),
+    ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
     ("library", {"src/store/wal.c": "#include <rocksdb/c.h>\n"}, None),
     ("library", {"tests/unit/a_test.c": "#include <cmocka.h>\n"}, None),
@@ -384,7 +390,7 @@ CLEAN = {
     "src/wire/http.c": "#include <llhttp.h>\n",
     "src/node/a.c": '#include "store/engine.h"\n\nint b = a->time(1);\n',
     "src/node/long.c": LONG_FUNCTION.replace("    f();\n", "", 3),
-    "sim/a.c": '#include "sim/world.h"\n',
+    "sim/a.c": '#include "sim/world/world.h"\n',
     "src/base/mark_rows.h": HEADER + MARKS,
     "src/core/mark.c": "Q_MARK_IF(A, b);\n",
     "docs/a.md": "[This](a.md), [that](../src/wire/http.c#l1), [web](https://quorate.example/).\n",

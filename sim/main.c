@@ -1,10 +1,10 @@
 /* quorate-sim: runs the production node in simulated worlds, one per seed, and judges them. */
 #include "base/os/log.h"
-#include "sim/arguments.h"
-#include "sim/attempt.h"
 #include "sim/build_commit.h"
-#include "sim/seeds_file.h"
-#include "sim/shrink.h"
+#include "sim/run/arguments.h"
+#include "sim/run/attempt.h"
+#include "sim/run/seeds_file.h"
+#include "sim/run/shrink.h"
 
 #include <inttypes.h>
 #include <stdio.h>

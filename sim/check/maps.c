@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "db/request.h"
 
 #include <string.h>

@@ -18,9 +18,9 @@
 
 #include "base/ids.h"
 #include "core/raft/raft.h"
-#include "sim/check/quorums.h"
+#include "sim/check/raft/quorums.h"
 #include "sim/check/violation.h"
-#include "sim/limits.h"
+#include "sim/world/limits.h"
 
 #define ORACLE_INDEX_MAX ((raft_index)1 << 20) /* A run beyond is a runaway. */
 #define ORACLE_TERM_MAX  ((raft_term)1 << 16)

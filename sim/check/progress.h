@@ -9,14 +9,14 @@
  * deposed leader that goes on, a node that calls elections all the time, one-way links.
  *
  * This asks more than the end of a run, where everything is healed, and less than the enumerated
- * partitions (sim/partitions), where nothing else goes wrong and every write must be answered.
+ * partitions (sim/run/partitions), where nothing else goes wrong and every write must be answered.
  */
 #ifndef Q_SIM_CHECK_PROGRESS_H
 #define Q_SIM_CHECK_PROGRESS_H
 
 #include "base/ids.h"
 #include "sim/check/violation.h"
-#include "sim/limits.h"
+#include "sim/world/limits.h"
 
 #include <stdint.h>
 

@@ -9,7 +9,7 @@
 #ifndef Q_SIM_CRASH_RIG_H
 #define Q_SIM_CRASH_RIG_H
 
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "db/reply.h"
 #include "node/node.h"
 #include "node/peer/peer_message.h"

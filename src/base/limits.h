@@ -1,6 +1,6 @@
 /* Every limit of the system, with the reason for its size. Each has a test on it and one past it.
  *
- * Limits a user may change are defaults here and options in server/options.
+ * Limits a user may change are defaults here and options in server/config/options.
  */
 #ifndef Q_BASE_LIMITS_H
 #define Q_BASE_LIMITS_H

@@ -157,7 +157,7 @@
     X(FENCE_KEEPS_LOG, "a state is replaced below the end of the log, which stays")                \
     X(FENCE_REQUEST_NEEDS_ENTRY, "a leader makes an entry so that a state can be replaced")        \
     X(FENCE_READ_REFUSED, "a fenced replica refuses a local read")                                 \
-    /* node/machine */                                                                             \
+    /* db/machine */                                                                               \
     X(EXEC_WATCH_FAILED, "a transaction finds a watched key changed")                              \
     X(MACHINE_VERSION_DIFFERS, "a write finds its key at another version than it asks for")        \
     X(ID_ANSWERED, "a request id that is known gets its first answer")                             \

@@ -1,6 +1,6 @@
 #include "front/commands.h"
 
-#include "front/resp_handlers.h"
+#include "front/resp/resp_handlers.h"
 
 const struct handler command_handlers[CMD_LIMIT] = {
     [CMD_COMMAND] = {.answer = answer_command},

@@ -10,7 +10,7 @@
 #include "base/os/buf.h"
 #include "db/command.h"
 #include "db/request.h"
-#include "front/resp_print.h"
+#include "front/resp/resp_print.h"
 
 struct resp_errand;
 struct resp_session;

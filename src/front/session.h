@@ -13,7 +13,7 @@
 #include "base/list.h"
 #include "base/os/buf.h"
 #include "front/fair_share.h"
-#include "front/http_dialect.h"
+#include "front/http/http_dialect.h"
 #include "front/slow_log.h"
 #include "node/node.h"
 
@@ -66,7 +66,8 @@ struct front {
     uint64_t next_session_id; /* From 1. */
     size_t session_count;
     uint64_t commands_processed;
-    /* Requests on overflow connections (front/http_overflow.h): under way, and refused so far. */
+    /* Requests on overflow connections (front/http/http_overflow.h): under way, and refused so far.
+     */
     size_t overflow_requests;
     uint64_t overflow_refused;
     struct metrics *metrics; /* Borrowed; NULL = nothing is timed. */
@@ -90,7 +91,7 @@ struct front {
     struct going_alone *going_alone;
     struct list sessions;        /* The front's own: all zero before the first session. */
     struct slow_log slow_log;    /* Its least_us is a setting. */
-    struct list feed_hubs;       /* Likewise (front/feed_hub.c). */
+    struct list feed_hubs;       /* Likewise (front/watch/feed_hub.c). */
     struct directory *directory; /* Of users. Borrowed; NULL = there are none, ever. */
 };
 
@@ -138,7 +139,7 @@ void session_probe(struct session *session);
 /* The transport is to end soon. Long polls are answered, subscriptions are not waited for, and HTTP
  * answers the last request that it has read with `Connection: close`. */
 void session_finish(struct session *session);
-/* An HTTP session came past the limit of connections (front/http_overflow.h). */
+/* An HTTP session came past the limit of connections (front/http/http_overflow.h). */
 void session_set_overflow(struct session *session);
 /* True: it waits in a long poll. */
 bool session_is_polling(const struct session *session);

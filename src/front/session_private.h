@@ -26,7 +26,7 @@ struct session {
     bool is_killed;    /* Close at once, whatever is in flight. */
     bool is_finishing; /* session_finish was called. */
     bool ends_long_polls;
-    struct list long_polls; /* Feeds; borrowed (front/long_poll.h). */
+    struct list long_polls; /* Feeds; borrowed (front/http/long_poll.h). */
     /* Owned. */
     struct login login;
     struct pipeline pipeline;

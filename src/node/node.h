@@ -91,8 +91,8 @@ struct node_options {
     char contacts[NODES_MAX][NODE_ADDRESS_SIZE_MAX];
     size_t contact_count;
     bool await_invite; /* Likewise, and waits for a member that was told of it (node_invite). */
-    /* A majority of the listed nodes may form the cluster (core/cluster/founding.h); the same on
-     * all of them. */
+    /* A majority of the listed nodes may form the cluster (core/cluster/boot/founding.h); the same
+     * on all of them. */
     bool boots_by_majority;
     /* A listed node whose disk was lost comes back as a new one; else it waits for its old disk. */
     bool rejoin;

@@ -1,6 +1,6 @@
 /* The program: looks its command up and runs it. */
-#include "server/command_table.h"
-#include "server/config.h"
+#include "server/commands/command_table.h"
+#include "server/config/config.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/health/reachability.h"
-#include "server/cell_config.h"
+#include "server/config/cell_config.h"
 #include "server/server_private.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "node/context/identity.h"
-#include "server/cell_config.h"
+#include "server/config/cell_config.h"
 #include "server/server_private.h"
 
 #include <jansson.h>

@@ -2,11 +2,11 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "server/commands.h"
+#include "compat/common/server/profile.h"
+#include "server/commands/commands.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
 #include "server/process.h"
-#include "server/profile.h"
 
 #include <errno.h>
 #include <stdio.h>

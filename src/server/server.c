@@ -6,11 +6,11 @@
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
-#include "front/http_overflow.h"
+#include "front/http/http_overflow.h"
 #include "node/context/apply_timer.h"
 #include "node/membership/joining.h"
 #include "node/offline/rescue_alone.h"
-#include "server/cell_config.h"
+#include "server/config/cell_config.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 

@@ -14,7 +14,7 @@
 #ifndef Q_SERVER_SERVER_H
 #define Q_SERVER_SERVER_H
 
-#include "server/config.h"
+#include "server/config/config.h"
 
 struct exchange;
 struct server;

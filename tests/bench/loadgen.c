@@ -12,7 +12,7 @@
 #include "base/os/heap.h"
 #include "cli/load/protocol.h"
 #include "cli/socket.h"
-#include "server/commands.h"
+#include "server/commands/commands.h"
 
 #include <poll.h>
 #include <unistd.h>

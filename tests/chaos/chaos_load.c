@@ -17,7 +17,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
-#include "sim/check/history.h"
+#include "sim/check/history/history.h"
 #include "tests/chaos/ports.h"
 #include "tests/chaos/reply.h"
 

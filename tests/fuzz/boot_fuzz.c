@@ -6,7 +6,7 @@
  */
 #include "base/check.h"
 #include "base/err.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 
 static struct cluster_address address_of(const char *text)
 {

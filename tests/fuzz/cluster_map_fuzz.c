@@ -5,8 +5,8 @@
  */
 #include "base/check.h"
 #include "base/err.h"
-#include "core/cluster/change.h"
-#include "core/cluster/planner.h"
+#include "core/cluster/change/change.h"
+#include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 
 static struct cluster_map full;

@@ -1,8 +1,8 @@
 /* libFuzzer target: forms. The first line is the Content-Type and the rest the body. A value is
  * UTF-8 and within its limit, and the limit changes nothing else. */
 #include "base/check.h"
-#include "front/form.h"
-#include "front/json_text.h"
+#include "front/http/form.h"
+#include "front/http/json_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * of it, and says the same when it is written and read again. */
 #include "base/check.h"
 #include "base/err.h"
-#include "wire/thrift.h"
+#include "compat/ring/wire/thrift.h"
 
 #include <stdlib.h>
 

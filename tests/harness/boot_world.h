@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "base/prng.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "harness/test.h"
 
 #include <stdio.h>

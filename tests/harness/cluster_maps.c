@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "core/cluster/map_edit.h"
+#include "core/cluster/change/map_edit.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,9 +1,10 @@
-/* Checks front/json_scan against jansson on any text, for the property test and the fuzz target. */
+/* Checks front/http/json_scan against jansson on any text, for the property test and the fuzz
+ * target. */
 #ifndef Q_TESTS_HARNESS_JSON_ORACLE_H
 #define Q_TESTS_HARNESS_JSON_ORACLE_H
 
 #include "base/check.h"
-#include "front/json_text.h"
+#include "front/http/json_text.h"
 
 static inline json_t *json_oracle_load(struct bytes text, json_error_t *out_error)
 {

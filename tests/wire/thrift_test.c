@@ -1,7 +1,7 @@
-/* wire/thrift: what generated clients send and understand, and what must not pass. */
+/* compat/ring/wire/thrift: what generated clients send and understand, and what must not pass. */
 #include "base/err.h"
+#include "compat/ring/wire/thrift.h"
 #include "harness/test.h"
-#include "wire/thrift.h"
 
 static uint8_t memory[4096];
 

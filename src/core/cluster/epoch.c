@@ -1,7 +1,7 @@
 #include "core/cluster/epoch.h"
 
 #include "base/check.h"
-#include "core/cluster/map_edit.h"
+#include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
 
 _Static_assert(CLUSTER_KEYSPACES_MAX <= 64, "a set of keyspaces is a uint64_t");

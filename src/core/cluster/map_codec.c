@@ -4,9 +4,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
+#include "core/cluster/change/map_edit.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
-#include "core/cluster/map_edit.h"
 
 #define DELTA_FORMAT 3
 /* The same with all users at its end: written only when one of them has changed. */

@@ -1,9 +1,9 @@
 /* The initial cluster map, derived from map 1. */
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/change/map_edit.h"
 #include "core/cluster/map.h"
-#include "core/cluster/map_edit.h"
-#include "core/cluster/spread.h"
+#include "core/cluster/planner/spread.h"
 
 #define DEFAULT_NAME "default"
 

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "db/machine/machine_private.h"
 #include "db/map_buf.h"
 

@@ -3,8 +3,8 @@
 #include "base/base64.h"
 #include "base/err.h"
 #include "front/acl/directory.h"
-#include "front/http_answer.h"
-#include "front/http_options.h"
+#include "front/http/http_answer.h"
+#include "front/http/keys/http_options.h"
 
 static const char scheme[] = "BASIC ";
 

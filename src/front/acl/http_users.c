@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/user_change.h"
-#include "front/http_answer.h"
-#include "front/http_cluster.h"
-#include "front/json_text.h"
+#include "front/http/admin/http_cluster.h"
+#include "front/http/http_answer.h"
+#include "front/http/json_text.h"
 
 struct change_errand {
     struct http_errand base;

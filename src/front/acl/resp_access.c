@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "front/acl/directory.h"
-#include "front/resp_handlers.h"
+#include "front/resp/resp_handlers.h"
 
 /* ---- logging in ---- */
 

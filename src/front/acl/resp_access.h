@@ -7,7 +7,7 @@
 #ifndef Q_FRONT_ACL_RESP_ACCESS_H
 #define Q_FRONT_ACL_RESP_ACCESS_H
 
-#include "front/resp_session.h"
+#include "front/resp/resp_session.h"
 
 /* Of an unfinished command, before a login that is needed. */
 #define ANONYMOUS_INPUT_MAX ((size_t)16 * 1024)

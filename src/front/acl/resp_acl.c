@@ -2,8 +2,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/user_change.h"
-#include "front/resp_handlers.h"
-#include "front/resp_session.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
 
 /* NULL after printing an error. */
 static const struct directory *directory_of(const struct call *call)

@@ -11,7 +11,7 @@
 #define Q_NODE_MAP_MAP_CHANGE_H
 
 #include "base/os/buf.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "node/node.h"
 
 /* The longest a change may wait for a majority, and what it does without a time of its own. */

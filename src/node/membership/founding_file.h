@@ -6,9 +6,9 @@
 #ifndef Q_NODE_MEMBERSHIP_FOUNDING_FILE_H
 #define Q_NODE_MEMBERSHIP_FOUNDING_FILE_H
 
-#include "core/cluster/founding.h"
+#include "core/cluster/boot/founding.h"
+#include "core/cluster/boot/known_cluster.h"
 #include "core/cluster/genesis.h"
-#include "core/cluster/known_cluster.h"
 #include "store/file.h"
 
 #define FOUNDING_PATH          "founding"

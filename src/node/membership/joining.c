@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "node/context/context.h"
 #include "node/lifecycle/lifecycle.h"
 #include "node/membership/founding_file.h"

@@ -4,7 +4,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "base/plant.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "core/cluster/text.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"

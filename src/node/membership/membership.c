@@ -2,7 +2,7 @@
 #include "node/membership/membership.h"
 
 #include "base/os/heap.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "node/context/context.h"
 #include "node/membership/about.h"
 #include "node/membership/hosting.h"

@@ -2,7 +2,7 @@
 #ifndef Q_NODE_MEMBERSHIP_PRIVATE_H
 #define Q_NODE_MEMBERSHIP_PRIVATE_H
 
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "node/map/map_change.h"
 #include "node/peer/join_message.h"
 
@@ -19,7 +19,8 @@ struct joining {
     node_id knocked; /* The peer that was asked last whether it knows this node. */
     struct map_change ready;
     uint64_t report_at_ms;
-    bool is_reporting; };
+    bool is_reporting;
+};
 
 struct membership {
     struct boot boot;

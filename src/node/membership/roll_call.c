@@ -1,7 +1,7 @@
 #include "node/membership/roll_call.h"
 
 #include "base/check.h"
-#include "core/cluster/known_cluster.h"
+#include "core/cluster/boot/known_cluster.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/map/map_exchange.h"

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "core/cluster/map_edit.h"
+#include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
 #include "db/map_buf.h"
 

@@ -12,7 +12,7 @@
 #define Q_NODE_PEER_JOIN_MESSAGE_H
 
 #include "base/cursor.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 
 #define INVITE_ASK_EVERY_MS 500
 /* A member that was heard of within that time runs: its address is not another's. */

@@ -29,7 +29,7 @@
 
 #include "base/cursor.h"
 #include "base/ids.h"
-#include "core/cluster/witness.h"
+#include "core/cluster/boot/witness.h"
 
 enum peer_message_type {
     PEER_HELLO = 1,
@@ -136,9 +136,9 @@ struct snapshot_ack {
 #define SNAPSHOT_CHUNK_HEADER_SIZE 49
 #define SNAPSHOT_ACK_SIZE          17
 
-/* "What do you remember of me?" (core/cluster/resume), for many groups at once. In the question:
- * what the asker's log holds, for the log of the one asked. In the answer: the largest promise that
- * is remembered of an earlier process of the asker. */
+/* "What do you remember of me?" (core/cluster/boot/resume), for many groups at once. In the
+ * question: what the asker's log holds, for the log of the one asked. In the answer: the largest
+ * promise that is remembered of an earlier process of the asker. */
 struct resume_row {
     group_id group;
     raft_term term;

@@ -9,8 +9,8 @@
 #include "base/ids.h"
 #include "base/list.h"
 #include "base/os/buf.h"
+#include "core/cluster/boot/witness.h"
 #include "core/cluster/genesis.h"
-#include "core/cluster/witness.h"
 #include "node/peer/cluster_clock.h"
 #include "node/peer/peer_message.h"
 

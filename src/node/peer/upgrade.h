@@ -17,7 +17,7 @@
 #ifndef Q_NODE_PEER_UPGRADE_H
 #define Q_NODE_PEER_UPGRADE_H
 
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "node/node.h"
 #include "node/peer/peer_message.h"
 

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "core/cluster/planner.h"
+#include "core/cluster/planner/planner.h"
 #include "node/context/context.h"
 #include "node/map/map_change.h"
 #include "node/peer/peers.h"

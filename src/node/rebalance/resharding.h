@@ -9,7 +9,7 @@
  * rest after each, so that it has time for its clients (`reshard-pace`). What was done is in the
  * logs: whoever leads next goes on from there. Group 0 is told when it begins, now and then, and at
  * the end; when all shards have said so, the new number of shards is in force
- * (core/cluster/change_reshard.c).
+ * (core/cluster/change/change_reshard.c).
  *
  * A piece that was frozen is not given up when a shard that takes it does not answer: without its
  * majority that one could not say whether it has the piece, and nobody could decide. Its keys wait,

@@ -2,7 +2,7 @@
 #ifndef Q_NODE_REPLICA_REPLICA_H
 #define Q_NODE_REPLICA_REPLICA_H
 
-#include "core/cluster/resume.h"
+#include "core/cluster/boot/resume.h"
 #include "core/hlc/hlc.h"
 #include "core/raft/raft.h"
 #include "db/machine/machine.h"

@@ -5,7 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/processes.h"
 #include "node/context/context.h"

@@ -1,4 +1,5 @@
-/* Runs core/cluster/resume for a node: may this process take part, and what peers have promised. */
+/* Runs core/cluster/boot/resume for a node: may this process take part, and what peers have
+ * promised. */
 #ifndef Q_NODE_REPLICA_RESUME_DRIVER_H
 #define Q_NODE_REPLICA_RESUME_DRIVER_H
 

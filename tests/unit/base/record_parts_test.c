@@ -1,8 +1,9 @@
-/* base/record_parts and cli/part_reader: parts that are written as a record are read back. */
+/* base/record_parts and cli/backup/part_reader: parts that are written as a record are read back.
+ */
 #include "base/err.h"
 #include "base/prng.h"
 #include "base/record_parts.h"
-#include "cli/part_reader.h"
+#include "cli/backup/part_reader.h"
 #include "harness/test.h"
 
 #define PARTS_MAX 9

@@ -1,7 +1,8 @@
-/* cli/shard_file and cli/manifest: what was written is read, and anything else is refused. */
+/* cli/backup/shard_file and cli/backup/manifest: what was written is read, and anything else is
+ * refused. */
 #include "base/err.h"
 #include "base/hash.h"
-#include "cli/manifest.h"
+#include "cli/backup/manifest.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
 

@@ -2,7 +2,7 @@
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "harness/test.h"
-#include "sim/check/history.h"
+#include "sim/check/history/history.h"
 
 #include <stdio.h>
 

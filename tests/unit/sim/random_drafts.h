@@ -5,7 +5,7 @@
 #include "base/os/buf.h"
 #include "base/prng.h"
 #include "harness/test.h"
-#include "sim/check/history.h"
+#include "sim/check/history/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>

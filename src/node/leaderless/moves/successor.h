@@ -1,4 +1,4 @@
-/* Another number of shards for a leaderless keyspace (core/cluster/change_successor.c).
+/* Another number of shards for a leaderless keyspace (core/cluster/change/change_successor.c).
  *
  * The map has a second set of shards for it, whose replicas are new: they serve nobody, and nothing
  * counts as stable while they are. Each asks, for every shard that there is, any of its replicas

@@ -1,6 +1,6 @@
 /* core/cluster/epoch: rebuilt maps, and the command that replaces a lost member. */
 #include "base/err.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "core/cluster/epoch.h"
 #include "harness/test.h"
 

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "core/cluster/map.h"
 #include "harness/seeds.h"
 #include "harness/test.h"

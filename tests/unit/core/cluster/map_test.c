@@ -1,7 +1,7 @@
 /* core/cluster/map: the initial map, lookups, and deltas, honest and hostile. */
 #include "base/err.h"
 #include "base/prng.h"
-#include "core/cluster/map_edit.h"
+#include "core/cluster/change/map_edit.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 

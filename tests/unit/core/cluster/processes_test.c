@@ -1,7 +1,7 @@
 /* core/cluster/processes: whatever is asked for, no group has two votes in one process. */
 #include "base/err.h"
 #include "base/prng.h"
-#include "core/cluster/planner.h"
+#include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 

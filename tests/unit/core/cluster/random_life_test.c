@@ -8,8 +8,8 @@
  */
 #include "base/err.h"
 #include "base/prng.h"
-#include "core/cluster/change.h"
-#include "core/cluster/planner.h"
+#include "core/cluster/change/change.h"
+#include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 

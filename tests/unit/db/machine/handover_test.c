@@ -1,5 +1,5 @@
 /* db/machine/handing: a shard that gives and one that takes, entry by entry. */
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "core/cluster/slot.h"
 #include "harness/cluster_maps.h"
 #include "unit/db/bench.h"

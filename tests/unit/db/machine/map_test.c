@@ -1,6 +1,6 @@
 /* Group 0's operations: the first map, commands, and what a restart finds. */
 #include "base/err.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "db/machine/machine.h"
 #include "harness/test.h"
 #include "store/engine.h"

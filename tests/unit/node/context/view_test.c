@@ -1,6 +1,6 @@
 /* node/context/view: where a node takes keys to be while they are handed over. */
 #include "base/err.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "core/cluster/slot.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"

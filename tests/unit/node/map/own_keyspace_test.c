@@ -1,5 +1,5 @@
 /* The keyspace that a cluster is started with: made once, where it is wanted, and left there. */
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"

@@ -1,5 +1,5 @@
 /* The node around the boot machine: what it feeds it at start, and what it makes of its map. */
-#include "core/cluster/boot.h"
+#include "core/cluster/boot/boot.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 

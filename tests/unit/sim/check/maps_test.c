@@ -1,6 +1,6 @@
 /* sim/check/maps: whose cluster map is right, by what group 0 has committed. */
 #include "base/os/heap.h"
-#include "core/cluster/change.h"
+#include "core/cluster/change/change.h"
 #include "db/request.h"
 #include "harness/test.h"
 #include "sim/check/maps.h"

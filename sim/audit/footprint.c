@@ -1,0 +1,98 @@
+#include "sim/audit/footprint.h"
+
+#define MEGABYTE UINT64_C(1000000)
+/* Cluster maps, each of a megabyte: of the node, the one before, of group 0's state, one being
+ * merged, encoded. The checkers have as many. */
+#define MAPS 5
+/* A batch of the log begins at a multiple of this, and may hold a single entry (formats/wal). */
+#define BATCH_ALIGN 512
+
+/* Bytes of the entries that may be waiting: what all clients have under way or gave up, and what
+ * comes while a flush of the engine is looked at every 100 ms. */
+static uint64_t waiting(const struct sim_options *options,
+                        const struct footprint_load *load,
+                        uint64_t batch)
+{
+    const uint64_t operations = load->operations;
+    const uint64_t flush_us = (uint64_t)options->engine_flush_polls * 150000;
+    const uint64_t meanwhile = flush_us >= options->duration_us
+                                   ? operations
+                                   : operations * flush_us / options->duration_us;
+    const uint64_t asked = (uint64_t)options->client_count * options->pipeline_max * batch;
+    const uint64_t held = load->uncommitted_bytes + load->uncommitted_count * BATCH_ALIGN;
+    /* A group that is its own majority goes on while another one of the node waits for its, and
+     * keeps all that comes behind what it waits with (seed 6003032). */
+    const uint64_t alone = options->replication == 1 ? operations * batch : 0;
+    return (asked > held ? asked : held) + meanwhile * batch + alone;
+}
+
+/* Of a machine's disk and state: what it had before it was damaged, and an old copy for later. */
+static uint64_t copies(const struct sim_options *options)
+{
+    static const enum fault_class DAMAGE[] = {FAULT_ROT,        FAULT_LOST, FAULT_MISDIRECT,
+                                              FAULT_FILES,      FAULT_WIPE, FAULT_BACKUP,
+                                              FAULT_ENGINE_ROT, FAULT_SWAP};
+    for (size_t i = 0; i < sizeof DAMAGE / sizeof DAMAGE[0]; i++) {
+        if (options->fault_interval_us[DAMAGE[i]] > 0) {
+            return 2;
+        }
+    }
+    return 0;
+}
+
+void footprint_of(const struct sim_options *options,
+                  const struct footprint_load *load,
+                  struct footprint *out)
+{
+    const uint64_t entry = load->filler_size / 8 + options->value_padding_max + 64; /* Mean. */
+    /* What a snapshot holds: fillers, registers, and elements that only become more. */
+    const uint64_t data = (uint64_t)load->filler_size * load->filler_keys +
+                          (uint64_t)options->keys_per_class * 4 * options->value_padding_max +
+                          load->operations * 24;
+    /* Of all groups together. */
+    const uint64_t keep = options->log_keep_bytes << (options->log_keep_differs ? 4 : 0);
+    const uint64_t batch = (entry / BATCH_ALIGN + 1) * BATCH_ALIGN;
+    /* In a reshard data go through the logs of the shards that take them, and back in the next one.
+     */
+    const uint64_t moved = options->steward_every_us > 0 ? 16 * data : 0;
+    /* Logs of leaderless shards are let go of by themselves. */
+    const uint64_t segments = options->rover_count > 0 ? 4 : 3;
+    const uint64_t log = moved + 3 * keep + segments * options->wal_segment_size +
+                         waiting(options, load, batch) + load->filler_size + load->operations * 16 +
+                         2 * load->terms * BATCH_ALIGN; /* Two batches: the term, and the vote. */
+    out->disk_max = 2 * log + 2 * data;
+    /* The steward reshards to as many as 8 shards (seed 92000403). */
+    const uint64_t shards =
+        (uint64_t)options->shard_count + (options->steward_every_us > 0 ? 8 : 0);
+    /* A file is there twice, as cached and as durable; data also in states not flushed yet. */
+    const uint64_t machine = (2 + MAPS + shards) * MEGABYTE + 3 * out->disk_max + 6 * data +
+                             3 * log + copies(options) * (2 * out->disk_max + 2 * data);
+    /* Each client keeps its buffer, which may be twice as large as what it needed, and its session
+     * another one. */
+    const uint64_t clients = (uint64_t)options->client_count * 3 * load->request_size_max;
+    /* The judge of leaderless keyspaces, and what nodes read messages about them into. */
+    const uint64_t rovers =
+        options->rover_count > 0 ? (5 + 2 * (uint64_t)options->node_count) * MEGABYTE : 0;
+    out->heap_max = (10 + MAPS) * MEGABYTE + options->node_count * machine + clients + rovers;
+}
+
+void footprint_check_disk(struct violation *violation,
+                          const struct footprint *footprint,
+                          node_id node,
+                          uint64_t used)
+{
+    if (used > footprint->disk_max) {
+        violation_report(violation, "footprint", "the files of node %u have %llu bytes, limit %llu",
+                         node, (unsigned long long)used, (unsigned long long)footprint->disk_max);
+    }
+}
+
+void footprint_check_heap(struct violation *violation,
+                          const struct footprint *footprint,
+                          uint64_t peak)
+{
+    if (peak > footprint->heap_max) {
+        violation_report(violation, "footprint", "the heap had %llu bytes, limit %llu",
+                         (unsigned long long)peak, (unsigned long long)footprint->heap_max);
+    }
+}

@@ -1,0 +1,164 @@
+#include "sim/audit/hint_audit.h"
+
+#include "base/err.h"
+#include "db/machine/versions.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/replica/groups.h"
+#include "sim/fault/atlas.h"
+#include "sim/world/world.h"
+
+#include <stdio.h>
+
+#define KEY_TEXT_SIZE 16
+
+_Static_assert(SIM_NODES_MAX < 32, "a bit for each node");
+
+static bool is_sound(const struct world *world, node_id id)
+{
+    const struct host *host = &world->hosts[id];
+    return !host->is_damaged && !host->is_condemned && !host->is_absent;
+}
+
+static struct bytes key_text(uint32_t key, char out[KEY_TEXT_SIZE])
+{
+    return bytes_of(out, (size_t)snprintf(out, KEY_TEXT_SIZE, "k%u", key));
+}
+
+/* The whole copy of a running node; NULL when there is none. */
+static struct copy *copy_at(const struct world *world, node_id id, group_id group)
+{
+    const struct host *host = &world->hosts[id];
+    struct copy *copy = host_has_booted(host) ? node_copy(host->node, group) : NULL;
+    return copy != NULL && !copy->is_new ? copy : NULL;
+}
+
+/* False when the key cannot be read. */
+static bool find_stored(struct copy *copy, uint32_t key, struct dot *out_dot, bool *out_is_merged)
+{
+    char text[KEY_TEXT_SIZE];
+    struct stored_version stored;
+    if (stored_read(&copy->machine, key_text(key, text), &stored) != Q_OK) {
+        return false;
+    }
+    *out_dot = stored.record.version.dot;
+    *out_is_merged = stored.record.is_merged;
+    stored_release(&copy->machine, &stored);
+    return true;
+}
+
+static bool lacks(struct copy *copy, const struct audited_write *write)
+{
+    struct dot stored = {0};
+    bool is_merged = false;
+    return !vector_covers(&copy->core.applied, write->dot) &&
+           find_stored(copy, write->key, &stored, &is_merged) &&
+           dot_compare(stored, write->dot) < 0;
+}
+
+static bool holds_hint(struct node *node, node_id target, const struct audited_write *write)
+{
+    struct hint_queue *queue = hint_store_queue(hints_store(node), target, write->group);
+    if (queue == NULL) {
+        return false;
+    }
+    for (struct list *link = queue->items.next; link != &queue->items; link = link->next) {
+        const struct payload *record = LIST_ITEM(link, struct hint_item, link)->hint->record;
+        if (dot_compare(leaderless_record_dot(payload_bytes(record)), write->dot) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* False when there is nothing more to check of it. */
+static bool audit(struct world *world, struct audited_write *write)
+{
+    const struct cluster_shard *shard = cluster_map_shard(world->maps.map, write->group);
+    const struct host *coordinator = &world->hosts[write->coordinator];
+    if (shard == NULL || shard->changed != write->changed || !is_sound(world, coordinator->id)) {
+        return false;
+    }
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        if ((write->lacking >> id & 1) == 0) {
+            continue;
+        }
+        struct copy *copy = copy_at(world, id, write->group);
+        if (!is_sound(world, id) || (copy != NULL && !lacks(copy, write))) {
+            write->lacking &= ~(UINT32_C(1) << id);
+        } else if (copy != NULL && host_has_booted(coordinator) &&
+                   !holds_hint(coordinator->node, id, write)) {
+            violation_report(&world->violation, "hints",
+                             "node %u acknowledged version %llu.%u of key %u; node %u lacks it, "
+                             "and there is no hint",
+                             coordinator->id, (unsigned long long)write->dot.hlc, write->dot.origin,
+                             write->key, id);
+        }
+    }
+    return write->lacking != 0;
+}
+
+static void audit_all(struct world *world)
+{
+    struct hint_audit *all = &world->roving.hints;
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        if (audit(world, &all->writes[i])) {
+            all->writes[kept++] = all->writes[i];
+        }
+    }
+    all->count = kept;
+}
+
+void hint_audit_ask(struct rover *rover)
+{
+    struct world *world = rover->world;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        rover->maps.versions[id] = host_has_booted(host) ? node_map(host->node)->version : 0;
+    }
+    audit_all(world);
+}
+
+/* The origin made a plain write under the present replicas, and the coordinator had room. */
+static bool is_promised(const struct rover *rover,
+                        const struct cluster_shard *shard,
+                        struct dot dot)
+{
+    const struct world *world = rover->world;
+    struct copy *copy = copy_at(world, dot.origin, shard->group);
+    struct dot stored = {0};
+    bool is_merged = false;
+    return dot.origin != rover->host && rover->maps.versions[dot.origin] >= shard->changed &&
+           hints_dropped(world->hosts[rover->host].node) == 0 && copy != NULL &&
+           find_stored(copy, rover->ask.key, &stored, &is_merged) &&
+           dot_compare(stored, dot) == 0 && !is_merged;
+}
+
+void hint_audit_written(struct rover *rover, struct dot dot)
+{
+    struct world *world = rover->world;
+    struct hint_audit *all = &world->roving.hints;
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_number(world->maps.map, ROVER_KEYSPACE);
+    if (!world->options.hints || world->options.upgrades || keyspace == NULL ||
+        all->count == HINT_AUDIT_WRITES_MAX) {
+        return;
+    }
+    char text[KEY_TEXT_SIZE];
+    const group_id group = node_group_of_key(world->hosts[rover->host].node, keyspace->id,
+                                             key_text(rover->ask.key, text));
+    const struct cluster_shard *shard = cluster_map_shard(world->maps.map, group);
+    if (shard == NULL || !is_promised(rover, shard, dot)) {
+        return;
+    }
+    struct audited_write *write = &all->writes[all->count++];
+    *write = (struct audited_write){.coordinator = rover->host,
+                                    .group = group,
+                                    .changed = shard->changed,
+                                    .key = rover->ask.key,
+                                    .dot = dot};
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        write->lacking |= UINT32_C(1) << shard->replicas.nodes[i];
+    }
+    audit_all(world);
+}

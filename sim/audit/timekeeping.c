@@ -1,0 +1,90 @@
+#include "sim/audit/timekeeping.h"
+
+#include "sim/fault/atlas.h"
+#include "sim/world/world.h"
+
+/* Between the steps that stay, which add up to a minute or two, and one of an hour. */
+#define FAR_AHEAD_MS ((uint64_t)30 * 60 * 1000)
+/* At the end: what a rewind tolerates, and drift since the last sample. */
+#define OFF_MAX_MS 3000
+/* For following a correction. */
+#define FOLLOW_US (3 * SECOND)
+
+void timekeeping_set_ahead(struct world *world, node_id id)
+{
+    struct timekeeping *timekeeping = &world->timekeeping;
+    timekeeping->may_be_ahead |= timekeeping->ahead != NODE_NONE && timekeeping->ahead != id;
+    timekeeping->ahead = id;
+}
+
+void timekeeping_check(struct host *host)
+{
+    struct world *world = host->world;
+    const uint64_t right_ms = SIM_WALL_BASE_MS + world->now_us / MILLISECOND;
+    struct node_clock_status clock;
+    node_clock_status(host->node, &clock);
+    if (clock.sample_count > 0) {
+        /* It is carried on by a monotonic clock that drifts, so no wall clock may ever show it. */
+        expiring_read_clock(&world->expiring, right_ms, clock.now_ms);
+    }
+    world->timekeeping.may_be_ahead |=
+        host->clock.wall_hour_ms > 0 && clock.is_settled && clock.sample_count < 3;
+    if (world->timekeeping.ahead == NODE_NONE || world->timekeeping.may_be_ahead) {
+        return;
+    }
+    for (size_t place = 0; place < node_group_count(host->node); place++) {
+        const group_id group = node_group_at(host->node, place);
+        const uint64_t shard_ms = node_shard_ms(host->node, group);
+        if (shard_ms > right_ms + FAR_AHEAD_MS) {
+            violation_report(&world->violation, "time",
+                             "group %u is %llu ms ahead at node %u, though only the clock of node "
+                             "%u was",
+                             group, (unsigned long long)(shard_ms - right_ms), host->id,
+                             world->timekeeping.ahead);
+        }
+    }
+}
+
+static void judge_leaders(struct host *host, uint64_t now_ms)
+{
+    for (size_t place = 0; place < node_group_count(host->node); place++) {
+        struct node_group_status group;
+        node_group_status(host->node, place, &group);
+        if (group.role == RAFT_LEADER && group.commit_index == group.last_index &&
+            group.time_ms > now_ms + OFF_MAX_MS) {
+            violation_report(&host->world->violation, "time",
+                             "node %u leaves group %u %llu ms ahead of cluster time", host->id,
+                             group.group, (unsigned long long)(group.time_ms - now_ms));
+        }
+    }
+}
+
+void timekeeping_judge(struct world *world)
+{
+    if (world->now_us < world->timekeeping.corrected_at_us + FOLLOW_US) {
+        return;
+    }
+    /* A node that started alone may be ahead of the others, and waits for them. */
+    int64_t least_ahead_ms = INT64_MAX;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        struct host *host = &world->hosts[id];
+        if (host->node == NULL || !atlas_is_in_core(world, id)) {
+            continue;
+        }
+        struct node_clock_status clock;
+        node_clock_status(host->node, &clock);
+        if (!clock.is_confirmed) {
+            return;
+        }
+        judge_leaders(host, clock.now_ms);
+        if (clock.has_leaderless && clock.leaderless_ahead_ms < least_ahead_ms) {
+            least_ahead_ms = clock.leaderless_ahead_ms;
+        }
+    }
+    if (least_ahead_ms != INT64_MAX &&
+        (least_ahead_ms > OFF_MAX_MS || least_ahead_ms < -OFF_MAX_MS)) {
+        violation_report(&world->violation, "time",
+                         "leaderless shards are left %lld ms ahead of cluster time",
+                         (long long)least_ahead_ms);
+    }
+}

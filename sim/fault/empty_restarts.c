@@ -1,0 +1,561 @@
+#include "sim/fault/empty_restarts.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/os/heap.h"
+#include "db/map_buf.h"
+#include "db/reply.h"
+#include "node/map/map_change.h"
+#include "node/membership/map_rebuild.h"
+#include "sim/world/clock.h"
+#include "sim/world/disk.h"
+#include "sim/world/engine.h"
+#include "sim/world/ward.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define CHECKER        "empty_restarts"
+#define KEYSPACE       "dialect"
+#define ONE_SEED_IN    8
+#define ROUNDS         2
+#define KEYS_PER_ROUND 8
+#define PATIENCE_MS    60000
+/* Several times what a rebuild takes. */
+#define AWAY_MS      2500
+#define REBUILDS_MAX 64
+
+struct storage {
+    struct disk *disk; /* Owned, as is the engine; NULL = an empty one is next. */
+    struct engine *engine;
+};
+
+struct machine_state {
+    struct storage storage;
+    struct storage old;   /* What it had before this round's first wipe. */
+    bool is_wiped;        /* In this round. */
+    uint64_t map_version; /* As last seen; 0 = none. */
+    uint64_t map_hash;
+};
+
+struct rebuilt {
+    uint64_t map_hash;
+    uint64_t base_version;
+};
+
+struct scenario {
+    struct violation *violation; /* Borrowed. */
+    struct prng prng;
+    node_id count;
+    node_id keeper; /* Is not wiped in this round. */
+    uint64_t cluster_id;
+    struct machine_state machines[SIM_NODES_MAX + 1];
+    struct rebuilt rebuilds[REBUILDS_MAX];
+    size_t rebuild_count;
+    bool is_kept[ROUNDS * KEYS_PER_ROUND]; /* Written, and a replica of it has survived since. */
+    struct map_change change;
+    struct ward ward;
+};
+
+static struct node *node_at(const struct scenario *scenario, node_id id)
+{
+    return scenario->ward.places[id].node;
+}
+
+static node_id any_place(struct scenario *scenario)
+{
+    return (node_id)prng_between(&scenario->prng, 1, scenario->count);
+}
+
+/* ---- machines ---- */
+
+static void power_off(struct scenario *scenario, node_id id)
+{
+    const struct storage *storage = &scenario->machines[id].storage;
+    if (node_at(scenario, id) != NULL) {
+        disk_power_loss(storage->disk);
+        sim_engine_power_off(storage->engine);
+        ward_stop(&scenario->ward, id);
+    }
+    struct ward_place *place = &scenario->ward.places[id];
+    memset(place->delayed_until_ms, 0, sizeof place->delayed_until_ms);
+    place->paused_until_ms = 0;
+}
+
+static void discard(struct storage *storage)
+{
+    if (storage->disk != NULL) {
+        disk_free(storage->disk);
+        sim_engine_free(storage->engine);
+    }
+    *storage = (struct storage){0};
+}
+
+static void wipe(struct scenario *scenario, node_id id)
+{
+    struct machine_state *machine = &scenario->machines[id];
+    power_off(scenario, id);
+    if (!machine->is_wiped) {
+        discard(&machine->old);
+        machine->old = machine->storage;
+        machine->storage = (struct storage){0};
+    }
+    discard(&machine->storage);
+    machine->is_wiped = true;
+    machine->map_version = 0;
+}
+
+/* Nothing happens when it runs. */
+static void start(struct scenario *scenario, node_id id)
+{
+    struct storage *storage = &scenario->machines[id].storage;
+    if (node_at(scenario, id) != NULL) {
+        return;
+    }
+    if (storage->disk == NULL) {
+        storage->disk = disk_new(prng_next(&scenario->prng));
+        storage->engine = sim_engine_new(prng_next(&scenario->prng), 0, 1, 0);
+    }
+    disk_boot(storage->disk);
+    sim_engine_power_on(storage->engine);
+    scenario->ward.options.seed = prng_next(&scenario->prng);
+    char error[512] = "";
+    if (ward_start(&scenario->ward, id, disk_files(storage->disk), storage->engine, error,
+                   sizeof error) != Q_OK) {
+        violation_report(scenario->violation, CHECKER, "node %u does not start: %s", id, error);
+    }
+}
+
+/* ---- invariants ---- */
+
+static uint64_t hash_of(const struct cluster_map *map)
+{
+    struct buf bytes = {0};
+    map_append(&bytes, map, 0);
+    const uint64_t hash = hash_bytes(buf_bytes(&bytes));
+    buf_deinit(&bytes);
+    return hash;
+}
+
+/* The node has gone from `before` to the first map of an epoch. The first to do so has made it. */
+static void check_rebuilt(struct scenario *scenario, node_id id, uint64_t before)
+{
+    const struct machine_state *machine = &scenario->machines[id];
+    for (size_t i = 0; i < scenario->rebuild_count; i++) {
+        const struct rebuilt *rebuilt = &scenario->rebuilds[i];
+        if (rebuilt->map_hash != machine->map_hash) {
+            continue;
+        }
+        if (before > rebuilt->base_version && !machine->is_wiped) {
+            violation_report(scenario->violation, CHECKER,
+                             "the map was rebuilt from version %llu, and survivor %u has had %llu",
+                             (unsigned long long)rebuilt->base_version, id,
+                             (unsigned long long)before);
+        }
+        return;
+    }
+    if (scenario->rebuild_count == REBUILDS_MAX) {
+        violation_report(scenario->violation, CHECKER, "the map is rebuilt again and again");
+        return;
+    }
+    scenario->rebuilds[scenario->rebuild_count++] = (struct rebuilt){machine->map_hash, before};
+}
+
+static void check_map(struct scenario *scenario, node_id id, const struct cluster_map *map)
+{
+    struct machine_state *machine = &scenario->machines[id];
+    const uint64_t before = machine->map_version;
+    machine->map_version = map->version;
+    machine->map_hash = hash_of(map);
+    scenario->cluster_id = scenario->cluster_id == 0 ? map->cluster_id : scenario->cluster_id;
+    if (map->cluster_id != scenario->cluster_id) {
+        violation_report(scenario->violation, CHECKER, "node %u has founded a second cluster", id);
+    }
+    if (before != 0 && map->version == cluster_epoch_term(map)) {
+        check_rebuilt(scenario, id, before);
+    }
+    for (node_id other = 1; other <= scenario->count; other++) {
+        const struct machine_state *beside = &scenario->machines[other];
+        if (!machine->is_wiped && !beside->is_wiped && beside->map_version == map->version &&
+            beside->map_hash != machine->map_hash) {
+            violation_report(scenario->violation, CHECKER, "nodes %u and %u have two maps %llu", id,
+                             other, (unsigned long long)map->version);
+        }
+    }
+}
+
+static void check_node(struct scenario *scenario, node_id id)
+{
+    const struct node *node = node_at(scenario, id);
+    const char *error = "";
+    const int health = node_health(node, &error);
+    if (health == Q_EGONE && scenario->machines[id].is_wiped) {
+        /* An old disk, or a new one that only lost nodes had let in: it is told, and starts over.
+         */
+        wipe(scenario, id);
+        start(scenario, id);
+    } else if (health != Q_OK) {
+        violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
+    } else if (node_map(node) != NULL &&
+               node_map(node)->version != scenario->machines[id].map_version) {
+        check_map(scenario, id, node_map(node));
+    }
+}
+
+static void run_for(struct scenario *scenario, uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
+        ward_step(&scenario->ward);
+        for (node_id id = 1; id <= scenario->count; id++) {
+            if (node_at(scenario, id) != NULL) {
+                check_node(scenario, id);
+            }
+        }
+    }
+}
+
+/* ---- settling ---- */
+
+static const struct cluster_keyspace *keyspace_of(const struct cluster_map *map)
+{
+    return cluster_map_keyspace_by_name(map, bytes_of_text(KEYSPACE));
+}
+
+static bool has_settled(const struct scenario *scenario)
+{
+    const struct cluster_map *map = node_map(node_at(scenario, 1));
+    for (node_id id = 1; id <= scenario->count; id++) {
+        const struct node *node = node_at(scenario, id);
+        if (map == NULL || !node_takes_part(node) || node_map(node)->version != map->version ||
+            map_rebuild_holds_raft(node)) {
+            return false;
+        }
+    }
+    struct node_move_status moves;
+    node_move_status(node_at(scenario, 1), &moves);
+    return keyspace_of(map) != NULL && map->node_count == scenario->count &&
+           cluster_map_normal_count(map) == scenario->count &&
+           map->root.replicas.count == cluster_voters_wanted(scenario->count) &&
+           moves.moving + moves.misplaced == 0;
+}
+
+static void settle(struct scenario *scenario)
+{
+    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    while (!scenario->violation->found && !has_settled(scenario)) {
+        run_for(scenario, 50);
+        if (scenario->ward.now_ms >= until_ms) {
+            violation_report(scenario->violation, CHECKER,
+                             "all %u nodes run, and are no whole cluster after a minute",
+                             scenario->count);
+        }
+    }
+}
+
+/* ---- keys ---- */
+
+struct call {
+    struct node_request request;
+    bool is_done;
+    enum reply_kind kind;
+};
+
+static void answered(struct node_request *request, struct bytes reply)
+{
+    struct call *call = request->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_ERROR};
+    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
+    call->kind = item.kind;
+    call->is_done = true;
+}
+
+static struct bytes key_of(size_t number, char out[16])
+{
+    return bytes_of(out, (size_t)snprintf(out, 16, "key%zu", number));
+}
+
+/* At any node, until it is answered without an error. */
+static enum reply_kind ask(struct scenario *scenario, enum op op, enum level level, size_t number)
+{
+    char text[16];
+    const struct bytes args[] = {key_of(number, text), bytes_of_text("value")};
+    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    struct call call = {.kind = REPLY_ERROR};
+    while (call.kind == REPLY_ERROR && !scenario->violation->found) {
+        struct node *node = node_at(scenario, any_place(scenario));
+        call = (struct call){.kind = REPLY_ERROR, .request = {.done = answered, .owner = &call}};
+        call.request.request = (struct request){.op = op,
+                                                .level = level,
+                                                .keyspace = keyspace_of(node_map(node))->id,
+                                                .args = args,
+                                                .arg_count = op == OP_SET ? 2 : 1};
+        node_submit(node, &call.request);
+        do {
+            run_for(scenario, 5);
+        } while (!call.is_done && !scenario->violation->found);
+        if (!call.is_done) {
+            node_cancel(node, &call.request);
+        } else if (scenario->ward.now_ms >= until_ms) {
+            violation_report(scenario->violation, CHECKER, "the shard of %s does not serve", text);
+        }
+    }
+    return call.kind;
+}
+
+/* The places of the key's replicas, a bit each. */
+static uint32_t holders_of(const struct scenario *scenario, size_t number)
+{
+    char text[16];
+    const struct node *node = node_at(scenario, 1);
+    const struct cluster_map *map = node_map(node);
+    const group_id group = node_group_of_key(node, keyspace_of(map)->id, key_of(number, text));
+    uint32_t places = 0;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        if (cluster_members_have(&cluster_map_shard(map, group)->replicas,
+                                 node_self(node_at(scenario, id)))) {
+            places |= UINT32_C(1) << id;
+        }
+    }
+    return places;
+}
+
+static void expect_keys(struct scenario *scenario, const uint32_t *holders, size_t count)
+{
+    uint32_t intact = 0;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        intact |= scenario->machines[id].is_wiped ? 0 : UINT32_C(1) << id;
+    }
+    for (size_t i = 0; i < count && !scenario->violation->found; i++) {
+        scenario->is_kept[i] = scenario->is_kept[i] && (holders[i] & intact) != 0;
+        if (holders_of(scenario, i) != holders[i]) {
+            violation_report(scenario->violation, CHECKER, "key%zu is on other machines now", i);
+        }
+        if (ask(scenario, OP_GET, LEVEL_ONE, i) != REPLY_BULK && scenario->is_kept[i]) {
+            violation_report(scenario->violation, CHECKER,
+                             "key%zu is lost, though a replica of it has survived", i);
+        }
+    }
+}
+
+/* ---- a round ---- */
+
+static void ignore(struct map_change *change)
+{
+    (void)change;
+}
+
+/* The doomed nodes change the map if they can, and nothing that they say reaches a survivor. */
+static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id at)
+{
+    for (node_id from = 1; from <= scenario->count; from++) {
+        for (node_id to = 1; to <= scenario->count && is_doomed[from]; to++) {
+            scenario->ward.places[from].delayed_until_ms[to] = is_doomed[to] ? 0 : WARD_PARKED;
+        }
+    }
+    struct node *node = node_at(scenario, at);
+    const struct cluster_keyspace *keyspace = keyspace_of(node_map(node));
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
+    command.keyspace.value_size_max--;
+    scenario->change = (struct map_change){.done = ignore};
+    node_change_map(node, &scenario->change, &command, 0);
+    run_for(scenario, AWAY_MS);
+    node_change_map_cancel(node, &scenario->change);
+}
+
+/* The parked messages reach a survivor just after its promise, and it is not heard for a while. */
+static void haunt(struct scenario *scenario, node_id survivor)
+{
+    for (int i = 0; i < AWAY_MS && map_rebuild_promise(node_at(scenario, survivor))->count == 0;
+         i++) {
+        run_for(scenario, 1);
+    }
+    run_for(scenario, prng_below(&scenario->prng, 20));
+    for (node_id to = 1; to <= scenario->count; to++) {
+        scenario->ward.places[survivor].delayed_until_ms[to] = scenario->ward.now_ms + 300;
+    }
+    ward_release(&scenario->ward, survivor);
+}
+
+static void keep_away(struct scenario *scenario, node_id survivor)
+{
+    if (prng_chance(&scenario->prng, 1, 2)) {
+        power_off(scenario, survivor);
+    } else {
+        scenario->ward.places[survivor].paused_until_ms = scenario->ward.now_ms + AWAY_MS;
+    }
+    const size_t before = scenario->rebuild_count;
+    run_for(scenario, AWAY_MS);
+    if (scenario->rebuild_count != before) {
+        violation_report(scenario->violation, CHECKER,
+                         "the map was rebuilt while member %u had not answered", survivor);
+    }
+    start(scenario, survivor);
+}
+
+static void bring_old_disk_back(struct scenario *scenario, node_id id)
+{
+    struct machine_state *machine = &scenario->machines[id];
+    if (machine->is_wiped && machine->old.disk != NULL) {
+        wipe(scenario, id);
+        machine->storage = machine->old;
+        machine->old = (struct storage){0};
+    }
+}
+
+static void disturb(struct scenario *scenario)
+{
+    struct prng *prng = &scenario->prng;
+    const node_id id = any_place(scenario);
+    switch (prng_below(prng, 6)) {
+    case 0: power_off(scenario, id); break;
+    case 1:
+        if (id != scenario->keeper) {
+            wipe(scenario, id);
+        }
+        break;
+    case 2: bring_old_disk_back(scenario, id); break;
+    case 3: scenario->ward.loss_percent = (uint32_t)prng_below(prng, 30); break;
+    case 4: ward_release(&scenario->ward, id); break;
+    default:
+        scenario->ward.places[id].delayed_until_ms[any_place(scenario)] =
+            scenario->ward.now_ms + prng_below(prng, 1000);
+    }
+    start(scenario, id);
+    run_for(scenario, prng_below(prng, 400));
+}
+
+static void lose_disks(struct scenario *scenario)
+{
+    struct prng *prng = &scenario->prng;
+    bool is_doomed[SIM_NODES_MAX + 1] = {false};
+    scenario->keeper = any_place(scenario);
+    const node_id victim = scenario->keeper % scenario->count + 1;
+    node_id last_survivor = scenario->keeper;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        is_doomed[id] = id == victim || (id != scenario->keeper && prng_chance(prng, 3, 5));
+        last_survivor = is_doomed[id] ? last_survivor : id;
+    }
+    const uint64_t plot = prng_below(prng, 4);
+    if (plot < 2) {
+        fork_map(scenario, is_doomed, victim);
+    }
+    for (node_id id = 1; id <= scenario->count; id++) {
+        if (is_doomed[id]) {
+            wipe(scenario, id);
+            start(scenario, id);
+        }
+    }
+    const bool has_other_survivor = last_survivor != scenario->keeper;
+    if (plot < 2) {
+        haunt(scenario, last_survivor);
+    } else if (plot == 2 && has_other_survivor) {
+        keep_away(scenario, last_survivor);
+    }
+    for (uint64_t left = prng_below(prng, 10); left > 0 && !scenario->violation->found; left--) {
+        disturb(scenario);
+    }
+    scenario->ward.loss_percent = 0;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        ward_release(&scenario->ward, id);
+    }
+}
+
+static void play_round(struct scenario *scenario, size_t round)
+{
+    const size_t count = (round + 1) * KEYS_PER_ROUND;
+    uint32_t holders[ROUNDS * KEYS_PER_ROUND] = {0};
+    for (node_id id = 1; id <= scenario->count; id++) {
+        scenario->machines[id].is_wiped = false;
+    }
+    for (size_t i = 0; i < count && !scenario->violation->found; i++) {
+        holders[i] = holders_of(scenario, i);
+        if (!scenario->is_kept[i]) {
+            scenario->is_kept[i] = ask(scenario, OP_SET, LEVEL_ALL, i) != REPLY_ERROR;
+        }
+    }
+    if (!scenario->violation->found) {
+        lose_disks(scenario);
+        run_for(scenario, 1000); /* Until nothing is delayed any more. */
+        settle(scenario);
+        expect_keys(scenario, holders, count);
+    }
+}
+
+static void set_options(struct scenario *scenario, struct node_options *out)
+{
+    const bool is_sharded = prng_chance(&scenario->prng, 1, 2);
+    *out = (struct node_options){.address_count = scenario->count,
+                                 .boots_by_majority = true,
+                                 .rejoin = true,
+                                 .joins_formed = true,
+                                 .rebuilds_map = true,
+                                 .invited_only = !is_sharded,
+                                 .gives_up_lost = !is_sharded,
+                                 .watch_ms = is_sharded ? 100 : 0,
+                                 .replication = is_sharded ? 3 : 0,
+                                 .dead_after_ms = 2000,
+                                 .heartbeat_ms = 50,
+                                 .election_min_ms = 300,
+                                 .election_max_ms = 600,
+                                 .request_timeout_ms = 1000,
+                                 .value_size_max = VALUE_SIZE_DEFAULT,
+                                 .log_keep_bytes = UINT64_C(64) * 1024,
+                                 .wal_segment_size = UINT64_C(256) * 1024,
+                                 .parked_max = 1000,
+                                 .seed = prng_next(&scenario->prng)};
+    out->own.has_guests = true;
+    out->own.keyspace = (struct cluster_keyspace){
+        .number = CLUSTER_NUMBER_NONE,
+        .engine = CLUSTER_ENGINE_LEADERLESS,
+        .placement = CLUSTER_PLACEMENT_MOD,
+        .level = CLUSTER_LEVEL_CAUSAL,
+        .floor = CLUSTER_LEVEL_ONE,
+        .shard_count = (uint16_t)prng_between(&scenario->prng, 1, scenario->count / 2),
+        .value_size_max = VALUE_SIZE_DEFAULT};
+    const int err = cluster_name_set(&out->own.keyspace.name, bytes_of_text(KEYSPACE));
+    Q_CHECK(err == Q_OK);
+    for (node_id id = 1; id <= scenario->count; id++) {
+        struct own_shard *shard = &out->own.shards[(id - 1) % out->own.keyspace.shard_count];
+        shard->places[shard->count++] = (uint8_t)(id - 1);
+        (void)snprintf(out->addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
+    }
+}
+
+uint64_t empty_restarts_run(uint64_t seed, struct violation *violation)
+{
+    struct scenario *scenario = heap_alloc(sizeof *scenario);
+    struct node_options options;
+    scenario->violation = violation;
+    prng_init(&scenario->prng, seed ^ UINT64_C(0x454D505459000002));
+    scenario->count = (node_id)prng_between(&scenario->prng, 2, 6);
+    set_options(scenario, &options);
+    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    for (node_id id = 1; id <= scenario->count; id++) {
+        start(scenario, id);
+    }
+    settle(scenario);
+    for (size_t round = 0; round < ROUNDS && !violation->found; round++) {
+        play_round(scenario, round);
+    }
+    for (node_id id = 1; id <= scenario->count; id++) {
+        power_off(scenario, id);
+        discard(&scenario->machines[id].storage);
+        discard(&scenario->machines[id].old);
+    }
+    ward_deinit(&scenario->ward);
+    const uint64_t rebuilds = scenario->rebuild_count;
+    heap_free(scenario);
+    return rebuilds;
+}
+
+void empty_restarts_judge(uint64_t seed, struct violation *violation)
+{
+    struct prng prng;
+    prng_init(&prng, seed ^ UINT64_C(0x454D505459000001));
+    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
+        (void)empty_restarts_run(seed, violation); /* Not every seed needs a rebuild. */
+    }
+}

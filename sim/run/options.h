@@ -1,0 +1,231 @@
+/* What one seed's run looks like: every number of it drawn from the seed (swarm testing).
+ *
+ * Each fault class is on in about half the seeds and has a rate of its own, so that some runs meet
+ * one fault in isolation and others all of them at once.
+ */
+#ifndef Q_SIM_RUN_OPTIONS_H
+#define Q_SIM_RUN_OPTIONS_H
+
+#include "base/ids.h"
+#include "sim/world/limits.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define CLIENTS_MAX         16
+#define PIPELINE_MAX        8
+#define PIPELINERS_MAX      4
+#define PIPELINER_DEPTH_MAX 32
+#define IDLE_MAX            20
+#define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
+
+/* Type, field, name, smallest, largest and plain value, and what it is if the name does not say. A
+ * new row is a new option: declared, printed, parsed and shrunk; sim_options_draw draws it. The
+ * plain value is the simplest one: what the shrinker tries, and what the field has when nothing is
+ * drawn (draw=0). */
+#define OPTION_MAP(X)                                                                              \
+    X(uint32_t, node_count, "nodes", 1, SIM_NODES_MAX, 1, "")                                      \
+    X(uint32_t, shard_count, "shards", 1, SIM_SHARDS_MAX, 1, "groups of keys")                     \
+    X(uint32_t, replication, "replication", 0, SIM_NODES_MAX, 0, "0: each node holds every group") \
+    X(uint32_t, dead_after_ms, "dead_after_ms", 1, 1000000000, 1000000000,                         \
+      "silence after which a node gets no replica and loses its vote on the map")                  \
+    X(uint32_t, replace_after_ms, "replace_after_ms", 0, 1000000000, 0,                            \
+      "... and after which what it holds is made anew elsewhere")                                  \
+    X(bool, replaces_stopped, "replace_stopped", 0, 1, 0, "... at once when its process is down")  \
+    X(uint32_t, prefer_after_ms, "prefer_after_ms", 0, 3600000, 0,                                 \
+      "a leader hands over to the preferred one")                                                  \
+    X(uint32_t, joiner_count, "joiners", 0, 2, 0, "nodes that may join, if there is a steward")    \
+    X(bool, has_cells, "cells", 0, 1, 0, "those that join are cells of the founders' processes")   \
+    X(uint64_t, steward_every_us, "steward_every_us", 0, 3600000000, 0,                            \
+      "between changes of the cluster that an operator asks for; 0 = none")                        \
+    X(uint32_t, user_percent, "user_percent", 0, 100, 0, "of those changes are about users")       \
+    X(bool, upgrades, "upgrades", 0, 1, 0, "it starts at cluster version 1, and upgrades")         \
+    X(uint64_t, copier_every_us, "copier_every_us", 0, 3600000000, 0,                              \
+      "between cuts that somebody takes to copy a shard; 0 = none")                                \
+    X(uint64_t, onlooker_every_us, "onlooker_every_us", 0, 3600000000, 0,                          \
+      "between looks at what has changed; 0 = nobody watches keys")                                \
+    X(uint64_t, cache_every_us, "cache_every_us", 0, 3600000000, 0,                                \
+      "the same in the rovers' keyspace")                                                          \
+    X(uint32_t, changes_size, "changes_size", 0, 1073741824, 0,                                    \
+      "bytes of changes that a node remembers; 0 = as the product")                                \
+    X(uint32_t, client_count, "clients", 1, CLIENTS_MAX, 1, "")                                    \
+    X(uint32_t, operation_count, "operations", 1, 1000000, 1, "")                                  \
+    X(uint64_t, duration_us, "duration_us", 1000, 86400000000, 1000, "of the phase with faults")   \
+    X(uint32_t, pipeline_max, "pipeline", 1, PIPELINE_MAX, 1, "operations a client has under way") \
+    X(uint64_t, patience_us, "patience_us", 1000, 60000000, 2000000,                               \
+      "a client leaves a silent node")                                                             \
+    X(uint32_t, switch_percent, "switch_percent", 0, 100, 0,                                       \
+      "how often it leaves one that answers")                                                      \
+    X(uint32_t, heartbeat_ms, "heartbeat_ms", 1, 1000, 50, "")                                     \
+    X(uint32_t, election_min_ms, "election_min_ms", 2, 5000, 300, "")                              \
+    X(uint32_t, election_max_ms, "election_max_ms", 2, 5000, 600, "")                              \
+    X(uint32_t, quiet_after_ms, "quiet_after_ms", 0, 5000, 0, "0: groups are never quiet")         \
+    X(uint32_t, lease_ms, "lease_ms", 0, 2000, 0, "0: no reads by lease")                          \
+    X(uint32_t, request_timeout_ms, "request_timeout_ms", 1, 60000, 1000, "")                      \
+    X(uint64_t, wal_segment_size, "wal_segment_size", 4096, 1073741824, 65536, "")                 \
+    X(uint64_t, log_keep_bytes, "log_keep_bytes", 1024, 1073741824, 65536, "")                     \
+    X(uint32_t, append_size_max, "append_size", 0, 1048576, 0, "of entries in one message")        \
+    X(uint32_t, inflight_max, "inflight", 0, 256, 0, "appends under way to one follower")          \
+    X(uint32_t, apply_size_max, "apply_size", 0, 1048576, 0, "of entries applied in one go")       \
+    X(uint32_t, parked_max, "parked_max", 1, 1000000, 1000, "requests that may wait in a node")    \
+    X(uint32_t, value_padding_max, "value_padding", 0, 4000, 0, "")                                \
+    X(uint32_t, filler_size, "filler", 0, 1000000, 0, "large values, so that snapshots are long")  \
+    X(uint32_t, many_percent, "many_percent", 0, 100, 0, "commands on several keys")               \
+    X(uint32_t, id_percent, "id_percent", 0, 100, 0, "writes with a request id; 0 = drawn")        \
+    X(uint32_t, odd_percent, "odd_percent", 0, 100, 0, "requests that no history holds")           \
+    X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
+    X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
+    X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
+    X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \
+    X(uint32_t, pipeliner_count, "pipeliners", 0, PIPELINERS_MAX, 0,                               \
+      "clients whose pipelines are checked for order")                                             \
+    X(uint32_t, pipeliner_depth, "pipeliner_depth", 1, PIPELINER_DEPTH_MAX, 24,                    \
+      "commands that each has in flight")                                                          \
+    X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
+    X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
+      "a node gathers events before a turn")                                                       \
+    X(uint32_t, engine_flush_ppm, "engine_flush_ppm", 0, 1000000, 10000,                           \
+      "writes that persist all")                                                                   \
+    X(uint32_t, linger_ms, "linger_ms", 0, 20, 0, "wait of appends and streams for company")       \
+    X(uint32_t, eager, "eager", 0, 1, 0, "as the server: env.flush, and suspects")                 \
+    X(uint32_t, background_rate, "background_rate", 0, 1073741824, 0, "bytes a second; 0 = any")   \
+    X(uint32_t, table_memory, "table_memory", 0, 1073741824, 0, "of the table; 0 = there is none") \
+    X(uint32_t, engine_flush_polls, "engine_flush_polls", 0, 10000, 0,                             \
+      "looks at a flush until it is done")                                                         \
+    X(uint32_t, id_age_ms, "id_age_ms", 0, 600000, 0, "of a request id when it is first used")     \
+    X(uint32_t, checksum_every_ms, "checksum_every_ms", 0, 3600000, 0,                             \
+      "0: replicas are not compared")                                                              \
+    X(uint32_t, checksum_step, "checksum_step", 0, 1000000000, 0, "bytes compared at a time")      \
+    X(uint64_t, sync_mean_us, "sync_mean_us", 0, 10000000, 500, "")                                \
+    X(uint32_t, drift_ppm_max, "drift_ppm", 0, 100000, 0, "of monotonic clocks")                   \
+    X(uint32_t, wall_offset_ms_max, "wall_offset_ms", 0, 3600000, 0, "")                           \
+    X(uint32_t, client_cut_ppm, "client_cut_ppm", 0, 1000000, 0,                                   \
+      "requests and replies within which the client goes")                                         \
+    X(uint32_t, client_slow_ppm, "client_slow_ppm", 0, 1000000, 0, "replies that wait to be read") \
+    X(uint32_t, client_bytes_ppm, "client_bytes_ppm", 0, 1000000, 0, "requests byte by byte")      \
+    X(uint32_t, idle_connections, "idle_connections", 0, IDLE_MAX, 0, "of clients to each node")   \
+    X(uint32_t, variation, "variation", 0, 1000000, 0, "another run of the same (not drawn)")      \
+    X(uint32_t, ttl_max_ms, "ttl_max_ms", 0, 3600000, 0, "of keys that expire; 0 = none do")       \
+    X(uint32_t, purge_max, "purge_max", 0, 1000, 0, "keys removed at their time by one entry")     \
+    X(bool, fading, "fading", 0, 1, 0, "mostly reads, of keys that expire")                        \
+    X(bool, log_keep_differs, "log_keep_differs", 0, 1, 0, "some nodes keep more")                 \
+    X(bool, lease_differs, "lease_differs", 0, 1, 0, "some starts have half of it, or none")       \
+    X(bool, odd_more, "odd_more", 0, 1, 0, "... and those that came later")                        \
+    X(bool, watch_deletes, "watch_deletes", 0, 1, 0, "tellers delete keys that they watch")        \
+    X(bool, ids_lag, "ids_lag", 0, 1, 0, "some request ids are of clocks that are wrong")          \
+    X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
+    X(bool, selftest, "selftest", 0, 1, 0, "drop one acknowledged write (not drawn)")              \
+    X(uint32_t, partition_nodes, "partition_nodes", 0, 5, 0, "enumerated partition (not drawn)")   \
+    X(uint32_t, partition_pattern, "partition_pattern", 0, 100000, 0, "its links")                 \
+    X(node_id, partition_leader, "partition_leader", 0, 5, 0, "who leads when links are cut")      \
+    X(bool, partition_resets, "partition_resets", 0, 1, 0, "connections break, not silently")
+
+/* Of the network between nodes; columns as above. */
+#define NETWORK_OPTION_MAP(X)                                                                      \
+    X(uint64_t, delay_min_us, "delay_min_us", 0, 10000000, 100, "")                                \
+    X(uint64_t, delay_mean_us, "delay_mean_us", 0, 10000000, 500,                                  \
+      "exponential, above the minimum")                                                            \
+    X(uint32_t, tail_ppm, "tail_ppm", 0, 1000000, 0, "frames that take up to tail_max_us")         \
+    X(uint64_t, tail_max_us, "tail_max_us", 0, 60000000, 0, "")                                    \
+    X(uint32_t, loss_ppm, "loss_ppm", 0, 1000000, 0, "")                                           \
+    X(uint32_t, duplicate_ppm, "duplicate_ppm", 0, 1000000, 0, "")                                 \
+    X(uint32_t, replay_ppm, "replay_ppm", 0, 1000000, 0, "frames that come again seconds later")   \
+    X(uint32_t, flip_ppm, "flip_ppm", 0, 1000000, 0, "frames with one flipped bit")                \
+    X(bool, reorder, "reorder", 0, 1, 0, "else a link delivers in order, as TCP does")
+
+/* A new row is a new class: its mean interval is the option <name>_every_us. */
+#define FAULT_MAP(X)                                                                               \
+    X(PARTITION, "partition")   /* Full: a group of nodes cut off from the rest. */                \
+    X(LINK, "link")             /* One-way, or one pair of nodes. */                               \
+    X(ONE_WAY, "one_way")       /* A group hears the rest and is not heard, or the reverse. */     \
+    X(BRIDGE, "bridge")         /* Groups that one node connects, chains and rings. */             \
+    X(FLAP, "flap")             /* Links go up and down and up. */                                 \
+    X(HALF_OPEN, "half_open")   /* A connection is gone and one end does not know. */              \
+    X(CUT, "cut")               /* A connection breaks in the middle of a frame. */                \
+    X(FOREIGN, "foreign")       /* A frame of another cluster, for another node, from nobody. */   \
+    X(BANDWIDTH, "bandwidth")   /* Links carry few bytes a second for a while. */                  \
+    X(CLOG, "clog")             /* All links of a node hold everything back for a while. */        \
+    X(RESET, "reset")           /* A connection between two nodes breaks and comes back. */        \
+    X(KILL, "kill")             /* A process dies; the page cache stays. */                        \
+    X(POWER, "power")           /* A machine loses power, and with it what was not synced. */      \
+    X(POWER_ALL, "power_all")   /* All machines at once. */                                        \
+    X(KILL_ALL, "kill_all")     /* All processes at once; their machines keep power. */            \
+    X(CRASH_LOOP, "crash_loop") /* A process dies soon after each start, or in it. */              \
+    X(STOP, "stop")             /* A process is stopped in good order. */                          \
+    X(ROLLING, "rolling")       /* All of them, one after the other. */                            \
+    X(PAUSE, "pause")           /* A process stands still and goes on. */                          \
+    X(SUSPEND, "suspend")       /* A machine stands still, its monotonic clock too. */             \
+    X(STARVED, "starved")       /* A process hardly gets to run. */                                \
+    X(DISK_SLOW, "disk_slow")   /* The syncs of a machine take long for a while. */                \
+    X(DISK_ERROR, "disk_error") /* A write or sync fails. */                                       \
+    X(DISK_FULL, "disk_full")   /* No space for a while. */                                        \
+    X(CLOCK, "clock")           /* A wall clock jumps, up to an hour. */                           \
+    X(CLOCK_FREEZE, "clock_freeze") /* A wall clock stands still. */                               \
+    X(CLOCK_JITTER, "clock_jitter") /* Readings of a wall clock go back and forth. */              \
+    X(CLOCK_DRIFT, "clock_drift")   /* A monotonic clock changes its rate. */                      \
+    X(RESIGN, "resign")             /* A leader is asked to hand over. */                          \
+    X(STALE_LEADER, "stale_leader") /* Replies reach a leader after it was deposed. */             \
+    X(REDELIVER, "redeliver")       /* Forwarded requests arrive again after a restart. */         \
+    X(DISK_HUNG, "disk_hung")       /* A sync does not come back for a minute or two, or ever. */  \
+    X(DISK_READ, "disk_read")       /* Reads fail at a start. */                                   \
+    X(ROT, "rot")                   /* A bit of a file flips while its machine is off. */          \
+    X(LOST, "lost")                 /* A synced write never reached the platter. */                \
+    X(MISDIRECT, "misdirect")       /* It reached another place. */                                \
+    X(FILES, "files")               /* A file or directory is gone, short, or old. */              \
+    X(ENGINE_ROT, "engine_rot")     /* A part of the state fails its checksum when it is read. */  \
+    X(WIPE, "wipe")                 /* A machine comes back with an empty disk. */                 \
+    X(BACKUP, "backup")             /* It comes back as it was some time ago. */                   \
+    X(SWAP, "swap")                 /* It comes back with another machine's disk. */               \
+    X(SILENT, "silent")             /* A stored value changes, and nothing shows it. */
+
+enum fault_class {
+#define X(name, text) FAULT_##name,
+    FAULT_MAP(X)
+#undef X
+        FAULT_CLASSES
+};
+
+struct network_options {
+#define X(type, field, ...) type field;
+    NETWORK_OPTION_MAP(X)
+#undef X
+};
+
+/* Which faults of a run happen: the n-th of a class (from 1) is bit n - 1 of its row. */
+struct fault_set {
+    bool is_limited; /* False: all of them. */
+    uint64_t bits[FAULT_CLASSES][FAULTS_NAMED_MAX / 64];
+};
+
+/* Together with the seed these determine a run. Rows stand in the order that a reader wants.
+ * NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding) */
+struct sim_options {
+    uint64_t seed;
+#define X(type, field, ...) type field;
+    OPTION_MAP(X)
+#undef X
+    struct network_options network;
+    uint64_t fault_interval_us[FAULT_CLASSES]; /* Mean; 0 = off. */
+    struct fault_set only_faults;
+    /* Changes nothing in the run. */
+    bool verbose;
+};
+
+const char *fault_name(enum fault_class class);
+/* It takes something from a disk: of a minority at a time, and once a run each. */
+bool fault_is_damage(enum fault_class class);
+/* Everything plain: a calm run of one node. Keeps `verbose`. */
+void sim_options_plain(struct sim_options *out, uint64_t seed);
+/* Draws everything from `seed`. Keeps `verbose`. */
+void sim_options_draw(struct sim_options *out, uint64_t seed);
+/* True when a run can have these options together; else *out_error says why not. Values within
+ * the bounds of their rows may still contradict each other. */
+bool sim_options_fit(const struct sim_options *options, const char **out_error);
+
+/* True when the n-th fault of that class, from 1, is to happen. */
+bool fault_set_has(const struct fault_set *set, enum fault_class class, uint64_t number);
+/* Limits the set, if it was not, to what is added; number <= FAULTS_NAMED_MAX. */
+void fault_set_add(struct fault_set *set, enum fault_class class, uint64_t number);
+
+#endif

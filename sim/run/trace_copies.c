@@ -1,0 +1,153 @@
+/* What leaderless replicas say, in words. */
+#include "base/err.h"
+#include "core/leaderless/message.h"
+#include "node/leaderless/copy_status.h"
+#include "node/leaderless/pieces.h"
+#include "node/node.h"
+#include "sim/run/trace.h"
+
+#include <inttypes.h>
+
+/* More of a stretch, or of a page, is not looked at. */
+#define RECORDS_MAX 16384
+
+/* As milliseconds and a counter, short enough to compare by eye. */
+static void say_time(struct buf *out, hlc_time time)
+{
+    buf_append_format(out, "%" PRIu64 ".%u", (time >> HLC_COUNTER_BITS) % 1000000000,
+                      (unsigned)(time & ((UINT64_C(1) << HLC_COUNTER_BITS) - 1)));
+}
+
+void trace_vector(const struct vector *vector, struct buf *out)
+{
+    for (size_t i = 0; i < vector->count; i++) {
+        buf_append_format(out, " %u:", vector->entries[i].origin);
+        say_time(out, vector->entries[i].hlc);
+    }
+}
+
+static void say_record(struct bytes bytes, struct buf *out)
+{
+    struct leaderless_record record;
+    if (bytes.size == 0 || leaderless_record_decode(bytes, &record) != Q_OK) {
+        buf_append_text(out, "nothing");
+        return;
+    }
+    buf_append_format(out, "%.*s%s ", (int)record.key.size, (const char *)record.key.data,
+                      record.version.is_tombstone ? " deleted" : "");
+    say_time(out, record.version.dot.hlc);
+    buf_append_format(out, " by %u", record.version.dot.origin);
+}
+
+static void say_records(const struct origin_operation *operations, size_t count, struct buf *out)
+{
+    for (size_t i = 0; i < count && i < 8; i++) {
+        buf_append_text(out, i == 0 ? ": " : ", ");
+        say_record(operations[i].payload, out);
+    }
+}
+
+static void say_question(const struct leaderless_message *m, const char *what, struct buf *out)
+{
+    buf_append_format(out, "%s %.*s (%" PRIu64 ")", what, (int)m->key.size,
+                      (const char *)m->key.data, m->request);
+    if (m->record.size > 0) {
+        buf_append_text(out, ", take ");
+        say_record(m->record, out);
+    }
+}
+
+static void say(const struct leaderless_message *m,
+                const struct origin_operation *operations,
+                struct buf *out)
+{
+    switch (m->kind) {
+    case LEADERLESS_MSG_STRETCH:
+        buf_append_format(out, "writes of %u from ", m->stretch.origin);
+        say_time(out, m->stretch.prev);
+        buf_append_text(out, " to ");
+        say_time(out, m->stretch.until);
+        say_records(operations, m->stretch.count, out);
+        return;
+    case LEADERLESS_MSG_REPORT:
+        buf_append_format(out, "I%s have%s", m->is_done ? " am done and" : "",
+                          m->asks ? ", and ask for more than," : "");
+        trace_vector(&m->applied, out);
+        return;
+    case LEADERLESS_MSG_STABLE:
+        buf_append_text(out, "low ");
+        say_time(out, m->low);
+        buf_append_text(out, ", stable ");
+        say_time(out, m->stable);
+        return;
+    case LEADERLESS_MSG_CONFIRM: say_question(m, "do you have", out); return;
+    case LEADERLESS_MSG_CONFIRMED:
+        buf_append_format(out, "I have it (%" PRIu64 ")", m->request);
+        return;
+    case LEADERLESS_MSG_ASK: say_question(m, "what is", out); return;
+    case LEADERLESS_MSG_ANSWER:
+        buf_append_format(out, "it is (%" PRIu64 ") ", m->request);
+        say_record(m->record, out);
+        buf_append_text(out, ", V");
+        trace_vector(&m->applied, out);
+        return;
+    case LEADERLESS_MSG_GONE: buf_append_text(out, "take my state, the stream is gone"); return;
+    case LEADERLESS_MSG_FETCH:
+        buf_append_format(out, "give me your state from %" PRIx64 " on, without", m->place);
+        trace_vector(&m->applied, out);
+        return;
+    case LEADERLESS_MSG_STATE:
+        buf_append_format(out, "state from %" PRIx64 " to %" PRIx64 ", V", m->place, m->next);
+        trace_vector(&m->applied, out);
+        say_records(operations, m->record_count, out);
+        return;
+    case LEADERLESS_MSG_COMPARE:
+        buf_append_format(out, "(%u) %s from %" PRIx64 " to %" PRIx64 ": %016" PRIx64, m->number,
+                          m->asks ? "yours is wrong" : "have you the same", m->place, m->next,
+                          m->hash);
+        return;
+    case LEADERLESS_MSG_COMPARED:
+        buf_append_format(out, "(%u) %s to %" PRIx64 ", V", m->number,
+                          m->is_done ? "the same" : "I have others", m->next);
+        trace_vector(&m->applied, out);
+        say_records(operations, m->record_count, out);
+        return;
+    }
+}
+
+void trace_copies(struct reader *r, struct buf *out)
+{
+    static struct origin_operation operations[RECORDS_MAX];
+    (void)read_u64(r); /* What time it is there. */
+    for (size_t i = 0; reader_left(r) > 0 && !r->failed; i++) {
+        const size_t size = read_u32(r);
+        const group_id group = read_u32(r);
+        const struct bytes body = read_bytes(r, size);
+        struct leaderless_message message;
+        if (group == PIECES_GROUP) {
+            buf_append_format(out, "%s%s", i == 0 ? "" : " + ",
+                              body.size > PIECES_HEAD_SIZE ? "a piece" : "piece taken");
+            continue;
+        }
+        buf_append_format(out, "%sshard %u ", i == 0 ? "" : " + ", group);
+        if (r->failed ||
+            leaderless_message_decode(body, &message, operations, RECORDS_MAX) != Q_OK) {
+            buf_append_text(out, "malformed");
+            return;
+        }
+        say(&message, operations, out);
+    }
+}
+
+void trace_copies_of(struct node *node, struct buf *out)
+{
+    const size_t count = node != NULL ? node_copy_count(node) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct copy_status status;
+        node_copy_status(node, i, &status);
+        buf_append_format(out, "; node %u copy %u: %s, %" PRIu64 " to apply, hash %04x, V",
+                          node_self(node), status.group, status.is_whole ? "whole" : "new",
+                          status.unapplied, (unsigned)node_copy_hash(node, status.group) & 0xffff);
+        trace_vector(&status.applied, out);
+    }
+}

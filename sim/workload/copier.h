@@ -1,0 +1,47 @@
+/* Somebody who takes backups while there are faults: asks any node for a cut of any shard and reads
+ * it page by page, with pauses, while clients write on.
+ *
+ * What is judged: a cut holds everything that was committed when it was asked for, and its pages
+ * hold exactly the keys that the state had at its index, however much later they are read.
+ */
+#ifndef Q_SIM_WORKLOAD_COPIER_H
+#define Q_SIM_WORKLOAD_COPIER_H
+
+#include "base/prng.h"
+#include "base/record.h"
+#include "node/backup/cut.h"
+
+struct world;
+
+enum copier_state {
+    COPIER_IDLE,
+    COPIER_OPENING, /* Waits for a cut. */
+    COPIER_HOLDING, /* Has one, and will ask for a page. */
+    COPIER_READING, /* Waits for the page. */
+    COPIER_DONE     /* Has seen all of it. */
+};
+
+struct copier {
+    struct world *world;
+    struct prng prng; /* Its own, so that others draw what they would without it. */
+    enum copier_state state;
+    node_id host;         /* Whom it asks ... */
+    uint64_t incarnation; /* ... as long as this process lives. */
+    struct cut_opening opening;
+    struct cut_page page;
+    raft_index least; /* Committed before it asked. */
+    /* The state when the cut was taken, as the engine showed it then. */
+    uint64_t keys;
+    uint64_t digest;
+    /* What the pages have shown so far. */
+    struct buf bytes;
+    struct record_reader reader;
+    uint64_t cuts; /* Taken so far ... */
+    uint64_t read; /* ... and read to the end. */
+};
+
+void copier_init(struct copier *copier, struct world *world);
+void copier_deinit(struct copier *copier);
+void copier_wake(struct copier *copier);
+
+#endif

@@ -1,0 +1,273 @@
+#include "sim/workload/steward.h"
+
+#include "base/err.h"
+#include "sim/fault/atlas.h"
+#include "sim/world/draw.h"
+#include "sim/world/process.h"
+#include "sim/world/world.h"
+
+#include <stdio.h>
+
+static void wake_later(struct world *world)
+{
+    const uint64_t in_us = draw_exponential(&world->prng, world->options.steward_every_us);
+    events_push(&world->events,
+                (struct event){.at_us = world->now_us + in_us, .kind = EVENT_STEWARD});
+}
+
+void steward_init(struct world *world)
+{
+    world->steward = (struct steward){.world = world};
+    if (world->options.steward_every_us > 0) {
+        wake_later(world);
+    }
+}
+
+/* ---- what it asks for ---- */
+
+static node_id pick_member(struct world *world, const struct cluster_map *map)
+{
+    return map->nodes[prng_below(&world->prng, map->node_count)].id;
+}
+
+static bool draw_target(struct world *world,
+                        const struct cluster_map *map,
+                        struct cluster_command *out)
+{
+    const size_t which = (size_t)prng_below(&world->prng, map->shard_count + 1);
+    const struct cluster_shard *shard = which == 0 ? &map->root : &map->shards[which - 1];
+    struct cluster_members members = {0};
+    for (int tries = 0; tries < 50 && members.count < shard->target.count; tries++) {
+        const node_id id = pick_member(world, map);
+        if (!cluster_members_have(&members, id)) {
+            members.nodes[members.count++] = id;
+        }
+    }
+    *out = (struct cluster_command){.kind = CLUSTER_COMMAND_TARGET,
+                                    .made_for = shard->changed,
+                                    .epoch = shard->epoch,
+                                    .group = shard->group,
+                                    .members = members};
+    return members.count == shard->target.count;
+}
+
+static bool draw_state(struct world *world,
+                       const struct cluster_map *map,
+                       struct cluster_command *out)
+{
+    const struct cluster_node *node = cluster_map_node(map, pick_member(world, map));
+    enum cluster_node_state state = CLUSTER_NODE_NORMAL;
+    if (node->state == CLUSTER_NODE_NORMAL) {
+        const bool goes = world->options.joiner_count > 0 && prng_chance(&world->prng, 1, 2) &&
+                          !sim_has_cells(world, node->id);
+        state = goes ? CLUSTER_NODE_REMOVING : CLUSTER_NODE_DRAINING;
+    }
+    *out = (struct cluster_command){.kind = CLUSTER_COMMAND_STATE,
+                                    .made_for = node->changed,
+                                    .node = {.id = node->id, .state = state}};
+    return node->state != CLUSTER_NODE_JOINING && node->state != CLUSTER_NODE_REMOVING;
+}
+
+static bool draw_replication(struct world *world,
+                             const struct cluster_map *map,
+                             struct cluster_command *out)
+{
+    const struct cluster_keyspace *keyspace =
+        &map->keyspaces[prng_below(&world->prng, map->keyspace_count)];
+    *out = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
+    out->keyspace.replication = (uint8_t)prng_between(&world->prng, 1, map->node_count);
+    /* The order within a shard holds with either setting, and while it changes. */
+    out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
+                                     map->cluster_version >= CLUSTER_VERSION_2 &&
+                                     prng_chance(&world->prng, 1, 2);
+    world->steward.has_asked_full_order |= out->keyspace.is_fully_ordered;
+    return true;
+}
+
+static bool draw_creation(struct world *world,
+                          const struct cluster_map *map,
+                          struct cluster_command *out)
+{
+    const uint16_t shards = (uint16_t)prng_between(&world->prng, 1, 2);
+    if (map->next_group + shards > SIM_GROUPS_MAX || map->keyspace_count >= 4) {
+        return false;
+    }
+    *out = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_CREATE,
+        .made_for = map->version,
+        .keyspace = {.number = CLUSTER_NUMBER_NONE,
+                     .engine = CLUSTER_ENGINE_RAFT,
+                     .placement = CLUSTER_PLACEMENT_MOD,
+                     .level = CLUSTER_LEVEL_LINEARIZABLE,
+                     .floor = CLUSTER_LEVEL_LOCAL,
+                     .replication = (uint8_t)prng_between(&world->prng, 1, map->node_count),
+                     .shard_count = shards,
+                     .value_size_max = 1024}};
+    char name[16];
+    (void)snprintf(name, sizeof name, "k%u", map->next_keyspace);
+    return cluster_name_set(&out->keyspace.name, bytes_of_text(name)) == Q_OK;
+}
+
+static bool draw_drop(struct world *world,
+                      const struct cluster_map *map,
+                      struct cluster_command *out)
+{
+    if (map->keyspace_count < 2) {
+        return false;
+    }
+    const struct cluster_keyspace *keyspace =
+        &map->keyspaces[prng_between(&world->prng, 1, map->keyspace_count - 1)];
+    *out = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_DROP, .made_for = keyspace->changed, .keyspace = *keyspace};
+    if (keyspace->number == ROVER_KEYSPACE) {
+        return false; /* The rovers remember what is in it. */
+    }
+    return true;
+}
+
+/* Another number of shards, or that which it has: then the reshard is to be called off. */
+static bool draw_reshard(struct world *world,
+                         const struct cluster_map *map,
+                         struct cluster_command *out)
+{
+    /* Mostly the one that all clients use. */
+    const size_t which =
+        prng_chance(&world->prng, 3, 4) ? 0 : (size_t)prng_below(&world->prng, map->keyspace_count);
+    const struct cluster_keyspace *keyspace = &map->keyspaces[which];
+    const uint64_t most = keyspace->shard_count + 3u;
+    *out = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
+    out->keyspace.shard_count = (uint16_t)prng_between(&world->prng, 1, most < 8 ? most : 8);
+    return map->next_group + (size_t)out->keyspace.shard_count <= SIM_GROUPS_MAX;
+}
+
+/* One of three users is set or deleted. No client logs in: this is about all nodes coming to the
+ * same users, which the checker `map` sees to. */
+static bool draw_user(struct world *world,
+                      const struct cluster_map *map,
+                      struct cluster_command *out)
+{
+    const bool deletes = prng_chance(&world->prng, 1, 3);
+    *out = (struct cluster_command){
+        .kind = deletes ? CLUSTER_COMMAND_DELETE_USER : CLUSTER_COMMAND_SET_USER,
+        .made_for = map->users_changed,
+        .user = {.is_enabled = true, .salt.iterations = 1, .password_count = 1, .keys = "~*"}};
+    out->user.name[0] = (char)('a' + prng_below(&world->prng, 3));
+    out->user.passwords[0].bytes[0] = (uint8_t)prng_below(&world->prng, 4);
+    return true;
+}
+
+static bool draw_command(struct world *world,
+                         const struct cluster_map *map,
+                         struct cluster_command *out)
+{
+    const uint32_t user_percent = world->options.user_percent;
+    if (user_percent > 0 && prng_chance(&world->prng, user_percent, 100)) {
+        return draw_user(world, map, out);
+    }
+    switch (prng_below(&world->prng, 14)) {
+    case 0:
+    case 1: return draw_state(world, map, out);
+    case 2: return draw_replication(world, map, out);
+    case 3: return draw_creation(world, map, out);
+    case 4: return draw_drop(world, map, out);
+    case 5:
+    case 6:
+    case 7:
+    case 8:
+    case 9:
+    case 10: return draw_reshard(world, map, out);
+    default: return draw_target(world, map, out);
+    }
+}
+
+/* ---- asking ---- */
+
+static void answered(struct map_change *change)
+{
+    struct steward *steward = change->owner;
+    steward->is_busy = false;
+    steward->done += change->result == Q_OK;
+    steward->stale += change->result == Q_ESTALE;
+    steward->refused += change->result == Q_EINVAL;
+    steward->unsure += change->result == Q_EUNKNOWN;
+    world_trace(steward->world, "operator: %s%s%s", err_text(change->result),
+                change->text[0] == '\0' ? "" : ": ", change->text);
+}
+
+static const char *name_of(enum cluster_command_kind kind)
+{
+    static const char *const NAMES[] = {[CLUSTER_COMMAND_STATE] = "a node's state",
+                                        [CLUSTER_COMMAND_CREATE] = "a new keyspace",
+                                        [CLUSTER_COMMAND_ALTER] = "another number of replicas",
+                                        [CLUSTER_COMMAND_DROP] = "a keyspace less",
+                                        [CLUSTER_COMMAND_TARGET] = "a shard elsewhere",
+                                        [CLUSTER_COMMAND_FINALIZE] = "finalizing the upgrade",
+                                        [CLUSTER_COMMAND_SET_USER] = "a user",
+                                        [CLUSTER_COMMAND_DELETE_USER] = "a user less",
+                                        [CLUSTER_COMMAND_RESHARD] = "another number of shards"};
+    return NAMES[kind];
+}
+
+static void ask(struct world *world)
+{
+    struct steward *steward = &world->steward;
+    const node_id id = (node_id)prng_between(&world->prng, 1, world->options.node_count);
+    struct host *host = &world->hosts[id];
+    const struct cluster_map *map =
+        host_has_booted(host) && !host_is_paused(host) ? node_map(host->node) : NULL;
+    struct cluster_command command;
+    if (steward->is_busy || map == NULL) {
+        return;
+    }
+    if (!rollout_draw_finalize(host, &command) &&
+        (host->node == NULL || !draw_command(world, map, &command))) {
+        return;
+    }
+    world_trace(world, "operator asks node %u for %s, group %u, node %u", id, name_of(command.kind),
+                command.group, command.node.id);
+    steward->is_busy = true;
+    steward->asked++;
+    steward->change = (struct map_change){.done = answered, .owner = steward};
+    node_change_map(host->node, &steward->change, &command, 0);
+    host_touch(host);
+}
+
+/* Sets the next machine up; the one before it has its number by then, so that numbers are places.
+ */
+static bool set_up(struct world *world)
+{
+    const node_id next = world->maps.map->next_node;
+    if (world->maps.map->version == 0 || next > world->options.node_count ||
+        !world->hosts[next].is_absent) {
+        return false;
+    }
+    world_trace(world, "node %u is set up, to join", next);
+    world->hosts[next].is_absent = false;
+    events_push(&world->events, (struct event){.at_us = world->now_us,
+                                               .kind = EVENT_START,
+                                               .node = next,
+                                               .incarnation = world->hosts[next].incarnation});
+    return true;
+}
+
+void steward_wake(struct world *world)
+{
+    if (world->phase != PHASE_FIRE) {
+        return;
+    }
+    /* What it has asked for is done when the faults end, and it moves nothing while a machine is
+     * down for good or was given a disk that is not its own: nobody does. */
+    const bool is_early = world->now_us < world->options.duration_us / 4 * 3;
+    if (is_early && atlas_is_sound(world) && !(prng_chance(&world->prng, 1, 4) && set_up(world))) {
+        ask(world);
+        rollout_step(world);
+    }
+    wake_later(world);
+}
+
+bool steward_is_idle(const struct world *world)
+{
+    return !world->steward.is_busy;
+}

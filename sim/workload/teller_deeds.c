@@ -1,0 +1,543 @@
+/* What tellers say, and what they make of the answers. */
+#include "base/check.h"
+#include "base/err.h"
+#include "sim/workload/teller.h"
+#include "sim/world/clock.h"
+#include "sim/world/world.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define ATTEMPTS_MAX 10
+
+/* ---- what is said ---- */
+
+/* One command, its words separated by one space. */
+static void __attribute__((format(printf, 2, 3)))
+say(struct teller *teller, const char *format, ...)
+{
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    const int size = vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    Q_CHECK(size > 0 && (size_t)size < sizeof text);
+    resp_append_words(&teller->request, text);
+    teller->reply_count++;
+}
+
+static void say_exec(struct teller *teller)
+{
+    if (teller->request_id[0] == '\0') {
+        say(teller, "EXEC");
+    } else {
+        say(teller, "EXEC REQID %s", teller->request_id);
+    }
+}
+
+static void say_count(struct teller *teller)
+{
+    const unsigned line = (unsigned)teller->ticket.line;
+    if (!teller->executes) {
+        say(teller, "WATCH {t%u}n", line);
+        say(teller, "GET {t%u}n", line);
+        return;
+    }
+    say(teller, "MULTI");
+    say(teller, "SET {t%u}n %lld", line, (long long)teller->seen + 1);
+    say(teller, "GET {t%u}n", line);
+    say_exec(teller);
+}
+
+static void say_transfer(struct teller *teller)
+{
+    const unsigned line = (unsigned)teller->ticket.line;
+    say(teller, "MULTI");
+    say(teller, "INCRBY {t%u}a %lld", line, (long long)-teller->amount);
+    say(teller, "INCRBY {t%u}b %lld", line, (long long)teller->amount);
+    say(teller, "INCR {t%u}n", line);
+    say(teller, "RPUSH {t%u}l %llu", line, (unsigned long long)teller->ticket.change);
+    say(teller, "LRANGE {t%u}l -1 -1", line);
+    say(teller, "MGET {t%u}a {t%u}b", line, line);
+    say_exec(teller);
+}
+
+static void say_audit(struct teller *teller)
+{
+    const unsigned line = (unsigned)teller->ticket.line;
+    if (teller->in_transaction) {
+        say(teller, "MULTI");
+        say(teller, "GET {t%u}n", line);
+        say(teller, "MGET {t%u}a {t%u}b", line, line);
+        say(teller, "EXEC");
+        return;
+    }
+    say(teller, "MGET {t%u}n {t%u}a {t%u}b%s", line, line, line,
+        teller->is_local ? " LEVEL local" : "");
+}
+
+/* Each is to have no effect. An answer begins with what stands behind the command; "?" is any. */
+struct odd_line {
+    const char *command; /* With the line's number twice at most. */
+    const char *answer;
+};
+static const struct odd_line ODD[][6] = {
+    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"DISCARD", "OK"}},
+    {{"MULTI", "OK"},
+     {"INCRBY {t%u}a 1000", "QUEUED"},
+     {"SET elsewhere 1", "CROSSSLOT "},
+     {"EXEC", "EXECABORT "}},
+    {{"MULTI", "OK"},
+     {"INCRBY {t%u}a 1000", "QUEUED"},
+     {"PING", "ERR 'ping' is not possible"},
+     {"INCRBY {t%u}b 1000", "QUEUED"},
+     {"EXEC", "EXECABORT "}},
+    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"RESET", "RESET"}},
+    {{"WATCH {t%u}a", "?"}, {"WATCH {t%u}a elsewhere", "CROSSSLOT "}, {"UNWATCH", "OK"}},
+    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}}, /* And goes away. */
+};
+#define ODD_COUNT  (sizeof ODD / sizeof ODD[0])
+#define ODD_LEAVES (ODD_COUNT - 1)
+
+static void say_odd(struct teller *teller)
+{
+    char number[16];
+    (void)snprintf(number, sizeof number, "%u", (unsigned)teller->ticket.line);
+    for (size_t i = 0; i < 6 && ODD[teller->oddity][i].command != NULL; i++) {
+        const char *text = ODD[teller->oddity][i].command;
+        const char *hole = strstr(text, "%u");
+        if (hole == NULL) {
+            say(teller, "%s", text);
+        } else {
+            say(teller, "%.*s%s%s", (int)(hole - text), text, number, hole + 2);
+        }
+    }
+}
+
+/* The key is a new one each time, so that no write in doubt can bring it back. */
+static void say_delete(struct teller *teller)
+{
+    char key[48];
+    (void)snprintf(key, sizeof key, "{t%u}w%u-%u", (unsigned)teller->ticket.line, teller->number,
+                   teller->deeds_left);
+    say(teller, "SET %s 1", key);
+    say(teller, "WATCH %s", key);
+    say(teller, "DEL %s", key);
+    say(teller, "MULTI");
+    say(teller, "DEL %s", key);
+    say(teller, "EXEC");
+}
+
+static void say_close(struct teller *teller)
+{
+    const unsigned line = (unsigned)teller->ticket.line;
+    say(teller, "MGET {t%u}n {t%u}a {t%u}b", line, line, line);
+    say(teller, "LRANGE {t%u}l 0 -1", line);
+}
+
+void teller_say(struct teller *teller)
+{
+    buf_clear(&teller->request);
+    teller->reply_count = 0;
+    teller->watch_failed = teller->executes && teller->watch_failed;
+    switch (teller->deed) {
+    case DEED_COUNT: say_count(teller); break;
+    case DEED_TRANSFER: say_transfer(teller); break;
+    case DEED_AUDIT: say_audit(teller); break;
+    case DEED_ODD: say_odd(teller); break;
+    case DEED_DELETE: say_delete(teller); break;
+    case DEED_CLOSE: say_close(teller); break;
+    case DEED_NONE: Q_CHECK(false);
+    }
+}
+
+const char *teller_text(const struct teller *teller)
+{
+    switch (teller->deed) {
+    case DEED_COUNT: return teller->executes ? "MULTI SET GET EXEC" : "WATCH GET";
+    case DEED_TRANSFER: return "MULTI INCRBY INCRBY INCR RPUSH LRANGE MGET EXEC";
+    case DEED_AUDIT: return teller->in_transaction ? "MULTI GET MGET EXEC" : "MGET";
+    case DEED_ODD: return "a transaction without effect";
+    case DEED_DELETE: return "SET WATCH DEL MULTI DEL EXEC";
+    case DEED_CLOSE: return "MGET LRANGE";
+    case DEED_NONE: break;
+    }
+    return "";
+}
+
+/* ---- what is done ---- */
+
+static void draw_request_id(struct teller *teller)
+{
+    const struct world *world = teller->world;
+    /* A change of unknown outcome makes the books less strict: most are asked until known. */
+    if (!prng_chance(&teller->prng, 95, 100)) {
+        return;
+    }
+    (void)snprintf(teller->request_id, sizeof teller->request_id, "%llu-t%u-%u",
+                   (unsigned long long)(SIM_WALL_BASE_MS + world->now_us / MILLISECOND),
+                   teller->number, teller->deeds_left);
+}
+
+void teller_draw(struct teller *teller)
+{
+    struct world *world = teller->world;
+    teller->was_unknown = false;
+    teller->is_repeat = false;
+    teller->executes = false;
+    teller->watch_failed = false;
+    teller->is_local = false;
+    teller->in_transaction = false;
+    teller->attempts = 0;
+    teller->request_id[0] = '\0';
+    if (world->phase == PHASE_CLOSING) {
+        teller->deed = DEED_CLOSE;
+        teller->ticket = bank_begin(&world->bank, world->bank_closed);
+        return;
+    }
+    teller->deeds_left--;
+    world->operations_done++;
+    const size_t line = (size_t)prng_below(&teller->prng, BANK_LINES);
+    const uint64_t kind = prng_below(&teller->prng, 16);
+    teller->ticket = bank_begin(&world->bank, line);
+    if (kind == 0) {
+        teller->deed = DEED_ODD;
+        teller->oddity = (uint8_t)prng_below(&teller->prng, ODD_COUNT);
+    } else if (kind < 5) {
+        teller->deed = DEED_AUDIT;
+        teller->is_local = kind == 1;
+        teller->in_transaction = kind == 2;
+    } else if (kind == 5 && world->options.watch_deletes) {
+        teller->deed = DEED_DELETE;
+    } else {
+        teller->deed = line < BANK_COUNTERS ? DEED_COUNT : DEED_TRANSFER;
+        draw_request_id(teller);
+    }
+    if (teller->deed == DEED_TRANSFER) {
+        teller->executes = true;
+        teller->amount = (int64_t)prng_between(&teller->prng, 1, 99);
+        bank_ask(&world->bank, &teller->ticket);
+    }
+}
+
+/* ---- what is heard ---- */
+
+static bool starts_with(struct bytes text, const char *prefix)
+{
+    const size_t size = strlen(prefix);
+    return text.size >= size && memcmp(text.data, prefix, size) == 0;
+}
+
+/* Errors that any request may get, and that promise that nothing was done. */
+static bool is_trouble(const struct resp_reply *reply)
+{
+    static const char *const TROUBLE[] = {"CLUSTERDOWN ", "BUSY ", "TRYAGAIN "};
+    for (size_t i = 0; i < sizeof TROUBLE / sizeof TROUBLE[0]; i++) {
+        if (reply->kind == RESP_ERROR && starts_with(reply->text, TROUBLE[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void complain(struct teller *teller, const struct resp_reply *reply)
+{
+    violation_report(&teller->world->violation, "protocol", "teller %u: %s: was answered %.*s",
+                     teller->number, teller_text(teller),
+                     (int)(reply->text.size > 200 ? 200 : reply->text.size),
+                     (const char *)reply->text.data);
+}
+
+static void finish(struct teller *teller)
+{
+    teller->deed = DEED_NONE;
+    teller->executes = false;
+}
+
+/* The change is over without an answer, or is tried again by its id. */
+static void doubt(struct teller *teller)
+{
+    teller->was_unknown = true;
+    const bool tries = teller->request_id[0] != '\0' && teller->attempts < ATTEMPTS_MAX &&
+                       teller->world->phase <= PHASE_CONVERGE;
+    if (tries) {
+        teller->executes = teller->deed == DEED_TRANSFER;
+        return;
+    }
+    if (!teller->is_repeat) {
+        bank_doubted(&teller->world->bank, &teller->ticket);
+    }
+    finish(teller);
+}
+
+/* Nothing was done by this attempt. */
+static void refuse(struct teller *teller)
+{
+    if (teller->was_unknown) {
+        doubt(teller);
+        return;
+    }
+    if (!teller->is_repeat) {
+        bank_refused(&teller->world->bank, &teller->ticket);
+    }
+    finish(teller);
+}
+
+/* The numbers in an array of `count`; an absent value is 0. False when it is none. */
+static bool numbers_of(struct bytes text, int64_t *out, size_t count)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t end = at;
+        while (end < text.size && text.data[end] != ',') {
+            end++;
+        }
+        const struct bytes word = bytes_of(text.data + at, end - at);
+        out[i] = 0;
+        if (!bytes_equal(word, bytes_of_text("(nil)")) && !bytes_to_int64(word, &out[i])) {
+            return false;
+        }
+        at = end + 1;
+    }
+    return at == text.size + 1;
+}
+
+static void succeed(struct teller *teller, const struct resp_reply *reply)
+{
+    struct bank *bank = &teller->world->bank;
+    const size_t line = teller->ticket.line;
+    int64_t n[7] = {0};
+    int64_t number = 0;
+    if (teller->deed == DEED_COUNT) {
+        if (!starts_with(reply->text, "OK,") ||
+            !numbers_of(bytes_of(reply->text.data + 3, reply->text.size - 3), n, 1)) {
+            complain(teller, reply);
+            return;
+        }
+        number = n[0];
+    } else {
+        /* a, b, n, length, last change, a again, b again */
+        if (!numbers_of(reply->text, n, 7) || n[0] != n[5] || n[1] != n[6] || n[2] != n[3] ||
+            (uint64_t)n[4] != teller->ticket.change) {
+            violation_report(&teller->world->violation, "bank",
+                             "line %zu: replies of one EXEC contradict each other: %.*s", line,
+                             (int)reply->text.size, (const char *)reply->text.data);
+            return;
+        }
+        number = n[2];
+    }
+    if (teller->is_repeat) {
+        check_repeat(&teller->world->violation, bytes_of_text(teller->request_id),
+                     buf_bytes(&teller->first_answer), reply->text);
+        finish(teller);
+        return;
+    }
+    bank_done(bank, &teller->ticket, number);
+    if (teller->deed == DEED_TRANSFER) {
+        bank_saw_balances(bank, line, number, n[0], n[1]);
+    }
+    if (teller->request_id[0] == '\0' || teller->world->phase != PHASE_FIRE ||
+        !prng_chance(&teller->prng, 1, 3)) {
+        finish(teller);
+        return;
+    }
+    /* Asked again: the same answer, and no second effect. */
+    buf_clear(&teller->first_answer);
+    buf_append(&teller->first_answer, reply->text);
+    teller->is_repeat = true;
+    teller->was_unknown = false;
+    teller->attempts = 0;
+    teller->executes = teller->deed == DEED_TRANSFER;
+}
+
+/* The reply to the EXEC of a change. */
+static void hear_exec(struct teller *teller, const struct resp_reply *reply)
+{
+    if (teller->watch_failed) {
+        if (reply->kind != RESP_ERROR || !starts_with(reply->text, "EXECABORT ")) {
+            complain(teller, reply);
+        }
+        refuse(teller);
+    } else if (reply->kind == RESP_ARRAY) {
+        succeed(teller, reply);
+    } else if (reply->kind == RESP_NIL && teller->deed == DEED_COUNT) {
+        /* Whichever attempt it was that found the line changed: its id is used up. */
+        if (!teller->is_repeat) {
+            bank_nil(&teller->world->bank, &teller->ticket);
+        } else {
+            complain(teller, reply);
+        }
+        finish(teller);
+    } else if (reply->kind == RESP_ERROR && starts_with(reply->text, "OUTCOMEUNKNOWN")) {
+        doubt(teller);
+    } else if (reply->kind == RESP_ERROR && starts_with(reply->text, "REQIDEXPIRED ")) {
+        teller->attempts = ATTEMPTS_MAX;
+        refuse(teller);
+    } else if (is_trouble(reply)) {
+        refuse(teller);
+    } else {
+        complain(teller, reply);
+    }
+}
+
+static void hear_change(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    if (at + 1 == teller->reply_count) {
+        hear_exec(teller, reply);
+    } else if (reply->kind != RESP_STATUS ||
+               !bytes_equal(reply->text, bytes_of_text(at == 0 ? "OK" : "QUEUED"))) {
+        complain(teller, reply);
+    }
+}
+
+/* WATCH and GET before the change. */
+static void hear_watch(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    if (at == 0) {
+        teller->watch_failed = is_trouble(reply);
+        if (!teller->watch_failed && reply->kind != RESP_STATUS) {
+            complain(teller, reply);
+        }
+        return;
+    }
+    teller->seen = 0;
+    const bool has_read = reply->kind == RESP_NIL ||
+                          (reply->kind == RESP_BULK && bytes_to_int64(reply->text, &teller->seen));
+    if (!has_read && !is_trouble(reply)) {
+        complain(teller, reply);
+        return;
+    }
+    /* With a WATCH that failed it goes on now and then: EXEC must not do anything. */
+    if (!has_read || (teller->watch_failed && prng_chance(&teller->prng, 1, 2))) {
+        teller->watch_failed = false;
+        teller->leaves = true; /* Else the next EXEC here would be aborted. */
+        teller->attempts++;
+        if (teller->ticket.change == 0) {
+            finish(teller);
+        } else if (teller->is_repeat) {
+            doubt(teller);
+        } else {
+            refuse(teller);
+        }
+        return;
+    }
+    if (teller->ticket.change == 0) {
+        bank_ask(&teller->world->bank, &teller->ticket);
+    }
+    if (!teller->is_repeat) {
+        bank_saw(&teller->world->bank, &teller->ticket, teller->seen, true);
+    }
+    teller->executes = true;
+}
+
+static void hear_audit(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    if (at + 1 < teller->reply_count) {
+        hear_change(teller, at, reply);
+        return;
+    }
+    int64_t n[3] = {0};
+    if (reply->kind == RESP_ARRAY && numbers_of(reply->text, n, 3)) {
+        bank_saw(&teller->world->bank, &teller->ticket, n[0], !teller->is_local);
+        bank_saw_balances(&teller->world->bank, teller->ticket.line, n[0], n[1], n[2]);
+    } else if (!is_trouble(reply) &&
+               !(teller->in_transaction && starts_with(reply->text, "OUTCOMEUNKNOWN"))) {
+        complain(teller, reply);
+    }
+    finish(teller);
+}
+
+static void hear_odd(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    const char *answer = ODD[teller->oddity][at].answer;
+    if (answer[0] != '?' && !starts_with(reply->text, answer)) {
+        complain(teller, reply);
+    }
+    if (at + 1 == teller->reply_count) {
+        teller->leaves = teller->oddity == ODD_LEAVES;
+        finish(teller);
+    }
+}
+
+static void hear_delete(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    if (at + 1 < teller->reply_count) {
+        /* Nothing follows unless the key was there, was watched, and was deleted. */
+        const bool is_done = at == 2 ? reply->kind == RESP_INTEGER && reply->integer == 1
+                                     : reply->kind == RESP_STATUS;
+        teller->watch_failed = teller->watch_failed || !is_done;
+        return;
+    }
+    if (!teller->watch_failed && reply->kind == RESP_ARRAY) {
+        violation_report(&teller->world->violation, "bank",
+                         "teller %u: EXEC was applied though a watched key had been deleted",
+                         teller->number);
+    }
+    finish(teller);
+}
+
+static void hear_close(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    struct world *world = teller->world;
+    const size_t line = teller->ticket.line;
+    if (is_trouble(reply)) {
+        teller->watch_failed = true; /* Asked once more. */
+    }
+    if (reply->kind != RESP_ARRAY && !is_trouble(reply)) {
+        complain(teller, reply);
+    }
+    int64_t n[3] = {0};
+    if (at == 0 && !teller->watch_failed) {
+        if (!numbers_of(reply->text, n, 3)) {
+            complain(teller, reply);
+            return;
+        }
+        bank_closing(&world->bank, line, n[0]);
+        bank_saw_balances(&world->bank, line, n[0], n[1], n[2]);
+    }
+    if (at == 1) {
+        if (!teller->watch_failed && line >= BANK_COUNTERS) {
+            bank_closing_list(&world->bank, line, reply->text);
+        }
+        world->bank_closed += teller->watch_failed ? 0 : 1;
+        finish(teller);
+    }
+}
+
+void teller_hear(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+{
+    world_trace(teller->world, "teller %u <- node %u: %.*s", teller->number, teller->host,
+                (int)(reply->text.size > 60 ? 60 : reply->text.size),
+                (const char *)reply->text.data);
+    if (teller->executes && at + 1 == teller->reply_count) {
+        teller->attempts++;
+    }
+    switch (teller->deed) {
+    case DEED_COUNT:
+        if (teller->executes) {
+            hear_change(teller, at, reply);
+        } else {
+            hear_watch(teller, at, reply);
+        }
+        break;
+    case DEED_TRANSFER: hear_change(teller, at, reply); break;
+    case DEED_AUDIT: hear_audit(teller, at, reply); break;
+    case DEED_ODD: hear_odd(teller, at, reply); break;
+    case DEED_DELETE: hear_delete(teller, at, reply); break;
+    case DEED_CLOSE: hear_close(teller, at, reply); break;
+    case DEED_NONE: Q_CHECK(false);
+    }
+}
+
+void teller_lose(struct teller *teller)
+{
+    teller->attempts++;
+    const bool changes = teller->deed == DEED_COUNT || teller->deed == DEED_TRANSFER;
+    if (!changes || teller->ticket.change == 0) {
+        finish(teller);
+    } else if (teller->executes || teller->is_repeat) {
+        doubt(teller);
+    } else {
+        refuse(teller); /* WATCH and GET of another attempt. */
+    }
+}

@@ -1,0 +1,431 @@
+/* What a simulated machine is judged by: after each turn, each start and each sample of its state.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "node/rebalance/resharding.h"
+#include "sim/world/process.h"
+#include "sim/world/world.h"
+
+static struct mirror *mirror_of(const struct host *host, group_id group)
+{
+    return &host->world->oracles[group].mirrors[host->id];
+}
+
+/* ---- after a start ---- */
+
+static void look_at_recovery(struct host *host, group_id group)
+{
+    const struct raft *raft = host_raft(host, group);
+    struct world *world = host->world;
+    struct oracle *oracle = &world->oracles[group];
+    struct mirror *mirror = mirror_of(host, group);
+    const bool is_clean = disk_is_clean(host->disk, "wal");
+    world_trace(world, "node %u%s recovered entries (%llu, %llu] in term %llu, disk %s", host->id,
+                world->group_names[group], (unsigned long long)raft->log.start_index,
+                (unsigned long long)raft->log.last_index, (unsigned long long)raft->hard.term,
+                is_clean ? "clean" : "not clean");
+    check_recovered(oracle, mirror, raft);
+    mirror_recovered(oracle, mirror, raft, is_clean);
+    check_log_matching(oracle, mirror);
+    check_durable_vote(oracle, mirror);
+}
+
+/* The last thing that it did may have been to store the map without the group. */
+static bool has_heard_it_is_gone(const struct host *host, group_id group)
+{
+    const struct cluster_map *map = node_map(host->node);
+    return map != NULL && cluster_map_is_gone(map, CLUSTER_GONE_SHARD, group);
+}
+
+void host_look_at_recovery(struct host *host)
+{
+    struct world *world = host->world;
+    host->has_raft = true;
+    host->has_formed = true;
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        if (damage_is_judged_here(host, group)) {
+            continue;
+        }
+        if (host_raft(host, group) != NULL) {
+            look_at_recovery(host, group);
+        } else if (has_heard_it_is_gone(host, group)) {
+            mirror_left(mirror_of(host, group));
+        } else if (mirror_of(host, group)->durable_term > 0 && !mirror_of(host, group)->has_left) {
+            oracle_report(&world->oracles[group], "recovered",
+                          "node %u had synced term %llu and came back without the group", host->id,
+                          (unsigned long long)mirror_of(host, group)->durable_term);
+        }
+    }
+}
+
+/* ---- after a turn ---- */
+
+/* Peers whose frames have arrived within so many of the longest election timeouts. */
+static uint32_t heard_by(const struct host *host, uint64_t timeouts)
+{
+    const struct world *world = host->world;
+    const uint64_t patience_us = timeouts * MILLISECOND * world->options.election_max_ms;
+    uint32_t heard = 0;
+    for (node_id peer = 1; peer <= world->options.node_count; peer++) {
+        const uint64_t at_us = host->heard_at_us[peer];
+        if (peer != host->id && at_us != HEARD_NEVER && at_us + patience_us >= world->now_us) {
+            heard |= node_bit(peer);
+        }
+    }
+    return heard;
+}
+
+/* The nodes of a quiet group owe each other signs of life, whatever they speak of. */
+static void check_quiet_group(struct host *host, group_id group, const struct raft *raft)
+{
+    struct world *world = host->world;
+    struct host_group *of = &host->groups[group];
+    if (!raft->quiet || !of->is_quiet) {
+        of->is_quiet = raft->quiet;
+        of->quiet_since_us = world->now_us;
+        return;
+    }
+    for (node_id peer = 1; peer <= world->options.node_count; peer++) {
+        const bool rests = raft->role == RAFT_LEADER
+                               ? raft_configuration_has_member(&raft->configuration, peer)
+                               : peer == raft->leader;
+        if (peer == host->id || !rests || !network_is_connected(&world->network, host->id, peer)) {
+            continue;
+        }
+        uint64_t since_us = host->said_at_us[peer];
+        since_us = since_us < of->quiet_since_us ? of->quiet_since_us : since_us;
+        since_us = since_us < host->clock.origin_us ? host->clock.origin_us : since_us;
+        check_alive(&world->oracles[group], mirror_of(host, group), peer,
+                    (world->now_us - since_us) / MILLISECOND, world->options.election_min_ms);
+    }
+}
+
+/* A leader owes its followers signs of life. */
+static void check_signs_of_life(struct host *host, group_id group, const struct raft *raft)
+{
+    struct world *world = host->world;
+    struct host_group *of = &host->groups[group];
+    const struct mirror *mirror = mirror_of(host, group);
+    check_quiet_group(host, group, raft);
+    if (raft->quiet || mirror->role != RAFT_LEADER || mirror->role_before != RAFT_LEADER) {
+        of->leader_since_us = world->now_us;
+    }
+    if (raft->quiet || mirror->role != RAFT_LEADER) {
+        return;
+    }
+    for (node_id peer = 1; peer <= world->options.node_count; peer++) {
+        if (!raft_configuration_has_member(&mirror->configuration, peer)) {
+            of->sent_at_us[peer] = world->now_us; /* From when it becomes one. */
+            continue;
+        }
+        if (peer == host->id || !network_is_connected(&world->network, host->id, peer)) {
+            continue;
+        }
+        uint64_t since_us = of->sent_at_us[peer];
+        since_us = since_us < of->leader_since_us ? of->leader_since_us : since_us;
+        /* While it was suspended no time has passed for it. */
+        since_us = since_us < host->clock.origin_us ? host->clock.origin_us : since_us;
+        check_heartbeats(&world->oracles[group], mirror, peer,
+                         (world->now_us - since_us) / MILLISECOND, world->options.heartbeat_ms);
+    }
+}
+
+/* And a log device that works. */
+static void check_device(struct host *host, group_id group)
+{
+    const struct world *world = host->world;
+    struct mirror *mirror = mirror_of(host, group);
+    /* What was compacted away may wait for the device: nobody waits for that. */
+    const bool owes = mirror->durable_last < mirror->last_index;
+    uint64_t busy_us = 0;
+    if (owes && host->log_is_busy && host->log_looked_us >= host->log_started_us) {
+        /* 0 would mean that nothing is written. */
+        busy_us = world->now_us - host->log_looked_us + 1;
+    }
+    const uint64_t step_max_us = 2 * MILLISECOND * world->options.heartbeat_ms;
+    check_leader_disk(&host->world->oracles[group], mirror,
+                      busy_us < step_max_us ? busy_us : step_max_us,
+                      world->options.election_max_ms);
+}
+
+static void trace_role(const struct host *host, group_id group)
+{
+    static const char *const ROLES[] = {"follower", "pre-candidate", "candidate", "leader"};
+    const struct world *world = host->world;
+    const struct mirror *mirror = mirror_of(host, group);
+    world_trace(world, "node %u%s: %s in term %llu -> %s in term %llu, commit %llu of %llu",
+                host->id, world->group_names[group], ROLES[mirror->role_before],
+                (unsigned long long)mirror->term_before, ROLES[mirror->role],
+                (unsigned long long)mirror->term, (unsigned long long)mirror->commit_index,
+                (unsigned long long)mirror->last_index);
+}
+
+/* For the footprint: only the leader counts it. */
+static void note_uncommitted(struct world *world, group_id group, const struct raft *raft)
+{
+    struct uncommitted *most = &world->uncommitted[group];
+    const uint64_t count = raft->log.last_index - raft->commit_index;
+    if (raft->role == RAFT_LEADER && raft->uncommitted_bytes > most->bytes) {
+        most->bytes = raft->uncommitted_bytes;
+    }
+    if (raft->role == RAFT_LEADER && count > most->count) {
+        most->count = count;
+    }
+}
+
+/* Nobody else has what it commits. */
+static bool decides_alone(const struct raft *raft)
+{
+    const struct raft_configuration *now = &raft->configuration;
+    return now->voter_count == 1 && now->old_voter_count == 0 &&
+           now->voters[0] == raft->config.self;
+}
+
+/* Of all nodes, also of those that stand still: a client might ask any of them now. */
+static void check_leases(struct world *world, group_id group)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        const struct raft *raft = host_raft(host, group);
+        if (raft != NULL && !damage_is_judged_here(host, group)) {
+            check_lease(&world->oracles[group], raft,
+                        sim_clock_monotonic_ms(&host->clock, world->now_us));
+        }
+    }
+}
+
+static void check_group(struct host *host, group_id group, const struct raft *raft, bool is_healthy)
+{
+    struct world *world = host->world;
+    struct oracle *oracle = &world->oracles[group];
+    struct mirror *mirror = mirror_of(host, group);
+    if (!mirror->is_up) {
+        look_at_recovery(host, group);
+    }
+    mirror_look(oracle, mirror, raft);
+    raft_check(raft);
+    check_election_safety(oracle, mirror);
+    check_monotone(oracle, mirror);
+    check_log_matching(oracle, mirror);
+    check_leader_append_only(oracle, mirror);
+    if (mirror->commit_index != mirror->commit_before) {
+        check_committed_is_durable(oracle, mirror);
+        check_committed(oracle, mirror);
+    }
+    if (world->options.lease_ms > 0) {
+        check_leases(world, group);
+    }
+    check_configuration(oracle, mirror, raft);
+    check_voters_apart(world, group, raft);
+    if (group == CLUSTER_GROUP_ROOT) {
+        map_book_follow(&world->maps, raft, decides_alone(raft) ? node_map(host->node) : NULL);
+        check_copies_apart(world);
+    }
+    check_leader_completeness(oracle, mirror);
+    check_quiet(oracle, mirror, raft, heard_by(host, 1),
+                sim_clock_monotonic_ms(&host->clock, world->now_us));
+    check_leader_quorum(oracle, mirror, raft);
+    check_match(oracle, mirror, raft);
+    check_handover(oracle, mirror, raft);
+    /* A key may get its time to live and be due within one turn. */
+    const uint64_t expiring_before = host->groups[group].expiring_keys;
+    host->groups[group].expiring_keys = node_expiring_keys(host->node, group);
+    /* With full order a connection also sends ticks, as barriers behind writes in doubt. */
+    if (!world->steward.has_asked_full_order) {
+        check_ticks(oracle, mirror, raft, expiring_before + host->groups[group].expiring_keys);
+    }
+    check_reads(oracle, mirror, raft->read_round_context,
+                node_reads_waiting(host->node, group, mirror->round_sent),
+                node_reads_waiting(host->node, group, raft->read_round_context));
+    if (is_healthy) { /* One that stops itself owes nobody anything any more. */
+        check_signs_of_life(host, group, raft);
+        check_device(host, group);
+    }
+    if (!raft->forced_election) {
+        if (host->stop.stage == STOP_NONE) {
+            /* One that stops begins no new round, and still counts the answers to its last one. */
+            check_candidate_contact(oracle, mirror, heard_by(host, 3));
+        }
+    }
+    check_bounds(oracle, mirror, raft);
+    silent_check_fence(host, group);
+    note_uncommitted(world, group, raft);
+    if (mirror->role != mirror->role_before || mirror->term != mirror->term_before) {
+        trace_role(host, group);
+        world_note(world, mirror->term, (uint64_t)mirror->role);
+    }
+    world_note(world, mirror->commit_index, mirror->applied_index << 32 | mirror->last_index);
+}
+
+size_t host_waiting_bytes_max(const struct sim_options *options)
+{
+    return options->parked_max < 1000 ? (size_t)256 * 1024 : WAITING_BYTES_MAX;
+}
+
+static void check_node(struct host *host, bool is_healthy)
+{
+    struct world *world = host->world;
+    /* A node has requests of its own: about the map, of each group that moves and of the planner,
+     * and the keys that a group hands over. */
+    const size_t own = host_group_count(host) + 4;
+    struct load_limits limits = {.requests = world->options.parked_max + own,
+                                 .request_bytes = host_waiting_bytes_max(&world->options) +
+                                                  own * RESHARDING_PART_SIZE,
+                                 .groups = host_group_count(host)};
+    struct node_load load;
+    node_load(host->node, &load);
+    for (size_t i = 0; i < limits.groups; i++) {
+        const group_id group = node_group_at(host->node, i);
+        const struct mirror *mirror = mirror_of(host, group);
+        const struct raft_log *log = &host_raft(host, group)->log;
+        limits.entries += log->last_index - log->start_index;
+        /* One that fails may have stopped between two entries of a batch. */
+        if (!damage_is_judged_here(host, group) && !load.is_installing && is_healthy &&
+            !silent_is_on(world, host, group)) {
+            check_digest(&world->oracles[group], host->id, mirror->applied_index,
+                         sim_engine_digest(host->engine, group));
+        }
+    }
+    timekeeping_check(host);
+    check_load(&world->violation, host->id, &limits, &load);
+}
+
+#define OWNERS_LOOKED_AT 64
+
+/* Whose some keys are, as this node has it. In a reshard a node may have heard more of it than the
+ * map says, and nothing is compared. */
+static uint64_t owners_by(const struct host *host)
+{
+    const struct cluster_map *map = node_map(host->node);
+    uint64_t hash = 0;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].next_count > 0) {
+            return hash;
+        }
+    }
+    for (uint32_t i = 0; i < OWNERS_LOOKED_AT; i++) {
+        const group_id owner = host_group_of_key(host, bytes_of(&i, sizeof i));
+        hash = hash_bytes_seeded(bytes_of(&owner, sizeof owner), hash);
+    }
+    return hash;
+}
+
+static void look_at_map(struct host *host)
+{
+    struct world *world = host->world;
+    const struct cluster_map *map = node_map(host->node);
+    if (map == NULL || map->version == host->map_version) {
+        return;
+    }
+    if (world->options.verbose) {
+        struct buf moves = {0};
+        trace_moves(map, &moves);
+        world_trace(world, "node %u: map version %llu%.*s", host->id,
+                    (unsigned long long)map->version, (int)buf_size(&moves),
+                    (const char *)buf_bytes(&moves).data);
+        buf_deinit(&moves);
+    }
+    world_note(world, map->version, host->id);
+    host->map_version = map->version;
+    world_meet_groups(world, map->next_group);
+    if (node_self(host->node) != host->id) {
+        violation_report(&world->violation, "map", "the node at place %u has number %u", host->id,
+                         node_self(host->node));
+    }
+    check_map(&world->maps, host->id, map, owners_by(host), &host->map_least);
+}
+
+/* Replicas that are not there any more. */
+static void look_who_left(struct host *host)
+{
+    for (group_id group = CLUSTER_GROUP_ROOT; group < host->world->group_end; group++) {
+        struct mirror *mirror = mirror_of(host, group);
+        if (mirror->is_up && host_raft(host, group) == NULL) {
+            world_trace(host->world, "node %u%s: its replica has gone", host->id,
+                        host->world->group_names[group]);
+            mirror_left(mirror);
+            host->groups[group].hashed_at = 0;
+        }
+    }
+}
+
+/* What is applied is durable. */
+static void look_at_copies(struct host *host)
+{
+    for (size_t i = 0; i < node_copy_count(host->node); i++) {
+        group_id group = 0;
+        const uint64_t applied = node_copy_applied(host->node, i, &group);
+        if (group < host->world->group_end) {
+            host->copy_applied[group] = applied;
+        }
+    }
+    silent_check_copies(host);
+}
+
+void host_check_turn(struct host *host)
+{
+    const char *error = NULL;
+    const size_t count = host_group_count(host);
+    if (!host_has_booted(host)) {
+        return;
+    }
+    if (!host->has_raft) {
+        host_look_at_recovery(host);
+    }
+    const bool is_healthy = node_health(host->node, &error) == Q_OK;
+    check_cluster(&host->world->violation, &host->world->cluster_id, host->id,
+                  node_cluster_id(host->node));
+    silent_look(host);
+    if (is_healthy) { /* What could not be stored is not lived by. */
+        look_at_map(host);
+    }
+    look_who_left(host);
+    look_at_copies(host);
+    for (size_t i = 0; i < count; i++) {
+        const group_id group = node_group_at(host->node, i);
+        if (group >= host->world->group_end) {
+            violation_report(&host->world->violation, "runaway", "node %u has group %u", host->id,
+                             group);
+            return;
+        }
+        if (!damage_is_judged_here(host, group)) {
+            check_group(host, group, node_raft(host->node, group), is_healthy);
+        }
+    }
+    if (is_healthy) {
+        host->log_looked_us = host->world->now_us;
+    }
+    check_node(host, is_healthy);
+}
+
+/* ---- samples ---- */
+
+static void sample_group(struct host *host, group_id group)
+{
+    struct world *world = host->world;
+    const raft_index applied = host_raft(host, group)->applied_index;
+    if (damage_is_judged_here(host, group) || applied == host->groups[group].hashed_at ||
+        silent_is_on(world, host, group)) {
+        return;
+    }
+    const uint64_t hash = node_state_hash(host->node, group);
+    if (hash == 0) {
+        return; /* A snapshot is being installed. */
+    }
+    host->groups[group].hashed_at = applied;
+    world_note(world, applied, hash);
+    world_trace(world, "node %u%s: state %016llx after entry %llu", host->id,
+                world->group_names[group], (unsigned long long)hash, (unsigned long long)applied);
+    check_state_hash(&world->oracles[group], host->id, applied, hash);
+}
+
+void host_sample(struct host *host)
+{
+    if (host->node == NULL || !host->has_raft || host_is_paused(host)) {
+        return;
+    }
+    for (size_t i = 0; i < host_group_count(host); i++) {
+        sample_group(host, node_group_at(host->node, i));
+    }
+}

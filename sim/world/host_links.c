@@ -1,0 +1,141 @@
+/* The connections that a simulated process wants: what server/peers.c does with sockets.
+ *
+ * A machine stands at a place, which is the number its node has or will have: machines join one
+ * after the other, in the order of places. A node calls its connections by ids of its own; those of
+ * strangers are told by the address.
+ */
+#include "base/check.h"
+#include "sim/world/world.h"
+
+static const char ADDRESS_START[] = "10.0.0.";
+
+static node_id place_at(const struct world *world, const char *address)
+{
+    const size_t size = sizeof ADDRESS_START - 1;
+    const char *colon = strchr(address, ':');
+    int64_t place = 0;
+    if (colon == NULL || strncmp(address, ADDRESS_START, size) != 0 ||
+        !bytes_to_int64(bytes_of(address + size, (size_t)(colon - address) - size), &place)) {
+        return NODE_NONE;
+    }
+    return place <= world->options.node_count ? (node_id)place : NODE_NONE;
+}
+
+node_id host_place_of(const struct host *host, node_id id)
+{
+    if (id < LINK_STRANGER_FIRST || host->node == NULL) {
+        return id <= host->world->options.node_count ? id : NODE_NONE;
+    }
+    for (size_t i = 0; i < node_link_count(host->node); i++) {
+        struct node_link link;
+        node_link_at(host->node, i, &link);
+        if (link.id == id) {
+            return place_at(host->world, link.address);
+        }
+    }
+    return NODE_NONE;
+}
+
+/* Where it stands among those told; HOST_LINKS_MAX = nowhere. */
+static size_t told_at(const struct host *host, node_id id)
+{
+    size_t at = 0;
+    while (at < HOST_LINKS_MAX && host->links_told[at] != id) {
+        at++;
+    }
+    return at;
+}
+
+/* The next dial is refused if no process runs there. True when the node was told so. */
+static bool tell_if_refused(struct host *host, node_id id, node_id place)
+{
+    if (place == NODE_NONE || host->world->hosts[place].node != NULL) {
+        return false;
+    }
+    node_peer_refused(host->node, id);
+    return true;
+}
+
+static void tell(struct host *host, node_id id, bool connected)
+{
+    const size_t at = told_at(host, id);
+    if (connected && at == HOST_LINKS_MAX) {
+        const size_t room = told_at(host, NODE_NONE);
+        Q_CHECK(room < HOST_LINKS_MAX);
+        host->links_told[room] = id;
+    } else if (!connected && at < HOST_LINKS_MAX) {
+        host->links_told[at] = NODE_NONE;
+    }
+    node_peer_changed(host->node, id, connected);
+}
+
+void host_tell_links(struct host *host, node_id place, bool connected)
+{
+    node_id ids[HOST_LINKS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < node_link_count(host->node) && count < HOST_LINKS_MAX; i++) {
+        struct node_link link;
+        node_link_at(host->node, i, &link);
+        ids[count] = link.id;
+        count += place_at(host->world, link.address) == place;
+    }
+    for (size_t i = 0; i < count; i++) {
+        tell(host, ids[i], connected);
+        if (!connected) {
+            (void)tell_if_refused(host, ids[i], place);
+        }
+    }
+}
+
+static bool is_wanted(const struct host *host, node_id id)
+{
+    for (size_t i = 0; i < node_link_count(host->node); i++) {
+        struct node_link link;
+        node_link_at(host->node, i, &link);
+        if (link.id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void forget_unwanted(struct host *host)
+{
+    for (size_t i = 0; i < HOST_LINKS_MAX; i++) {
+        if (host->links_told[i] != NODE_NONE && !is_wanted(host, host->links_told[i])) {
+            host->links_told[i] = NODE_NONE;
+        }
+    }
+}
+
+void host_follow_links(struct host *host)
+{
+    struct world *world = host->world;
+    const uint64_t version = node_peers_version(host->node) + 1;
+    if (host->links_version == version) {
+        return;
+    }
+    host->links_version = version;
+    forget_unwanted(host);
+    bool any = false;
+    for (size_t i = 0; i < node_link_count(host->node); i++) {
+        struct node_link link;
+        node_link_at(host->node, i, &link);
+        const node_id place = place_at(world, link.address);
+        if (place != NODE_NONE && place != host->id &&
+            network_is_connected(&world->network, host->id, place) &&
+            told_at(host, link.id) == HOST_LINKS_MAX) {
+            tell(host, link.id, true);
+            any = true;
+        } else if (tell_if_refused(host, link.id, place)) {
+            any = true;
+        }
+    }
+    if (any && !host->turn_scheduled) {
+        host->turn_scheduled = true;
+        events_push(&world->events, (struct event){.at_us = world->now_us,
+                                                   .kind = EVENT_TURN,
+                                                   .node = host->id,
+                                                   .incarnation = host->incarnation});
+    }
+}

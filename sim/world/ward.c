@@ -1,0 +1,242 @@
+#include "sim/world/ward.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct letter {
+    struct list link;
+    node_id from_id; /* As in a frame; NODE_NONE = it has no number. */
+    node_id to;      /* Place. */
+    node_id to_id;
+    uint64_t cluster_id;
+    uint64_t at_ms;
+    size_t size;
+    uint8_t body[];
+};
+
+static uint64_t monotonic_ms(void *context)
+{
+    return ((struct ward_place *)context)->ward->now_ms;
+}
+
+static uint64_t wall_ms(void *context)
+{
+    const struct ward *ward = ((struct ward_place *)context)->ward;
+    return ward->wall_ms + ward->now_ms;
+}
+
+static void set_address(char out[NODE_ADDRESS_SIZE_MAX], node_id place)
+{
+    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", place);
+}
+
+/* Where that link leads to; NULL when nobody is there. */
+static struct ward_place *find_place(const struct ward_place *from, node_id link_id)
+{
+    for (size_t i = 0; from->node != NULL && i < node_link_count(from->node); i++) {
+        struct node_link link;
+        node_link_at(from->node, i, &link);
+        for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
+            char address[NODE_ADDRESS_SIZE_MAX];
+            set_address(address, id);
+            if (strcmp(address, link.address) == 0) {
+                struct ward_place *place = &from->ward->places[id];
+                return place->node != NULL ? place : NULL;
+            }
+        }
+    }
+    return NULL;
+}
+
+static struct buf *peer_begin(void *context, node_id to)
+{
+    struct ward_place *place = context;
+    if (find_place(place, to) == NULL) {
+        return NULL;
+    }
+    buf_clear(&place->out);
+    return &place->out;
+}
+
+static node_id number_of(const struct node *node)
+{
+    return node_cluster_id(node) != 0 ? node_self(node) : NODE_NONE;
+}
+
+static void peer_end(void *context, node_id to)
+{
+    struct ward_place *place = context;
+    struct ward *ward = place->ward;
+    if (ward->loss_percent > 0 && prng_chance(&ward->prng, ward->loss_percent, 100)) {
+        return;
+    }
+    const struct bytes body = buf_bytes(&place->out);
+    struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
+    const node_id from_id = number_of(place->node);
+    *letter =
+        (struct letter){.from_id = from_id,
+                        .to = find_place(place, to)->id,
+                        .to_id = from_id == NODE_NONE || to >= LINK_STRANGER_FIRST ? NODE_NONE : to,
+                        .cluster_id = node_cluster_id(place->node),
+                        .at_ms = place->ward->now_ms + 1,
+                        .size = body.size};
+    if (place->delayed_until_ms[letter->to] > letter->at_ms) {
+        letter->at_ms = place->delayed_until_ms[letter->to];
+    }
+    memcpy(letter->body, body.data, body.size);
+    list_init(&letter->link);
+    list_append(&place->ward->mail, &letter->link);
+}
+
+static void log_start(void *context)
+{
+    ((struct ward_place *)context)->has_job = true;
+}
+
+void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms)
+{
+    *ward = (struct ward){.options = *options, .now_ms = 1000, .wall_ms = begins_at_ms};
+    list_init(&ward->mail);
+    prng_init(&ward->prng, options->seed);
+    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
+        ward->places[id].ward = ward;
+        ward->places[id].id = id;
+    }
+}
+
+void ward_deinit(struct ward *ward)
+{
+    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
+        struct node *node = ward->places[id].node;
+        ward->places[id].node = NULL; /* Nothing it says now is heard. */
+        node_free(node);
+        buf_deinit(&ward->places[id].out);
+    }
+    struct list *link = list_first(&ward->mail);
+    while (link != NULL) {
+        list_remove(link);
+        heap_free(LIST_ITEM(link, struct letter, link));
+        link = list_first(&ward->mail);
+    }
+}
+
+/* Every node is told at its next turn which of its links are up. */
+static void renew_links(struct ward *ward)
+{
+    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
+        ward->places[id].links_version = 0;
+    }
+}
+
+void ward_stop(struct ward *ward, node_id place_id)
+{
+    struct ward_place *place = &ward->places[place_id];
+    struct node *node = place->node;
+    place->node = NULL; /* Nothing it says now is heard. */
+    node_free(node);
+    renew_links(ward);
+}
+
+int ward_start(struct ward *ward,
+               node_id place_id,
+               struct files *files,
+               struct engine *engine,
+               char *error,
+               size_t error_size)
+{
+    struct ward_place *place = &ward->places[place_id];
+    Q_CHECK(place->node == NULL);
+    struct node_options options = ward->options;
+    set_address(options.self, place_id);
+    options.seed = ward->options.seed + place_id;
+    renew_links(ward);
+    place->files = files;
+    place->engine = engine;
+    place->env = (struct env){.context = place,
+                              .files = files,
+                              .engine = engine,
+                              .monotonic_ms = monotonic_ms,
+                              .wall_ms = wall_ms,
+                              .peer_begin = peer_begin,
+                              .peer_end = peer_end,
+                              .log_start = log_start};
+    return node_start(&options, &place->env, &place->node, error, error_size);
+}
+
+static bool is_paused(const struct ward_place *place)
+{
+    return place->ward->now_ms < place->paused_until_ms;
+}
+
+static void deliver(struct ward *ward)
+{
+    struct list *link = ward->mail.next;
+    while (link != &ward->mail) {
+        struct letter *letter = LIST_ITEM(link, struct letter, link);
+        struct node *to = ward->places[letter->to].node;
+        link = link->next;
+        if (letter->at_ms > ward->now_ms || is_paused(&ward->places[letter->to])) {
+            continue;
+        }
+        list_remove(&letter->link);
+        const node_id self = to != NULL ? number_of(to) : NODE_NONE;
+        if (to != NULL &&
+            (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE)) {
+            node_receive(to, letter->from_id, letter->cluster_id,
+                         bytes_of(letter->body, letter->size));
+        }
+        heap_free(letter);
+    }
+}
+
+void ward_release(struct ward *ward, node_id place_id)
+{
+    for (struct list *link = ward->mail.next; link != &ward->mail; link = link->next) {
+        struct letter *letter = LIST_ITEM(link, struct letter, link);
+        if (letter->to == place_id && letter->at_ms == WARD_PARKED) {
+            letter->at_ms = ward->now_ms;
+        }
+    }
+}
+
+static void tell_links(struct ward_place *place)
+{
+    const uint64_t version = node_peers_version(place->node);
+    if (version == place->links_version) {
+        return;
+    }
+    place->links_version = version;
+    for (size_t i = 0; i < node_link_count(place->node); i++) {
+        struct node_link link;
+        node_link_at(place->node, i, &link);
+        node_peer_changed(place->node, link.id, find_place(place, link.id) != NULL);
+    }
+}
+
+static void take_turn(struct ward_place *place)
+{
+    node_turn(place->node);
+    while (place->has_job) {
+        place->has_job = false;
+        int err = wal_job_write(node_wal(place->node));
+        err = err == Q_OK ? wal_job_sync(node_wal(place->node)) : err;
+        node_log_done(place->node, err);
+        node_turn(place->node);
+    }
+    tell_links(place);
+}
+
+void ward_step(struct ward *ward)
+{
+    ward->now_ms++;
+    deliver(ward);
+    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
+        if (ward->places[id].node != NULL && !is_paused(&ward->places[id])) {
+            take_turn(&ward->places[id]);
+        }
+    }
+}

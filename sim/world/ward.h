@@ -1,0 +1,58 @@
+/* A few nodes on disks that are given, with nothing to disturb them but what the caller sets up.
+ *
+ * Each message takes a millisecond, each log job no time. Nodes are named by their place, the last
+ * part of their address 10.0.0.N.
+ */
+#ifndef Q_SIM_WORLD_WARD_H
+#define Q_SIM_WORLD_WARD_H
+
+#include "base/prng.h"
+#include "node/node.h"
+#include "sim/world/limits.h"
+
+#define WARD_PARKED UINT64_MAX
+
+struct ward;
+
+struct ward_place {
+    struct ward *ward;
+    node_id id;
+    struct files *files;   /* Borrowed. */
+    struct engine *engine; /* Borrowed. */
+    struct env env;
+    struct node *node; /* Owned; NULL = none runs there. */
+    struct buf out;
+    bool has_job;
+    uint64_t links_version;
+    uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
+    /* By place: what it sends there arrives no sooner. WARD_PARKED: at ward_release. */
+    uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
+};
+
+struct ward {
+    struct node_options options; /* Of all; own addresses and seeds are filled in. */
+    uint64_t now_ms;
+    uint64_t wall_ms; /* At now_ms 0. */
+    struct ward_place places[SIM_NODES_MAX + 1];
+    struct list mail;
+    uint32_t loss_percent; /* Of all messages. */
+    struct prng prng;      /* For that. */
+};
+
+void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms);
+void ward_deinit(struct ward *ward);
+/* Q_OK or what node_start says. The disk and engine are lent until ward_deinit. */
+int ward_start(struct ward *ward,
+               node_id place_id,
+               struct files *files,
+               struct engine *engine,
+               char *error,
+               size_t error_size);
+/* Kills the node there, if there is one. */
+void ward_stop(struct ward *ward, node_id place_id);
+/* What is parked for that place arrives now, also from nodes that have stopped since. */
+void ward_release(struct ward *ward, node_id place_id);
+/* One millisecond. */
+void ward_step(struct ward *ward);
+
+#endif

@@ -1,0 +1,674 @@
+/* The run of one seed: takes events in order, moves through the phases, asks the judges. */
+#include "sim/world/world.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/rebalance/resharding.h"
+#include "sim/audit/footprint.h"
+#include "sim/audit/heap_count.h"
+#include "sim/fault/atlas.h"
+#include "sim/world/draw.h"
+
+#include <stdio.h>
+
+#define SAMPLE_US   (500 * MILLISECOND)
+#define POLL_US     (50 * MILLISECOND)
+#define EVENTS_MAX  UINT64_C(200000000) /* A run beyond is a livelock. */
+#define LIVENESS_US (30 * SECOND)       /* For each phase after the faults. */
+
+void world_note(struct world *world, uint64_t a, uint64_t b)
+{
+    uint64_t hash = world->hash;
+    hash = (hash ^ a) * UINT64_C(0x9E3779B97F4A7C15);
+    hash = (hash ^ hash >> 29 ^ b) * UINT64_C(0xBF58476D1CE4E5B9);
+    world->hash = hash ^ hash >> 32;
+}
+
+bool world_is_leaderless(const struct world *world, group_id group)
+{
+    const struct cluster_map *map = world->maps.map;
+    const struct cluster_shard *shard =
+        map->version > 0 && group >= GROUP_FIRST ? cluster_map_shard(map, group) : NULL;
+    return shard != NULL &&
+           cluster_map_keyspace(map, shard->keyspace)->engine == CLUSTER_ENGINE_LEADERLESS;
+}
+
+bool world_has_group(const struct world *world, group_id group)
+{
+    if (group < GROUP_FIRST) {
+        return world->oracles[group].knows_members;
+    }
+    const struct cluster_map *map = world->maps.map;
+    return map->version == 0
+               ? group < GROUP_FIRST + world->options.shard_count
+               : cluster_map_shard(map, group) != NULL && !world_is_leaderless(world, group);
+}
+
+static void name_group(struct world *world, group_id group)
+{
+    (void)snprintf(world->oracles[group].name, sizeof world->oracles[group].name,
+                   "group %u: ", group);
+    (void)snprintf(world->group_names[group], sizeof world->group_names[group], " group %u", group);
+}
+
+void world_meet_groups(struct world *world, group_id next)
+{
+    while (world->group_end < next && world->group_end < SIM_GROUPS_MAX) {
+        name_group(world, world->group_end++);
+    }
+}
+
+/* ---- phases ---- */
+
+static const char *const PHASES[] = {"fire", "converge", "closing", "quiet", "over"};
+static const char *const PURPOSES[] = {"load and faults", "faults are over, all must come to agree",
+                                       "every key is read once more", "the leader must stay", ""};
+
+static void enter(struct world *world, enum phase phase, uint64_t limit_us)
+{
+    world->phase = phase;
+    world->phase_until_us = world->now_us + limit_us;
+    world_trace(world, "phase %s: %s", PHASES[phase], PURPOSES[phase]);
+}
+
+static bool clients_are_idle(const struct world *world)
+{
+    for (uint32_t i = 0; i < world->options.client_count; i++) {
+        if (!client_is_idle(&world->clients[i])) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < world->options.teller_count; i++) {
+        if (!teller_is_idle(&world->tellers[i])) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < world->options.rover_count; i++) {
+        if (!rover_is_idle(&world->rovers[i])) {
+            return false;
+        }
+    }
+    return pipeliners_are_idle(world);
+}
+
+/* Every key was read once more. */
+static bool is_closed(const struct world *world)
+{
+    return world->closing_done == workload_key_count(&world->workload) &&
+           (world->options.teller_count == 0 || world->bank_closed == BANK_LINES) &&
+           rovers_are_closed(world) && pipeliners_are_closed(world);
+}
+
+static void append_state(struct buf *out, const struct world *world, node_id id, group_id group)
+{
+    const struct raft *raft = host_raft(&world->hosts[id], group);
+    buf_append_format(out, "; node %u%s: ", id, world->group_names[group]);
+    if (raft == NULL) {
+        buf_append_text(out, "down or booting");
+        return;
+    }
+    buf_append_format(
+        out, "role %d term %llu leader %u last %llu commit %llu applied %llu", (int)raft->role,
+        (unsigned long long)raft->hard.term, raft->leader, (unsigned long long)raft->log.last_index,
+        (unsigned long long)raft->commit_index, (unsigned long long)raft->applied_index);
+}
+
+static void append_copies(struct buf *out, const struct world *world)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        trace_copies_of(world->hosts[id].node, out);
+    }
+}
+
+/* Tells of those groups that have not come together, or of all when each of them has. */
+static void report_liveness(struct world *world)
+{
+    const bool tells_all = judge_has_converged(world);
+    struct buf text = {0};
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        for (node_id id = 1; id <= world->options.node_count; id++) {
+            if (world_has_group(world, group) &&
+                (tells_all || !judge_group_has_converged(world, group))) {
+                append_state(&text, world, id, group);
+            }
+        }
+    }
+    append_copies(&text, world);
+    trace_moves(world->maps.map, &text);
+    const struct bytes said = buf_bytes(&text);
+    violation_report(&world->violation, "liveness",
+                     "no end of phase %s %llu s after the faults%.*s", PHASES[world->phase],
+                     (unsigned long long)(LIVENESS_US / SECOND), (int)said.size,
+                     (const char *)said.data);
+    buf_deinit(&text);
+}
+
+static void wake_clients(struct world *world)
+{
+    for (uint32_t i = 0; i < world->options.client_count; i++) {
+        client_wake_after(&world->clients[i], i);
+    }
+    for (uint32_t i = 0; i < world->options.teller_count; i++) {
+        teller_wake_after(&world->tellers[i], i);
+    }
+    for (uint32_t i = 0; i < world->options.rover_count; i++) {
+        rover_wake_after(&world->rovers[i], i);
+    }
+    pipeliners_wake(world);
+}
+
+/* The leader of a group that nodes of the core have agreed on, and the newest term of it. */
+static struct quiet leading_now(const struct world *world, group_id group)
+{
+    struct quiet now = {0};
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct raft *raft = host_raft(&world->hosts[id], group);
+        if (raft == NULL || !atlas_is_in_core(world, id)) {
+            continue;
+        }
+        now.leader = now.leader == NODE_NONE ? raft->leader : now.leader;
+        now.term = raft->hard.term > now.term ? raft->hard.term : now.term;
+    }
+    return now;
+}
+
+static void enter_quiet(struct world *world)
+{
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        world->quiet[group] = leading_now(world, group);
+        world->quiet[group].map_version = world->maps.map->version;
+    }
+    enter(world, PHASE_QUIET, UINT64_C(8) * MILLISECOND * world->options.election_max_ms);
+}
+
+/* True when a machine outside the core has entered a later term and could not tell so far, because
+ * it dies soon after each start: when it does tell, the leader has to go once. */
+static bool is_outdated_outside(const struct world *world, group_id group, raft_term term)
+{
+    bool found = false;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        found = found || (!atlas_is_in_core(world, id) &&
+                          world->oracles[group].mirrors[id].durable_term > term);
+    }
+    return found;
+}
+
+/* A leader of the core has no reason to go. One from outside may be missed some day; who comes
+ * after it must stay. */
+static void look_for_change(struct world *world)
+{
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        const struct quiet *before = &world->quiet[group];
+        const struct quiet now = leading_now(world, group);
+        if (now.term == before->term) {
+            continue;
+        }
+        if (!atlas_is_in_core(world, before->leader) ||
+            is_outdated_outside(world, group, before->term) ||
+            before->map_version != world->maps.map->version) {
+            enter(world, PHASE_CLOSING, LIVENESS_US);
+            return;
+        }
+        oracle_report(&world->oracles[group], "liveness",
+                      "the leader changed though nothing was wrong: term %llu, then %llu",
+                      (unsigned long long)before->term, (unsigned long long)now.term);
+    }
+}
+
+/* The first node outside the core that leads the group; NODE_NONE when there is none. */
+static node_id outside_leader(const struct world *world, group_id group)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct raft *raft = host_raft(&world->hosts[id], group);
+        if (raft != NULL && raft->role == RAFT_LEADER && !atlas_is_in_core(world, id)) {
+            return id;
+        }
+    }
+    return NODE_NONE;
+}
+
+/* True when nodes from outside the core lead: they are asked to hand over. */
+static bool ask_to_hand_over(struct world *world)
+{
+    bool is_asked[SIM_NODES_MAX + 1] = {false};
+    bool any = false;
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        const node_id id = outside_leader(world, group);
+        if (id == NODE_NONE || is_asked[id]) {
+            continue;
+        }
+        world_trace(world, "node %u is asked to give its leadership away", id);
+        world->asked_to_hand_over_us = world->now_us;
+        is_asked[id] = true;
+        any = true;
+        node_resign(world->hosts[id].node);
+        host_touch(&world->hosts[id]);
+    }
+    return any;
+}
+
+/* Those outside the core that still lead, and cannot even be heard when they give it away. */
+static bool turn_off(struct world *world)
+{
+    bool any = false;
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        const node_id id = outside_leader(world, group);
+        if (id != NODE_NONE) {
+            world_trace(world, "node %u is turned off for good", id);
+            host_crash(&world->hosts[id], true, FOREVER);
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* A leader from outside the core that is too slow to bring everybody together, or whose links flap,
+ * leads lawfully: it is heard. An operator would have it hand over, and if that does not help turn
+ * it off; each happens once, and the phase begins anew. */
+static bool hand_over(struct world *world)
+{
+    if (!world->has_handed_over && ask_to_hand_over(world)) {
+        world->has_handed_over = true;
+        enter(world, world->phase, LIVENESS_US);
+    } else if (world->has_handed_over && !world->has_turned_off &&
+               world->now_us >= world->phase_until_us && turn_off(world)) {
+        world->has_turned_off = true;
+        enter(world, world->phase, LIVENESS_US);
+    }
+    return world->has_handed_over && world->now_us < world->phase_until_us;
+}
+
+/* The one message that says so may be lost on such a node's links (seed 715985): an operator who
+ * sees that it still leads after the time a transfer may take repeats what he asked for. */
+static void hand_over_again(struct world *world)
+{
+    const uint64_t transfer_us = 2 * MILLISECOND * world->options.election_max_ms;
+    if (world->has_handed_over && world->now_us >= world->asked_to_hand_over_us + transfer_us) {
+        (void)ask_to_hand_over(world);
+    }
+}
+
+static void step_fire(struct world *world)
+{
+    const bool enumerates = world->options.partition_nodes > 0;
+    if (enumerates) {
+        partitions_step(world);
+    }
+    watch_progress(world);
+    /* What stays broken for ever must not begin while a damaged machine hears what it is told. */
+    if (world->now_us < world->phase_until_us || damage_needs_calm(world)) {
+        return;
+    }
+    if (enumerates) {
+        partitions_end(world);
+    }
+    damage_clear_away(world);
+    faults_heal(world);
+    enter(world, PHASE_CONVERGE, LIVENESS_US);
+    wake_clients(world);
+}
+
+/* At the end of the quiet time a leader may have proposed an entry by itself just now (a checksum,
+ * while somebody who can be heard takes no part in the round), and a follower of one of many groups
+ * may have lost as many heartbeats as make it ask for pre-votes: that passes. */
+#define CALM_WITHIN_US (10 * SECOND)
+
+/* Changes with each version of the map, each piece of keys that a reshard hands over, and each step
+ * of the last SCAN. */
+static uint64_t work_done(const struct world *world)
+{
+    uint64_t made = world->maps.map->version + world->tally.steps;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct node *node = world->hosts[id].node;
+        made += node != NULL ? node_resharding_stats(node)->pieces : 0;
+    }
+    return made;
+}
+
+/* They tell it once a second when there is little to do. */
+#define TIMES_APART_US (3 * SECOND)
+
+/* Replicas move one after the other, and some need a snapshot each; so do keys, and a SCAN asks one
+ * shard after the other, over links that may be slow (seeds 4210399, 4222348): while that comes on
+ * there is more time, up to a bound. */
+static void allow_for_work(struct world *world)
+{
+    const uint64_t made = work_done(world);
+    const uint64_t apart_us = judge_times_apart_us(world);
+    const bool waits = apart_us > TIMES_APART_US;
+    const uint64_t most_us = world->options.duration_us + 4 * LIVENESS_US;
+    const uint64_t wanted_us = world->now_us + (waits ? apart_us : 0) + LIVENESS_US / 2;
+    const uint64_t until_us = wanted_us < most_us ? wanted_us : most_us;
+    if ((waits || made != world->work_done) && world->phase_until_us < until_us) {
+        world->phase_until_us = until_us;
+    }
+    world->work_done = made;
+}
+
+static void step_phase(struct world *world)
+{
+    const bool late = world->now_us >= world->phase_until_us;
+    const bool enumerates = world->options.partition_nodes > 0;
+    silent_compare(world);
+    switch (world->phase) {
+    case PHASE_FIRE: step_fire(world); return;
+    case PHASE_CONVERGE:
+        hand_over_again(world);
+        silent_hurry(world);
+        allow_for_work(world);
+        if (enumerates) {
+            partitions_step_healed(world);
+        }
+        if (clients_are_idle(world) && judge_has_converged(world)) {
+            enter(world, PHASE_CLOSING, LIVENESS_US);
+            wake_clients(world);
+        } else if (late && !hand_over(world)) {
+            report_liveness(world);
+        }
+        return;
+    case PHASE_CLOSING:
+        hand_over_again(world);
+        allow_for_work(world);
+        if (is_closed(world) && tally_is_done(world) && judge_has_converged(world)) {
+            if (world->now_us > world->network.replays_until_us) {
+                enter_quiet(world);
+            } else {
+                /* An old heartbeat may still come, and wake a group. That is waited for, whatever
+                 * else happens once more by then (seed 5202300). */
+                world->phase_until_us = world->now_us + LIVENESS_US;
+            }
+        } else if (late && !hand_over(world)) {
+            report_liveness(world);
+        }
+        return;
+    case PHASE_QUIET:
+        look_for_change(world);
+        if (late && world->phase == PHASE_QUIET && !judge_has_converged(world)) {
+            if (world->now_us >= world->phase_until_us + CALM_WITHIN_US) {
+                report_liveness(world);
+            }
+        } else if (late && world->phase == PHASE_QUIET) {
+            world->phase = PHASE_OVER;
+        }
+        return;
+    case PHASE_OVER: return;
+    }
+}
+
+/* ---- events ---- */
+
+static bool is_for_dead_process(const struct world *world, const struct event *event)
+{
+    if (event->node == NODE_NONE) {
+        return false;
+    }
+    const struct host *host = &world->hosts[event->node];
+    if (event->kind == EVENT_START) {
+        return host->node != NULL || event->incarnation != host->incarnation;
+    }
+    /* Messages are to the machine, not to one process; the connection's epoch judges them. */
+    return host->node == NULL ||
+           (event->kind != EVENT_MESSAGE && event->incarnation != host->incarnation);
+}
+
+static raft_term newest_term(const struct oracle *oracle)
+{
+    raft_term newest = 0;
+    for (size_t i = 1; i <= oracle->node_count; i++) {
+        const raft_term term = oracle->mirrors[i].durable_term;
+        newest = term > newest ? term : newest;
+    }
+    return newest;
+}
+
+static void find_footprint(const struct world *world, struct footprint *out)
+{
+    /* Partitions by enumeration write for as long as they last. */
+    const uint32_t planned = world->options.operation_count;
+    struct footprint_load load = {
+        .operations = world->operations_done > planned ? world->operations_done : planned,
+        .filler_size = world->workload.filler_size,
+        .filler_keys = WORKLOAD_FILLER_KEYS,
+        .request_size_max = world->request_size_max};
+    for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+        load.uncommitted_count += world->uncommitted[group].count;
+        load.uncommitted_bytes += world->uncommitted[group].bytes;
+        load.terms += newest_term(&world->oracles[group]);
+    }
+    footprint_of(&world->options, &load, out);
+}
+
+static void sample(struct world *world)
+{
+    struct footprint footprint;
+    find_footprint(world, &footprint);
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        host_sample(&world->hosts[id]);
+        footprint_check_disk(&world->violation, &footprint, id,
+                             disk_used_bytes(world->hosts[id].disk));
+    }
+    events_push(&world->events,
+                (struct event){.at_us = world->now_us + SAMPLE_US, .kind = EVENT_SAMPLE});
+}
+
+static void happen(struct world *world, struct event *event)
+{
+    struct host *host = &world->hosts[event->node];
+    switch (event->kind) {
+    case EVENT_MESSAGE: host_message(host, event); break;
+    case EVENT_TIMER: host_timer(host, event); break;
+    case EVENT_TURN:
+        if (host->turn_scheduled) {
+            host_turn(host);
+        }
+        break;
+    case EVENT_LOG: host_log(host, event); break;
+    case EVENT_PEER: host_peer(host, (node_id)event->a, event->b != 0); break;
+    case EVENT_REQUEST: client_request(&world->clients[event->a], event); break;
+    case EVENT_START: host_start(host); break;
+    case EVENT_RECONNECT: faults_reconnect(world, event); break;
+    case EVENT_CLIENT: client_wake(&world->clients[event->a], event); break;
+    case EVENT_CLIENT_TIMEOUT: client_timeout(&world->clients[event->a], event); break;
+    case EVENT_READ: client_read(&world->clients[event->a], event); break;
+    case EVENT_TELLER: teller_wake(&world->tellers[event->a], event); break;
+    case EVENT_TELLER_REQUEST: teller_request(&world->tellers[event->a], event); break;
+    case EVENT_TELLER_TIMEOUT: teller_timeout(&world->tellers[event->a], event); break;
+    case EVENT_ROVER: rover_wake(&world->rovers[event->a], event); break;
+    case EVENT_ROVER_REQUEST: rover_request(&world->rovers[event->a], event); break;
+    case EVENT_ROVER_TIMEOUT: rover_timeout(&world->rovers[event->a], event); break;
+    case EVENT_PIPELINER: pipeliner_wake(&world->pipeliners[event->a], event); break;
+    case EVENT_PIPELINER_REQUEST: pipeliner_request(&world->pipeliners[event->a], event); break;
+    case EVENT_STEWARD: steward_wake(world); break;
+    case EVENT_COPIER: copier_wake(&world->copier); break;
+    case EVENT_CACHE: cache_wake(&world->cache); break;
+    case EVENT_ONLOOKER: onlooker_wake(&world->onlooker); break;
+    case EVENT_FAULT: faults_happen(world, event); break;
+    case EVENT_FAULT_END: faults_end(world, event); break;
+    case EVENT_SAMPLE: sample(world); break;
+    case EVENT_PHASE:
+        step_phase(world);
+        events_push(&world->events,
+                    (struct event){.at_us = world->now_us + POLL_US, .kind = EVENT_PHASE});
+        break;
+    }
+}
+
+void world_run_until(struct world *world, uint64_t until_us)
+{
+    struct event event;
+    while (world->phase != PHASE_OVER && !world->violation.found &&
+           events_next_at(&world->events) <= until_us && events_pop(&world->events, &event)) {
+        Q_CHECK(event.at_us >= world->now_us);
+        world->now_us = event.at_us;
+        trace_ends(world);
+        if (is_for_dead_process(world, &event)) {
+            heap_free(event.data);
+            continue;
+        }
+        if (event.node != NODE_NONE && event.kind != EVENT_START &&
+            host_is_paused(&world->hosts[event.node])) {
+            event.at_us = world->hosts[event.node].paused_until_us;
+            events_push(&world->events, event);
+            continue;
+        }
+        world_note(world, event.at_us, (uint64_t)event.kind << 32 | event.node);
+        happen(world, &event);
+        trace_changes(world);
+        heap_free(event.data);
+        if (++world->event_count == EVENTS_MAX) {
+            violation_report(&world->violation, "liveness", "the run does not end");
+        }
+    }
+    if (until_us != UINT64_MAX && world->phase != PHASE_OVER && !world->violation.found) {
+        world->now_us = until_us;
+    }
+}
+
+/* ---- the world ---- */
+
+static void init_groups(struct world *world)
+{
+    for (group_id group = 0; group < SIM_GROUPS_MAX; group++) {
+        oracle_init(&world->oracles[group], world->options.node_count, &world->violation);
+    }
+    world->group_end = GROUP_FIRST + 1;
+    name_group(world, CLUSTER_GROUP_ROOT);
+    world_meet_groups(world, GROUP_FIRST + world->options.shard_count);
+    if (world->group_end > GROUP_FIRST + 1) {
+        name_group(world, GROUP_FIRST);
+    }
+}
+
+struct world *world_new(const struct sim_options *options)
+{
+    struct world *world = heap_alloc(sizeof *world);
+    world->options = *options;
+    world->founder_count = options->node_count;
+    world->options.node_count += options->joiner_count;
+    prng_init(&world->prng,
+              options->seed ^ UINT64_C(0x5157524154450001) ^ (uint64_t)options->variation << 40);
+    network_init(&world->network, &options->network, &world->events, prng_next(&world->prng));
+    world->network.node_count = world->options.node_count;
+    workload_init(&world->workload, prng_next(&world->prng), options);
+    init_groups(world);
+    map_book_init(&world->maps, &world->violation);
+    steward_init(world);
+    copier_init(&world->copier, world);
+    cache_init(&world->cache, world);
+    onlooker_init(&world->onlooker, world);
+    world->operations_left = options->operation_count;
+    world->history = history_new();
+    expiring_init(&world->expiring);
+    world->local_reads = heap_alloc(LOCAL_READS_MAX * sizeof *world->local_reads);
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        host_init(&world->hosts[id], world, id);
+        if (id > world->founder_count) {
+            world->hosts[id].is_absent = true;
+            continue;
+        }
+        events_push(&world->events, (struct event){.at_us = prng_below(&world->prng, 2 * SECOND),
+                                                   .kind = EVENT_START,
+                                                   .node = id});
+    }
+    for (uint32_t i = 0; i < options->client_count; i++) {
+        client_init(&world->clients[i], world, i);
+    }
+    bank_init(&world->bank, &world->violation);
+    for (uint32_t i = 0; i < options->teller_count; i++) {
+        teller_init(&world->tellers[i], world, i);
+    }
+    rovers_init(world);
+    pipeliners_init(world);
+    enter(world, PHASE_FIRE, options->duration_us);
+    wake_clients(world);
+    faults_init(world);
+    events_push(&world->events, (struct event){.at_us = SAMPLE_US, .kind = EVENT_SAMPLE});
+    events_push(&world->events, (struct event){.at_us = POLL_US, .kind = EVENT_PHASE});
+    return world;
+}
+
+void world_free(struct world *world)
+{
+    for (uint32_t i = 0; i < world->options.client_count; i++) {
+        client_deinit(&world->clients[i]);
+    }
+    for (uint32_t i = 0; i < world->options.teller_count; i++) {
+        teller_deinit(&world->tellers[i]);
+    }
+    rovers_deinit(world);
+    pipeliners_deinit(world);
+    bank_deinit(&world->bank);
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        host_deinit(&world->hosts[id]);
+    }
+    copier_deinit(&world->copier);
+    cache_deinit(&world->cache);
+    onlooker_deinit(&world->onlooker);
+    for (size_t i = 0; i < world->local_read_count; i++) {
+        heap_free(world->local_reads[i].data);
+    }
+    heap_free(world->local_reads);
+    for (size_t i = 0; i < sizeof world->closings / sizeof world->closings[0]; i++) {
+        buf_deinit(&world->closings[i]);
+    }
+    history_free(world->history);
+    expiring_deinit(&world->expiring);
+    workload_deinit(&world->workload);
+    events_deinit(&world->events);
+    silent_deinit(&world->silent);
+    map_book_deinit(&world->maps);
+    for (group_id group = 0; group < SIM_GROUPS_MAX; group++) {
+        oracle_deinit(&world->oracles[group]);
+    }
+    heap_free(world);
+}
+
+static void judge_heap(struct world *world, size_t peak)
+{
+    struct footprint footprint;
+    find_footprint(world, &footprint);
+    footprint_check_heap(&world->violation, &footprint, peak);
+}
+
+/* Everything the seed allocated must be gone by now. */
+static void judge_leaks(struct world_result *result, size_t live_before)
+{
+    if (heap_count_live() != live_before) {
+        violation_report(&result->violation, "leak", "%zu bytes are left at the end, %zu before",
+                         heap_count_live(), live_before);
+    }
+}
+
+void world_run(const struct sim_options *options, struct world_result *out_result)
+{
+    const size_t live_before = heap_count_live();
+    heap_count_begin();
+    marks_clear();
+    struct world *world = world_new(options);
+    world_run_until(world, UINT64_MAX);
+    const size_t heap_peak = heap_count_peak() - live_before; /* Without what judges need. */
+    judge_heap(world, heap_peak);
+    judge_run(world);
+    if (world->violation.found) {
+        world_trace(world, "VIOLATION of %s: %s", world->violation.checker,
+                    world->violation.reason);
+    }
+    world->violation.at_us = world->now_us;
+    world_note(world, world->operations_done, history_count(world->history));
+    marks_read(world->coverage.marks);
+    *out_result = (struct world_result){.seed = options->seed,
+                                        .simulated_us = world->now_us,
+                                        .operations = world->operations_done,
+                                        .events = world->event_count,
+                                        .faults = world->fault_count,
+                                        .hash = world->hash,
+                                        .has_ended = true,
+                                        .undecided = world->undecided,
+                                        .heap_peak = heap_peak,
+                                        .partition = world->partition_watch.figures,
+                                        .coverage = world->coverage,
+                                        .violation = world->violation};
+    memcpy(out_result->faults_by_class, world->faults_by_class, sizeof world->faults_by_class);
+    world_free(world);
+    judge_leaks(out_result, live_before);
+}

@@ -1,0 +1,246 @@
+/* The simulated world of one seed: machines, network, clients, faults, judges.
+ *
+ * DESIGN
+ *
+ * One thread, one event queue, one source of randomness: the same seed gives the same run, byte for
+ * byte, which the step hash shows. The machines run the production node and the production front;
+ * only what lies behind struct env, struct files and struct engine is simulated.
+ *
+ * A run has four phases: faults and load; healing, in which the cluster must converge within a
+ * bound, though in half of the runs a minority of the nodes stays broken; closing reads of every
+ * key; and a quiet time in which the leader must stay. Then the histories are judged. Safety
+ * invariants are checked after every turn of a node.
+ */
+#ifndef Q_SIM_WORLD_WORLD_H
+#define Q_SIM_WORLD_WORLD_H
+
+#include "sim/audit/timekeeping.h"
+#include "sim/check/checks.h"
+#include "sim/check/history/history.h"
+#include "sim/check/maps.h"
+#include "sim/check/progress.h"
+#include "sim/fault/silent.h"
+#include "sim/run/coverage.h"
+#include "sim/run/options.h"
+#include "sim/run/partitions.h"
+#include "sim/run/trace.h"
+#include "sim/workload/cache.h"
+#include "sim/workload/client.h"
+#include "sim/workload/copier.h"
+#include "sim/workload/expiring.h"
+#include "sim/workload/onlooker.h"
+#include "sim/workload/pipeliner.h"
+#include "sim/workload/rover.h"
+#include "sim/workload/steward.h"
+#include "sim/workload/teller.h"
+#include "sim/workload/workload.h"
+#include "sim/world/events.h"
+#include "sim/world/host.h"
+#include "sim/world/network.h"
+
+#define PARTITIONS_MAX    16
+#define LOCAL_READS_MAX   4096
+#define FAULT_SLOW_FACTOR 200
+#define MILLISECOND       UINT64_C(1000)
+#define SECOND            UINT64_C(1000000)
+
+struct world;
+
+enum phase { PHASE_FIRE, PHASE_CONVERGE, PHASE_CLOSING, PHASE_QUIET, PHASE_OVER };
+
+/* A restart of all nodes under way. */
+struct rolling {
+    node_id next; /* NODE_NONE = there is none. */
+    uint64_t since_us;
+};
+
+/* Links that are cut together, once or again and again. */
+struct partition {
+    uint64_t number;    /* 0 = free. */
+    uint64_t until_us;  /* FOREVER = it stays when the others are healed. */
+    uint64_t period_us; /* 0 = cut for all the time, else it flaps. */
+    bool is_open;       /* It flaps, and its links are up. */
+    bool resets;        /* Connections break with their link instead of standing silently. */
+    bool blocks[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
+};
+
+struct local_read {
+    char key[8];
+    bool absent;
+    uint8_t *data; /* Owned. */
+    size_t size;
+};
+
+/* The leader of a group that must stay ... */
+struct quiet {
+    uint64_t map_version; /* As it was then: moves change leaders. */
+    raft_term term;
+    node_id leader; /* ... if it is in the core. */
+};
+
+/* The most that a leader's log of a group held uncommitted so far. */
+struct uncommitted {
+    uint64_t count;
+    uint64_t bytes;
+};
+
+struct world {
+    struct sim_options options;
+    struct prng prng;
+    struct events events;
+    struct network network;
+    uint64_t now_us;
+    enum phase phase;
+    uint64_t cluster_id; /* Of the nodes; 0 = none has told it. */
+    group_id group_end;  /* Ids of the groups are below it. */
+    uint64_t phase_until_us;
+    uint64_t work_done;                   /* When the phase was last looked at: see world.c. */
+    node_id founder_count;                /* They begin; the others join later, or never. */
+    struct host hosts[SIM_NODES_MAX + 1]; /* By id, from 1. */
+    struct client clients[CLIENTS_MAX];
+    struct teller tellers[TELLERS_MAX];
+    struct rover rovers[ROVERS_MAX];
+    struct roving roving;
+    struct pipeliner pipeliners[PIPELINERS_MAX];
+    struct bank bank;
+    size_t bank_closed; /* Lines whose closing read is done. */
+    struct workload workload;
+    uint32_t operations_left;
+    uint32_t operations_done;
+    size_t request_size_max; /* Of what one client sent in one go so far. */
+    struct uncommitted uncommitted[SIM_GROUPS_MAX];
+    uint32_t closing_next; /* Key whose closing read comes next. */
+    uint32_t closing_done;
+    struct tally tally;
+    struct history *history;
+    struct timekeeping timekeeping;
+    struct expiring expiring;
+    struct buf closings[WORKLOAD_KEYS_MAX * WORKLOAD_CLASSES]; /* Results of closing reads. */
+    struct local_read *local_reads;                            /* Owned. */
+    size_t local_read_count;
+    struct partition partitions[PARTITIONS_MAX];
+    uint64_t partition_count;
+    struct rolling rolling;
+    bool has_damage[DAMAGE_KINDS]; /* Each comes once. */
+    bool fault_missed;             /* The present one has found nothing to break. */
+    bool selftest_done;
+    bool has_handed_over;   /* Leaders from outside the core were asked to, ... */
+    bool has_turned_off;    /* ... and were turned off when that did not help. */
+    uint64_t calm_until_us; /* No fault begins before: sim/fault/damage. */
+    struct partition_watch partition_watch;
+    struct progress progress;
+    struct silent silent;
+    uint64_t writes_asked[SIM_GROUPS_MAX][SIM_NODES_MAX + 1]; /* By the node asked. */
+    uint64_t fault_count;
+    uint64_t faults_by_class[FAULT_CLASSES]; /* Those left out counted too. */
+    uint64_t event_count;
+    struct seed_coverage coverage;
+    struct quiet quiet[SIM_GROUPS_MAX];
+    uint64_t asked_to_hand_over_us;       /* When they were for the last time. */
+    char group_names[SIM_GROUPS_MAX][24]; /* Behind "node 2" in traces; empty where there is one. */
+    struct oracle oracles[SIM_GROUPS_MAX]; /* By group. */
+    struct map_book maps;
+    struct steward steward;
+    struct copier copier;
+    struct onlooker onlooker;
+    struct cache cache;
+    struct violation violation;
+    uint64_t undecided; /* Keys whose linearizability took too long to judge. */
+    uint64_t hash;      /* Of every step so far. */
+    struct trace trace;
+};
+
+struct world_result {
+    uint64_t seed;
+    uint64_t simulated_us;
+    uint64_t operations;
+    uint64_t events;
+    uint64_t faults;
+    uint64_t faults_by_class[FAULT_CLASSES]; /* Those left out counted too. */
+    uint64_t hash;
+    uint64_t hash_again; /* Of a second run of the same; 0 = there was none. */
+    uint64_t undecided;  /* Keys whose linearizability took too long to judge. */
+    uint64_t heap_peak;  /* Bytes; not the same in every build. */
+    bool has_ended;      /* False: the process died of it. */
+    struct partition_figures partition;
+    struct seed_coverage coverage;
+    struct violation violation;
+};
+
+/* The world of a seed at time 0; the caller owns it. */
+struct world *world_new(const struct sim_options *options);
+/* Runs it to that time, to its end or to the first violation. */
+void world_run_until(struct world *world, uint64_t until_us);
+void world_free(struct world *world);
+/* Runs one seed to its end or to the first violation. */
+void world_run(const struct sim_options *options, struct world_result *out_result);
+
+/* ---- for the parts of the world ---- */
+
+/* True when the cluster has that group: the one of the map once somebody has told of it, those of
+ * keys from the start. */
+bool world_has_group(const struct world *world, group_id group);
+/* Its keyspace is leaderless: no Raft group. */
+bool world_is_leaderless(const struct world *world, group_id group);
+/* A map gives out ids of groups from there on: those below may be met. */
+void world_meet_groups(struct world *world, group_id next);
+
+/* Folds a step into the hash. */
+void world_note(struct world *world, uint64_t a, uint64_t b);
+
+/* alone.c: */
+/* Starts each node on its own disk alone and compares its state. Nothing may come after it. */
+void alone_judge(struct world *world);
+
+/* rescue.c: */
+/* In some seeds: a part of the run again, after which a majority of the disks is lost for ever. */
+void rescue_judge(struct world *world);
+
+/* watch.c: */
+/* A look at whether the cluster goes on as it should while there are faults. */
+void watch_progress(struct world *world);
+/* The node has been given the operation. */
+void watch_asked(struct world *world, node_id id, const struct operation *operation);
+
+/* faults.c, fault_links.c: */
+void faults_init(struct world *world);
+void faults_happen(struct world *world, const struct event *event);
+void faults_end(struct world *world, const struct event *event);
+void faults_reconnect(struct world *world, const struct event *event);
+/* Breaks the connections of two nodes and lets them come back. */
+void faults_reset(struct world *world, node_id a, node_id b);
+/* As faults_reset for the connection of `from` to `to` alone. */
+void faults_break(struct world *world, node_id from, node_id to);
+/* That connection is gone, and `from` notices seconds later. */
+void faults_half_open(struct world *world, node_id from, node_id to);
+/* fault_restarts.c, for a process that may be in a crash loop: before its start; whether the start
+ * failed because it died; after the start. */
+void faults_starting(struct host *host);
+bool faults_died_in_start(struct host *host);
+void faults_started(struct host *host);
+/* damage_mend comes after so long. */
+void faults_mend_later(struct host *host, uint64_t after_us);
+/* Ends all faults that are on, and starts what is down; others will begin. */
+void faults_quell(struct world *world);
+/* Ends all faults for good and starts what is down; only what is outside the core (sim/fault/atlas)
+ * breaks for ever. */
+void faults_heal(struct world *world);
+
+/* judge.c: */
+/* How far the nodes' times for leaderless shards are apart. One that was alone when it started went
+ * by its own clock, which may have been ahead, or the others are behind: nobody takes its writes
+ * before his own time is there (docs/internals/leaderless.md, clocks; seeds 4240193, 4240736). */
+uint64_t judge_times_apart_us(const struct world *world);
+/* True when all nodes of the core are up, agree on a leader of the group and have applied all of
+ * its log. */
+bool judge_group_has_converged(struct world *world, group_id group);
+/* All copies of the leaderless shard that have to be well are whole, and hold the same. */
+bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard);
+/* Every shard has come to rest where the map wants it. */
+bool judge_is_placed(const struct world *world);
+/* True when they do so for every group, and each is where it should be. */
+bool judge_has_converged(struct world *world);
+/* The end: states equal, histories right. */
+void judge_run(struct world *world);
+
+#endif

@@ -1,0 +1,500 @@
+#include "cli/admin/doctor.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/admin/doctor_time.h"
+#include "cli/admin/upgrade.h"
+#include "cli/credentials.h"
+#include "cli/http_client.h"
+
+#include <math.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FINDING_SIZE 400
+/* Slower than any disk or flash that is well: a write waits for it, on two nodes. */
+#define SLOW_DISK_S 0.05
+/* Beyond, leaderless keyspaces refuse a node's times (core/leaderless/origin_clock). */
+#define CLOCK_OFF_S 0.5
+/* Two attempts at a state transfer (node/leaderless/repair/transfer.c). */
+#define STALLED_S   10
+#define LAG_MAX     10000
+#define FILES_SHARE 0.8
+#define ROUND_S     0.1
+
+enum severity { FINE, WORTH_KNOWING, WRONG };
+
+struct doctor {
+    const struct cluster_client *client;
+    json_t *findings; /* Owned: objects {node, check, severity, text}. */
+    size_t wrong;
+};
+
+/* What a node's page says, and how it came. */
+struct page {
+    struct buf text;   /* Owned; with a terminator. */
+    double asked_at_s; /* By the clock here, half way of the journey. */
+    double took_s;
+};
+
+__attribute__((format(printf, 5, 6))) static void find(struct doctor *doctor,
+                                                       int64_t node,
+                                                       const char *check,
+                                                       enum severity severity,
+                                                       const char *format,
+                                                       ...)
+{
+    static const char *const WORDS[] = {"fine", "note", "wrong"};
+    char text[FINDING_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    json_t *finding = json_object();
+    (void)json_object_set_new(finding, "node", node != 0 ? json_integer(node) : json_null());
+    (void)json_object_set_new(finding, "check", json_string(check));
+    (void)json_object_set_new(finding, "result", json_string(WORDS[severity]));
+    (void)json_object_set_new(finding, "text", json_string(text));
+    (void)json_array_append_new(doctor->findings, finding);
+    doctor->wrong += severity == WRONG ? 1 : 0;
+}
+
+/* ---- a node's page ---- */
+
+static const char *text_on(const struct page *page)
+{
+    return (const char *)buf_bytes(&page->text).data;
+}
+
+/* The number behind `name`, labels included, at the beginning of a line; -1 when there is none. */
+static double metric(const struct page *page, const char *name)
+{
+    char line[100]; /* No page begins with one. */
+    (void)snprintf(line, sizeof line, "\n%s ", name);
+    const char *at = strstr(text_on(page), line);
+    return at != NULL ? strtod(at + strlen(line), NULL) : -1;
+}
+
+/* What 99 of 100 did not take longer than, by the steps of the histogram; HUGE_VAL: longer than the
+ * last one. 0 when it is empty. */
+static double percentile_99(const struct page *page, const char *name)
+{
+    char line[100];
+    (void)snprintf(line, sizeof line, "%s_count", name);
+    const double count = metric(page, line);
+    (void)snprintf(line, sizeof line, "%s_bucket{le=\"", name);
+    const size_t size = strlen(line);
+    const char *at = count > 0 ? strstr(text_on(page), line) : NULL;
+    while (at != NULL) {
+        char *end = NULL;
+        const double step = strtod(at + size, &end); /* "+Inf" as well. */
+        if (strtod(end + 3, NULL) >= count * 0.99) { /* Behind `"} `. */
+            return step;
+        }
+        at = strstr(end, line);
+    }
+    return 0;
+}
+
+static bool fetch(const struct doctor *doctor, const char *address, struct page *out, char *error)
+{
+    struct http_answer answer;
+    const uint64_t began_us = clock_monotonic_us();
+    const uint64_t began_ms = clock_wall_ms();
+    if (http_get(address, "/metrics", doctor->client->timeout_ms, &answer, error, FINDING_SIZE) !=
+        Q_OK) {
+        return false;
+    }
+    if (answer.status != 200) {
+        (void)snprintf(error, FINDING_SIZE, "%s has no metrics: it answered %d%s", address,
+                       answer.status, credentials_hint(answer.status));
+        buf_deinit(&answer.body);
+        return false;
+    }
+    out->took_s = (double)(clock_monotonic_us() - began_us) / 1e6;
+    out->asked_at_s = (double)began_ms / 1000 + out->took_s / 2;
+    out->text = answer.body;
+    buf_append(&out->text, bytes_of("", 1));
+    return true;
+}
+
+/* ---- what may be wrong with a node ---- */
+
+static void check_disk(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double slow_s = percentile_99(page, "quorate_log_write_seconds");
+    if (slow_s > SLOW_DISK_S) {
+        find(doctor, node, "disk", WRONG,
+             "since the start one write to the log in a hundred takes more than %g ms, and clients "
+             "wait "
+             "for it: use a local SSD, and nothing else on it",
+             SLOW_DISK_S * 1000);
+    } else {
+        find(doctor, node, "disk", FINE,
+             "99 of 100 writes to the log since the start took at most %g ms", slow_s * 1000);
+    }
+}
+
+static void check_clock(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double ahead_s = metric(page, "quorate_wall_clock_seconds") - page->asked_at_s;
+    const double unsure_s = page->took_s / 2 + 0.001;
+    if (fabs(ahead_s) > CLOCK_OFF_S + unsure_s) {
+        find(doctor, node, "clock", WRONG,
+             "it is %.1f s %s of this machine's: have both follow NTP; if most nodes are wrong, "
+             "keys expire at the wrong time",
+             fabs(ahead_s), ahead_s > 0 ? "ahead" : "behind");
+    } else {
+        find(doctor, node, "clock", FINE, "within %.0f ms of this machine's",
+             (fabs(ahead_s) + unsure_s) * 1000);
+    }
+}
+
+static void check_time(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    struct doctor_time time;
+    if (!doctor_time_check(text_on(page), &time)) {
+        return;
+    }
+    for (size_t i = 0; i < time.count; i++) {
+        const struct doctor_time_finding *finding = &time.findings[i];
+        find(doctor, node, "time", finding->is_wrong ? WRONG : WORTH_KNOWING, "%s", finding->text);
+    }
+    if (time.count == 0) {
+        find(doctor, node, "time", FINE, "its shards follow cluster time");
+    }
+}
+
+static void check_loop(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    find(doctor, node, "answers", page->took_s > ROUND_S ? WORTH_KNOWING : FINE,
+         "after %.1f ms, asked from here%s", page->took_s * 1000,
+         page->took_s > ROUND_S ? ": the node is busy, or far away" : "");
+}
+
+static void check_files(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double open = metric(page, "process_open_fds");
+    const double most = metric(page, "process_max_fds");
+    if (most < 0) {
+        return; /* A further cell: the first one tells of the process. */
+    }
+    const bool is_close = open > most * FILES_SHARE;
+    find(doctor, node, "files", is_close ? WRONG : FINE, "%.0f of %.0f possible are open%s", open,
+         most,
+         is_close ? ": raise the limit (ulimit -n, LimitNOFILE), or clients are refused" : "");
+}
+
+static void check_replicas(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double repaired =
+        metric(page, "quorate_fences_total") + metric(page, "quorate_copy_repairs_total");
+    const double differing = metric(page, "quorate_copy_differing");
+    if (repaired > 0) {
+        find(
+            doctor, node, "replicas", WRONG,
+            "%.0f times something here differed from the other replicas, and was mended: have this "
+            "machine's memory and disk tested",
+            repaired);
+    }
+    if (differing > 0) {
+        find(doctor, node, "replicas", WRONG,
+             "%.0f keys differ between replicas, and no majority agrees: `quorate inspect key` "
+             "shows who holds what, and writing the key anew settles it",
+             differing);
+    }
+    if (repaired <= 0 && differing <= 0) {
+        find(doctor, node, "replicas", FINE, "no difference was found since the start");
+    }
+}
+
+static void check_transfers(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double stalled_s = metric(page, "quorate_transfer_stalled_seconds");
+    if (stalled_s > STALLED_S) {
+        find(doctor, node, "transfer", WRONG,
+             "the state transfer of a leaderless shard to it has made no progress for %.0f s: "
+             "`transfer_begins` in its log names the shard and the source; check that node's log "
+             "and the network between them",
+             stalled_s);
+    }
+}
+
+/* Of what this node leads, whoever lacks it. */
+static void check_lag(struct doctor *doctor,
+                      const json_t *nodes,
+                      int64_t leader,
+                      const struct page *page)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const int64_t number = cluster_number(json_array_get(nodes, i), "number");
+        char name[80];
+        (void)snprintf(name, sizeof name, "quorate_peer_lag_entries{node=\"%lld\"}",
+                       (long long)number);
+        const double lag = metric(page, name);
+        if (lag > LAG_MAX) {
+            find(doctor, number, "lag", WRONG,
+                 "it lacks %.0f log entries of a shard that node %lld leads: it is catching up, or "
+                 "its disk or network cannot keep up",
+                 lag, (long long)leader);
+        }
+    }
+}
+
+/* Its HTTP address as the others know it; NULL when they do not. */
+static const char *address_of(const json_t *node)
+{
+    return json_string_value(json_object_get(json_object_get(node, "addresses"), "http"));
+}
+
+/* The number of the node that answers at that address; -1 when it has no cluster, 0 when it does
+ * not say. */
+static int64_t number_at(const struct doctor *doctor, const char *address)
+{
+    struct http_answer answer;
+    char error[FINDING_SIZE];
+    if (http_get(address, "/status", doctor->client->timeout_ms, &answer, error, sizeof error) !=
+        Q_OK) {
+        return 0;
+    }
+    const struct bytes body = buf_bytes(&answer.body);
+    json_t *status = json_loadb((const char *)body.data, body.size, 0, NULL);
+    const bool has_cluster = cluster_number(status, "map_version") > 0;
+    const bool is_status = json_is_integer(json_object_get(status, "map_version"));
+    const int64_t number = has_cluster ? cluster_number(status, "self") : is_status ? -1 : 0;
+    json_decref(status);
+    buf_deinit(&answer.body);
+    return number;
+}
+
+/* A node on a new directory has the address of the one that it replaces. False: it is such a one.
+ */
+static bool check_identity(struct doctor *doctor, int64_t number, const char *address)
+{
+    const int64_t there = number_at(doctor, address);
+    if (there < 0) {
+        find(doctor, number, "answers", WRONG,
+             "a node without a cluster answers at %.200s: this node's data directory was lost or "
+             "replaced; /readyz there says what it waits for",
+             address);
+    } else if (there != 0 && there != number) {
+        find(doctor, number, "answers", WRONG,
+             "node %lld answers at %.200s in its place: stop no other node until this one's "
+             "replicas have moved; if they have no majority, see quorate recover",
+             (long long)there, address);
+    }
+    return there == 0 || there == number;
+}
+
+static void check_node(struct doctor *doctor, const json_t *nodes, const json_t *node)
+{
+    const int64_t number = cluster_number(node, "number");
+    const char *address = address_of(node);
+    char error[FINDING_SIZE] = "the others do not know its HTTP address";
+    struct page page = {0};
+    if (address == NULL || !fetch(doctor, address, &page, error)) {
+        find(doctor, number, "answers", WRONG, "%.200s: start it, or look at its log and network",
+             error);
+        return;
+    }
+    char scratch[24];
+    const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
+    const bool is_leaving = strcmp(cluster_field(node, "member", scratch), "removing") == 0;
+    if ((is_unheard || is_leaving) && !check_identity(doctor, number, address)) {
+        buf_deinit(&page.text);
+        return;
+    }
+    check_loop(doctor, number, &page);
+    check_disk(doctor, number, &page);
+    check_clock(doctor, number, &page);
+    check_time(doctor, number, &page);
+    check_files(doctor, number, &page);
+    check_replicas(doctor, number, &page);
+    check_transfers(doctor, number, &page);
+    check_lag(doctor, nodes, number, &page);
+    buf_deinit(&page.text);
+}
+
+/* ---- what may be wrong with all of them ---- */
+
+static bool is_raft(const json_t *status, const json_t *shard)
+{
+    const char *name = json_string_value(json_object_get(shard, "keyspace"));
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    for (size_t i = 0; name != NULL && i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const char *engine = json_string_value(json_object_get(keyspace, "engine"));
+        const char *its_name = json_string_value(json_object_get(keyspace, "name"));
+        if (engine != NULL && its_name != NULL && strcmp(its_name, name) == 0) {
+            return strcmp(engine, "raft") == 0;
+        }
+    }
+    return false;
+}
+
+static bool holds(const json_t *node, const json_t *shard)
+{
+    const json_t *replicas = json_object_get(shard, "replicas");
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        if (json_equal(json_array_get(replicas, i), json_object_get(node, "number"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *leader_in(const json_t *cluster, int64_t id)
+{
+    const json_t *shards = json_object_get(cluster, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        if (cluster_number(json_array_get(shards, i), "id") == id) {
+            return json_object_get(json_array_get(shards, i), "leader");
+        }
+    }
+    return json_null();
+}
+
+/* The asked node need not know who leads a shard that it does not hold (and has no term of): fills
+ * in what `node` knows of those that it holds. */
+static void learn_leaders(const struct doctor *doctor, json_t *status, const json_t *node)
+{
+    struct cluster_client client = *doctor->client;
+    client.http = address_of(node);
+    const json_t *shards = json_object_get(status, "shards");
+    json_t *cluster = NULL;
+    for (size_t i = 0; client.http != NULL && i < json_array_size(shards); i++) {
+        json_t *shard = json_array_get(shards, i);
+        if (!json_is_null(json_object_get(shard, "leader")) ||
+            !json_is_null(json_object_get(shard, "term")) || !holds(node, shard) ||
+            !is_raft(status, shard)) {
+            continue;
+        }
+        cluster = cluster != NULL ? cluster : cluster_fetch(&client, NULL);
+        if (cluster == NULL) {
+            return; /* check_node says so. */
+        }
+        (void)json_object_set(shard, "leader", leader_in(cluster, cluster_number(shard, "id")));
+    }
+    json_decref(cluster);
+}
+
+/* One finding for each node that cannot reach this one. False: no broken link ends or begins at it.
+ */
+static bool check_links(struct doctor *doctor, const json_t *status, const json_t *node)
+{
+    const json_t *links = json_object_get(status, "broken_links");
+    const int64_t number = cluster_number(node, "number");
+    bool has_any = false;
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const int64_t from = cluster_number(json_array_get(links, i), "from");
+        const int64_t to = cluster_number(json_array_get(links, i), "to");
+        char scratch[24];
+        has_any = has_any || from == number || to == number;
+        if (to == number) {
+            find(doctor, number, "peers", WRONG,
+                 "it runs, but node %lld cannot reach its peer address %.200s: check that address, "
+                 "its name and the firewalls between them",
+                 (long long)from,
+                 cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+        }
+    }
+    return has_any;
+}
+
+/* As the asked node sees them. */
+static void check_cluster(struct doctor *doctor, json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    const json_t *shards = json_object_get(status, "shards");
+    size_t leaderless = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const char *state = json_string_value(json_object_get(node, "state"));
+        const bool has_broken_links = check_links(doctor, status, node);
+        if (state != NULL && strcmp(state, "unreachable") == 0 && !has_broken_links) {
+            char scratch[24];
+            find(
+                doctor, cluster_number(node, "number"), "peers", WRONG,
+                "the asked node does not hear it: it is down, or its peer address %.200s cannot be "
+                "reached",
+                cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+        } else {
+            learn_leaders(doctor, status, node);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        leaderless +=
+            json_is_null(json_object_get(shard, "leader")) && is_raft(status, shard) ? 1 : 0;
+    }
+    if (leaderless > 0) {
+        find(doctor, 0, "leaders", WRONG,
+             "%zu of %zu shards have no known leader: most of their replicas are away, or an "
+             "election is under way",
+             leaderless, json_array_size(shards));
+    }
+}
+
+static void check_upgrade(struct doctor *doctor, const json_t *status)
+{
+    char summary[UPGRADE_SUMMARY_SIZE];
+    if (upgrade_summarize(json_object_get(status, "upgrade"), summary)) {
+        find(doctor, 0, "upgrade", WORTH_KNOWING, "%s", summary);
+    }
+}
+
+/* ---- all of it ---- */
+
+static const char *text_of(const json_t *finding, const char *name)
+{
+    return json_string_value(json_object_get(finding, name));
+}
+
+static void print_findings(const struct doctor *doctor, const char *verdict)
+{
+    const struct cluster_client *client = doctor->client;
+    if (client->output == CLI_JSON) {
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "verdict", json_string(verdict));
+        (void)json_object_set(json, "findings", doctor->findings);
+        cluster_print_json(json, client->out);
+        json_decref(json);
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(doctor->findings); i++) {
+        const json_t *finding = json_array_get(doctor->findings, i);
+        char number[24];
+        const char *format =
+            client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\n" : "%-5s %-6s %-9s %s\n";
+        (void)fprintf(client->out, format, text_of(finding, "result"),
+                      cluster_field(finding, "node", number), text_of(finding, "check"),
+                      text_of(finding, "text"));
+    }
+    (void)fprintf(client->out, client->output == CLI_PLAIN ? "verdict\t%s\n" : "\n%s\n", verdict);
+}
+
+enum cli_exit doctor_run(const struct cluster_client *client)
+{
+    json_t *status = cluster_get(client, "/status", "nodes");
+    if (status == NULL) {
+        return CLI_ERROR;
+    }
+    struct doctor doctor = {.client = client, .findings = json_array()};
+    const char *said = json_string_value(json_object_get(status, "verdict"));
+    const json_t *nodes = json_object_get(status, "nodes");
+    check_cluster(&doctor, status);
+    check_upgrade(&doctor, status);
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        check_node(&doctor, nodes, json_array_get(nodes, i));
+    }
+    char verdict[FINDING_SIZE + 100];
+    (void)snprintf(verdict, sizeof verdict, "%s: %.300s",
+                   doctor.wrong == 0 ? "Nothing is wrong" : "Something is wrong",
+                   said != NULL ? said : "the node gives no verdict of the cluster");
+    print_findings(&doctor, verdict);
+    const bool is_well = doctor.wrong == 0;
+    json_decref(doctor.findings);
+    json_decref(status);
+    return is_well ? CLI_OK : CLI_ERROR;
+}

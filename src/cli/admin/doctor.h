@@ -1,0 +1,12 @@
+/* Looks a cluster over, node by node, and says what is wrong and what to do.
+ *
+ * Everything comes from pages that all nodes have: /status of one, then /metrics of each. */
+#ifndef Q_CLI_ADMIN_DOCTOR_H
+#define Q_CLI_ADMIN_DOCTOR_H
+
+#include "cli/cluster_client.h"
+
+/* CLI_OK: nothing is wrong. CLI_ERROR: something is, or nobody could be asked. */
+enum cli_exit doctor_run(const struct cluster_client *client);
+
+#endif

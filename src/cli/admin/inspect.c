@@ -1,0 +1,160 @@
+#include "cli/admin/inspect.h"
+
+#include "base/os/buf.h"
+#include "cli/terminal.h"
+#include "wire/http.h"
+
+#include <string.h>
+#include <time.h>
+
+static bool is_plain(char c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
+           (c != '\0' && strchr("-_~:", c) != NULL);
+}
+
+static void append_encoded(struct buf *path, const char *text)
+{
+    for (; *text != '\0'; text++) {
+        if (is_plain(*text)) {
+            buf_append(path, bytes_of(text, 1));
+        } else {
+            buf_append_format(path, "%%%02X", (unsigned)(unsigned char)*text);
+        }
+    }
+}
+
+/* "2026-12-20 11:02:33.120", in UTC; "-" for 0. */
+static const char *time_of(int64_t ms, char out[40])
+{
+    const time_t seconds = (time_t)(ms / 1000);
+    struct tm parts;
+    char text[24];
+    if (ms == 0 || gmtime_r(&seconds, &parts) == NULL ||
+        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &parts) == 0) {
+        (void)snprintf(out, 40, "-");
+    } else {
+        (void)snprintf(out, 40, "%s.%03d", text, (int)(ms % 1000));
+    }
+    return out;
+}
+
+static void print_replica(const json_t *replica, enum cli_output output, FILE *out)
+{
+    char node[24];
+    char size[24];
+    char scratch[24];
+    char written[40];
+    const char *error = json_string_value(json_object_get(replica, "error"));
+    const char *form =
+        output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : "%-5s %-8s %-9s %-24s %-22s %s\n";
+    if (error != NULL) {
+        (void)fprintf(out, form, cluster_field(replica, "node", node), "-", "-", "-", "-", error);
+        return;
+    }
+    (void)fprintf(out, form, cluster_field(replica, "node", node),
+                  cluster_field(replica, "holds", scratch), cluster_field(replica, "size", size),
+                  time_of(cluster_number(replica, "written_ms"), written),
+                  cluster_field(replica, "version", scratch),
+                  cluster_field(replica, "has", scratch));
+}
+
+enum cli_exit inspect_key(const struct inspect_request *request)
+{
+    const struct cluster_client *client = &request->client;
+    struct buf path = {0};
+    buf_append_text(&path, "/v1/");
+    append_encoded(&path, request->keyspace);
+    buf_append_text(&path, "/");
+    append_encoded(&path, request->key);
+    buf_append(&path, bytes_of("?inspect=1", sizeof "?inspect=1"));
+    json_t *answer = cluster_get(client, (const char *)buf_bytes(&path).data, "replicas");
+    buf_deinit(&path);
+    if (answer == NULL) {
+        return CLI_ERROR;
+    }
+    const json_t *replicas = json_object_get(answer, "replicas");
+    if (client->output == CLI_JSON) {
+        cluster_print_json(answer, client->out);
+    } else if (client->output == CLI_TABLE) {
+        (void)fprintf(client->out, "%-5s %-8s %-9s %-24s %-22s %s\n", "node", "holds", "size",
+                      "written (UTC)", "version", "has applied");
+    }
+    for (size_t i = 0; client->output != CLI_JSON && i < json_array_size(replicas); i++) {
+        print_replica(json_array_get(replicas, i), client->output, client->out);
+    }
+    json_decref(answer);
+    return CLI_OK;
+}
+
+/* ---- conflicts ---- */
+
+/* Stored bytes as a C string for one cell of a row; it borrows from `memory`. */
+static const char *make_cell(struct buf *memory, struct bytes text)
+{
+    terminal_append(memory, text, TERMINAL_ITEM);
+    buf_append(memory, bytes_of("", 1));
+    return (const char *)buf_bytes(memory).data;
+}
+
+static struct bytes bytes_of_member(const json_t *object, const char *name)
+{
+    const json_t *text = json_object_get(object, name);
+    return json_is_string(text) ? bytes_of(json_string_value(text), json_string_length(text))
+                                : bytes_of_text("-");
+}
+
+/* Nodes of 0.1.0 do not encode the key, and send no key_size. */
+static const char *make_key_cell(struct buf *memory, const json_t *conflict)
+{
+    const struct bytes sent = bytes_of_member(conflict, "key");
+    struct buf decoded = {0};
+    uint8_t *key = buf_reserve(&decoded, sent.size + 1);
+    size_t size = 0;
+    const bool is_decoded =
+        json_object_get(conflict, "key_size") != NULL && http_path_decode(sent, key, &size);
+    const char *cell = make_cell(memory, is_decoded ? bytes_of(key, size) : sent);
+    buf_deinit(&decoded);
+    return cell;
+}
+
+static void print_conflict(const json_t *conflict, const struct cluster_client *client)
+{
+    char won[24];
+    char lost[24];
+    char keyspace[24];
+    char written[40];
+    const json_t *loser = json_object_get(conflict, "lost");
+    struct buf key = {0};
+    struct buf value = {0};
+    const bool was_deletion = json_is_true(json_object_get(loser, "deleted"));
+    const char *form = client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n"
+                                                   : "%-24s %-12s %-20s %-8s %-7s %s\n";
+    (void)fprintf(client->out, form, time_of(cluster_number(loser, "written_ms"), written),
+                  cluster_field(conflict, "keyspace", keyspace), make_key_cell(&key, conflict),
+                  cluster_field(loser, "node", lost),
+                  cluster_field(json_object_get(conflict, "won"), "node", won),
+                  was_deletion ? "(deleted)" : make_cell(&value, bytes_of_member(loser, "value")));
+    buf_deinit(&key);
+    buf_deinit(&value);
+}
+
+enum cli_exit inspect_conflicts(const struct cluster_client *client)
+{
+    json_t *answer = cluster_get(client, "/v1/cluster/conflicts", "conflicts");
+    if (answer == NULL) {
+        return CLI_ERROR;
+    }
+    const json_t *conflicts = json_object_get(answer, "conflicts");
+    if (client->output == CLI_JSON) {
+        cluster_print_json(answer, client->out);
+    } else if (client->output == CLI_TABLE) {
+        (void)fprintf(client->out, "%-24s %-12s %-20s %-8s %-7s %s\n", "written (UTC)", "keyspace",
+                      "key", "by node", "lost to", "value");
+    }
+    for (size_t i = 0; client->output != CLI_JSON && i < json_array_size(conflicts); i++) {
+        print_conflict(json_array_get(conflicts, i), client);
+    }
+    json_decref(answer);
+    return CLI_OK;
+}

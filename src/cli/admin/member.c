@@ -1,0 +1,346 @@
+#include "cli/admin/member.h"
+
+#include "base/os/clock.h"
+#include "cli/admin/quorum.h"
+
+#include <poll.h>
+
+#define OBJECTION_SIZE 1024
+#define PATH_SIZE      64
+#define SECOND_LOOK_MS 300
+
+/* --- The list --------------------------------------------------------------------------------- */
+
+static void print_table(const json_t *nodes, FILE *out)
+{
+    (void)fprintf(out, "%-6s %-9s %-28s %-6s %-9s %s\n", "node", "state", "peer address", "alive",
+                  "replicas", "leads");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        char a[24];
+        char b[24];
+        char c[24];
+        (void)fprintf(out, "%-6s %-9s %-28s %-6s %-9s %s", cluster_field(node, "number", a),
+                      cluster_field(node, "state", b), cluster_field(node, "address", b),
+                      cluster_field(node, "alive", b), cluster_field(node, "replicas", b),
+                      cluster_field(node, "leads", c));
+        const int64_t old = cluster_number(node, "replaces");
+        if (old > 0) {
+            (void)fprintf(out, "  (replaces node %lld)", (long long)old);
+        }
+        (void)fputc('\n', out);
+    }
+}
+
+static void print_plain(const json_t *nodes, FILE *out)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        char a[24];
+        char b[24];
+        char c[24];
+        (void)fprintf(out, "%s\t%s\t%s\t%s\t%s\t%s\n", cluster_field(node, "number", a),
+                      cluster_field(node, "state", b), cluster_field(node, "address", b),
+                      cluster_field(node, "alive", b), cluster_field(node, "replicas", b),
+                      cluster_field(node, "leads", c));
+    }
+}
+
+/* A node knows who leads a shard when it has a replica of it or has sent something there. */
+static void tell_unknown_leaders(const struct cluster_client *client, const json_t *cluster)
+{
+    const json_t *shards = json_object_get(cluster, "shards");
+    size_t unknown = 0;
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        unknown += json_is_null(json_object_get(json_array_get(shards, i), "leader")) ? 1 : 0;
+    }
+    if (unknown > 0) {
+        cluster_complain(client,
+                         "this node does not know who leads %zu of the shards, and counts only "
+                         "those that it knows; --http names another node",
+                         unknown);
+    }
+}
+
+enum cli_exit member_list(const struct cluster_client *client)
+{
+    json_t *cluster = cluster_fetch(client, client->errors);
+    if (cluster == NULL) {
+        return CLI_ERROR;
+    }
+    json_t *nodes = json_object_get(cluster, "nodes");
+    switch (client->output) {
+    case CLI_TABLE:
+        print_table(nodes, client->out);
+        tell_unknown_leaders(client, cluster);
+        break;
+    case CLI_PLAIN: print_plain(nodes, client->out); break;
+    case CLI_JSON: cluster_print_json(nodes, client->out); break;
+    }
+    json_decref(cluster);
+    return CLI_OK;
+}
+
+/* --- Before a change -------------------------------------------------------------------------- */
+
+/* The quorums of a change, printed. False: it is not to be made, and why was said. */
+static bool check_quorum(const struct member_request *request,
+                         const json_t *cluster,
+                         enum quorum_change change,
+                         struct quorum *out_quorum)
+{
+    const struct cluster_client *client = &request->client;
+    char objection[OBJECTION_SIZE];
+    quorum_forecast(cluster, change, request->node, out_quorum);
+    switch (client->output) {
+    case CLI_TABLE: quorum_print(out_quorum, client->out); break;
+    case CLI_PLAIN: quorum_print_plain(out_quorum, client->out); break;
+    case CLI_JSON: break; /* It is a part of the object that comes at the end. */
+    }
+    quorum_objection(cluster, out_quorum, change, request->node, objection, sizeof objection);
+    if (objection[0] == '\0') {
+        return true;
+    }
+    if (request->is_forced) {
+        cluster_complain(client, "forced although: %s", objection);
+        return true;
+    }
+    cluster_complain(client, "not done: %s; --force does it all the same", objection);
+    quorum_deinit(out_quorum);
+    return false;
+}
+
+/* False, and said why, when it is no member, or the one that is asked. */
+static bool check_node(const struct member_request *request, const json_t *cluster, bool leaves)
+{
+    const struct cluster_client *client = &request->client;
+    if (cluster_node(cluster, request->node) == NULL) {
+        cluster_complain(client, "there is no node %lld: see quorate member list",
+                         (long long)request->node);
+        return false;
+    }
+    if (leaves && request->waits && cluster_number(cluster, "self") == request->node) {
+        cluster_complain(client,
+                         "%s is node %lld itself, which is to leave and would not see the end of "
+                         "it: ask another one by --http, or say --no-wait",
+                         client->http, (long long)request->node);
+        return false;
+    }
+    return true;
+}
+
+/* --- Waiting ---------------------------------------------------------------------------------- */
+
+enum wait_for {
+    WAIT_NOTHING,
+    WAIT_NORMAL, /* The node has joined. */
+    WAIT_EMPTY,  /* It holds nothing. */
+    WAIT_GONE    /* It is no member any more. */
+};
+
+static bool is_reached(const json_t *node, enum wait_for what)
+{
+    char scratch[24];
+    switch (what) {
+    case WAIT_NOTHING: return true;
+    case WAIT_NORMAL: return node != NULL && *cluster_field(node, "state", scratch) == 'n';
+    case WAIT_EMPTY: return node == NULL || cluster_number(node, "load") == 0;
+    case WAIT_GONE: return node == NULL;
+    }
+    return true;
+}
+
+/* A line whenever something changed. */
+static void print_progress(const struct cluster_client *client,
+                           const json_t *node,
+                           int64_t number,
+                           uint64_t took_ms)
+{
+    char scratch[24];
+    if (node == NULL) {
+        (void)fprintf(client->errors, "node %lld has left, %.1f s\n", (long long)number,
+                      (double)took_ms / 1000);
+        return;
+    }
+    (void)fprintf(client->errors, "node %lld is %s, holds replicas of %lld groups, %.1f s\n",
+                  (long long)number, cluster_field(node, "state", scratch),
+                  (long long)cluster_number(node, "load"), (double)took_ms / 1000);
+}
+
+/* False when it takes too long: said so. */
+static bool wait_for(const struct member_request *request, int64_t number, enum wait_for what)
+{
+    const struct cluster_client *client = &request->client;
+    const uint64_t began_ms = clock_monotonic_ms();
+    int64_t load_seen = -1;
+    char state_seen = '\0';
+    for (;;) {
+        json_t *cluster = cluster_fetch(client, NULL);
+        const uint64_t took_ms = clock_monotonic_ms() - began_ms;
+        const json_t *node = cluster_node(cluster, number);
+        bool is_done = false;
+        if (cluster != NULL) {
+            char scratch[24];
+            const int64_t load = node != NULL ? cluster_number(node, "load") : 0;
+            const char *text = node != NULL ? cluster_field(node, "state", scratch) : "";
+            const char state = text[0];
+            if (load != load_seen || state != state_seen) {
+                print_progress(client, node, number, took_ms);
+            }
+            load_seen = load;
+            state_seen = state;
+            is_done = is_reached(node, what);
+        }
+        json_decref(cluster);
+        if (is_done) {
+            return true;
+        }
+        if (took_ms >= request->wait_ms) {
+            cluster_complain(client,
+                             "not at its end after %.1f s; it goes on by itself, and quorate "
+                             "member list shows how far it is",
+                             (double)took_ms / 1000);
+            return false;
+        }
+        (void)poll(NULL, 0, request->poll_ms);
+    }
+}
+
+/* --- Changes ---------------------------------------------------------------------------------- */
+
+/* What is done once the quorum is known to allow it. */
+struct step {
+    const char *verb; /* Of the path; NULL: nodes. */
+    const char *done; /* "is draining" */
+    enum quorum_change change;
+    enum wait_for wait;
+};
+
+static void print_result(const struct member_request *request,
+                         const struct step *step,
+                         const struct quorum *quorum,
+                         int64_t node,
+                         uint64_t version)
+{
+    const struct cluster_client *client = &request->client;
+    if (client->output == CLI_TABLE) {
+        (void)fprintf(client->out, "node %lld %s (version %llu of the cluster map)\n",
+                      (long long)node, step->done, (unsigned long long)version);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "node\t%lld\t%s\t%llu\n", (long long)node, step->done,
+                      (unsigned long long)version);
+    } else {
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "node", json_integer(node));
+        (void)json_object_set_new(json, "result", json_string(step->done));
+        (void)json_object_set_new(json, "version", json_integer((json_int_t)version));
+        (void)json_object_set_new(json, "quorum", quorum_json(quorum));
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    }
+}
+
+/* Asks for the change, prints, and waits. */
+static enum cli_exit carry_out(const struct member_request *request,
+                               const struct step *step,
+                               const struct quorum *quorum)
+{
+    char path[PATH_SIZE];
+    json_t *body = NULL;
+    if (request->address != NULL) {
+        body = json_object();
+        (void)json_object_set_new(body, "address", json_string(request->address));
+    }
+    (void)snprintf(path, sizeof path, "/v1/cluster/nodes");
+    if (step->verb != NULL) {
+        (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/%s", (long long)request->node,
+                       step->verb);
+    }
+    uint64_t id = 0;
+    uint64_t version = 0;
+    const enum cli_exit result =
+        cluster_change(&request->client, "POST", path, body, &id, &version);
+    if (result != CLI_OK) {
+        return result;
+    }
+    print_result(request, step, quorum, (int64_t)id, version);
+    /* Of a replacement, the old node's end is the end. */
+    const int64_t waited = step->wait == WAIT_GONE ? request->node : (int64_t)id;
+    json_decref(cluster_fetch_version(&request->client, version));
+    if (request->waits && step->wait != WAIT_NOTHING && !wait_for(request, waited, step->wait)) {
+        return CLI_ERROR;
+    }
+    return CLI_OK;
+}
+
+static bool all_alive(const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (!cluster_truth(json_array_get(nodes, i), "alive")) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The first look makes the node ask those that were silent: what they answer is worth a second one.
+ */
+static json_t *look_twice(const struct cluster_client *client)
+{
+    json_t *cluster = cluster_fetch(client, client->errors);
+    if (cluster == NULL || all_alive(cluster)) {
+        return cluster;
+    }
+    json_decref(cluster);
+    (void)poll(NULL, 0, SECOND_LOOK_MS);
+    return cluster_fetch(client, client->errors);
+}
+
+static enum cli_exit change_members(const struct member_request *request, const struct step *step)
+{
+    json_t *cluster = look_twice(&request->client);
+    if (cluster == NULL) {
+        return CLI_ERROR;
+    }
+    struct quorum quorum = {0};
+    const bool names_node = step->change != QUORUM_JOINS;
+    enum cli_exit result = CLI_ERROR;
+    if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
+        check_quorum(request, cluster, step->change, &quorum)) {
+        result = carry_out(request, step, &quorum);
+    }
+    quorum_deinit(&quorum);
+    json_decref(cluster);
+    return result;
+}
+
+enum cli_exit member_add(const struct member_request *request)
+{
+    const struct step step = {NULL, "joins", QUORUM_JOINS, WAIT_NORMAL};
+    return change_members(request, &step);
+}
+
+enum cli_exit member_remove(const struct member_request *request)
+{
+    const struct step step = {"remove", "is removing", QUORUM_LEAVES, WAIT_GONE};
+    return change_members(request, &step);
+}
+
+enum cli_exit member_replace(const struct member_request *request)
+{
+    const struct step step = {"replace", "takes over", QUORUM_REPLACED, WAIT_GONE};
+    return change_members(request, &step);
+}
+
+enum cli_exit member_drain(const struct member_request *request)
+{
+    const struct step drain = {"drain", "is draining", QUORUM_LEAVES, WAIT_EMPTY};
+    if (!request->takes_back) {
+        return change_members(request, &drain);
+    }
+    /* Nothing leaves: there is no quorum to be lost by it. */
+    const struct step resume = {"resume", "is normal again", QUORUM_LEAVES, WAIT_NOTHING};
+    const struct quorum none = {0};
+    return carry_out(request, &resume, &none);
+}

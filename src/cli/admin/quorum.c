@@ -1,0 +1,360 @@
+#include "cli/admin/quorum.h"
+
+#include "base/os/heap.h"
+#include "cli/cluster_client.h"
+
+#include <string.h>
+
+/* --- Forecast --------------------------------------------------------------------------------- */
+
+/* As core/cluster: voters of group 0. */
+static size_t voters_wanted(size_t nodes)
+{
+    if (nodes < 3) {
+        return 1;
+    }
+    return nodes < 5 ? 3 : 5;
+}
+
+static bool is_live(const json_t *cluster, int64_t number)
+{
+    return cluster_truth(cluster_node(cluster, number), "alive");
+}
+
+static bool is_normal(const json_t *node)
+{
+    const char *state = json_string_value(json_object_get(node, "state"));
+    return state != NULL && strcmp(state, "normal") == 0;
+}
+
+static size_t count_live(const json_t *cluster, const json_t *members)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        count += is_live(cluster, json_integer_value(json_array_get(members, i))) ? 1 : 0;
+    }
+    return count;
+}
+
+/* The number of the first cell of a node's process. */
+static int64_t process_of(const json_t *cluster, int64_t number)
+{
+    const json_t *first = json_object_get(cluster_node(cluster, number), "first_cell");
+    return first != NULL ? json_integer_value(first) : number;
+}
+
+/* One of the members, but for the one that is leaving, is in that node's process. */
+static bool have_process(const json_t *cluster,
+                         const json_t *members,
+                         int64_t leaving,
+                         int64_t number)
+{
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const int64_t member = json_integer_value(json_array_get(members, i));
+        if (member != leaving && process_of(cluster, member) == process_of(cluster, number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Processes that there are without that node; 0 = with all. */
+static size_t count_processes(const json_t *cluster, int64_t leaving)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    json_t *seen = json_array();
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const int64_t number = cluster_number(node, "number");
+        const bool goes =
+            number == leaving ||
+            (!is_normal(node) && process_of(cluster, number) == process_of(cluster, leaving));
+        if (!goes && !have_process(cluster, seen, 0, number)) {
+            (void)json_array_append_new(seen, json_integer(number));
+        }
+    }
+    const size_t count = json_array_size(seen);
+    json_decref(seen);
+    return count;
+}
+
+size_t quorum_normal_count(const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    json_t *seen = json_array();
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const int64_t number = cluster_number(node, "number");
+        if (is_normal(node) && !have_process(cluster, seen, 0, number)) {
+            (void)json_array_append_new(seen, json_integer(number));
+        }
+    }
+    const size_t count = json_array_size(seen);
+    json_decref(seen);
+    return count;
+}
+
+/* Nodes that may be given a replica. */
+struct spare {
+    size_t all;
+    size_t live;
+};
+
+static struct spare count_spare(const json_t *cluster, const json_t *members, int64_t leaving)
+{
+    struct spare spare = {0};
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const int64_t number = cluster_number(node, "number");
+        if (is_normal(node) && number != leaving &&
+            !have_process(cluster, members, leaving, number)) {
+            spare.all++;
+            spare.live += cluster_truth(node, "alive") ? 1 : 0;
+        }
+    }
+    return spare;
+}
+
+static size_t at_most(size_t value, size_t limit)
+{
+    return value < limit ? value : limit;
+}
+
+/* Group 0 has as many voters as the number of processes asks for. */
+static void forecast_root(const json_t *cluster,
+                          enum quorum_change change,
+                          int64_t node,
+                          struct quorum_row *row)
+{
+    const json_t *members = json_object_get(json_object_get(cluster, "map_group"), "replicas");
+    const size_t processes = count_processes(cluster, 0);
+    const bool leaves = change != QUORUM_JOINS;
+    struct spare spare = count_spare(cluster, members, leaves ? node : 0);
+    size_t wanted = voters_wanted(processes);
+    if (change == QUORUM_JOINS) {
+        wanted = voters_wanted(processes + 1);
+        spare.live++;
+    } else if (change == QUORUM_LEAVES) {
+        wanted = voters_wanted(count_processes(cluster, node));
+    } else {
+        spare.live++;
+    }
+    const size_t left = row->voters - (leaves ? 1 : 0);
+    const size_t live_left = row->live - (leaves && is_live(cluster, node) ? 1 : 0);
+    const size_t taken = left < wanted ? at_most(spare.live, wanted - left) : 0;
+    row->voters_after = wanted;
+    row->live_after = at_most(live_left + taken, wanted);
+    row->has_taker = left + taken >= wanted;
+}
+
+/* A keyspace with a replica on every node. */
+static bool is_on_all(const json_t *cluster, const char *name)
+{
+    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const char *found = json_string_value(json_object_get(keyspace, "name"));
+        if (found != NULL && strcmp(found, name) == 0) {
+            const char *replicas = json_string_value(json_object_get(keyspace, "rf"));
+            return replicas != NULL && strcmp(replicas, "all") == 0;
+        }
+    }
+    return false;
+}
+
+static void forecast_shard(const json_t *cluster,
+                           enum quorum_change change,
+                           const json_t *members,
+                           int64_t node,
+                           struct quorum_row *row)
+{
+    const struct spare spare = count_spare(cluster, members, node);
+    const bool is_replaced = change == QUORUM_REPLACED;
+    const bool is_taken = is_replaced || spare.live > 0;
+    const bool is_last = !is_replaced && spare.all == 0;
+    /* Without anybody else the group becomes smaller, where its keyspace is on all nodes. Of any
+     * other the map refuses the change, and says why. */
+    row->voters_after = row->voters - (is_last && is_on_all(cluster, row->keyspace) ? 1 : 0);
+    row->live_after = row->live - (is_live(cluster, node) ? 1 : 0) + (is_taken ? 1 : 0);
+    row->has_taker = is_taken || is_last;
+}
+
+static struct quorum_row begin_row(const json_t *cluster, const json_t *shard)
+{
+    const json_t *members = json_object_get(shard, "replicas");
+    const char *keyspace = json_string_value(json_object_get(shard, "keyspace"));
+    return (struct quorum_row){.group = cluster_number(shard, "id"),
+                               .keyspace = keyspace != NULL ? keyspace : "",
+                               .voters = json_array_size(members),
+                               .live = count_live(cluster, members)};
+}
+
+void quorum_forecast(const json_t *cluster,
+                     enum quorum_change change,
+                     int64_t node,
+                     struct quorum *out_quorum)
+{
+    const json_t *shards = json_object_get(cluster, "shards");
+    const json_t *root = json_object_get(cluster, "map_group");
+    *out_quorum = (struct quorum){0};
+    out_quorum->rows = heap_alloc((json_array_size(shards) + 1) * sizeof *out_quorum->rows);
+    if (change == QUORUM_JOINS || cluster_list_has(json_object_get(root, "replicas"), node)) {
+        struct quorum_row row = begin_row(cluster, root);
+        forecast_root(cluster, change, node, &row);
+        out_quorum->rows[out_quorum->count++] = row;
+    }
+    for (size_t i = 0; i < json_array_size(shards) && change != QUORUM_JOINS; i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const json_t *members = json_object_get(shard, "replicas");
+        if (cluster_list_has(members, node)) {
+            struct quorum_row row = begin_row(cluster, shard);
+            forecast_shard(cluster, change, members, node, &row);
+            out_quorum->rows[out_quorum->count++] = row;
+        }
+    }
+}
+
+void quorum_deinit(struct quorum *quorum)
+{
+    heap_free(quorum->rows);
+    *quorum = (struct quorum){0};
+}
+
+/* --- Printing --------------------------------------------------------------------------------- */
+
+static bool is_like(const struct quorum_row *a, const struct quorum_row *b)
+{
+    return a->group > 0 && b->group > 0 && strcmp(a->keyspace, b->keyspace) == 0 &&
+           a->voters == b->voters && a->live == b->live && a->voters_after == b->voters_after &&
+           a->live_after == b->live_after;
+}
+
+void quorum_print(const struct quorum *quorum, FILE *out)
+{
+    for (size_t i = 0; i < quorum->count;) {
+        const struct quorum_row *row = &quorum->rows[i];
+        size_t end = i + 1;
+        while (end < quorum->count && is_like(row, &quorum->rows[end])) {
+            end++;
+        }
+        if (row->group == 0) {
+            (void)fprintf(out, "the cluster map: ");
+        } else if (end == i + 1) {
+            (void)fprintf(out, "shard %lld of %s: ", (long long)row->group, row->keyspace);
+        } else {
+            (void)fprintf(out, "%zu shards of %s: ", end - i, row->keyspace);
+        }
+        (void)fprintf(out, "%zu of %zu voters live now, %zu of %zu after the change\n", row->live,
+                      row->voters, row->live_after, row->voters_after);
+        i = end;
+    }
+}
+
+void quorum_print_plain(const struct quorum *quorum, FILE *out)
+{
+    for (size_t i = 0; i < quorum->count; i++) {
+        const struct quorum_row *row = &quorum->rows[i];
+        (void)fprintf(out, "group\t%lld\t%s\t%zu\t%zu\t%zu\t%zu\n", (long long)row->group,
+                      row->group == 0 ? "-" : row->keyspace, row->voters, row->live,
+                      row->voters_after, row->live_after);
+    }
+}
+
+json_t *quorum_json(const struct quorum *quorum)
+{
+    json_t *json = json_array();
+    for (size_t i = 0; i < quorum->count; i++) {
+        const struct quorum_row *row = &quorum->rows[i];
+        json_t *one = json_object();
+        (void)json_object_set_new(one, "group", json_integer(row->group));
+        (void)json_object_set_new(one, "keyspace",
+                                  row->group == 0 ? json_null() : json_string(row->keyspace));
+        (void)json_object_set_new(one, "voters", json_integer((json_int_t)row->voters));
+        (void)json_object_set_new(one, "live", json_integer((json_int_t)row->live));
+        (void)json_object_set_new(one, "voters_after", json_integer((json_int_t)row->voters_after));
+        (void)json_object_set_new(one, "live_after", json_integer((json_int_t)row->live_after));
+        (void)json_array_append_new(json, one);
+    }
+    return json;
+}
+
+/* --- Objections ------------------------------------------------------------------------------- */
+
+static void name_group(const struct quorum_row *row, char *out, size_t size)
+{
+    if (row->group == 0) {
+        (void)snprintf(out, size, "the cluster map");
+    } else {
+        (void)snprintf(out, size, "shard %lld of keyspace %.63s", (long long)row->group,
+                       row->keyspace);
+    }
+}
+
+/* "2 (10.0.0.2:7482), 3 (...)": all dead nodes but this one; empty when there is none. */
+static void name_dead(const json_t *cluster, int64_t but, char *out, size_t size)
+{
+    size_t used = 0;
+    out[0] = '\0';
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        char scratch[24];
+        const int64_t number = cluster_number(node, "number");
+        if (number != but && !cluster_truth(node, "alive") && used < size) {
+            const int added = snprintf(out + used, size - used, "%s%lld (%s)", used > 0 ? ", " : "",
+                                       (long long)number, cluster_field(node, "address", scratch));
+            used += added > 0 ? (size_t)added : 0;
+        }
+    }
+}
+
+static bool is_majority(size_t live, size_t voters)
+{
+    return live * 2 > voters;
+}
+
+void quorum_objection(const json_t *cluster,
+                      const struct quorum *quorum,
+                      enum quorum_change change,
+                      int64_t node,
+                      char *out,
+                      size_t size)
+{
+    char group[128];
+    char dead[600];
+    char silent[640] = "";
+    out[0] = '\0';
+    name_dead(cluster, node, dead, sizeof dead);
+    if (dead[0] != '\0') {
+        (void)snprintf(silent, sizeof silent, "; bring back %s", dead);
+    }
+    const bool lives = change == QUORUM_LEAVES && is_live(cluster, node);
+    for (size_t i = 0; i < quorum->count && out[0] == '\0'; i++) {
+        const struct quorum_row *row = &quorum->rows[i];
+        name_group(row, group, sizeof group);
+        if (!is_majority(row->live, row->voters)) {
+            (void)snprintf(out, size,
+                           "%s has %zu of %zu voters live, which is no majority, so nothing of it "
+                           "can be moved%s",
+                           group, row->live, row->voters, silent);
+        } else if (!row->has_taker) {
+            (void)snprintf(out, size,
+                           "no live node is free to take the place of node %lld in %s: add one "
+                           "first (quorate member add HOST:PORT)%s",
+                           (long long)node, group, silent);
+        } else if (!is_majority(row->live_after, row->voters_after)) {
+            (void)snprintf(out, size,
+                           "afterwards %s would have %zu of %zu voters live, which is no majority: "
+                           "replace the silent nodes first (quorate member replace N HOST:PORT)%s",
+                           group, row->live_after, row->voters_after, silent);
+        } else if (lives && dead[0] != '\0' && row->voters_after > 2 &&
+                   !is_majority(row->live_after - 1, row->voters_after)) {
+            (void)snprintf(out, size,
+                           "node %lld is alive and others are not (%s): is it the right one? "
+                           "Afterwards no further node of %s may fail. Bring the silent ones back "
+                           "or replace them first (quorate member replace N HOST:PORT)",
+                           (long long)node, dead, group);
+        }
+    }
+}

@@ -1,0 +1,18 @@
+/* `quorate reshard`: asks for another number of shards, and tells how far the keys are. */
+#ifndef Q_CLI_ADMIN_RESHARD_H
+#define Q_CLI_ADMIN_RESHARD_H
+
+#include "cli/cluster_client.h"
+
+struct reshard_request {
+    struct cluster_client client;
+    const char *keyspace;
+    int64_t shards; /* 0 = as many as there are, and one for each split. */
+    json_t *splits; /* Borrowed: a list of texts. */
+    bool is_cancelled;
+    bool is_detached;
+};
+
+enum cli_exit reshard_run(const struct reshard_request *request);
+
+#endif

@@ -1,0 +1,111 @@
+#include "cli/admin/upgrade.h"
+
+#define UPGRADE_PATH "/v1/cluster/upgrade"
+
+bool upgrade_summarize(const json_t *upgrade, char out_text[UPGRADE_SUMMARY_SIZE])
+{
+    out_text[0] = '\0';
+    if (!json_is_object(upgrade)) {
+        return false;
+    }
+    const long long current = cluster_number(upgrade, "cluster_version");
+    if (cluster_truth(upgrade, "finalized")) {
+        (void)snprintf(out_text, UPGRADE_SUMMARY_SIZE, "the cluster is finalized at version %lld",
+                       current);
+        return false;
+    }
+    const long long wanted = cluster_number(upgrade, "supported_version");
+    const json_t *nodes = json_object_get(upgrade, "nodes");
+    size_t ready = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        ready += cluster_number(json_array_get(nodes, i), "supported_version") >= wanted ? 1 : 0;
+    }
+    (void)snprintf(out_text, UPGRADE_SUMMARY_SIZE,
+                   "the upgrade from cluster version %lld to %lld is not finalized; %zu of %zu "
+                   "nodes support it: %srun `quorate upgrade finalize`",
+                   current, wanted, ready, json_array_size(nodes),
+                   ready < json_array_size(nodes) ? "upgrade the others, then " : "");
+    return true;
+}
+
+static void print_rows(const struct cluster_client *client, const json_t *upgrade)
+{
+    char number[24];
+    char unused[24];
+    char version[24];
+    if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "cluster\t%s\t%s\n",
+                      cluster_field(upgrade, "cluster_version", version),
+                      cluster_field(upgrade, "finalized", unused));
+    } else {
+        char summary[UPGRADE_SUMMARY_SIZE];
+        (void)upgrade_summarize(upgrade, summary); /* The text says it. */
+        (void)fprintf(client->out, "%s\n\n%-5s %-24s %s\n", summary, "NODE", "ADDRESS", "SUPPORTS");
+    }
+    const json_t *nodes = json_object_get(upgrade, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        (void)fprintf(client->out,
+                      client->output == CLI_PLAIN ? "node\t%s\t%s\t%s\n" : "%-5s %-24s %s\n",
+                      cluster_field(node, "number", number), cluster_field(node, "address", unused),
+                      cluster_field(node, "supported_version", version));
+    }
+}
+
+/* NULL after a sentence on client->errors. */
+static json_t *fetch(const struct cluster_client *client)
+{
+    json_t *cluster = cluster_fetch(client, client->errors);
+    if (cluster == NULL) {
+        return NULL;
+    }
+    const bool has_versions = json_object_get(cluster, "cluster_version") != NULL;
+    json_decref(cluster);
+    if (!has_versions) {
+        cluster_complain(client, "the node at %s still runs release 0.1.0: ask an upgraded one",
+                         client->http);
+        return NULL;
+    }
+    return cluster_get(client, UPGRADE_PATH, "nodes");
+}
+
+enum cli_exit upgrade_status(const struct cluster_client *client)
+{
+    json_t *upgrade = fetch(client);
+    if (upgrade == NULL) {
+        return CLI_ERROR;
+    }
+    if (client->output == CLI_JSON) {
+        cluster_print_json(upgrade, client->out);
+    } else {
+        print_rows(client, upgrade);
+    }
+    json_decref(upgrade);
+    return CLI_OK;
+}
+
+enum cli_exit upgrade_finalize(const struct cluster_client *client)
+{
+    json_t *upgrade = fetch(client);
+    if (upgrade == NULL) {
+        return CLI_ERROR;
+    }
+    json_decref(upgrade);
+    uint64_t cluster_version = 0;
+    uint64_t map_version = 0;
+    const enum cli_exit code = cluster_change(client, "POST", UPGRADE_PATH "/finalize",
+                                              json_object(), &cluster_version, &map_version);
+    if (code != CLI_OK) {
+        return code;
+    }
+    /* So that the next command to this node finds the new features enabled. */
+    json_decref(cluster_fetch_version(client, map_version));
+    if (client->output == CLI_JSON) {
+        (void)fprintf(client->out, "{\"cluster_version\": %llu, \"version\": %llu}\n",
+                      (unsigned long long)cluster_version, (unsigned long long)map_version);
+    } else if (client->output == CLI_TABLE) {
+        (void)fprintf(client->out, "the cluster is finalized at version %llu\n",
+                      (unsigned long long)cluster_version);
+    }
+    return CLI_OK;
+}

@@ -1,0 +1,16 @@
+/* `quorate upgrade`: shows how far a rolling upgrade is, and finalizes it. */
+#ifndef Q_CLI_ADMIN_UPGRADE_H
+#define Q_CLI_ADMIN_UPGRADE_H
+
+#include "cli/cluster_client.h"
+
+#define UPGRADE_SUMMARY_SIZE 300
+
+enum cli_exit upgrade_status(const struct cluster_client *client);
+enum cli_exit upgrade_finalize(const struct cluster_client *client);
+
+/* Writes one sentence on `upgrade`, the JSON of GET /v1/cluster/upgrade, and returns whether an
+ * upgrade is pending. Anything but an object (0.1.0 sends none) gives false and an empty text. */
+bool upgrade_summarize(const json_t *upgrade, char out_text[UPGRADE_SUMMARY_SIZE]);
+
+#endif

@@ -1,0 +1,416 @@
+#include "cli/backup/backup.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PARTIAL ".partial"
+/* A map that changes while the shards are cut. */
+#define MAP_TRIES_MAX 5
+
+/* ---- the directory ---- */
+
+struct target {
+    char path[PATH_MAX];    /* Without slashes at its end. */
+    char partial[PATH_MAX]; /* What it is called until it is complete. */
+    int fd;                 /* Of the latter; -1 = not made yet. */
+};
+
+static bool is_ours(const char *name)
+{
+    const size_t size = strlen(name);
+    return strcmp(name, MANIFEST_NAME) == 0 || (size > 6 && strcmp(name + size - 6, ".shard") == 0);
+}
+
+/* Calls of readdir(3) give the names of a directory; `fd` stays the caller's. */
+static DIR *list_directory(int fd)
+{
+    const int copy = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *directory = copy >= 0 ? fdopendir(copy) : NULL;
+    if (directory == NULL && copy >= 0) {
+        (void)close(copy);
+    }
+    return directory;
+}
+
+/* What a backup that broke off has left. Other files stay, and then the directory does. */
+static void remove_files(int fd)
+{
+    DIR *directory = list_directory(fd);
+    const struct dirent *entry = directory != NULL ? readdir(directory) : NULL;
+    while (entry != NULL) {
+        if (is_ours(entry->d_name)) {
+            (void)unlinkat(fd, entry->d_name, 0);
+        }
+        entry = readdir(directory);
+    }
+    if (directory != NULL) {
+        (void)closedir(directory);
+    }
+}
+
+/* Nothing is there, or an empty directory, whose place the backup takes. */
+static bool is_free(const char *path)
+{
+    DIR *directory = opendir(path);
+    if (directory == NULL) {
+        return errno == ENOENT;
+    }
+    size_t count = 0;
+    while (count <= 2 && readdir(directory) != NULL) {
+        count++; /* Its own name and its parent's. */
+    }
+    (void)closedir(directory);
+    return count <= 2;
+}
+
+static bool open_target(const struct backup_request *request, struct target *out)
+{
+    const struct cluster_client *client = &request->client;
+    size_t size = strlen(request->directory);
+    while (size > 1 && request->directory[size - 1] == '/') {
+        size--;
+    }
+    *out = (struct target){.fd = -1};
+    if (size == 0 || size + sizeof PARTIAL > sizeof out->path) {
+        cluster_complain(client, "this is no name for a directory");
+        return false;
+    }
+    (void)snprintf(out->path, sizeof out->path, "%.*s", (int)size, request->directory);
+    (void)snprintf(out->partial, sizeof out->partial, "%.*s" PARTIAL, (int)size,
+                   request->directory);
+    if (!is_free(out->path)) {
+        cluster_complain(client,
+                         "%s exists already, and a backup never overwrites anything: name "
+                         "another directory",
+                         out->path);
+        return false;
+    }
+    if (mkdir(out->partial, 0700) != 0 && errno != EEXIST) {
+        cluster_complain(client, "%s cannot be created: %s", out->partial, strerror(errno));
+        return false;
+    }
+    out->fd = open(out->partial, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+    if (out->fd < 0 || fchmod(out->fd, 0700) != 0) {
+        cluster_complain(client, "%s cannot be opened: %s", out->partial, strerror(errno));
+        return false;
+    }
+    if (flock(out->fd, LOCK_EX | LOCK_NB) != 0) {
+        cluster_complain(client, "another backup is being written to %s", out->partial);
+        return false;
+    }
+    remove_files(out->fd);
+    return true;
+}
+
+/* The directory gets its name, and keeps it. */
+static bool name_target(const struct backup_request *request, const struct target *target)
+{
+    char parent[PATH_MAX];
+    (void)snprintf(parent, sizeof parent, "%s", target->path);
+    char *slash = strrchr(parent, '/');
+    if (slash == NULL) {
+        (void)snprintf(parent, sizeof parent, ".");
+    } else {
+        slash[slash == parent ? 1 : 0] = '\0';
+    }
+    const int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_named = fd >= 0 && rename(target->partial, target->path) == 0 && fsync(fd) == 0;
+    if (!is_named) {
+        cluster_complain(&request->client, "%s cannot be renamed to %s: %s", target->partial,
+                         target->path, strerror(errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return is_named;
+}
+
+static void close_target(const struct target *target, bool is_complete)
+{
+    if (target->fd >= 0 && !is_complete) {
+        remove_files(target->fd);
+        (void)rmdir(target->partial);
+    }
+    if (target->fd >= 0) {
+        (void)close(target->fd);
+    }
+}
+
+/* ---- the cuts ---- */
+
+static bool is_asked_for(const struct backup *backup, const json_t *keyspace)
+{
+    const char *wanted = backup->request->keyspace;
+    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    return name != NULL && (wanted == NULL || strcmp(wanted, name) == 0);
+}
+
+static void forget_shards(struct backup *backup)
+{
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        cut_close(&backup->cuts, &backup->shards[i].cut);
+        json_decref(backup->shards[i].data);
+    }
+    heap_free(backup->shards);
+    backup->shards = NULL;
+    backup->shard_count = 0;
+    json_decref(backup->map);
+    backup->map = NULL;
+}
+
+/* The shards of what is to be copied, by the map as it is now. */
+static bool list_shards(struct backup *backup)
+{
+    backup->map = json_incref(backup->cuts.cluster);
+    const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
+    const json_t *shards = json_object_get(backup->map, "shards");
+    backup->shards = heap_alloc((json_array_size(shards) + 1) * sizeof *backup->shards);
+    backup->format = RECORD_FORMAT_1; /* Which 0.1.0 can read. */
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const char *name = json_string_value(json_object_get(keyspace, "name"));
+        if (is_asked_for(backup, keyspace) &&
+            cut_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
+            backup->format = RECORD_FORMAT_2;
+        }
+        for (size_t j = 0; j < json_array_size(shards) && is_asked_for(backup, keyspace); j++) {
+            const json_t *shard = json_array_get(shards, j);
+            const char *of = json_string_value(json_object_get(shard, "keyspace"));
+            if (of != NULL && strcmp(of, name) == 0) {
+                backup->shards[backup->shard_count++] =
+                    (struct backup_shard){.keyspace = keyspace,
+                                          .id = cluster_number(shard, "id"),
+                                          .index = cluster_number(shard, "index")};
+            }
+        }
+    }
+    if (backup->shard_count == 0) {
+        const char *wanted = backup->request->keyspace;
+        cluster_complain(&backup->request->client,
+                         "there is no keyspace%s%.100s to copy: `quorate keyspace list` shows them",
+                         wanted != NULL ? " " : "", wanted != NULL ? wanted : "");
+    }
+    return backup->shard_count > 0;
+}
+
+/* Which keyspaces there are, and where their keys are, has not changed since the shards were
+ * listed: no key was on its way from one shard to another while they were cut. */
+static bool map_is_same(struct backup *backup)
+{
+    if (!cut_client_refresh(&backup->cuts)) {
+        return false;
+    }
+    const json_t *before = json_object_get(backup->map, "shards");
+    const json_t *now = json_object_get(backup->cuts.cluster, "shards");
+    bool is_same = json_array_size(before) == json_array_size(now) &&
+                   json_equal(json_object_get(backup->map, "keyspaces"),
+                              json_object_get(backup->cuts.cluster, "keyspaces"));
+    for (size_t i = 0; i < json_array_size(now) && is_same; i++) {
+        is_same = cluster_number(json_array_get(before, i), "id") ==
+                  cluster_number(json_array_get(now, i), "id");
+    }
+    return is_same;
+}
+
+/* False after a sentence: keys of one that is resharded are on their way. */
+static bool none_is_resharded(const struct backup *backup)
+{
+    const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (is_asked_for(backup, keyspace) &&
+            json_is_object(json_object_get(keyspace, "reshard"))) {
+            cluster_complain(&backup->request->client,
+                             "keyspace %s is being resharded: wait until that is over (`quorate "
+                             "status` tells how long it takes)",
+                             json_string_value(json_object_get(keyspace, "name")));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Cuts all shards, one soon after the other. */
+static bool cut_all(struct backup *backup)
+{
+    for (int tries = 0; tries < MAP_TRIES_MAX; tries++) {
+        forget_shards(backup);
+        if (!list_shards(backup) || !none_is_resharded(backup)) {
+            return false;
+        }
+        backup->began_ms = clock_wall_ms();
+        for (size_t i = 0; i < backup->shard_count; i++) {
+            struct backup_shard *shard = &backup->shards[i];
+            if (cut_open(&backup->cuts, shard->id, &shard->cut) != Q_OK) {
+                return false;
+            }
+        }
+        backup->cut_ms = clock_wall_ms();
+        if (map_is_same(backup)) {
+            return true;
+        }
+    }
+    cluster_complain(&backup->request->client,
+                     "keyspaces and shards change all the time: wait until they are made");
+    return false;
+}
+
+/* ---- the manifest, and what is said in the end ---- */
+
+/* The first keys of the ranges but of the first, ascending. */
+static json_t *make_splits(const json_t *map, const char *name)
+{
+    json_t *splits = json_array();
+    const json_t *shards = json_object_get(map, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        json_t *split = json_object_get(shard, "split");
+        const char *of = json_string_value(json_object_get(shard, "keyspace"));
+        if (json_string_length(split) == 0 || strcmp(of, name) != 0) {
+            continue;
+        }
+        size_t place = json_array_size(splits);
+        while (place > 0 && strcmp(json_string_value(json_array_get(splits, place - 1)),
+                                   json_string_value(split)) > 0) {
+            place--;
+        }
+        (void)json_array_insert(splits, place, split);
+    }
+    return splits;
+}
+
+static json_t *make_keyspace(const struct backup *backup, const json_t *keyspace)
+{
+    json_t *json = json_copy((json_t *)(uintptr_t)keyspace);
+    json_t *data = json_array();
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        if (backup->shards[i].keyspace == keyspace) {
+            (void)json_array_append(data, backup->shards[i].data);
+        }
+    }
+    (void)json_object_set_new(
+        json, "splits",
+        make_splits(backup->map, json_string_value(json_object_get(keyspace, "name"))));
+    (void)json_object_set_new(json, "data", data);
+    return json;
+}
+
+static json_t *make_manifest(const struct backup *backup)
+{
+    json_t *keyspaces = json_array();
+    const json_t *all = json_object_get(backup->map, "keyspaces");
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        if (is_asked_for(backup, json_array_get(all, i))) {
+            (void)json_array_append_new(keyspaces, make_keyspace(backup, json_array_get(all, i)));
+        }
+    }
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "format", json_integer(backup->format));
+    (void)json_object_set_new(json, "program", json_string(QUORATE_VERSION));
+    (void)json_object_set(json, "cluster", json_object_get(backup->map, "cluster"));
+    (void)json_object_set_new(json, "began_ms", json_integer((json_int_t)backup->began_ms));
+    (void)json_object_set_new(json, "cut_ms", json_integer((json_int_t)backup->cut_ms));
+    (void)json_object_set_new(json, "keyspaces", keyspaces);
+    return json;
+}
+
+static void print_result(const struct backup *backup, const char *path)
+{
+    const struct cluster_client *client = &backup->request->client;
+    uint64_t keys = 0;
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        keys += (uint64_t)cluster_number(backup->shards[i].data, "keys");
+    }
+    const uint64_t ms = progress_ms(&backup->progress);
+    if (client->output == CLI_JSON) {
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "directory", json_string(path));
+        (void)json_object_set_new(json, "shards", json_integer((json_int_t)backup->shard_count));
+        (void)json_object_set_new(json, "keys", json_integer((json_int_t)keys));
+        (void)json_object_set_new(json, "fetched", json_integer((json_int_t)backup->fetched));
+        (void)json_object_set_new(json, "reused", json_integer((json_int_t)backup->reused));
+        (void)json_object_set_new(json, "ms", json_integer((json_int_t)ms));
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "%s\t%zu\t%llu\t%llu\t%llu\t%llu\n", path, backup->shard_count,
+                      (unsigned long long)keys, (unsigned long long)backup->fetched,
+                      (unsigned long long)backup->reused, (unsigned long long)ms);
+    } else {
+        const double mebibyte = 1024.0 * 1024.0;
+        (void)fprintf(client->out,
+                      "%s is complete: %llu keys of %zu shards, %.1f MiB sent by the cluster, %.1f "
+                      "MiB taken from an earlier backup, %.1f s\n",
+                      path, (unsigned long long)keys, backup->shard_count,
+                      (double)backup->fetched / mebibyte, (double)backup->reused / mebibyte,
+                      (double)ms / 1000);
+    }
+}
+
+/* ---- all of it ---- */
+
+static bool copy_all(struct backup *backup)
+{
+    if (!cut_all(backup)) {
+        return false;
+    }
+    backup->renew_at_ms = clock_monotonic_ms();
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        if (backup_copy_shard(backup, &backup->shards[i]) != Q_OK) {
+            return false;
+        }
+        backup->done_count++;
+    }
+    json_t *manifest = make_manifest(backup);
+    const int result = manifest_store(backup->directory_fd, manifest);
+    json_decref(manifest);
+    if (result != Q_OK) {
+        cluster_complain(&backup->request->client, "writing the backup failed: %s",
+                         strerror(errno));
+    }
+    return result == Q_OK;
+}
+
+static bool open_old(struct backup *backup)
+{
+    char error[400];
+    const char *since = backup->request->since;
+    if (since == NULL || backup_old_open(&backup->old, since, error, sizeof error)) {
+        return true;
+    }
+    cluster_complain(&backup->request->client, "--since: %s", error);
+    return false;
+}
+
+enum cli_exit backup_run(const struct backup_request *request)
+{
+    struct backup backup = {.request = request};
+    struct target target = {.fd = -1};
+    bool is_complete = false;
+    if (open_old(&backup) && cut_client_init(&backup.cuts, &request->client) &&
+        open_target(request, &target)) {
+        backup.directory_fd = target.fd;
+        progress_begin(&backup.progress, request->client.errors, "backup");
+        is_complete = copy_all(&backup);
+        progress_end(&backup.progress);
+        is_complete = is_complete && name_target(request, &target);
+    }
+    if (is_complete) {
+        print_result(&backup, target.path);
+    }
+    forget_shards(&backup);
+    close_target(&target, is_complete);
+    backup_old_close(&backup.old);
+    cut_client_deinit(&backup.cuts);
+    return is_complete ? CLI_OK : CLI_ERROR;
+}

@@ -1,0 +1,56 @@
+/* `quorate backup DIR`: copies keyspaces while the cluster serves (docs/internals/backup.md).
+ *
+ * Every shard is cut before the first one is read; a shard whose cut is lost, because its node is,
+ * begins anew elsewhere. The backup is written to DIR.partial, which gets its name when all of it
+ * is durable.
+ */
+#ifndef Q_CLI_BACKUP_BACKUP_H
+#define Q_CLI_BACKUP_BACKUP_H
+
+#include "cli/backup/backup_old.h"
+#include "cli/backup/cut_client.h"
+#include "cli/progress.h"
+
+struct backup_request {
+    struct cluster_client client;
+    const char *directory;
+    const char *since;    /* An earlier backup; NULL = none. */
+    const char *keyspace; /* NULL = all. */
+};
+
+enum cli_exit backup_run(const struct backup_request *request);
+
+/* ---- for backup_shard.c ---- */
+
+struct backup_shard {
+    const json_t *keyspace; /* Borrowed from `map`. */
+    int64_t id;
+    int64_t index;
+    struct cut cut;
+    json_t *data; /* Owned: what the manifest says of it; NULL = not there yet. */
+};
+
+struct backup {
+    const struct backup_request *request;
+    struct cut_client cuts;
+    json_t *map; /* Owned: what is copied follows it. */
+    struct backup_shard *shards;
+    size_t shard_count;
+    size_t done_count; /* Of them. */
+    struct backup_old old;
+    unsigned format; /* Of the manifest. */
+    int directory_fd;
+    uint32_t next_file;
+    uint64_t renew_at_ms; /* Cuts that wait are asked for then. */
+    uint64_t began_ms;    /* Since 1970: before the first cut ... */
+    uint64_t cut_ms;      /* ... and behind the last one. */
+    uint64_t fetched;     /* Bytes of records that nodes have sent, ... */
+    uint64_t reused;      /* ... and those taken from the old backup. */
+    struct progress progress;
+};
+
+/* Copies one shard, whatever becomes of the node that holds its cut, a bounded number of times.
+ * Q_OK, or a sentence was said. */
+int backup_copy_shard(struct backup *backup, struct backup_shard *shard);
+
+#endif

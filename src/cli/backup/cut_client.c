@@ -1,0 +1,353 @@
+#include "cli/backup/cut_client.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/credentials.h"
+#include "cli/http_client.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+
+/* For a shard to have a leader: some elections, and a node that comes back. */
+#define OPEN_MS 30000
+/* Between two tries. */
+#define PAUSE_MS 100
+/* A node that is there answers sooner; one that hangs must not take all the time. */
+#define ANSWER_MS 5000
+#define PATH_SIZE 200
+
+/* Each node knows where the others are reached, as soon as it has heard of them. */
+static void note_addresses(struct cut_client *cuts, const char *asked)
+{
+    struct http_answer answer;
+    char error[400];
+    if (http_get(asked, "/status", ANSWER_MS, &answer, error, sizeof error) != Q_OK) {
+        return;
+    }
+    const struct bytes body = buf_bytes(&answer.body);
+    json_t *status = json_loadb((const char *)body.data, body.size, 0, NULL);
+    const json_t *nodes = json_object_get(status, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        json_t *address = json_object_get(json_object_get(node, "addresses"), "http");
+        char number[24];
+        if (json_is_string(address)) {
+            (void)json_object_set(cuts->addresses, cluster_field(node, "number", number), address);
+        }
+    }
+    json_decref(status);
+    buf_deinit(&answer.body);
+}
+
+bool cut_client_init(struct cut_client *cuts, const struct cluster_client *client)
+{
+    *cuts = (struct cut_client){.client = *client,
+                                .cluster = cluster_fetch(client, client->errors),
+                                .addresses = json_object(),
+                                .checked = json_object()};
+    if (cuts->cluster == NULL) {
+        return false;
+    }
+    cuts->home = cluster_number(cuts->cluster, "self");
+    note_addresses(cuts, client->http);
+    return true;
+}
+
+void cut_client_deinit(struct cut_client *cuts)
+{
+    json_decref(cuts->cluster);
+    json_decref(cuts->addresses);
+    json_decref(cuts->checked);
+    *cuts = (struct cut_client){0};
+}
+
+/* The HTTP address of a node; NULL when it is not known. */
+static const char *address_of(const struct cut_client *cuts, int64_t number)
+{
+    char text[24];
+    (void)snprintf(text, sizeof text, "%" PRId64, number);
+    return number == cuts->home ? cuts->client.http
+                                : json_string_value(json_object_get(cuts->addresses, text));
+}
+
+/* /v1/cluster at `address`; NULL unless a node of this cluster answers. An advertised address may
+ * lead elsewhere from here, a loopback address for example. The caller owns the result. */
+static json_t *fetch_same_cluster(const struct cut_client *cuts, const char *address)
+{
+    struct cluster_client client = cuts->client;
+    client.http = address;
+    client.timeout_ms = client.timeout_ms < ANSWER_MS ? client.timeout_ms : ANSWER_MS;
+    json_t *cluster = address != NULL ? cluster_fetch(&client, NULL) : NULL;
+    if (cluster == NULL) {
+        return NULL;
+    }
+    const bool is_same =
+        json_equal(json_object_get(cluster, "cluster"), json_object_get(cuts->cluster, "cluster"));
+    if (!is_same && !json_is_false(json_object_get(cuts->checked, address))) {
+        cluster_complain(&cuts->client, "%s leads to another cluster, and is not used", address);
+    }
+    (void)json_object_set_new(cuts->checked, address, json_boolean(is_same));
+    if (!is_same) {
+        json_decref(cluster);
+        return NULL;
+    }
+    return cluster;
+}
+
+static bool is_of_cluster(const struct cut_client *cuts, const char *address)
+{
+    if (!json_is_true(json_object_get(cuts->checked, address))) {
+        json_decref(fetch_same_cluster(cuts, address));
+    }
+    return json_is_true(json_object_get(cuts->checked, address));
+}
+
+static bool refresh_from(struct cut_client *cuts, const char *address)
+{
+    json_t *cluster = fetch_same_cluster(cuts, address);
+    if (cluster == NULL) {
+        return false;
+    }
+    json_decref(cuts->cluster);
+    cuts->cluster = cluster;
+    note_addresses(cuts, address);
+    return true;
+}
+
+bool cut_client_refresh(struct cut_client *cuts)
+{
+    if (refresh_from(cuts, cuts->client.http)) {
+        return true;
+    }
+    const json_t *nodes = json_object_get(cuts->cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const int64_t number = cluster_number(json_array_get(nodes, i), "number");
+        if (number != cuts->home && refresh_from(cuts, address_of(cuts, number))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- one request ---- */
+
+/* The HTTP status; 0 when there was no answer. The caller owns `out_body`. */
+static int ask(const struct cut_client *cuts,
+               const char *address,
+               const char *method,
+               const char *path,
+               struct buf *out_body)
+{
+    const int timeout_ms =
+        cuts->client.timeout_ms < ANSWER_MS ? cuts->client.timeout_ms : ANSWER_MS;
+    const struct http_call call = {
+        .address = address, .method = method, .path = path, .timeout_ms = timeout_ms};
+    struct http_answer answer;
+    char error[400];
+    if (http_call(&call, &answer, error, sizeof error) != Q_OK) {
+        return 0;
+    }
+    *out_body = answer.body;
+    return answer.status;
+}
+
+static json_t *parse(const struct buf *body)
+{
+    const struct bytes text = buf_bytes(body);
+    return json_loadb((const char *)text.data, text.size, 0, NULL);
+}
+
+/* ---- opening ---- */
+
+unsigned cut_record_format(const json_t *cluster, const json_t *keyspace)
+{
+    char scratch[24];
+    const bool is_leaderless =
+        strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") == 0;
+    return is_leaderless && cluster_number(cluster, "cluster_version") >= 2 ? RECORD_FORMAT_2
+                                                                            : RECORD_FORMAT_1;
+}
+
+static int64_t leader_of(const struct cut_client *cuts, int64_t shard)
+{
+    const json_t *shards = json_object_get(cuts->cluster, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *each = json_array_get(shards, i);
+        if (cluster_number(each, "id") == shard) {
+            const int64_t leader = cluster_number(each, "leader");
+            const json_t *first = json_array_get(json_object_get(each, "replicas"), 0);
+            return leader > 0 ? leader : json_integer_value(first);
+        }
+    }
+    return 0;
+}
+
+static void take_cut(struct cut *out_cut, const char *address, int64_t shard, const json_t *json)
+{
+    *out_cut = (struct cut){.shard = shard,
+                            .id = (uint64_t)cluster_number(json, "cut"),
+                            .index = (uint64_t)cluster_number(json, "index"),
+                            .term = (uint64_t)cluster_number(json, "term"),
+                            .time_ms = (uint64_t)cluster_number(json, "time_ms"),
+                            .format = RECORD_FORMAT_1};
+    (void)snprintf(out_cut->address, sizeof out_cut->address, "%s", address);
+}
+
+/* Asks the node at that address. Q_OK, Q_EGONE, or Q_EUNAVAILABLE with the node to be asked next, 0
+ * when it knows none. */
+static int try_open(const struct cut_client *cuts,
+                    const char *address,
+                    int64_t shard,
+                    struct cut *out_cut,
+                    int64_t *out_next)
+{
+    char path[PATH_SIZE];
+    struct buf body = {0};
+    int result = Q_EUNAVAILABLE;
+    (void)snprintf(path, sizeof path, "/v1/cluster/shards/%" PRId64 "/cut", shard);
+    const int status = ask(cuts, address, "POST", path, &body);
+    json_t *json = status != 0 ? parse(&body) : NULL;
+    const char *error = json_string_value(json_object_get(json, "error"));
+    if (status == 200 && cluster_number(json, "cut") > 0) {
+        take_cut(out_cut, address, shard, json);
+        result = Q_OK;
+    } else if (status == 401 || status == 403) {
+        result = Q_EINVAL;
+    } else if (status == 404) {
+        result = Q_EGONE;
+    } else if (error != NULL && strcmp(error, "not_leader") == 0) {
+        const char *detail = json_string_value(json_object_get(json, "detail"));
+        (void)bytes_to_int64(bytes_of_text(detail != NULL ? detail : ""), out_next);
+    }
+    json_decref(json);
+    buf_deinit(&body);
+    return result;
+}
+
+int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + OPEN_MS;
+    int64_t node = leader_of(cuts, shard);
+    int result = Q_EUNAVAILABLE;
+    while (result == Q_EUNAVAILABLE && clock_monotonic_ms() < until_ms) {
+        const char *address = node > 0 ? address_of(cuts, node) : NULL;
+        int64_t next = 0;
+        if (address != NULL && is_of_cluster(cuts, address)) {
+            result = try_open(cuts, address, shard, out_cut, &next);
+        }
+        if (result == Q_EUNAVAILABLE && (next == 0 || next == node)) {
+            (void)poll(NULL, 0, PAUSE_MS);
+            (void)cut_client_refresh(cuts);
+            next = leader_of(cuts, shard);
+        }
+        node = next;
+    }
+    if (result == Q_EGONE) {
+        cluster_complain(&cuts->client,
+                         "shard %" PRId64 " is not there any more: the keyspace was dropped or its "
+                         "shards have changed; begin again",
+                         shard);
+    } else if (result == Q_EINVAL) {
+        cluster_complain(&cuts->client, "this needs a user with @admin" CREDENTIALS_HINT);
+    } else if (result != Q_OK) {
+        cluster_complain(&cuts->client,
+                         "no node that leads shard %" PRId64 " has answered within %d s: "
+                         "`quorate status` shows what is wrong",
+                         shard, OPEN_MS / 1000);
+    }
+    return result;
+}
+
+/* ---- what is there ---- */
+
+static bool ask_of(const struct cut_client *cuts, const struct cut *cut, const char *method)
+{
+    char path[PATH_SIZE];
+    struct buf body = {0};
+    (void)snprintf(path, sizeof path, "/v1/cluster/cuts/%" PRIu64, cut->id);
+    const int status = ask(cuts, cut->address, method, path, &body);
+    buf_deinit(&body);
+    return status == 200;
+}
+
+void cut_close(struct cut_client *cuts, struct cut *cut)
+{
+    if (cut->address[0] != '\0') {
+        (void)ask_of(cuts, cut, "DELETE"); /* Else it is dropped when its time is up. */
+        cut->address[0] = '\0';
+    }
+}
+
+bool cut_renew(const struct cut_client *cuts, const struct cut *cut)
+{
+    return cut->address[0] != '\0' && ask_of(cuts, cut, "GET");
+}
+
+int cut_read_page(const struct cut_client *cuts,
+                  const struct cut *cut,
+                  const struct cut_run *run,
+                  uint64_t page,
+                  struct buf *out)
+{
+    char path[PATH_SIZE];
+    struct buf body = {0};
+    (void)snprintf(path, sizeof path,
+                   "/v1/cluster/cuts/%" PRIu64 "/%s?page=%" PRIu64 "&from=%u&to=%u&alive=%" PRIu64
+                   "%s",
+                   cut->id, run->content, page, run->from, run->to, run->alive_ms,
+                   cut->format == RECORD_FORMAT_2 ? "&format=2" : "");
+    const int status = cut->address[0] != '\0' ? ask(cuts, cut->address, "GET", path, &body) : 404;
+    if (status == 200) {
+        buf_append(out, buf_bytes(&body));
+    }
+    buf_deinit(&body);
+    return status == 200 ? Q_OK : Q_EGONE;
+}
+
+/* Takes what is whole. Q_OK: that was all; Q_EAGAIN: there is more to come; Q_EPROTO. */
+static int take_slots(struct shard_table *table, struct buf *bytes)
+{
+    struct record_reader reader = {0};
+    for (;;) {
+        struct record record;
+        size_t size = 0;
+        const int result = record_read(&reader, buf_bytes(bytes), &record, &size);
+        if (result != Q_OK) {
+            return result;
+        }
+        buf_trim(bytes, size);
+        if (record.kind == RECORD_END) {
+            const bool is_whole = record.keys == table->keys && record.digest == table->digest;
+            return is_whole && buf_size(bytes) == 0 ? Q_OK : Q_EPROTO;
+        }
+        if (record.kind != RECORD_SLOT || !shard_table_add(table, &record)) {
+            return Q_EPROTO;
+        }
+    }
+}
+
+int cut_read_table(const struct cut_client *cuts,
+                   const struct cut *cut,
+                   uint64_t alive_ms,
+                   struct shard_table *out_table)
+{
+    const struct cut_run run = {
+        .content = "slots", .from = 0, .to = SHARD_SLOTS_MAX, .alive_ms = alive_ms};
+    struct shard_table table = {.is_format_2 = cut->format == RECORD_FORMAT_2};
+    struct buf bytes = {0};
+    int result = Q_EAGAIN;
+    for (uint64_t page = 0; result == Q_EAGAIN; page++) {
+        result = cut_read_page(cuts, cut, &run, page, &bytes);
+        if (result == Q_OK) {
+            result = take_slots(&table, &bytes);
+        }
+    }
+    buf_deinit(&bytes);
+    if (result == Q_OK) {
+        *out_table = table;
+    } else {
+        shard_table_deinit(&table);
+    }
+    return result;
+}

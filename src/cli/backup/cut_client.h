@@ -1,0 +1,68 @@
+/* Cuts of shards as a client of /v1/cluster (node/backup/cut.h, docs/reference/http.md): found at
+ * whoever leads the shard, and read page by page.
+ */
+#ifndef Q_CLI_BACKUP_CUT_CLIENT_H
+#define Q_CLI_BACKUP_CUT_CLIENT_H
+
+#include "base/os/buf.h"
+#include "cli/backup/shard_file.h"
+#include "cli/cluster_client.h"
+
+/* The cluster, as long as any of its nodes answers. */
+struct cut_client {
+    struct cluster_client client;
+    json_t *cluster;   /* Owned: what was heard last, from whomever. */
+    json_t *addresses; /* Owned: HTTP addresses of nodes by number, as text. */
+    json_t *checked;   /* Owned: by address, whether a node of this cluster answered there. */
+    int64_t home;      /* The node at client.http; others are found by their own addresses. */
+};
+
+/* False after a sentence. */
+bool cut_client_init(struct cut_client *cuts, const struct cluster_client *client);
+void cut_client_deinit(struct cut_client *cuts);
+/* Asks for the cluster again, any node that answers. False: none does. */
+bool cut_client_refresh(struct cut_client *cuts);
+
+/* A cut that some node holds. All zero = none. */
+struct cut {
+    char address[300]; /* Of that node; empty = there is no cut. */
+    int64_t shard;
+    uint64_t id;
+    uint64_t index; /* What it is as of. */
+    uint64_t term;
+    uint64_t time_ms;
+    unsigned format; /* Of the records to ask for; 1 unless the caller sets another. */
+};
+
+/* The record format for a keyspace: 2 for a leaderless one from cluster version 2 on. Before
+ * that, a backup must stay readable by 0.1.0. */
+unsigned cut_record_format(const json_t *cluster, const json_t *keyspace);
+
+/* Finds the shard's leader and has it make a cut; tries for some time. Q_OK; Q_EGONE: there is no
+ * such shard any more; Q_EUNAVAILABLE. A sentence was said then. */
+int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut);
+/* The node may forget it. */
+void cut_close(struct cut_client *cuts, struct cut *cut);
+/* It is held for another while. False: it is not, or the node does not answer. */
+bool cut_renew(const struct cut_client *cuts, const struct cut *cut);
+
+/* What is wanted of a cut. */
+struct cut_run {
+    const char *content; /* "records" or "slots". */
+    uint32_t from;       /* Slots [from, to). */
+    uint32_t to;
+    uint64_t alive_ms; /* Without keys that expire up to then. */
+};
+/* A page is appended to `out`. Q_OK; Q_EGONE: the cut is not there any more, or its node is not. */
+int cut_read_page(const struct cut_client *cuts,
+                  const struct cut *cut,
+                  const struct cut_run *run,
+                  uint64_t page,
+                  struct buf *out);
+/* All slots of the cut that have keys. Q_OK, Q_EGONE, Q_EPROTO. The caller owns the result. */
+int cut_read_table(const struct cut_client *cuts,
+                   const struct cut *cut,
+                   uint64_t alive_ms,
+                   struct shard_table *out_table);
+
+#endif

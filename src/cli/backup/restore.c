@@ -1,0 +1,165 @@
+#include "cli/backup/restore.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+
+#include <unistd.h>
+
+static void print_json(const struct restore *restore, bool is_restored)
+{
+    const struct cluster_client *client = &restore->request->client;
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "directory", json_string(restore->request->directory));
+    (void)json_object_set_new(json, "keys", json_integer((json_int_t)restore->total_keys));
+    (void)json_object_set_new(json, "bytes", json_integer((json_int_t)restore->total_bytes));
+    if (is_restored) {
+        (void)json_object_set_new(json, "restored",
+                                  json_integer((json_int_t)restore->writer.written));
+        (void)json_object_set_new(json, "expired",
+                                  json_integer((json_int_t)restore->writer.skipped));
+        (void)json_object_set_new(json, "ms",
+                                  json_integer((json_int_t)progress_ms(&restore->progress)));
+    }
+    (void)json_object_set_new(json, "verified", json_true());
+    cluster_print_json(json, client->out);
+    json_decref(json);
+}
+
+static void print_result(const struct restore *restore, bool is_restored)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const char *directory = restore->request->directory;
+    const unsigned long long keys = restore->total_keys;
+    const unsigned long long written = restore->writer.written;
+    const unsigned long long skipped = restore->writer.skipped;
+    if (client->output == CLI_JSON) {
+        print_json(restore, is_restored);
+    } else if (client->output == CLI_PLAIN && is_restored) {
+        (void)fprintf(client->out, "%s\t%llu\t%llu\tverified\n", directory, written, skipped);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "%s\t%llu\tverified\n", directory, keys);
+    } else if (is_restored) {
+        (void)fprintf(
+            client->out,
+            "%s is restored and verified: the cluster holds %llu keys, and their contents "
+            "are those of the backup; %llu more had expired\n",
+            directory, written, skipped);
+    } else {
+        (void)fprintf(client->out,
+                      "%s is a sound backup of %llu keys: all its files are what was "
+                      "written\n",
+                      directory, keys);
+    }
+}
+
+/* Visits a record, and says how far it is. */
+static int take(void *context, const struct record *record)
+{
+    struct restore *restore = context;
+    const int result = restore_writer_take(&restore->writer, record);
+    const uint64_t done = restore->writer.written + restore->writer.skipped;
+    if (record->is_last && done % 256 == 0) {
+        progress_tell(&restore->progress, (double)done / (double)(restore->total_keys + 1),
+                      restore->writer.bytes);
+    }
+    return result;
+}
+
+static void select_keyspace(struct restore *restore, const json_t *keyspace, uint16_t number)
+{
+    char scratch[24];
+    resp_target_select(&restore->target, number);
+    restore->writer.merges = cut_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2;
+    restore->writer.keeps_siblings =
+        strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
+}
+
+static bool fill(struct restore *restore)
+{
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *data = json_object_get(json_array_get(keyspaces, i), "data");
+        char error[400] = "";
+        int result = Q_OK;
+        select_keyspace(restore, json_array_get(keyspaces, i), restore->numbers[i]);
+        for (size_t j = 0; j < json_array_size(data) && result == Q_OK; j++) {
+            struct shard_file file;
+            manifest_file(json_array_get(data, j), &file);
+            result =
+                shard_file_read(restore->directory_fd, &file, take, restore, error, sizeof error);
+        }
+        result = result == Q_OK ? restore_writer_flush(&restore->writer) : result;
+        if (result != Q_OK) {
+            cluster_complain(&restore->request->client,
+                             "writing to %s failed: %s. Repeat the command when that is over: it "
+                             "begins anew, and nothing will be there twice",
+                             restore->target.address,
+                             restore->writer.error[0] != '\0' ? restore->writer.error : error);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool restore_all(struct restore *restore)
+{
+    const struct restore_request *request = restore->request;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    (void)snprintf(restore->marker, sizeof restore->marker, "restoring-%016llx",
+                   (unsigned long long)restore->id);
+    restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
+    restore->target =
+        (struct resp_target){.address = restore->endpoints.resp,
+                             .timeout_ms = request->client.timeout_ms,
+                             .level = "quorum",
+                             .cluster_id = restore->endpoints.cluster_id,
+                             .has_option_prefix = restore->endpoints.has_option_prefix};
+    restore->cluster = cluster_fetch(&request->client, request->client.errors);
+    bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
+                   restore_may_begin(restore) && restore_make_keyspaces(restore);
+    restore->writer = (struct restore_writer){.target = &restore->target,
+                                              .is_repeated = restore->is_repeated,
+                                              .now_ms = clock_wall_ms(),
+                                              .id = restore->id};
+    progress_begin(&restore->progress, request->client.errors, "restore");
+    is_done = is_done && fill(restore);
+    progress_end(&restore->progress);
+    is_done = is_done && restore_check(restore) && restore_name_keyspaces(restore);
+    restore_writer_deinit(&restore->writer);
+    resp_target_deinit(&restore->target);
+    heap_free(restore->numbers);
+    json_decref(restore->cluster);
+    return is_done;
+}
+
+enum cli_exit restore_run(const struct restore_request *request)
+{
+    struct restore_request resolved = *request; /* Gets the HTTP address that was found. */
+    struct restore restore = {.request = &resolved};
+    const struct cluster_client *client = &request->client;
+    char error[600];
+    restore.manifest =
+        manifest_load(request->directory, &restore.directory_fd, &restore.id, error, sizeof error);
+    if (restore.manifest == NULL) {
+        cluster_complain(client, "%s", error);
+        return CLI_ERROR;
+    }
+    /* All of it is read before anything is written. */
+    bool is_done = manifest_verify(restore.directory_fd, restore.manifest, &restore.total_keys,
+                                   &restore.total_bytes, error, sizeof error) == Q_OK;
+    if (!is_done) {
+        cluster_complain(client, "%s/%s", request->directory, error);
+    }
+    if (is_done && !request->verify_only) {
+        resolved.client.http = restore.endpoints.http;
+        is_done =
+            endpoints_resolve(client, &request->flags, &restore.endpoints) && restore_all(&restore);
+    }
+    if (is_done) {
+        print_result(&restore, !request->verify_only);
+    }
+    json_decref(restore.manifest);
+    (void)close(restore.directory_fd);
+    return is_done ? CLI_OK : CLI_ERROR;
+}

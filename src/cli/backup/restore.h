@@ -1,0 +1,63 @@
+/* `quorate restore DIR`: fills a new cluster from a backup (docs/internals/backup.md).
+ *
+ * The cluster may have any number of nodes and shards, but no data. While it is being filled its
+ * first keyspace is called `restoring-<id of the backup>`: by that a restore that broke off is
+ * known, and may be done again, from the beginning. In the end the contents are compared by
+ * digests.
+ */
+#ifndef Q_CLI_BACKUP_RESTORE_H
+#define Q_CLI_BACKUP_RESTORE_H
+
+#include "cli/backup/cut_client.h"
+#include "cli/backup/manifest.h"
+#include "cli/backup/restore_writer.h"
+#include "cli/endpoints.h"
+#include "cli/progress.h"
+
+struct restore_request {
+    struct cluster_client client;
+    struct endpoint_flags flags;
+    const char *directory;
+    int64_t shards;   /* Of each keyspace; 0 = as they were. */
+    const char *rf;   /* Replicas, a number or "all"; empty = as they were. */
+    bool verify_only; /* Looks at the files and at no cluster. */
+};
+
+enum cli_exit restore_run(const struct restore_request *request);
+
+/* ---- for the files of restore ---- */
+
+struct restore {
+    const struct restore_request *request;
+    struct endpoints endpoints;
+    json_t *cluster;  /* Owned: /v1/cluster before anything was changed. */
+    json_t *manifest; /* Owned. */
+    int directory_fd;
+    uint64_t id;
+    char marker[40]; /* The first keyspace's name until all is done. */
+    bool is_repeated;
+    struct resp_target target;
+    struct restore_writer writer;
+    struct progress progress;
+    uint64_t total_keys;
+    uint64_t total_bytes;
+    uint16_t *numbers; /* Owned: of the keyspaces in the manifest, while they are filled. */
+};
+
+/* restore_keyspaces.c. Each says why when it returns false. */
+
+/* The cluster is new, or this restore has been here before. */
+bool restore_may_begin(struct restore *restore);
+/* All keyspaces are there, and take what comes. */
+bool restore_make_keyspaces(struct restore *restore);
+/* They get their names and the settings that they had. */
+bool restore_name_keyspaces(struct restore *restore);
+
+/* restore_check.c */
+
+/* The cluster's version can hold everything that is in the backup. */
+bool restore_is_supported(const struct restore *restore);
+/* What the cluster holds is what the backup does. */
+bool restore_check(struct restore *restore);
+
+#endif

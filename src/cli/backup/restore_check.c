@@ -1,0 +1,266 @@
+/* Is what the new cluster holds what the backup holds?
+ *
+ * Both are sums over keys, so it does not matter that the shards are others. Keys whose time comes
+ * soon are left out on both sides: they may be gone on one of them before the other is asked. Of
+ * a key with siblings only the siblings that expire soon are left out.
+ */
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/backup/restore.h"
+
+#include <string.h>
+
+/* Left out is what expires so soon; more when the cluster takes longer to be asked. */
+#define SOON_MS   (UINT64_C(10) * 60 * 1000)
+#define TRIES_MAX 3
+/* What Q.REPLACE adds to one key. */
+#define REPLACE_SIBLINGS_MAX 64
+
+struct sums {
+    uint64_t keys;
+    uint64_t digest;
+    uint64_t alive_ms; /* In: only what does not expire up to then. */
+    unsigned format;   /* In: of the records that are summed. */
+    /* Of the key that is being read. */
+    struct part_reader reader;
+    struct buf key;
+    struct record_shape shape;
+    struct buf parts; /* Those alive: kind u8, expires u64, then name and value with their sizes. */
+};
+
+static bool is_alive(const struct sums *sums, uint64_t expires_ms)
+{
+    return expires_ms == 0 || expires_ms > sums->alive_ms;
+}
+
+static void keep_part(struct sums *sums, const struct record_part *part)
+{
+    record_shape_add(&sums->shape, part);
+    buf_append_uint(&sums->parts, part->kind, 1);
+    buf_append_uint(&sums->parts, part->expires_ms, 8);
+    buf_append_uint(&sums->parts, part->name.size, 4);
+    buf_append(&sums->parts, part->name);
+    buf_append_uint(&sums->parts, part->value.size, 4);
+    buf_append(&sums->parts, part->value);
+}
+
+/* Adds the record that a node makes of the parts that were kept. */
+static void add_kept_parts(struct sums *sums)
+{
+    struct record head = {.key = buf_bytes(&sums->key)};
+    if (!record_shape_describe(&sums->shape, sums->format, &head)) {
+        return;
+    }
+    uint8_t bytes[RECORD_HEAD_SIZE_MAX];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    record_write_head(&w, &head);
+    uint64_t digest = record_digest_head(bytes_of(bytes, writer_size(&w)));
+    struct reader r = reader_of(buf_bytes(&sums->parts));
+    while (reader_left(&r) > 0) {
+        struct record_part part = {.kind = (enum record_kind)read_u8(&r)};
+        part.expires_ms = read_u64(&r);
+        part.name = read_sized(&r);
+        part.value = read_sized(&r);
+        struct bytes elements[RECORD_PART_ELEMENTS_MAX];
+        const size_t count = record_part_elements(&sums->shape, head.kind, &part, bytes, elements);
+        for (size_t i = 0; i < count; i++) {
+            digest = record_digest_value(digest, elements[i]);
+        }
+    }
+    sums->keys++;
+    sums->digest += digest;
+}
+
+static int add_record(void *context, const struct record *record)
+{
+    struct sums *sums = context;
+    struct record_part part;
+    const bool has_part = part_reader_take(&sums->reader, record, &part);
+    if (sums->reader.kind != RECORD_SIBLINGS && sums->reader.kind != RECORD_COMPOUND) {
+        if (record->is_last && is_alive(sums, sums->reader.expires_ms)) {
+            sums->keys++;
+            sums->digest += record->digest;
+        }
+        return Q_OK;
+    }
+    if (record->kind != RECORD_ELEMENT) {
+        sums->shape = (struct record_shape){0};
+        buf_clear(&sums->parts);
+        buf_clear(&sums->key);
+        buf_append(&sums->key, record->key);
+    }
+    if (has_part && is_alive(sums, part.expires_ms)) {
+        keep_part(sums, &part);
+    }
+    if (record->is_last) {
+        add_kept_parts(sums);
+    }
+    return Q_OK;
+}
+
+static void sums_deinit(struct sums *sums)
+{
+    part_reader_deinit(&sums->reader);
+    buf_deinit(&sums->key);
+    buf_deinit(&sums->parts);
+}
+
+/* Of a keyspace in the backup. */
+static bool sum_backup(const struct restore *restore, const json_t *keyspace, struct sums *sums)
+{
+    const json_t *data = json_object_get(keyspace, "data");
+    for (size_t i = 0; i < json_array_size(data); i++) {
+        struct shard_file file;
+        char error[400];
+        manifest_file(json_array_get(data, i), &file);
+        if (restore->writer.expiring + restore->writer.skipped == 0) {
+            sums->keys += file.keys; /* It is what the manifest says. */
+            sums->digest += file.digest;
+        } else if (shard_file_read(restore->directory_fd, &file, add_record, sums, error,
+                                   sizeof error) != Q_OK) {
+            cluster_complain(&restore->request->client, "%s", error);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Q_OK; Q_EAGAIN: it took so long that keys beyond alive_ms may be gone; or a sentence was said. */
+static int sum_shard(struct cut_client *cuts, int64_t shard, struct sums *sums)
+{
+    struct shard_table table = {0};
+    int result = Q_EGONE;
+    for (int tries = 0; tries < TRIES_MAX && result == Q_EGONE; tries++) {
+        struct cut cut = {0};
+        const int opened = cut_open(cuts, shard, &cut);
+        if (opened != Q_OK) {
+            return opened;
+        }
+        cut.format = sums->format;
+        result = cut.time_ms >= sums->alive_ms ? Q_EAGAIN
+                                               : cut_read_table(cuts, &cut, sums->alive_ms, &table);
+        cut_close(cuts, &cut);
+    }
+    if (result == Q_OK) {
+        sums->keys += table.keys;
+        sums->digest += table.digest;
+    } else if (result != Q_EAGAIN) {
+        cluster_complain(&cuts->client, "the contents of shard %lld could not be asked for",
+                         (long long)shard);
+    }
+    shard_table_deinit(&table);
+    return result;
+}
+
+/* Of a keyspace in the cluster, by its name there. */
+static int sum_cluster(struct cut_client *cuts, const char *name, struct sums *sums)
+{
+    json_t *cluster = json_incref(cuts->cluster); /* Opening may replace it. */
+    const json_t *shards = json_object_get(cluster, "shards");
+    int result = Q_OK;
+    for (size_t i = 0; i < json_array_size(shards) && result == Q_OK; i++) {
+        const json_t *shard = json_array_get(shards, i);
+        if (strcmp(json_string_value(json_object_get(shard, "keyspace")), name) == 0) {
+            result = sum_shard(cuts, cluster_number(shard, "id"), sums);
+        }
+    }
+    json_decref(cluster);
+    return result;
+}
+
+static bool check_keyspace(struct restore *restore, struct cut_client *cuts, const json_t *keyspace)
+{
+    const json_t *number = json_object_get(keyspace, "number");
+    const bool is_first = json_is_integer(number) && json_integer_value(number) == 0;
+    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    const unsigned format = cut_record_format(restore->cluster, keyspace);
+    uint64_t soon_ms = SOON_MS;
+    struct sums there = {0};
+    int result = Q_EAGAIN;
+    for (int tries = 0; tries < TRIES_MAX && result == Q_EAGAIN; tries++) {
+        there = (struct sums){.alive_ms = clock_wall_ms() + soon_ms, .format = format};
+        result = sum_cluster(cuts, is_first ? restore->marker : name, &there);
+        soon_ms *= 10;
+    }
+    struct sums here = {.alive_ms = there.alive_ms, .format = format};
+    if (result == Q_EAGAIN) {
+        cluster_complain(&cuts->client, "the clocks of the cluster and of this machine differ by "
+                                        "more than an hour: set them");
+    }
+    const bool is_summed = result == Q_OK && sum_backup(restore, keyspace, &here);
+    sums_deinit(&here);
+    if (!is_summed) {
+        return false;
+    }
+    if (here.keys == there.keys && here.digest == there.digest) {
+        return true;
+    }
+    cluster_complain(
+        &cuts->client,
+        "keyspace %s is NOT what the backup holds: %llu keys there, %llu here, or other "
+        "contents. If clients have written meanwhile keep them away; then repeat the "
+        "command",
+        name, (unsigned long long)there.keys, (unsigned long long)here.keys);
+    return false;
+}
+
+/* Visits a record: Q_EINVAL when it takes Q.RESTORE to write it. */
+static int refuse_new_states(void *context, const struct record *record)
+{
+    (void)context;
+    const bool is_beyond_replace =
+        record->kind == RECORD_SIBLINGS &&
+        (record->count > REPLACE_SIBLINGS_MAX || record->expires_ms != 0);
+    return record->kind == RECORD_COMPOUND || is_beyond_replace ? Q_EINVAL : Q_OK;
+}
+
+static bool is_keyspace_supported(const struct restore *restore, const json_t *keyspace)
+{
+    const json_t *data = json_object_get(keyspace, "data");
+    char scratch[24];
+    char error[400] = "";
+    int result = Q_OK;
+    if (strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0 ||
+        cut_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2) {
+        return true;
+    }
+    for (size_t i = 0; i < json_array_size(data) && result == Q_OK; i++) {
+        struct shard_file file;
+        manifest_file(json_array_get(data, i), &file);
+        result = shard_file_read(restore->directory_fd, &file, refuse_new_states, NULL, error,
+                                 sizeof error);
+    }
+    if (result == Q_EINVAL) {
+        cluster_complain(
+            &restore->request->client,
+            "keyspace %s has a key with expiring siblings, more than %d siblings or "
+            "several types, which needs cluster version 2. Nothing was changed: "
+            "restore into a new cluster of this release, or run `quorate upgrade finalize`",
+            cluster_field(keyspace, "name", scratch), REPLACE_SIBLINGS_MAX);
+    } else if (result != Q_OK) {
+        cluster_complain(&restore->request->client, "%s", error);
+    }
+    return result == Q_OK;
+}
+
+bool restore_is_supported(const struct restore *restore)
+{
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    bool is_supported = true;
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_supported; i++) {
+        is_supported = is_keyspace_supported(restore, json_array_get(keyspaces, i));
+    }
+    return is_supported;
+}
+
+bool restore_check(struct restore *restore)
+{
+    struct cut_client cuts;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    bool is_same = cut_client_init(&cuts, &restore->request->client);
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_same; i++) {
+        is_same = check_keyspace(restore, &cuts, json_array_get(keyspaces, i));
+    }
+    cut_client_deinit(&cuts);
+    return is_same;
+}

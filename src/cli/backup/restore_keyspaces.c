@@ -1,0 +1,327 @@
+/* The keyspaces of a cluster that is being restored. */
+#include "base/bytes.h"
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/admin/quorum.h"
+#include "cli/admin/reshard.h"
+#include "cli/backup/restore.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define NUMBER_MAX     9999
+#define VALUE_SIZE_ANY 16777216 /* What was stored may be larger than what may be sent today. */
+#define PATH_SIZE      200
+#define RF_DEFAULT     3
+
+static const char *name_of(const json_t *keyspace)
+{
+    return json_string_value(json_object_get(keyspace, "name"));
+}
+
+static const json_t *find_by(const json_t *keyspaces, const char *field, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (json_equal(json_object_get(keyspace, field), value)) {
+            return keyspace;
+        }
+    }
+    return NULL;
+}
+
+/* The keyspace in which connections begin; every cluster has it. NULL in a backup without it. */
+static const json_t *find_first(const json_t *keyspaces)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *number = json_object_get(json_array_get(keyspaces, i), "number");
+        if (json_is_integer(number) && json_integer_value(number) == 0) {
+            return json_array_get(keyspaces, i);
+        }
+    }
+    return NULL;
+}
+
+static bool change(const struct restore *restore,
+                   const char *method,
+                   const char *path,
+                   json_t *body)
+{
+    uint64_t id = 0;
+    uint64_t version = 0;
+    return cluster_change(&restore->request->client, method, path, body, &id, &version) == CLI_OK;
+}
+
+static bool alter(const struct restore *restore, const char *name, json_t *body)
+{
+    char path[PATH_SIZE];
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name);
+    return change(restore, "PATCH", path, body);
+}
+
+/* ---- may it begin? ---- */
+
+static bool is_empty(struct restore *restore, const char *name)
+{
+    int64_t keys = 0;
+    char error[400];
+    const struct cluster_client *client = &restore->request->client;
+    const char *question = restore->target.has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
+                                                             : "DBSIZE LEVEL linearizable";
+    if (resp_ask_number(&restore->target, question, &keys, error, sizeof error) != Q_OK) {
+        cluster_complain(client,
+                         "%s does not say whether the cluster is empty: %s; --host and "
+                         "--port name another node's address for Redis clients",
+                         restore->target.address, error);
+        return false;
+    }
+    if (keys > 0) {
+        cluster_complain(client,
+                         "the cluster is not empty: keyspace %s holds %lld keys. A backup is "
+                         "restored into a new cluster: start one, or delete these keys first",
+                         name, (long long)keys);
+    }
+    return keys == 0;
+}
+
+static bool is_new(struct restore *restore, const json_t *keyspaces, const json_t *first)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (keyspace != first) {
+            cluster_complain(&restore->request->client,
+                             "the cluster has a keyspace %s. A backup is restored into a new "
+                             "cluster: start one, or drop this keyspace first",
+                             name_of(keyspace));
+            return false;
+        }
+    }
+    return is_empty(restore, name_of(first));
+}
+
+bool restore_may_begin(struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
+    const json_t *first = find_first(keyspaces);
+    bool may = false;
+    if (first == NULL) {
+        cluster_complain(client, "the cluster has no keyspace of number 0 yet: wait until it is "
+                                 "formed");
+    } else if (strcmp(name_of(first), restore->marker) == 0) {
+        cluster_complain(client, "a restore of this backup has broken off here: it is done again");
+        restore->is_repeated = true;
+        may = true;
+    } else if (strncmp(name_of(first), "restoring-", 10) == 0) {
+        cluster_complain(client, "another backup is being restored here, or was not to its end: "
+                                 "start a new cluster");
+    } else {
+        may = is_new(restore, keyspaces, first);
+    }
+    return may;
+}
+
+/* ---- making them ---- */
+
+/* What a node says of how many there are: "rf". */
+static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, int64_t processes)
+{
+    const char *asked = restore->request->rf;
+    const json_t *was = json_object_get(keyspace, "rf");
+    int64_t number = 0;
+    if (asked[0] != '\0') {
+        return bytes_to_int64(bytes_of_text(asked), &number) ? json_integer(number)
+                                                             : json_string(asked);
+    }
+    if (json_is_string(was) && strcmp(json_string_value(was), "given") == 0) {
+        /* Where they were says nothing about the new nodes. */
+        return json_integer(processes < RF_DEFAULT ? processes : RF_DEFAULT);
+    }
+    if (!json_is_integer(was) || json_integer_value(was) <= processes) {
+        return json_deep_copy(was);
+    }
+    cluster_complain(&restore->request->client,
+                     "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; "
+                     "`quorate keyspace alter %s --rf %lld` when there are",
+                     name_of(keyspace), (long long)json_integer_value(was), (long long)processes,
+                     name_of(keyspace), (long long)json_integer_value(was));
+    return json_integer(processes);
+}
+
+static void copy_field(json_t *to, const json_t *from, const char *field)
+{
+    (void)json_object_set(to, field, json_object_get(from, field));
+}
+
+/* The default is left unsaid: nodes of 0.1.0 refuse the field. */
+static void copy_full_order(json_t *to, const json_t *from)
+{
+    const char *order = json_string_value(json_object_get(from, "order"));
+    if (order != NULL && strcmp(order, "full") == 0) {
+        copy_field(to, from, "order");
+    }
+}
+
+/* The first keyspace gets another number of shards, which is quick as long as it is empty. */
+static bool reshard_first(const struct restore *restore)
+{
+    json_t *splits = json_array();
+    struct reshard_request request = {.client = restore->request->client,
+                                      .keyspace = restore->marker,
+                                      .shards = restore->request->shards,
+                                      .splits = splits};
+    request.client.out = request.client.errors; /* It is no result of this command. */
+    request.client.output = CLI_TABLE;
+    const bool is_done = reshard_run(&request) == CLI_OK;
+    json_decref(splits);
+    return is_done;
+}
+
+/* The first keyspace is there: it takes the settings, and a name by which it is known. */
+static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
+{
+    const json_t *there = find_first(json_object_get(cluster, "keyspaces"));
+    const json_t *wanted = find_first(json_object_get(restore->manifest, "keyspaces"));
+    json_t *body = json_object();
+    (void)json_object_set_new(body, "name", json_string(restore->marker));
+    if (wanted != NULL) {
+        (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
+        (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
+    }
+    return alter(restore, name_of(there), body) &&
+           (wanted == NULL || restore->request->shards == 0 || reshard_first(restore));
+}
+
+/* A number for SELECT that neither the cluster nor the backup uses. */
+static uint16_t free_number(const struct restore *restore, const json_t *cluster)
+{
+    for (int64_t number = NUMBER_MAX; number > 0; number--) {
+        json_t *json = json_integer(number);
+        const bool is_used =
+            find_by(json_object_get(cluster, "keyspaces"), "number", json) != NULL ||
+            find_by(json_object_get(restore->manifest, "keyspaces"), "number", json) != NULL;
+        json_decref(json);
+        if (!is_used) {
+            return (uint16_t)number;
+        }
+    }
+    return 0; /* There are fewer keyspaces than numbers. */
+}
+
+static bool create(struct restore *restore,
+                   const json_t *keyspace,
+                   uint16_t number,
+                   int64_t processes)
+{
+    const char *placement = json_string_value(json_object_get(keyspace, "placement"));
+    const bool may_have_others = strcmp(placement, "ranges") != 0 && strcmp(placement, "full") != 0;
+    json_t *body = json_object();
+    copy_field(body, keyspace, "name");
+    copy_field(body, keyspace, "engine");
+    copy_field(body, keyspace, "conflicts");
+    copy_field(body, keyspace, "placement");
+    copy_field(body, keyspace, "shards");
+    copy_field(body, keyspace, "virtual_nodes");
+    copy_field(body, keyspace, "level");
+    copy_field(body, keyspace, "floor");
+    if (json_array_size(json_object_get(keyspace, "splits")) > 0) {
+        copy_field(body, keyspace, "splits");
+    }
+    if (restore->request->shards > 0 && may_have_others) {
+        (void)json_object_set_new(body, "shards", json_integer(restore->request->shards));
+    }
+    (void)json_object_set_new(body, "rf", choose_rf(restore, keyspace, processes));
+    (void)json_object_set_new(body, "number", json_integer(number));
+    (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
+    return change(restore, "POST", "/v1/cluster/keyspaces", body);
+}
+
+/* Finds or makes one of the others. */
+static bool make_other(struct restore *restore, size_t place, int64_t processes)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspace = json_array_get(json_object_get(restore->manifest, "keyspaces"), place);
+    json_t *cluster = cluster_fetch(client, client->errors);
+    if (cluster == NULL) {
+        return false;
+    }
+    const json_t *there =
+        find_by(json_object_get(cluster, "keyspaces"), "name", json_object_get(keyspace, "name"));
+    const json_t *number = json_object_get(there != NULL ? there : keyspace, "number");
+    bool is_made = true;
+    restore->numbers[place] = json_is_integer(number) ? (uint16_t)json_integer_value(number)
+                                                      : free_number(restore, cluster);
+    if (there == NULL) {
+        is_made = create(restore, keyspace, restore->numbers[place], processes);
+    } else if (!json_is_integer(number)) { /* It was made, and has lost its number again. */
+        is_made = alter(restore, name_of(keyspace),
+                        json_pack("{s:i}", "number", (int)restore->numbers[place]));
+    }
+    json_decref(cluster);
+    return is_made;
+}
+
+bool restore_make_keyspaces(struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    const json_t *first = find_first(keyspaces);
+    json_t *cluster = cluster_fetch(client, client->errors);
+    if (cluster == NULL) {
+        return false;
+    }
+    const int64_t processes = (int64_t)quorum_normal_count(cluster);
+    bool is_made = take_first(restore, cluster, processes);
+    json_decref(cluster);
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_made; i++) {
+        if (json_array_get(keyspaces, i) != first) {
+            is_made = make_other(restore, i, processes);
+        }
+    }
+    return is_made;
+}
+
+/* ---- the end ---- */
+
+/* For keyspace 0 when the backup has none: "default", unless the backup uses that name. */
+static json_t *unused_name(const json_t *keyspaces)
+{
+    json_t *name = json_string("default");
+    for (unsigned i = 0; find_by(keyspaces, "name", name) != NULL; i++) {
+        json_decref(name);
+        name = json_sprintf("default-%u", i);
+    }
+    return name;
+}
+
+bool restore_name_keyspaces(struct restore *restore)
+{
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    const json_t *first = find_first(keyspaces);
+    bool is_done = true;
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_done; i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (keyspace != first) {
+            json_t *body = json_object();
+            copy_field(body, keyspace, "number");
+            copy_field(body, keyspace, "value_size_max");
+            copy_full_order(body, keyspace);
+            is_done = alter(restore, name_of(keyspace), body);
+        }
+    }
+    /* Its name last: as long as it has the other one, all of this may be done again. */
+    json_t *body = json_object();
+    if (first != NULL) {
+        copy_field(body, first, "name");
+        copy_field(body, first, "level");
+        copy_field(body, first, "floor");
+        copy_field(body, first, "value_size_max");
+        copy_full_order(body, first);
+    } else {
+        (void)json_object_set_new(body, "name", unused_name(keyspaces));
+    }
+    if (!is_done) {
+        json_decref(body);
+    }
+    return is_done && alter(restore, restore->marker, body);
+}

@@ -1,0 +1,179 @@
+#include "cli/import/import.h"
+
+#include "base/err.h"
+
+/* Sends all of the source to a sink, whose own error is `error`. */
+static bool pass(struct import *import,
+                 const char *what,
+                 const struct import_sink *sink,
+                 const char *error)
+{
+    const struct import_request *request = import->request;
+    struct import_source *source = import->source;
+    progress_begin(&import->progress, request->client.errors, what);
+    const int result = source->read(source, sink);
+    progress_end(&import->progress);
+    if (result != Q_OK && source->error[0] != '\0') {
+        cluster_complain(&request->client, "%s", source->error);
+    } else if (result != Q_OK) {
+        cluster_complain(&request->client, "%s: %s", request->resp, error);
+    }
+    return result == Q_OK;
+}
+
+/* ---- the target ---- */
+
+/* An import_answer_fn. */
+static bool take_size(void *context, size_t place, const struct resp_connection *connection)
+{
+    (void)place;
+    *(uint64_t *)context = (uint64_t)connection->items[0].number;
+    return connection->items[0].type == RESP_TYPE_INTEGER;
+}
+
+static bool ask_size(struct import *import, uint64_t *out_count)
+{
+    const int result =
+        import_reader_ask(&import->reader, bytes_of_text("DBSIZE\r\n"), 1, take_size, out_count);
+    if (result != Q_OK) {
+        cluster_complain(&import->request->client, "%s: %s", import->request->resp,
+                         import->reader.error);
+    }
+    return result == Q_OK;
+}
+
+/* An import_answer_fn: leaderless keyspaces do not know SMISMEMBER. */
+static bool take_ability(void *context, size_t place, const struct resp_connection *connection)
+{
+    (void)place;
+    *(bool *)context = connection->items[0].type == RESP_TYPE_ERROR &&
+                       !resp_connection_failed(connection, "WRONGTYPE");
+    return true;
+}
+
+/* An import_answer_fn: INFO. */
+static bool take_cluster_id(void *context, size_t place, const struct resp_connection *connection)
+{
+    (void)place;
+    return resp_info_cluster_id(connection->items[0].bytes, context);
+}
+
+/* An import deletes a collection before it writes it, and reads a large one in parts: a keyspace
+ * that is its own source would lose data. */
+static bool is_source_distinct(struct import *import)
+{
+    const struct import_request *request = import->request;
+    const struct import_source *source = import->source;
+    char id[CLUSTER_ID_TEXT_SIZE] = "";
+    if (source->cluster_id[0] == '\0' || source->keyspace != request->keyspace) {
+        return true;
+    }
+    if (import_reader_ask(&import->reader, bytes_of_text("INFO quorate\r\n"), 1, take_cluster_id,
+                          id) != Q_OK) {
+        cluster_complain(&request->client, "%s does not tell its cluster id: %s", request->resp,
+                         import->reader.error);
+        return false;
+    }
+    if (strcmp(id, source->cluster_id) != 0) {
+        return true;
+    }
+    cluster_complain(&request->client,
+                     "source and target are both keyspace %u of cluster %s, and nothing was done. "
+                     "--host, --port and --keyspace name the target",
+                     request->keyspace, id);
+    return false;
+}
+
+/* CLI_OK, or nothing was done, and why was said. */
+static enum cli_exit may_begin(struct import *import)
+{
+    const struct import_request *request = import->request;
+    uint64_t count = 0;
+    if (!is_source_distinct(import)) {
+        return CLI_ERROR;
+    }
+    if (request->replaces || request->skips) {
+        return CLI_OK;
+    }
+    if (!ask_size(import, &count)) {
+        return CLI_ERROR;
+    }
+    if (count == 0) {
+        return CLI_OK;
+    }
+    cluster_complain(&request->client,
+                     "keyspace %u has %llu keys, and nothing was done. --replace lets the "
+                     "source's keys take the place of those of the same name, also to go on after "
+                     "an import that broke off; --skip leaves every key that is there as it is",
+                     request->keyspace, (unsigned long long)count);
+    return CLI_CONDITION_FAILED;
+}
+
+/* ---- the two passes ---- */
+
+static bool write_all(struct import *import)
+{
+    const struct import_request *request = import->request;
+    struct import_writer *writer = &import->writer;
+    import_writer_init(writer, &import->reader);
+    writer->skips = request->skips;
+    const struct import_sink sink = {.context = writer,
+                                     .choose = import_writer_choose,
+                                     .take = import_writer_take,
+                                     .end_page = import_writer_end_page,
+                                     .progress = &import->progress};
+    if (pass(import, "import", &sink, writer->error)) {
+        return true;
+    }
+    cluster_complain(&request->client,
+                     "a part of the keys is there. Repeat the command with --replace: it begins "
+                     "anew, and nothing will be there twice");
+    return false;
+}
+
+static bool compare_all(struct import *import)
+{
+    struct import_check *check = &import->check;
+    check->reader = &import->reader;
+    check->expiry_slack_ms = import->source->expiry_slack_ms;
+    const struct import_sink sink = {.context = check,
+                                     .choose = import_check_choose,
+                                     .take = import_check_take,
+                                     .end_page = import_check_end_page,
+                                     .progress = &import->progress};
+    uint64_t count = 0;
+    (void)import_reader_ask(&import->reader, bytes_of_text("SMISMEMBER a a\r\n"), 1, take_ability,
+                            &check->has_whole_sets); /* In trouble the next question tells. */
+    if (!pass(import, "verify", &sink, import->reader.error) || !ask_size(import, &count)) {
+        return false;
+    }
+    const uint64_t known = check->same + check->different.count;
+    import->others = count > known ? count - known : 0;
+    return true;
+}
+
+enum cli_exit import_run(const struct import_request *request, struct import_source *source)
+{
+    struct import import = {.request = request,
+                            .source = source,
+                            .reader = {.address = request->resp,
+                                       .keyspace = request->keyspace,
+                                       .timeout_ms = request->client.timeout_ms}};
+    enum cli_exit code = CLI_OK;
+    if (import_reader_open(&import.reader) != Q_OK) {
+        cluster_complain(&request->client, "%s: %s", request->resp, import.reader.error);
+        code = CLI_ERROR;
+    }
+    if (code == CLI_OK && !request->verify_only) {
+        code = may_begin(&import);
+        code = code == CLI_OK && !write_all(&import) ? CLI_ERROR : code;
+    }
+    if (code == CLI_OK) {
+        code = compare_all(&import) ? import_report(&import) : CLI_ERROR;
+    }
+    import_writer_deinit(&import.writer);
+    import_check_deinit(&import.check);
+    import_reader_deinit(&import.reader);
+    source->close(source);
+    return code;
+}

@@ -1,0 +1,43 @@
+/* `quorate import`: brings what another store holds into a keyspace, and compares the two.
+ *
+ * The first pass writes, the second one reads both sides. Nothing is remembered between runs: one
+ * that broke off is done again from the beginning, with `replaces`, and ends in the same state.
+ */
+#ifndef Q_CLI_IMPORT_IMPORT_H
+#define Q_CLI_IMPORT_IMPORT_H
+
+#include "cli/cluster_client.h"
+#include "cli/import/import_check.h"
+#include "cli/import/import_source.h"
+#include "cli/import/import_writer.h"
+
+struct import_request {
+    struct cluster_client client; /* Without `http`. */
+    const char *resp;             /* host:port of any node. */
+    uint16_t keyspace;            /* Its number. */
+    /* What becomes of keys that are there; with none of them the keyspace must be empty. */
+    bool replaces;
+    bool skips;
+    bool verify_only;
+};
+
+/* Takes over `source`. */
+enum cli_exit import_run(const struct import_request *request, struct import_source *source);
+
+/* ---- for the files of import ---- */
+
+struct import {
+    const struct import_request *request;
+    struct import_source *source;
+    struct import_reader reader;
+    struct import_writer writer;
+    struct import_check check;
+    uint64_t others; /* Keys of the keyspace that the source has not. */
+    struct progress progress;
+};
+
+/* import_report.c: says what the comparison has found. CLI_OK: the keyspace has all that the source
+ * has, but for keys that were to be skipped. */
+enum cli_exit import_report(const struct import *import);
+
+#endif

@@ -1,0 +1,62 @@
+/* Whether a keyspace holds what a source does: the sink of the second pass of `quorate import`.
+ *
+ * Each key becomes questions to the keyspace whose answers are known to the byte, such as GET, or
+ * LRANGE for each part of a list; many are sent together. So neither side's collections are ever
+ * held whole.
+ */
+#ifndef Q_CLI_IMPORT_IMPORT_CHECK_H
+#define Q_CLI_IMPORT_IMPORT_CHECK_H
+
+#include "cli/import/import_reader.h"
+#include "cli/import/import_source.h"
+
+#define IMPORT_EXAMPLES_MAX 5
+
+/* Keys that are not as they should be. */
+struct import_found {
+    uint64_t count;
+    char examples[IMPORT_EXAMPLES_MAX][IMPORT_EXAMPLE_SIZE];
+};
+
+struct import_question;
+struct import_asked;
+
+struct import_check {
+    struct import_reader *reader; /* Borrowed. */
+    uint64_t expiry_slack_ms;
+    bool
+        has_whole_sets; /* The keyspace is leaderless: sets are small there, and asked for whole. */
+    /* Out. */
+    uint64_t same;
+    struct import_found different;
+    struct import_found missing;
+    /* Private: the questions that wait, ... */
+    struct buf commands;
+    struct buf answers; /* As they must be. */
+    struct import_question *questions;
+    size_t question_count;
+    size_t question_room;
+    /* ... the keys that they are about, ... */
+    struct buf names;
+    struct import_asked *keys;
+    size_t key_count;
+    size_t key_room;
+    /* ... and the collection that is being read. */
+    enum record_kind kind;
+    uint64_t count;
+    uint64_t asked;        /* Elements of it. */
+    struct buf part_names; /* Members and fields that wait, ... */
+    struct buf part;       /* ... and the answers for these elements; of a whole set its members. */
+    size_t part_count;
+    bool has_field; /* The next element is its value. */
+    bool is_alone;  /* The last name is asked for without others. */
+};
+
+void import_check_deinit(struct import_check *check);
+
+/* For struct import_sink; `context` is the check. */
+int import_check_choose(void *context, struct import_key *keys, size_t count);
+int import_check_take(void *context, const struct record *record);
+int import_check_end_page(void *context);
+
+#endif

@@ -1,0 +1,103 @@
+#include "cli/import/import_reader.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+#define PAUSE_MS 50
+
+static int say(struct import_reader *reader, int result, const char *text)
+{
+    (void)snprintf(reader->error, sizeof reader->error, "%s", text);
+    return result;
+}
+
+void import_reader_deinit(struct import_reader *reader)
+{
+    resp_connection_free(reader->connection);
+    reader->connection = NULL;
+}
+
+int import_reader_open(struct import_reader *reader)
+{
+    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("LEVEL"),
+                                  bytes_of_text("quorum")}; /* Only leaderless keyspaces have it. */
+    int result = resp_connection_open(reader->address, reader->keyspace, reader->timeout_ms,
+                                      &reader->connection, reader->error, sizeof reader->error);
+    if (result != Q_OK) {
+        return result;
+    }
+    result = resp_connection_negotiate_options(reader->connection, reader->timeout_ms);
+    reader->has_option_prefix = reader->connection->has_option_prefix;
+    if (result == Q_OK) {
+        result = resp_connection_ask(reader->connection, words, 3, reader->timeout_ms);
+    }
+    if (result == Q_OK && reader->connection->items[0].type == RESP_TYPE_STATUS) {
+        return Q_OK;
+    }
+    import_reader_deinit(reader);
+    return say(reader, result == Q_OK ? Q_EINVAL : result, "this is no node of Quorate");
+}
+
+/* An error that may pass, whatever was asked. */
+static bool may_pass(const struct resp_connection *connection)
+{
+    static const char *const prefixes[] = {"CLUSTERDOWN", "BUSY", "TRYAGAIN", "NOREPLICAS",
+                                           "OUTCOMEUNKNOWN"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (resp_connection_failed(connection, prefixes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* All answers are taken from the connection, also behind one that is none. */
+static int ask_once(struct import_reader *reader,
+                    struct bytes commands,
+                    size_t count,
+                    import_answer_fn take,
+                    void *context)
+{
+    struct resp_connection *connection = reader->connection;
+    bool is_refused = false;
+    int result = resp_connection_send(connection, commands, reader->timeout_ms);
+    for (size_t i = 0; i < count && result == Q_OK; i++) {
+        result = resp_connection_next(connection, reader->timeout_ms);
+        if (result != Q_OK || is_refused) {
+            continue;
+        }
+        if (may_pass(connection) || !take(context, i, connection)) {
+            const struct bytes text = connection->items[0].bytes;
+            (void)snprintf(reader->error, sizeof reader->error, "%.*s",
+                           (int)(text.size < 300 ? text.size : 300), (const char *)text.data);
+            is_refused = true;
+        }
+    }
+    if (result != Q_OK) {
+        import_reader_deinit(reader);
+        return say(reader, result, "the connection broke");
+    }
+    return is_refused ? Q_EAGAIN : Q_OK;
+}
+
+int import_reader_ask(struct import_reader *reader,
+                      struct bytes commands,
+                      size_t count,
+                      import_answer_fn take,
+                      void *context)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)reader->timeout_ms;
+    for (;;) {
+        int result = reader->connection != NULL ? Q_OK : import_reader_open(reader);
+        if (result == Q_OK) {
+            result = ask_once(reader, commands, count, take, context);
+        }
+        if (result == Q_OK || clock_monotonic_ms() >= until_ms) {
+            return result;
+        }
+        (void)poll(NULL, 0, PAUSE_MS);
+    }
+}

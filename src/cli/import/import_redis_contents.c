@@ -1,0 +1,313 @@
+/* Contents of the keys of a page: small ones together, large collections in parts. */
+#include "base/err.h"
+#include "cli/import/import_redis_private.h"
+#include "cli/resp_batch.h"
+
+#include <stdio.h>
+
+/* So much is asked for in one go: it waits in the source's memory meanwhile. */
+#define GROUP_SIZE ((size_t)1024 * 1024)
+/* Larger ones are read by themselves, collections in parts of this size. */
+#define SMALL_SIZE     ((size_t)256 * 1024)
+#define PART_COUNT_MAX 1000
+/* Where the source does not tell, elements are thought to be so large. */
+#define ELEMENT_SIZE 1024
+
+/* Types that a record can have. */
+static const struct {
+    const char *type;
+    enum record_kind kind;
+    const char *whole; /* The command for all of it. */
+    const char *count;
+    const char *scan; /* NULL: it has places, and is read by them. */
+} TYPES[] = {
+    {"string", RECORD_STRING, "GET", "STRLEN", NULL},
+    {"list", RECORD_LIST, "LRANGE", "LLEN", NULL},
+    {"set", RECORD_SET, "SMEMBERS", "SCARD", "SSCAN"},
+    {"hash", RECORD_HASH, "HGETALL", "HLEN", "HSCAN"},
+};
+#define TYPE_COUNT (sizeof TYPES / sizeof TYPES[0])
+
+enum record_kind redis_kind_of(struct bytes type)
+{
+    for (size_t i = 0; i < TYPE_COUNT; i++) {
+        if (bytes_equal(type, bytes_of_text(TYPES[i].type))) {
+            return TYPES[i].kind;
+        }
+    }
+    return 0;
+}
+
+static size_t type_of(enum record_kind kind)
+{
+    size_t place = 0;
+    while (TYPES[place].kind != kind) {
+        place++;
+    }
+    return place;
+}
+
+int redis_measure(struct redis *redis)
+{
+    for (size_t i = 0; i < redis->count; i++) {
+        const struct redis_key *key = &redis->keys[i];
+        const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"), key->key};
+        if (key->kind != 0 && redis->has_usage) {
+            resp_command(&redis->commands, usage, 3);
+        } else if (key->kind != 0) {
+            redis_add(redis, TYPES[type_of(key->kind)].count, key->key);
+        }
+    }
+    int result = redis_send(redis);
+    for (size_t i = 0; i < redis->count && result == Q_OK; i++) {
+        struct redis_key *key = &redis->keys[i];
+        const bool is_bytes = redis->has_usage || key->kind == RECORD_STRING;
+        result = key->kind != 0 ? redis_next(redis) : Q_OK;
+        if (result == Q_OK && key->kind != 0 && redis_reply(redis)->number > 0) {
+            key->size = (uint64_t)redis_reply(redis)->number * (is_bytes ? 1 : ELEMENT_SIZE);
+        }
+    }
+    return result;
+}
+
+static int take_string(struct redis *redis,
+                       const struct import_sink *sink,
+                       const struct redis_key *key)
+{
+    const struct bytes value = redis_reply(redis)->bytes;
+    const struct record record = {.kind = RECORD_STRING,
+                                  .key = key->key,
+                                  .expires_ms = key->expires_ms,
+                                  .value = value,
+                                  .is_last = true};
+    redis->source.keys++;
+    redis->source.bytes += key->key.size + value.size;
+    return sink->take(sink->context, &record);
+}
+
+static int give_held(struct redis *redis, const struct import_sink *sink, bool is_last)
+{
+    const struct record record = {
+        .kind = RECORD_ELEMENT, .value = buf_bytes(&redis->held), .is_last = is_last};
+    redis->source.bytes += record.value.size;
+    return sink->take(sink->context, &record);
+}
+
+/* `count` is of the whole collection; a field and its value are one of it, and two elements. */
+static int take_element(struct redis *redis,
+                        const struct import_sink *sink,
+                        const struct redis_key *key,
+                        uint64_t count,
+                        struct bytes element)
+{
+    int result = Q_OK;
+    if (redis->has_begun) {
+        result = give_held(redis, sink, false);
+    } else {
+        const struct record head = {
+            .kind = key->kind, .key = key->key, .expires_ms = key->expires_ms, .count = count};
+        redis->has_begun = true;
+        redis->source.keys++;
+        redis->source.bytes += key->key.size;
+        result = sink->take(sink->context, &head);
+    }
+    buf_clear(&redis->held);
+    buf_append(&redis->held, element);
+    return result;
+}
+
+static int end_elements(struct redis *redis, const struct import_sink *sink)
+{
+    const bool has_begun = redis->has_begun;
+    redis->has_begun = false;
+    return has_begun ? give_held(redis, sink, true) : Q_OK;
+}
+
+/* The elements in the last reply, from the item at `from` on. */
+static int take_elements(struct redis *redis,
+                         const struct import_sink *sink,
+                         const struct redis_key *key,
+                         uint64_t count,
+                         size_t from)
+{
+    int result = Q_OK;
+    for (size_t i = from; i < redis->connection->item_count && result == Q_OK; i++) {
+        result = take_element(redis, sink, key, count, redis->connection->items[i].bytes);
+    }
+    return result;
+}
+
+/* The answer to a command for all of a key. It may be gone, or something else by now. */
+static int take_whole(struct redis *redis,
+                      const struct import_sink *sink,
+                      const struct redis_key *key)
+{
+    const struct resp_reply_item *first = redis_reply(redis);
+    if (first->type == RESP_TYPE_ERROR && !resp_connection_failed(redis->connection, "WRONGTYPE")) {
+        return redis_fail(redis, Q_OK, TYPES[type_of(key->kind)].whole);
+    }
+    if (first->type == RESP_TYPE_BULK) {
+        return take_string(redis, sink, key);
+    }
+    if (first->type != RESP_TYPE_ARRAY) {
+        return Q_OK;
+    }
+    const uint64_t items = (uint64_t)first->number;
+    const uint64_t count = key->kind == RECORD_HASH ? items / 2 : items;
+    const int result = take_elements(redis, sink, key, count, 1);
+    return result == Q_OK ? end_elements(redis, sink) : result;
+}
+
+static void add_whole(struct redis *redis, const struct redis_key *key)
+{
+    const struct bytes words[] = {bytes_of_text(TYPES[type_of(key->kind)].whole), key->key,
+                                  bytes_of_text("0"), bytes_of_text("-1")};
+    resp_command(&redis->commands, words, key->kind == RECORD_LIST ? 4 : 2);
+}
+
+/* One command about a key. *out_is_there: false when the key is something else by now. */
+static int ask_about(struct redis *redis,
+                     const struct bytes *words,
+                     size_t count,
+                     bool *out_is_there)
+{
+    char command[16];
+    resp_command(&redis->commands, words, count);
+    int result = redis_send(redis);
+    result = result == Q_OK ? redis_next(redis) : result;
+    if (result != Q_OK) {
+        return result;
+    }
+    *out_is_there = redis_reply(redis)->type != RESP_TYPE_ERROR;
+    if (*out_is_there || resp_connection_failed(redis->connection, "WRONGTYPE")) {
+        return Q_OK;
+    }
+    (void)snprintf(command, sizeof command, "%.*s", (int)words[0].size,
+                   (const char *)words[0].data);
+    return redis_fail(redis, Q_OK, command);
+}
+
+/* Where the reading of a large collection stands. */
+struct walk {
+    uint64_t at;         /* Place in a list ... */
+    char cursor[24];     /* ... or what SSCAN said. */
+    uint64_t part_count; /* Elements that are asked for at a time. */
+    bool is_over;
+};
+
+/* The next part is the last reply then; its elements begin at *out_from. */
+static int ask_part(struct redis *redis,
+                    const struct redis_key *key,
+                    struct walk *walk,
+                    size_t *out_from)
+{
+    const char *scan_command = TYPES[type_of(key->kind)].scan;
+    char from[24];
+    char to[24];
+    bool is_there = false;
+    const uint64_t last = scan_command == NULL ? walk->at + walk->part_count - 1 : walk->part_count;
+    (void)snprintf(from, sizeof from, "%llu", (unsigned long long)walk->at);
+    (void)snprintf(to, sizeof to, "%llu", (unsigned long long)last);
+    const struct bytes range[] = {bytes_of_text("LRANGE"), key->key, bytes_of_text(from),
+                                  bytes_of_text(to)};
+    const struct bytes scan[] = {bytes_of_text(scan_command != NULL ? scan_command : ""), key->key,
+                                 bytes_of_text(walk->cursor), bytes_of_text("COUNT"),
+                                 bytes_of_text(to)};
+    const int result = scan_command == NULL ? ask_about(redis, range, 4, &is_there)
+                                            : ask_about(redis, scan, 5, &is_there);
+    const struct resp_connection *connection = redis->connection;
+    if (result != Q_OK || !is_there) {
+        walk->is_over = true;
+        *out_from = SIZE_MAX;
+        return result;
+    }
+    walk->at += walk->part_count;
+    *out_from = scan_command == NULL ? 1 : 3; /* Behind the array; behind the cursor and another. */
+    walk->is_over = scan_command == NULL && connection->item_count == 1;
+    if (scan_command != NULL && connection->item_count >= 3) {
+        const struct bytes cursor = connection->items[1].bytes;
+        (void)snprintf(walk->cursor, sizeof walk->cursor, "%.*s", (int)cursor.size,
+                       (const char *)cursor.data);
+        walk->is_over = strcmp(walk->cursor, "0") == 0;
+    }
+    return Q_OK;
+}
+
+static int read_in_parts(struct redis *redis,
+                         const struct import_sink *sink,
+                         const struct redis_key *key,
+                         uint64_t count)
+{
+    const uint64_t part_count = SMALL_SIZE / (key->size / count + 1) + 1;
+    struct walk walk = {.cursor = "0",
+                        .part_count = part_count < PART_COUNT_MAX ? part_count : PART_COUNT_MAX};
+    int result = Q_OK;
+    while (!walk.is_over && result == Q_OK) {
+        size_t from = 0;
+        result = ask_part(redis, key, &walk, &from);
+        result = result == Q_OK ? take_elements(redis, sink, key, count, from) : result;
+        progress_tell(sink->progress, redis->source.part, redis->source.bytes);
+    }
+    return result == Q_OK ? end_elements(redis, sink) : result;
+}
+
+static int read_large(struct redis *redis,
+                      const struct import_sink *sink,
+                      const struct redis_key *key)
+{
+    const struct bytes words[] = {bytes_of_text(TYPES[type_of(key->kind)].count), key->key};
+    bool is_there = false;
+    int result = ask_about(redis, words, 2, &is_there);
+    const uint64_t count = result == Q_OK && is_there ? (uint64_t)redis_reply(redis)->number : 0;
+    if (count == 0 && key->kind != RECORD_STRING) {
+        return result;
+    }
+    if (key->kind != RECORD_STRING) {
+        return read_in_parts(redis, sink, key, count);
+    }
+    if (count > VALUE_SIZE_MAX) {
+        import_source_leave(&redis->source, bytes_of_text("string over 16 MiB"), key->key);
+        return Q_OK;
+    }
+    add_whole(redis, key);
+    result = result == Q_OK ? redis_send(redis) : result;
+    result = result == Q_OK ? redis_next(redis) : result;
+    return result == Q_OK ? take_whole(redis, sink, key) : result;
+}
+
+/* Small keys from `from` on are asked for together; returns behind the last one of them. */
+static size_t ask_group(struct redis *redis, size_t from)
+{
+    uint64_t size = 0;
+    size_t at = from;
+    while (at < redis->count && size < GROUP_SIZE && redis->keys[at].size <= SMALL_SIZE) {
+        if (redis->keys[at].kind != 0) {
+            add_whole(redis, &redis->keys[at]);
+            size += redis->keys[at].size;
+        }
+        at++;
+    }
+    return at;
+}
+
+int redis_read_contents(struct redis *redis, const struct import_sink *sink)
+{
+    int result = Q_OK;
+    for (size_t from = 0; from < redis->count && result == Q_OK;) {
+        const size_t to = ask_group(redis, from);
+        if (to == from) {
+            const struct redis_key *key = &redis->keys[from++];
+            result = key->kind != 0 ? read_large(redis, sink, key) : Q_OK;
+            continue;
+        }
+        result = redis_send(redis);
+        for (; from < to && result == Q_OK; from++) {
+            const struct redis_key *key = &redis->keys[from];
+            result = key->kind != 0 ? redis_next(redis) : Q_OK;
+            if (result == Q_OK && key->kind != 0) {
+                result = take_whole(redis, sink, key);
+            }
+        }
+    }
+    return result;
+}

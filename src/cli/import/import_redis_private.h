@@ -1,0 +1,72 @@
+/* For the files of import_redis alone. */
+#ifndef Q_CLI_IMPORT_IMPORT_REDIS_PRIVATE_H
+#define Q_CLI_IMPORT_IMPORT_REDIS_PRIVATE_H
+
+#include "cli/import/import_redis.h"
+#include "cli/resp_connection.h"
+
+struct redis_key {
+    struct bytes key;
+    enum record_kind kind; /* 0: it is gone, or stays behind. */
+    uint64_t expires_ms;
+    uint64_t size; /* About, with what the source needs for itself. */
+};
+
+struct redis {
+    struct import_source source; /* First: the two are one object. */
+    struct import_redis_options options;
+    struct resp_connection *connection; /* Owned. */
+    bool has_expiretime;                /* PEXPIRETIME, since Redis 7. */
+    bool has_usage;                     /* MEMORY USAGE, where it is allowed. */
+    uint64_t total;                     /* Keys, when it began. */
+    char cursor[24];
+    struct buf commands;
+    /* The page that is being read. */
+    struct buf names;
+    struct redis_key *keys; /* Owned. */
+    struct import_key *choices;
+    size_t count;
+    size_t room;
+    /* The collection that is being read: its last element is held back until it is known to be the
+     * last one. */
+    struct buf held;
+    bool has_begun;
+};
+
+/* import_redis_ask.c. Each returns Q_OK, or another result with source.error. */
+
+/* Adds a command of one key to those that are sent together. */
+void redis_add(struct redis *redis, const char *command, struct bytes key);
+/* Sends what was added. */
+int redis_send(struct redis *redis);
+/* The next reply, which may be an error. */
+int redis_next(struct redis *redis);
+/* The next reply, which must be none; `command` is for people. */
+int redis_next_good(struct redis *redis, const char *command);
+/* One command and its reply. */
+int redis_ask(struct redis *redis, const struct bytes *words, size_t count, const char *command);
+/* The last reply is a refusal, or Q_EPROTO: it makes no sense. */
+int redis_fail(struct redis *redis, int result, const char *command);
+static inline const struct resp_reply_item *redis_reply(const struct redis *redis)
+{
+    return &redis->connection->items[0];
+}
+
+/* import_redis_survey.c; results as above. */
+
+/* Refuses a source whose data may be incomplete, and fills in source.note, .not_imported and
+ * .cluster_id. */
+int redis_survey(struct redis *redis);
+/* Fails when the source is a replica that is not in sync with its master. */
+int redis_check_replication(struct redis *redis);
+
+/* import_redis_contents.c */
+
+/* The kind of record for a type as TYPE names it; 0: there is none. */
+enum record_kind redis_kind_of(struct bytes type);
+/* How large each of redis->keys is, about. */
+int redis_measure(struct redis *redis);
+/* Sends the contents of redis->keys to the sink. */
+int redis_read_contents(struct redis *redis, const struct import_sink *sink);
+
+#endif

@@ -1,0 +1,190 @@
+/* What a Redis source reports about itself: whether its data is complete, and which data exists
+ * beside the requested database. */
+#include "base/err.h"
+#include "cli/import/import_redis_private.h"
+#include "cli/resp_batch.h"
+
+#include <stdio.h>
+
+/* A command that the server may lack or the user may not run: then the reply is an error. */
+static int try_command(struct redis *redis, const char *name, const char *argument)
+{
+    const struct bytes words[] = {bytes_of_text(name), bytes_of_text(argument)};
+    resp_command(&redis->commands, words, argument[0] != '\0' ? 2 : 1);
+    const int result = redis_send(redis);
+    return result == Q_OK ? redis_next(redis) : result;
+}
+
+static bool is(struct bytes bytes, const char *text)
+{
+    return bytes_equal(bytes, bytes_of_text(text));
+}
+
+/* ---- replication ---- */
+
+static int judge_replication(struct redis *redis, struct bytes info)
+{
+    const struct bytes link = resp_info_field(info, "master_link_status");
+    if (link.size == 0 || is(link, "up")) {
+        return Q_OK;
+    }
+    (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                   "%.200s is a replica that is not in sync with its master, so its data may be "
+                   "incomplete. Import from the master, or wait for master_link_status:up; if the "
+                   "master is lost, promote the replica with REPLICAOF NO ONE",
+                   redis->options.address);
+    return Q_EUNAVAILABLE;
+}
+
+int redis_check_replication(struct redis *redis)
+{
+    const int result = try_command(redis, "INFO", "replication");
+    return result == Q_OK ? judge_replication(redis, redis_reply(redis)->bytes) : result;
+}
+
+/* Every user may run HELLO, which names the role but not the state of replication. */
+static int survey_without_info(struct redis *redis)
+{
+    const struct resp_connection *connection = redis->connection;
+    bool is_replica = false;
+    int result = try_command(redis, "HELLO", "2");
+    for (size_t i = 1; result == Q_OK && i < connection->item_count; i++) {
+        is_replica = is_replica || (is(connection->items[i - 1].bytes, "role") &&
+                                    is(connection->items[i].bytes, "replica"));
+    }
+    result = result == Q_OK ? try_command(redis, "DBSIZE", "") : result;
+    if (result == Q_OK && is_replica && redis_reply(redis)->type == RESP_TYPE_INTEGER &&
+        redis_reply(redis)->number == 0) {
+        (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                       "%.200s is an empty replica and refuses INFO, which would tell whether it "
+                       "is in sync with its master. Allow +info, or import from the master",
+                       redis->options.address);
+        return Q_EUNAVAILABLE;
+    }
+    (void)snprintf(redis->source.note, IMPORT_ERROR_SIZE,
+                   "the source refuses INFO, so it is unknown whether %sother databases have keys",
+                   is_replica ? "this replica is in sync with its master, and whether " : "");
+    return result;
+}
+
+/* ---- other databases ---- */
+
+/* A number in "keys=3,expires=0,subexpiry=1"; -1 when it is absent. */
+static int64_t statistic(struct bytes list, const char *name)
+{
+    int64_t number = -1;
+    while (list.size > 0) {
+        struct bytes item = resp_info_take(&list, ',');
+        if (is(resp_info_take(&item, '='), name)) {
+            (void)bytes_to_int64(item, &number);
+        }
+    }
+    return number;
+}
+
+static void survey_database(struct redis *redis, int64_t number, struct bytes statistics)
+{
+    const int64_t keys = statistic(statistics, "keys"); /* A Quorate node does not count them. */
+    const int64_t hashes = statistic(statistics, "subexpiry");
+    if (number != redis->options.database && keys != 0) {
+        json_t *other = json_pack("{s:I}", "database", (json_int_t)number);
+        if (keys > 0) {
+            (void)json_object_set_new(other, "keys", json_integer(keys));
+        }
+        (void)json_array_append_new(redis->source.not_imported, other);
+    } else if (hashes > 0) {
+        (void)snprintf(redis->source.note, IMPORT_ERROR_SIZE,
+                       "%lld hashes have fields with a time to live (HEXPIRE); these fields do "
+                       "not expire here",
+                       (long long)hashes);
+    }
+}
+
+static void survey_databases(struct redis *redis, struct bytes info)
+{
+    while (info.size > 0) {
+        struct bytes line = resp_info_take(&info, '\n');
+        const struct bytes name = resp_info_take(&line, ':');
+        int64_t number = 0;
+        if (name.size > 2 && memcmp(name.data, "db", 2) == 0 &&
+            bytes_to_int64(bytes_of(name.data + 2, name.size - 2), &number)) {
+            survey_database(redis, number, resp_info_take(&line, '\r'));
+        }
+    }
+}
+
+/* ---- other masters ---- */
+
+/* A line of CLUSTER NODES. */
+struct cluster_line {
+    struct bytes id;
+    struct bytes address;
+    bool is_myself;
+    struct bytes master; /* Its id; "-" for a master. */
+    bool has_slots;
+};
+
+static struct cluster_line take_cluster_line(struct bytes *nodes)
+{
+    struct bytes rest = resp_info_take(nodes, '\n');
+    struct cluster_line line = {.id = resp_info_take(&rest, ' ')};
+    struct bytes address = resp_info_take(&rest, ' ');
+    line.address = resp_info_take(&address, '@');
+    struct bytes flags = resp_info_take(&rest, ' ');
+    line.is_myself = is(resp_info_take(&flags, ','), "myself");
+    line.master = resp_info_take(&rest, ' ');
+    for (int i = 0; i < 4; i++) { /* Ping, pong, epoch, link. */
+        (void)resp_info_take(&rest, ' ');
+    }
+    line.has_slots = rest.size > 0;
+    return line;
+}
+
+static void survey_masters(struct redis *redis, struct bytes nodes)
+{
+    struct bytes imported = {0}; /* The id of the master whose slots this server holds. */
+    for (struct bytes rest = nodes; rest.size > 0;) {
+        const struct cluster_line line = take_cluster_line(&rest);
+        if (line.is_myself) {
+            imported = is(line.master, "-") ? line.id : line.master;
+        }
+    }
+    while (nodes.size > 0) {
+        const struct cluster_line line = take_cluster_line(&nodes);
+        if (line.has_slots && !bytes_equal(line.id, imported)) {
+            char address[IMPORT_EXAMPLE_SIZE];
+            import_print_key(line.address, address);
+            (void)json_array_append_new(redis->source.not_imported,
+                                        json_pack("{s:s}", "master", address));
+        }
+    }
+}
+
+/* A server outside a Redis Cluster refuses both commands. */
+static int survey_cluster(struct redis *redis)
+{
+    int result = try_command(redis, "READONLY", ""); /* Else a replica answers MOVED. */
+    result = result == Q_OK ? try_command(redis, "CLUSTER", "NODES") : result;
+    if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
+        survey_masters(redis, redis_reply(redis)->bytes);
+    }
+    return result;
+}
+
+int redis_survey(struct redis *redis)
+{
+    bool is_quorate = false;
+    int result = try_command(redis, "INFO", "");
+    if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
+        const struct bytes info = redis_reply(redis)->bytes;
+        is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
+        survey_databases(redis, info);
+        result = judge_replication(redis, info);
+    } else if (result == Q_OK && !resp_connection_failed(redis->connection, "NOAUTH")) {
+        result = survey_without_info(redis);
+    } else if (result == Q_OK) {
+        result = redis_fail(redis, Q_OK, "INFO");
+    }
+    /* Every node of Quorate serves the whole keyspace. */
+    return result == Q_OK && !is_quorate ? survey_cluster(redis) : result;
+}

@@ -1,0 +1,171 @@
+#include "cli/import/import.h"
+
+typedef unsigned long long wide;
+
+/* " (a, b, ...)" */
+static void append_examples(struct buf *out, const struct import_found *found)
+{
+    for (size_t i = 0; i < found->count && i < IMPORT_EXAMPLES_MAX; i++) {
+        buf_append_format(out, "%s%s", i == 0 ? " (" : ", ", found->examples[i]);
+    }
+    buf_append_text(out, found->count > IMPORT_EXAMPLES_MAX ? ", ...)" : ")");
+}
+
+static uint64_t key_count(const struct import *import)
+{
+    const struct import_check *check = &import->check;
+    return check->same + check->different.count + check->missing.count;
+}
+
+static void append_not_imported(struct buf *out, const json_t *others)
+{
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        const json_t *other = json_array_get(others, i);
+        const char *kind = json_object_get(other, "master") != NULL ? "master" : "database";
+        char scratch[24];
+        buf_append_format(out, "%s %s %s", i == 0 ? "; not imported:" : ",", kind,
+                          cluster_field(other, kind, scratch));
+        const int64_t keys = cluster_number(other, "keys");
+        if (keys > 0) {
+            buf_append_format(out, " (%lld %s)", (long long)keys, keys == 1 ? "key" : "keys");
+        }
+    }
+}
+
+/* One sentence. */
+static void write_verdict(const struct import *import, struct buf *out)
+{
+    const struct import_check *check = &import->check;
+    const struct import_source *source = import->source;
+    const unsigned keyspace = import->request->keyspace;
+    const wide keys = key_count(import);
+    if (check->same == keys) {
+        buf_append_format(out, "all %llu keys of %s are in keyspace %u, with the same contents",
+                          keys, source->name, keyspace);
+    } else {
+        buf_append_format(out, "of %llu keys of %s %llu are in keyspace %u with the same contents",
+                          keys, source->name, (wide)check->same, keyspace);
+    }
+    if (check->different.count > 0) {
+        buf_append_format(out, ", %llu with others", (wide)check->different.count);
+        append_examples(out, &check->different);
+    }
+    if (check->missing.count > 0) {
+        buf_append_format(out, ", %llu are missing", (wide)check->missing.count);
+        append_examples(out, &check->missing);
+    }
+    for (size_t i = 0; i < source->left_count; i++) {
+        const struct import_left *left = &source->left[i];
+        buf_append_format(out, "%s %llu of type %s (%s%s)", i == 0 ? "; left out:" : ",",
+                          (wide)left->count, left->kind, left->example,
+                          left->count > 1 ? ", ..." : "");
+    }
+    if (import->others > 0) {
+        buf_append_format(out, "; the keyspace has %llu other keys", (wide)import->others);
+    }
+    append_not_imported(out, source->not_imported);
+}
+
+/* ---- forms ---- */
+
+static void set_number(json_t *json, const char *name, uint64_t number)
+{
+    (void)json_object_set_new(json, name, json_integer((json_int_t)number));
+}
+
+static void set_found(json_t *json, const char *name, const struct import_found *found)
+{
+    json_t *part = json_object();
+    json_t *examples = json_array();
+    for (size_t i = 0; i < found->count && i < IMPORT_EXAMPLES_MAX; i++) {
+        (void)json_array_append_new(examples, json_string(found->examples[i]));
+    }
+    set_number(part, "count", found->count);
+    (void)json_object_set_new(part, "examples", examples);
+    (void)json_object_set_new(json, name, part);
+}
+
+static void print_json(const struct import *import, const char *verdict)
+{
+    const struct import_source *source = import->source;
+    json_t *json = json_object();
+    json_t *left = json_array();
+    for (size_t i = 0; i < source->left_count; i++) {
+        json_t *kind = json_object();
+        (void)json_object_set_new(kind, "type", json_string(source->left[i].kind));
+        set_number(kind, "count", source->left[i].count);
+        (void)json_object_set_new(kind, "example", json_string(source->left[i].example));
+        (void)json_array_append_new(left, kind);
+    }
+    (void)json_object_set_new(json, "verdict", json_string(verdict));
+    set_number(json, "keys", key_count(import));
+    if (!import->request->verify_only) {
+        set_number(json, "skipped", import->writer.kept);
+        set_number(json, "refused", import->writer.refused);
+    }
+    set_number(json, "same", import->check.same);
+    set_found(json, "different", &import->check.different);
+    set_found(json, "missing", &import->check.missing);
+    (void)json_object_set_new(json, "left_out", left);
+    set_number(json, "others", import->others);
+    (void)json_object_set_new(json, "not_imported",
+                              source->not_imported != NULL ? json_incref(source->not_imported)
+                                                           : json_array());
+    if (source->note[0] != '\0') {
+        (void)json_object_set_new(json, "note", json_string(source->note));
+    }
+    cluster_print_json(json, import->request->client.out);
+    json_decref(json);
+}
+
+static void print_plain(const struct import *import, const char *verdict)
+{
+    const struct import_source *source = import->source;
+    FILE *out = import->request->client.out;
+    (void)fprintf(out, "verdict\t%s\nkeys\t%llu\nsame\t%llu\ndifferent\t%llu\nmissing\t%llu\n",
+                  verdict, (wide)key_count(import), (wide)import->check.same,
+                  (wide)import->check.different.count, (wide)import->check.missing.count);
+    for (size_t i = 0; i < source->left_count; i++) {
+        (void)fprintf(out, "left\t%s\t%llu\t%s\n", source->left[i].kind,
+                      (wide)source->left[i].count, source->left[i].example);
+    }
+    (void)fprintf(out, "others\t%llu\n", (wide)import->others);
+}
+
+/* What is no part of the comparison. */
+static void print_notes(const struct import *import)
+{
+    const struct cluster_client *client = &import->request->client;
+    const struct import_writer *writer = &import->writer;
+    if (writer->kept > 0) {
+        cluster_complain(client, "%llu keys were there before, and are as they were",
+                         (wide)writer->kept);
+    }
+    if (writer->refused > 0) {
+        cluster_complain(client, "%llu keys were refused, the first one, %s, with: %s",
+                         (wide)writer->refused, writer->refused_key, writer->refusal);
+    }
+    if (import->source->note[0] != '\0') {
+        cluster_complain(client, "%s", import->source->note);
+    }
+}
+
+enum cli_exit import_report(const struct import *import)
+{
+    const struct cluster_client *client = &import->request->client;
+    const struct import_check *check = &import->check;
+    struct buf verdict = {0};
+    write_verdict(import, &verdict);
+    buf_append(&verdict, bytes_of("", 1));
+    const char *text = (const char *)buf_bytes(&verdict).data;
+    print_notes(import);
+    switch (client->output) {
+    case CLI_TABLE: (void)fprintf(client->out, "%s\n", text); break;
+    case CLI_JSON: print_json(import, text); break;
+    case CLI_PLAIN: print_plain(import, text); break;
+    }
+    buf_deinit(&verdict);
+    const bool is_whole = check->missing.count == 0 && import->source->left_count == 0 &&
+                          check->different.count <= import->writer.kept;
+    return is_whole ? CLI_OK : CLI_ERROR;
+}

@@ -1,0 +1,38 @@
+/* What `quorate import` reads, written into a keyspace: the sink of its first pass.
+ *
+ * The writing itself is that of `quorate restore`. This adds which keys are wanted, and goes on
+ * after a key that the keyspace refuses.
+ */
+#ifndef Q_CLI_IMPORT_IMPORT_WRITER_H
+#define Q_CLI_IMPORT_IMPORT_WRITER_H
+
+#include "cli/backup/restore_writer.h"
+#include "cli/import/import_reader.h"
+#include "cli/import/import_source.h"
+
+/* So many refusals, and something is wrong with more than single keys. */
+#define IMPORT_REFUSED_MAX 1000
+
+struct import_writer {
+    struct resp_target target;
+    struct restore_writer writer;
+    struct import_reader *reader; /* Borrowed. */
+    bool skips;                   /* Keys that are there stay as they are. */
+    struct import_key *choices;   /* Borrowed: those that are asked for just now. */
+    uint64_t kept;                /* Keys that were there, and stayed. */
+    uint64_t refused;
+    char refused_key[IMPORT_EXAMPLE_SIZE]; /* The first one, ... */
+    char refusal[IMPORT_ERROR_SIZE];       /* ... and why. */
+    char error[IMPORT_ERROR_SIZE];
+};
+
+/* Writes where `reader`, which is borrowed, reads. */
+void import_writer_init(struct import_writer *writer, struct import_reader *reader);
+void import_writer_deinit(struct import_writer *writer);
+
+/* For struct import_sink; `context` is the writer. */
+int import_writer_choose(void *context, struct import_key *keys, size_t count);
+int import_writer_take(void *context, const struct record *record);
+int import_writer_end_page(void *context);
+
+#endif

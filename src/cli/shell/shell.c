@@ -1,0 +1,373 @@
+#include "cli/shell/shell.h"
+
+#include "base/err.h"
+#include "base/glob.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/credentials.h"
+#include "cli/resp_connection.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define PROMPT_SIZE 400
+#define LEVEL_SIZE  24
+
+struct talk {
+    const struct shell *shell;
+    struct resp_connection *connection; /* Owned; NULL = none. */
+    uint16_t keyspace;
+    char level[LEVEL_SIZE]; /* Empty: none was chosen. */
+    char number[8];         /* Of a keyspace that was named; a word may borrow it. */
+    bool tells_time;
+    bool is_in_multi; /* Also when the connection that knew of it is gone. */
+    bool is_wrong;    /* The last line could not be understood. */
+    struct shell_words words;
+};
+
+static bool is_word(struct bytes word, const char *text)
+{
+    return word.size == strlen(text) && strncasecmp((const char *)word.data, text, word.size) == 0;
+}
+
+/* ---- asking ---- */
+
+static void hang_up(struct talk *talk)
+{
+    resp_connection_free(talk->connection);
+    talk->connection = NULL;
+}
+
+/* The one that was chosen. False after saying why not. */
+static bool ask_level(struct talk *talk)
+{
+    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("LEVEL"),
+                                  bytes_of_text(talk->level)};
+    const int result = resp_connection_ask(talk->connection, words, 3, talk->shell->timeout_ms);
+    if (result == Q_OK && talk->connection->items[0].type == RESP_TYPE_STATUS) {
+        return true;
+    }
+    if (result == Q_OK) {
+        shell_print(talk->connection, talk->shell->is_terminal, false, talk->shell->out);
+    } else {
+        (void)fprintf(talk->shell->out, "no answer (%s)\n", err_text(result));
+    }
+    hang_up(talk);
+    return false;
+}
+
+/* In the keyspace and at the level that were chosen. False after saying why not. */
+static bool connect_again(struct talk *talk)
+{
+    const struct shell *shell = talk->shell;
+    char error[300];
+    if (resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms, &talk->connection,
+                             error, sizeof error) != Q_OK) {
+        (void)fprintf(shell->out, "%s\n", error);
+        return false;
+    }
+    return talk->level[0] == '\0' || ask_level(talk);
+}
+
+/* What the prompt and the next connection go by. */
+static void note_choice(struct talk *talk)
+{
+    const struct shell_words *words = &talk->words;
+    int64_t number = 0;
+    if (words->count == 1 &&
+        (is_word(words->words[0], "EXEC") || is_word(words->words[0], "DISCARD"))) {
+        talk->is_in_multi = false;
+    }
+    if (talk->connection->items[0].type != RESP_TYPE_STATUS) {
+        return;
+    }
+    if (is_word(words->words[0], "MULTI")) {
+        talk->is_in_multi = true;
+    }
+    if (is_word(words->words[0], "RESET")) {
+        talk->is_in_multi = false;
+        talk->keyspace = 0;
+        talk->level[0] = '\0';
+        credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
+    }
+    if (is_word(words->words[0], "AUTH")) {
+        credentials_replace(words->count == 3 ? words->words[1] : bytes_of(NULL, 0),
+                            words->words[words->count - 1]);
+    }
+    if (words->count == 2 && is_word(words->words[0], "SELECT") &&
+        bytes_to_int64(words->words[1], &number)) {
+        talk->keyspace = (uint16_t)number;
+    }
+    if (words->count == 3 && is_word(words->words[0], "CLIENT") &&
+        is_word(words->words[1], "LEVEL")) {
+        const struct bytes level =
+            is_word(words->words[2], "default") ? bytes_of_text("") : words->words[2];
+        (void)snprintf(talk->level, sizeof talk->level, "%.*s", (int)level.size,
+                       (const char *)level.data);
+    }
+}
+
+/* INFO, CLIENT INFO and LIST, CLUSTER INFO and NODES are answered by lines of text. */
+static bool asks_for_page(const struct shell_words *words)
+{
+    const struct bytes name = words->words[0];
+    const struct bytes sub = words->count > 1 ? words->words[1] : bytes_of_text("");
+    return is_word(name, "INFO") ||
+           ((is_word(name, "CLIENT") || is_word(name, "CLUSTER")) &&
+            (is_word(sub, "INFO") || is_word(sub, "LIST") || is_word(sub, "NODES")));
+}
+
+static enum cli_exit ask(struct talk *talk)
+{
+    const struct shell *shell = talk->shell;
+    if (talk->connection == NULL && talk->is_in_multi) {
+        /* What was queued went with the connection; the rest must not be done alone. */
+        talk->is_in_multi =
+            !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
+        (void)fputs(
+            "nothing was done: the connection broke after MULTI, which is over with EXEC or "
+            "DISCARD\n",
+            shell->out);
+        return CLI_ERROR;
+    }
+    if (talk->connection == NULL && !connect_again(talk)) {
+        return CLI_ERROR;
+    }
+    const uint64_t began_us = clock_monotonic_us();
+    const int result = resp_connection_ask(talk->connection, talk->words.words, talk->words.count,
+                                           shell->timeout_ms);
+    if (result != Q_OK) {
+        hang_up(talk);
+        (void)fprintf(shell->out, "no answer (%s): if that was a write, it may have been done\n",
+                      err_text(result));
+        return CLI_OUTCOME_UNKNOWN;
+    }
+    const uint64_t took_us = clock_monotonic_us() - began_us;
+    shell_print(talk->connection, shell->is_terminal, asks_for_page(&talk->words), shell->out);
+    if (talk->tells_time) {
+        (void)fprintf(shell->out, "(%.2f ms)\n", (double)took_us / 1000);
+    }
+    note_choice(talk);
+    return talk->connection->items[0].type == RESP_TYPE_ERROR ? CLI_ERROR : CLI_OK;
+}
+
+/* ---- names ---- */
+
+/* For shell_next_keyspace; borrowed until the next question. Empty when the node cannot be asked.
+ */
+static struct bytes ask_keyspaces(struct talk *talk)
+{
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    if (talk->is_in_multi || (talk->connection == NULL && !connect_again(talk))) {
+        return bytes_of(NULL, 0);
+    }
+    if (resp_connection_ask(talk->connection, words, 2, talk->shell->timeout_ms) != Q_OK) {
+        hang_up(talk);
+        return bytes_of(NULL, 0);
+    }
+    const struct resp_reply_item *answer = &talk->connection->items[0];
+    return answer->type == RESP_TYPE_BULK ? answer->bytes : bytes_of(NULL, 0);
+}
+
+/* Puts the number of a keyspace in the place of its name. False after saying that there is none. */
+static bool resolve_keyspace(struct talk *talk, struct bytes *word)
+{
+    int64_t given = 0;
+    if (bytes_to_int64(*word, &given)) {
+        return true;
+    }
+    struct bytes info = ask_keyspaces(talk);
+    struct bytes number;
+    struct bytes name;
+    while (shell_next_keyspace(&info, &number, &name)) {
+        if (bytes_equal(name, *word)) {
+            (void)snprintf(talk->number, sizeof talk->number, "%.*s", (int)number.size,
+                           (const char *)number.data);
+            *word = bytes_of_text(talk->number);
+            return true;
+        }
+    }
+    (void)fputs("no keyspace of that name was found: `INFO keyspace` lists them\n",
+                talk->shell->out);
+    return false;
+}
+
+/* A shell_choices_fn. */
+static void list_choices(void *context, struct bytes before, struct buf *out)
+{
+    static const char *const LEVELS[] = {"linearizable", "local", "one", "causal",
+                                         "quorum",       "all",   NULL};
+    struct talk *talk = context;
+    if (is_word(before, "keyspace")) {
+        struct bytes info = ask_keyspaces(talk);
+        struct bytes number;
+        struct bytes name;
+        while (shell_next_keyspace(&info, &number, &name)) {
+            buf_append(out, name);
+            buf_append_uint(out, 0, 1);
+        }
+        return;
+    }
+    const char *const *names = is_word(before, "level") ? LEVELS : talk->shell->names;
+    for (size_t i = 0; names[i] != NULL; i++) {
+        buf_append(out, bytes_of(names[i], strlen(names[i]) + 1));
+    }
+}
+
+/* ---- words of its own ---- */
+
+static void print_help(const struct shell *shell)
+{
+    (void)fputs("Any Redis command, e.g. SET greeting hello; `help SET` explains one. Besides:\n"
+                "  level LEVEL    of what follows: linearizable, local, one, causal, quorum, all\n"
+                "  keyspace NAME  goes there; with a number the same as SELECT\n"
+                "  timing         says how long each answer takes, or no more\n"
+                "  exit           or Ctrl-D\n",
+                shell->out);
+}
+
+/* True when the line was for the shell itself; or it is now what a node understands. */
+static bool serve_here(struct talk *talk, enum cli_exit *out_code)
+{
+    const struct shell *shell = talk->shell;
+    struct shell_words *words = &talk->words;
+    *out_code = CLI_OK;
+    if (is_word(words->words[0], "help")) {
+        char name[32] = "";
+        if (words->count > 1) {
+            (void)snprintf(name, sizeof name, "%.*s", (int)words->words[1].size,
+                           (const char *)words->words[1].data);
+        }
+        if (name[0] == '\0') {
+            print_help(shell);
+        } else if (!shell->explain(name, shell->out)) {
+            (void)fprintf(shell->out, "there is no command '%s'\n", name);
+            *out_code = CLI_ERROR;
+        }
+        return true;
+    }
+    if (is_word(words->words[0], "timing")) {
+        talk->tells_time = !talk->tells_time;
+        return true;
+    }
+    if (is_word(words->words[0], "keyspace")) {
+        words->words[0] = bytes_of_text("SELECT");
+        if (words->count == 2 && !resolve_keyspace(talk, &words->words[1])) {
+            *out_code = CLI_ERROR;
+            return true;
+        }
+    }
+    if (is_word(words->words[0], "level") && words->count == 2) {
+        words->words[2] = words->words[1];
+        words->words[1] = bytes_of_text("LEVEL");
+        words->words[0] = bytes_of_text("CLIENT");
+        words->count = 3;
+    }
+    return false;
+}
+
+/* ---- lines ---- */
+
+static void print_prompt(const struct talk *talk, char out[PROMPT_SIZE])
+{
+    char number[16] = "";
+    if (talk->keyspace != 0) {
+        (void)snprintf(number, sizeof number, "[%u]", (unsigned)talk->keyspace);
+    }
+    (void)snprintf(out, PROMPT_SIZE, "%.300s%s%s%s> ", talk->shell->address, number,
+                   talk->level[0] != '\0' ? " " : "", talk->level);
+}
+
+/* One more line behind those in `out`. False at the end of the input. */
+static bool read_line(const struct talk *talk, const char *prompt, struct buf *out)
+{
+    char *line = NULL;
+    size_t room = 0;
+    if (talk->shell->is_terminal) {
+        line = shell_line_read(prompt);
+    } else if (getline(&line, &room, talk->shell->in) < 0) {
+        heap_free(line);
+        line = NULL;
+    }
+    if (line == NULL) {
+        return false;
+    }
+    buf_append_text(out, line);
+    heap_free(line);
+    return true;
+}
+
+/* By the text and not by its words: a command that is malformed has its password all the same. */
+static bool may_have_password(struct bytes text)
+{
+    static const char *const patterns[] = {"auth*", "hello*auth*", "acl*[<>]*", "acl*setuser*"};
+    while (text.size > 0 && strchr(" \t\"'", text.data[0]) != NULL) {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    bool has_any = false;
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
+        has_any |= glob_matches(bytes_of_text(patterns[i]), text, GLOB_IGNORE_CASE);
+    }
+    return has_any;
+}
+
+/* A whole command into talk->words, maybe none. False at the end of the input. */
+static bool read_command(struct talk *talk)
+{
+    char prompt[PROMPT_SIZE];
+    struct buf text = {0};
+    print_prompt(talk, prompt);
+    bool is_there = read_line(talk, prompt, &text);
+    enum shell_cut cut = is_there ? shell_cut(buf_bytes(&text), &talk->words) : SHELL_WHOLE;
+    while (cut == SHELL_OPEN && is_there) {
+        if (talk->shell->is_terminal) {
+            buf_append_text(&text, "\n"); /* Which the editor has taken away. */
+        }
+        is_there = read_line(talk, "... ", &text);
+        cut = shell_cut(buf_bytes(&text), &talk->words);
+    }
+    if (talk->shell->is_terminal && !may_have_password(buf_bytes(&text))) {
+        shell_line_remember(buf_bytes(&text));
+    }
+    buf_deinit(&text);
+    if (cut != SHELL_WHOLE) {
+        (void)fprintf(talk->shell->out, cut == SHELL_OPEN
+                                            ? "a quote is not closed\n"
+                                            : "a blank belongs behind a closing quote\n");
+        talk->words.count = 0;
+        talk->is_wrong = true;
+    }
+    return is_there;
+}
+
+enum cli_exit shell_run(const struct shell *shell)
+{
+    struct talk talk = {.shell = shell, .keyspace = shell->keyspace};
+    enum cli_exit code = CLI_OK;
+    (void)snprintf(talk.level, sizeof talk.level, "%s", shell->level);
+    if (shell->is_terminal) {
+        shell_line_begin(list_choices, &talk);
+        (void)fputs("`help` says what there is.\n", shell->out);
+    }
+    while (read_command(&talk)) {
+        const struct shell_words *words = &talk.words;
+        code = talk.is_wrong ? CLI_ERROR : code;
+        talk.is_wrong = false;
+        if (words->count == 0) {
+            continue;
+        }
+        if (is_word(words->words[0], "exit") || is_word(words->words[0], "quit")) {
+            break;
+        }
+        if (!serve_here(&talk, &code)) {
+            code = ask(&talk);
+        }
+        (void)fflush(shell->out);
+    }
+    if (shell->is_terminal) {
+        shell_line_end();
+    }
+    hang_up(&talk);
+    buf_deinit(&talk.words.memory);
+    return talk.is_wrong ? CLI_ERROR : code;
+}

@@ -1,0 +1,259 @@
+#include "cli/top/top.h"
+
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/top/top_fetch.h"
+#include "cli/top/top_picture.h"
+#include "cli/top/top_terminal.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct top {
+    const struct top_request *request;
+    struct top_terminal *terminal; /* NULL: it is drawn once. */
+    char asked[300];               /* HTTP address of the node that gives the status. */
+    char error[TOP_TEXT_SIZE];     /* Why there is none. */
+    json_t *status;                /* Owned; NULL = none came. */
+    struct top_source *sources;    /* Owned: one for each node. */
+    size_t source_count;
+    struct top_page *pages; /* Owned: the status, and the metrics of each source. */
+    struct top_picture *picture;
+    enum top_order order;
+    bool is_over;
+};
+
+/* ---- who is there ---- */
+
+static struct top_source *source_of(struct top *top, uint32_t number)
+{
+    for (size_t i = 0; i < top->source_count; i++) {
+        if (top->sources[i].number == number) {
+            return &top->sources[i];
+        }
+    }
+    return NULL;
+}
+
+/* The sources become the nodes of the status; what is known of each stays. */
+static void follow_members(struct top *top)
+{
+    const json_t *nodes = json_object_get(top->status, "nodes");
+    size_t count = json_array_size(nodes);
+    count = count < CLUSTER_NODES_MAX ? count : CLUSTER_NODES_MAX;
+    struct top_source *sources = heap_alloc((count + 1) * sizeof *sources);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const uint32_t number = (uint32_t)cluster_number(node, "number");
+        const char *address =
+            json_string_value(json_object_get(json_object_get(node, "addresses"), "http"));
+        struct top_source *known = source_of(top, number);
+        if (known != NULL) {
+            sources[i] = *known;
+            *known = (struct top_source){0}; /* It has moved. */
+        }
+        sources[i].number = number;
+        if (address != NULL) { /* Else the asked node has forgotten it: the old one may do. */
+            (void)snprintf(sources[i].address, sizeof sources[i].address, "%s", address);
+        }
+    }
+    for (size_t i = 0; i < top->source_count; i++) {
+        top_sample_deinit(&top->sources[i].before);
+        top_sample_deinit(&top->sources[i].now);
+    }
+    heap_free(top->sources);
+    top->sources = sources;
+    top->source_count = count;
+}
+
+/* ---- asking ---- */
+
+static void take_status(struct top *top, struct top_page *page)
+{
+    json_decref(top->status);
+    top->status = NULL;
+    if (page->error[0] == '\0') {
+        top->status = json_loads((const char *)buf_bytes(&page->body).data, 0, NULL);
+    }
+    if (json_is_array(json_object_get(top->status, "nodes"))) {
+        follow_members(top);
+        return;
+    }
+    (void)snprintf(top->error, sizeof top->error, "%s",
+                   page->error[0] != '\0' ? page->error : "the answer is no status of a cluster");
+    /* Another one is asked the next time. */
+    for (size_t i = 0; i < top->source_count; i++) {
+        if (top->sources[i].answers && strcmp(top->sources[i].address, top->asked) != 0) {
+            (void)snprintf(top->asked, sizeof top->asked, "%s", top->sources[i].address);
+            return;
+        }
+    }
+}
+
+static void take_metrics(struct top_source *source, const struct top_page *page)
+{
+    const struct bytes body = buf_bytes(&page->body);
+    source->has_before = source->answers;
+    source->answers = page->error[0] == '\0';
+    (void)snprintf(source->error, sizeof source->error, "%s",
+                   source->address[0] != '\0' ? page->error
+                                              : "the asked node does not know its HTTP address");
+    if (source->answers) {
+        const struct top_sample before = source->before;
+        source->before = source->now;
+        source->now = before; /* Its memory is used again. */
+        top_sample_read(&source->now, bytes_of(body.data, body.size - 1), page->taken_s);
+    }
+}
+
+/* Keys and signals; what is there is drawn anew when that is wanted. */
+static void draw(struct top *top);
+static void listen(struct top *top, int fd, uint64_t until_ms)
+{
+    char key = 0;
+    if (top->terminal == NULL) {
+        struct pollfd watched = {.fd = fd, .events = POLLIN};
+        const uint64_t now_ms = clock_monotonic_ms();
+        (void)poll(&watched, 1, until_ms > now_ms ? (int)(until_ms - now_ms) : 0);
+        return;
+    }
+    switch (top_terminal_wait(top->terminal, fd, until_ms, &key)) {
+    case TOP_NOTHING: return;
+    case TOP_ENDS: top->is_over = true; return;
+    case TOP_RESIZED: break;
+    case TOP_KEY:
+        if (key == 'q' || key == 'Q') {
+            top->is_over = true;
+        } else if (key != '\0' && strchr("nrtlm", key) != NULL) {
+            top->order = (enum top_order)key;
+        }
+        break;
+    }
+    draw(top);
+}
+
+/* Asks everybody who is known, and takes what came. */
+static bool ask_all(struct top *top)
+{
+    const size_t count = top->source_count + 1;
+    const int timeout_ms = top->request->client.timeout_ms;
+    struct top_fetch fetch;
+    top->pages = heap_alloc(count * sizeof *top->pages);
+    top->pages[0] = (struct top_page){.address = top->asked, .path = "/status"};
+    for (size_t i = 1; i < count; i++) {
+        top->pages[i] =
+            (struct top_page){.address = top->sources[i - 1].address, .path = "/metrics"};
+    }
+    if (!top_fetch_begin(&fetch, top->pages, count, timeout_ms)) {
+        heap_free(top->pages);
+        return false;
+    }
+    while (!top->is_over && !top_fetch_is_done(&fetch)) {
+        listen(top, fetch.done_fd, clock_monotonic_ms() + 1000);
+    }
+    top_fetch_end(&fetch);
+    for (size_t i = 1; i < count; i++) {
+        take_metrics(&top->sources[i - 1], &top->pages[i]);
+    }
+    take_status(top, &top->pages[0]); /* Last: the sources may be others then. */
+    for (size_t i = 0; i < count; i++) {
+        buf_deinit(&top->pages[i].body);
+    }
+    heap_free(top->pages);
+    return true;
+}
+
+/* ---- showing ---- */
+
+static void make_picture(struct top *top)
+{
+    top_picture_deinit(top->picture);
+    top_picture_make(top->picture, top->status, top->sources, top->source_count, top->order);
+}
+
+static void draw(struct top *top)
+{
+    struct top_frame frame = {.has_colours = getenv("NO_COLOR") == NULL};
+    struct buf text = {0};
+    make_picture(top);
+    top_terminal_size(&frame.width, &frame.height);
+    top_picture_draw(top->picture, &frame, top->order, &text);
+    top_terminal_show(buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+static void print_once(struct top *top)
+{
+    const struct cluster_client *client = &top->request->client;
+    const struct top_frame frame = {0};
+    struct buf text = {0};
+    make_picture(top);
+    if (client->output == CLI_JSON) {
+        json_t *json = top_picture_json(top->picture);
+        cluster_print_json(json, client->out);
+        json_decref(json);
+        return;
+    }
+    if (client->output == CLI_PLAIN) {
+        top_picture_plain(top->picture, &text);
+    } else {
+        top_picture_draw(top->picture, &frame, top->order, &text);
+    }
+    (void)fwrite(buf_bytes(&text).data, 1, buf_size(&text), client->out);
+    buf_deinit(&text);
+}
+
+/* ---- running ---- */
+
+static void wait_until(struct top *top, uint64_t until_ms)
+{
+    while (!top->is_over && clock_monotonic_ms() < until_ms) {
+        listen(top, -1, until_ms);
+    }
+}
+
+static void live(struct top *top)
+{
+    while (!top->is_over) {
+        const uint64_t next_ms = clock_monotonic_ms() + top->request->every_ms;
+        if (!ask_all(top) || top->is_over) {
+            return;
+        }
+        draw(top);
+        wait_until(top, next_ms);
+    }
+}
+
+enum cli_exit top_run(const struct top_request *request)
+{
+    const struct cluster_client *client = &request->client;
+    struct top_terminal terminal;
+    struct top top = {.request = request, .order = TOP_BY_NUMBER};
+    (void)snprintf(top.asked, sizeof top.asked, "%s", client->http);
+    top.picture = heap_alloc(sizeof *top.picture);
+    /* The first answer says who else is to be asked. */
+    const bool is_there = ask_all(&top) && top.status != NULL && ask_all(&top);
+    if (!is_there) {
+        cluster_complain(client, "%s; --http names another node", top.error);
+    } else if (request->once || client->output != CLI_TABLE || !top_terminal_open(&terminal)) {
+        wait_until(&top, clock_monotonic_ms() + request->every_ms);
+        (void)ask_all(&top);
+        print_once(&top);
+    } else {
+        top.terminal = &terminal;
+        draw(&top);
+        wait_until(&top, clock_monotonic_ms() + request->every_ms);
+        live(&top);
+        top_terminal_close(&terminal);
+    }
+    top_picture_deinit(top.picture);
+    heap_free(top.picture);
+    json_decref(top.status);
+    for (size_t i = 0; i < top.source_count; i++) {
+        top_sample_deinit(&top.sources[i].before);
+        top_sample_deinit(&top.sources[i].now);
+    }
+    heap_free(top.sources);
+    return is_there ? CLI_OK : CLI_ERROR;
+}

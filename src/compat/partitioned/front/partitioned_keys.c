@@ -1,0 +1,333 @@
+/* One key: GET, PUT and DELETE /kvs.
+ *
+ * DESIGN
+ *
+ *   GET      find                 -> its value, or 404
+ *   PUT      find, write, spread  -> 201 for a new key, 200 for one that was there
+ *   DELETE   find, write, spread  -> 200, or 404 and nothing is written
+ *
+ * find: a causal read. Without a causal_payload the nearest replica may know less than others, so
+ * before a key is said to be missing all that can be reached are asked. write: acknowledged by one
+ * replica, so it works on every side of a partition. spread: a read of all replicas brings them
+ * what it returns, so the next request finds the write wherever it goes; unlike a write at a
+ * higher level it may fail, and be left at that, without anything to be taken back or done twice.
+ *
+ * Clients wait 1 s. Whoever was asked and does not answer in TRY_MS is given up, and the next
+ * replica is asked; a write that is tried again is the same one with a later stamp.
+ */
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "compat/partitioned/front/partitioned.h"
+#include "db/reply.h"
+#include "front/http/http_answer.h"
+#include "front/http/json_text.h"
+#include "node/context/causal.h"
+
+#define ALL_MS    800 /* For a request. */
+#define TRY_MS    250 /* For one question. */
+#define SPREAD_MS 100 /* To hear of replicas that the answer can do without. */
+#define TRIES_MAX 8   /* Refusals may come at once. */
+
+#define NO_KEY   "key does not exist"
+#define NOT_TEXT "value is not UTF-8 text: it was written through another interface"
+
+enum stage { FINDING, SEARCHING, WRITING, SPREADING };
+
+struct key_work {
+    struct http_errand errand;
+    struct http_session *http; /* Borrowed: waits for it. */
+    enum op op;                /* GET, SET or DEL. */
+    enum stage stage;
+    enum level level; /* Of the question under way. */
+    unsigned tries;
+    uint64_t until_ms;       /* The request. */
+    uint64_t stage_until_ms; /* SEARCHING and SPREADING. */
+    bool has_payload;
+    bool existed;
+    uint64_t written_ms; /* When the value was, or the key deleted. */
+    struct buf key;
+    struct buf value;
+};
+
+static uint64_t now_ms(const struct http_session *http)
+{
+    const struct env *env = http->session->front->env;
+    return env->monotonic_ms(env->context);
+}
+
+/* --- The end ---------------------------------------------------------------------------------- */
+
+static struct key_work *work_of(const struct http_session *http)
+{
+    return LIST_ITEM(http->errand, struct key_work, errand);
+}
+
+static void free_work(struct http_session *http)
+{
+    struct key_work *work = work_of(http);
+    http->errand = NULL;
+    buf_deinit(&work->key);
+    buf_deinit(&work->value);
+    heap_free(work);
+}
+
+static void abandon(struct http_errand *errand)
+{
+    struct http_session *http = LIST_ITEM(errand, struct key_work, errand)->http;
+    if (http->is_waiting) {
+        node_cancel(http->session->front->node, &http->node_request);
+    }
+    free_work(http);
+}
+
+static void fail(struct http_session *http, int status, const char *text)
+{
+    free_work(http);
+    partitioned_refuse(http, status, text);
+}
+
+/* What follows "msg", or the value, in every answer. */
+static void end_answer(struct http_session *http, int status, struct buf *body)
+{
+    const struct key_work *work = work_of(http);
+    char payload[CAUSAL_TEXT_MAX];
+    causal_print(session_cluster(http->session), http->token, payload);
+    if (work->op != OP_DEL) {
+        buf_append_format(body, ",\"partition_id\":%u",
+                          partitioned_id_of(http->session->front->node, buf_bytes(&work->key)));
+    }
+    buf_append_format(body, ",\"causal_payload\":\"%s\",\"timestamp\":%llu}\n", payload,
+                      (unsigned long long)work->written_ms);
+    free_work(http);
+    http_answer(http, status, buf_bytes(body));
+    buf_deinit(body);
+}
+
+static void answer_value(struct http_session *http, struct bytes value)
+{
+    if (!json_text_is_sound(value)) {
+        fail(http, 409, NOT_TEXT);
+        return;
+    }
+    struct buf body = {0};
+    buf_append_text(&body, "{\"msg\":\"success\",\"value\":");
+    json_text_print(&body, value);
+    end_answer(http, 200, &body);
+}
+
+static void answer_written(struct http_session *http)
+{
+    const struct key_work *work = work_of(http);
+    struct buf body = {0};
+    buf_append_text(&body, "{\"msg\":\"success\"");
+    end_answer(http, work->op == OP_SET && !work->existed ? 201 : 200, &body);
+}
+
+/* --- Questions -------------------------------------------------------------------------------- */
+
+static void on_reply(struct node_request *request, struct bytes reply);
+
+/* False: there is no time left. */
+static bool ask(struct http_session *http, enum level level)
+{
+    struct key_work *work = work_of(http);
+    const bool is_bounded = work->stage == SEARCHING || work->stage == SPREADING;
+    const uint64_t now = now_ms(http);
+    const uint64_t until =
+        is_bounded && work->stage_until_ms < work->until_ms ? work->stage_until_ms : work->until_ms;
+    const struct cluster_keyspace *keyspace = partitioned_keyspace(http->session->front->node);
+    if (now >= until || work->tries == TRIES_MAX || keyspace == NULL) {
+        return false;
+    }
+    work->tries++;
+    work->level = level;
+    const struct bytes args[] = {buf_bytes(&work->key), buf_bytes(&work->value)};
+    const bool writes = work->stage == WRITING;
+    const enum op op = writes || (work->op == OP_GET) ? work->op : OP_EXISTS;
+    http->node_request =
+        (struct node_request){.request = {.op = op,
+                                          .level = level,
+                                          .keyspace = keyspace->id,
+                                          .args = args,
+                                          .arg_count = op == OP_SET ? 2 : 1},
+                              .timeout_ms = (uint32_t)(until - now < TRY_MS ? until - now : TRY_MS),
+                              .token = http->token};
+    http_ask_node(http, on_reply);
+    return true;
+}
+
+static void enter(struct http_session *http, enum stage stage, enum level level)
+{
+    struct key_work *work = work_of(http);
+    work->stage = stage;
+    work->tries = 0;
+    work->stage_until_ms = now_ms(http) + SPREAD_MS;
+    if (!ask(http, level)) {
+        if (stage == SPREADING) {
+            answer_written(http);
+        } else {
+            fail(http, 503, "partition is not reachable");
+        }
+    }
+}
+
+/* --- What comes of them ----------------------------------------------------------------------- */
+
+/* It is known whether the key is there. */
+static void found(struct http_session *http, const struct reply_item *item)
+{
+    struct key_work *work = work_of(http);
+    work->existed = item->kind == REPLY_BULK || (item->kind == REPLY_INTEGER && item->integer > 0);
+    if (!work->existed && work->op != OP_SET) {
+        fail(http, 404, NO_KEY);
+    } else if (work->op == OP_GET) {
+        answer_value(http, item->bytes);
+    } else {
+        enter(http, WRITING, LEVEL_CAUSAL);
+    }
+}
+
+static void failed(struct http_session *http)
+{
+    const struct key_work *work = work_of(http);
+    switch (work->stage) {
+    case FINDING:
+    case WRITING:
+        if (!ask(http, LEVEL_CAUSAL)) {
+            fail(http, 503,
+                 work->stage == WRITING ? "partition does not answer, the write may take effect"
+                                        : "partition is not reachable");
+        }
+        return;
+    case SEARCHING: /* Some replicas are away: a majority may be there, or this is all there is. */
+        if (work->level != LEVEL_ALL || !ask(http, LEVEL_QUORUM)) {
+            found(http, &(struct reply_item){.kind = REPLY_NIL});
+        }
+        return;
+    case SPREADING:
+        if (work->level != LEVEL_ALL || !ask(http, LEVEL_QUORUM)) {
+            answer_written(http);
+        }
+        return;
+    }
+}
+
+static void answered(struct http_session *http, const struct reply_item *item)
+{
+    struct key_work *work = work_of(http);
+    const bool is_missing =
+        item->kind == REPLY_NIL || (item->kind == REPLY_INTEGER && item->integer == 0);
+    if (work->stage != SPREADING) {
+        work->written_ms = http->node_request.version.hlc >> HLC_COUNTER_BITS;
+    }
+    switch (work->stage) {
+    case FINDING:
+        if (is_missing && !work->has_payload) {
+            enter(http, SEARCHING, LEVEL_ALL);
+            return;
+        }
+        found(http, item);
+        return;
+    case SEARCHING: found(http, item); return;
+    case WRITING: enter(http, SPREADING, LEVEL_ALL); return;
+    case SPREADING: answer_written(http); return;
+    }
+}
+
+static void on_reply(struct node_request *request, struct bytes reply)
+{
+    struct http_session *http = http_node_answered(request);
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_ERROR};
+    (void)reply_read(&r, &item);
+    if (work_of(http)->op == OP_GET && reply_is_error(reply, "WRONGTYPE")) {
+        fail(http, 409, NOT_TEXT);
+    } else if (item.kind == REPLY_ERROR) {
+        failed(http);
+    } else {
+        answered(http, &item);
+    }
+    session_wake(http->session);
+}
+
+/* --- Requests --------------------------------------------------------------------------------- */
+
+static bool is_key(struct bytes key)
+{
+    bool is_sound = key.size > 0 && key.size <= PARTITIONED_KEY_MAX;
+    for (size_t i = 0; i < key.size && is_sound; i++) {
+        const uint8_t c = key.data[i];
+        is_sound =
+            (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_';
+    }
+    return is_sound;
+}
+
+/* Into http->token. False: what the client sent is none of this cluster's. */
+static bool take_payload(struct http_session *http, struct key_work *work)
+{
+    struct buf text = {0};
+    if (http->token == NULL) {
+        http->token = heap_alloc(sizeof *http->token);
+    }
+    *http->token = (struct token){0};
+    if (partitioned_field(http, "causal_payload", &text) == FORM_TOO_LARGE) {
+        buf_deinit(&text);
+        return false;
+    }
+    work->has_payload = buf_size(&text) > 0;
+    const bool is_sound =
+        !work->has_payload || session_take_token(http->session, buf_bytes(&text), http->token);
+    buf_deinit(&text);
+    return is_sound;
+}
+
+/* NULL, or what is wrong. */
+static const char *read_request(struct http_session *http, struct key_work *work)
+{
+    const struct form form = partitioned_form(http);
+    const char *problem = form_problem(&form);
+    if (problem != NULL) {
+        return problem;
+    }
+    const enum form_result key = partitioned_field(http, "key", &work->key);
+    const enum form_result value =
+        work->op == OP_SET ? partitioned_field(http, "value", &work->value) : FORM_FOUND;
+    if (form.kind == FORM_JSON && (key == FORM_ABSENT || value == FORM_ABSENT)) {
+        return "the body is JSON: send the fields as a form, or in the query";
+    }
+    if (!is_key(buf_bytes(&work->key))) {
+        /* Of one that cannot be it is true as well that it is not there. */
+        return work->op == OP_SET ? "key is not valid: 1 to 250 letters, digits and _" : NO_KEY;
+    }
+    if (value != FORM_FOUND) {
+        return value == FORM_ABSENT ? "value is missing" : "value is too large: at most 1.5 MiB";
+    }
+    return take_payload(http, work) ? NULL : "causal_payload is not valid";
+}
+
+void partitioned_serve_key(struct http_session *http)
+{
+    enum op op = OP_GET;
+    switch (http->request.method) {
+    case HTTP_METHOD_GET: break;
+    case HTTP_METHOD_PUT: op = OP_SET; break;
+    case HTTP_METHOD_DELETE: op = OP_DEL; break;
+    case HTTP_METHOD_HEAD:
+    case HTTP_METHOD_POST:
+    case HTTP_METHOD_PATCH:
+    case HTTP_METHOD_OTHER: partitioned_refuse(http, 405, "method not allowed"); return;
+    }
+    struct key_work *work = heap_alloc(sizeof *work);
+    work->op = op;
+    work->until_ms = now_ms(http) + ALL_MS;
+    work->errand.abandon = abandon;
+    work->http = http;
+    http->errand = &work->errand;
+    const char *wrong = read_request(http, work);
+    if (wrong != NULL) {
+        fail(http, 404, wrong);
+        return;
+    }
+    enter(http, FINDING, LEVEL_CAUSAL);
+}

@@ -1,0 +1,359 @@
+/* PUT /kvs/view_update: a node comes or goes.
+ *
+ * DESIGN
+ *
+ *   add     invite it -> give it a seat, maybe in a new partition
+ *   remove  take it out of its partition -> dissolve one, if there are too many now
+ *
+ * Each arrow is a wish to node/rebalance/seating, which ends when the replicas are where they are
+ * to be and have what they are to have; so the client, who gets its answer then, finds all keys
+ * moved. A node leaves its partition before others move: it may be dead already, and no reshard is
+ * possible while a replica is silent. For one that was alone this node stands in, with an empty
+ * partition.
+ *
+ * The change belongs to the front, not to the connection: it goes on when the client has left, and
+ * when the answer had to be that it takes longer.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "compat/common/front/view.h"
+#include "compat/partitioned/front/partitioned.h"
+#include "front/going_alone.h"
+#include "front/http/http_answer.h"
+#include "node/health/sight.h"
+
+/* Clients are answered after 15 s at the latest. */
+#define ANSWER_MS 14000
+/* And then nobody waits. */
+#define BACKGROUND_MS 300000
+/* Others changed the view at the same time. */
+#define TRIES_MAX 8
+
+#define NO_QUORUM "no quorum for view changes"
+
+struct view_change {
+    struct http_errand errand;
+    struct front *front;       /* Borrowed. */
+    struct http_session *http; /* Who waits for the answer; NULL = nobody any more. */
+    bool is_add;
+    node_id node;
+    uint64_t answer_at_ms;
+    unsigned tries;
+    uint16_t vacated; /* See struct partitioning. */
+    bool has_seated;
+    bool is_in_background;
+    struct node_invitation invitation;
+    struct seating seating;
+    struct going_alone going;
+};
+
+static uint64_t now_ms(const struct front *front)
+{
+    return front->env->monotonic_ms(front->env->context);
+}
+
+/* --- The answer ------------------------------------------------------------------------------- */
+
+/* The connection has closed. */
+static void abandon(struct http_errand *errand)
+{
+    LIST_ITEM(errand, struct view_change, errand)->http = NULL;
+}
+
+/* Takes the session from the change, if there is one that waits. */
+static struct http_session *detach(struct view_change *change)
+{
+    struct http_session *http = change->http;
+    if (http != NULL) {
+        http_errand_ended(http);
+        change->http = NULL;
+    }
+    return http;
+}
+
+static void end(struct view_change *change)
+{
+    Q_CHECK(change->http == NULL && change->front->view_change == change);
+    change->front->view_change = NULL;
+    heap_free(change);
+}
+
+static void refuse(struct view_change *change, int status, const char *text)
+{
+    struct http_session *http = detach(change);
+    if (http != NULL) {
+        partitioned_refuse(http, status, text);
+        session_wake(http->session);
+    }
+}
+
+static void answer(struct http_session *http,
+                   const struct partitioning *partitions,
+                   bool is_add,
+                   node_id node)
+{
+    uint16_t number = 0;
+    json_t *json = json_pack("{s:s}", "msg", "success");
+    if (is_add && partitioning_find(partitions, node, &number)) {
+        (void)json_object_set_new(json, "partition_id", json_integer(partitions->ids[number]));
+    }
+    (void)json_object_set_new(json, "number_of_partitions", json_integer(partitions->count));
+    http_answer_json(http, 200, json);
+}
+
+/* --- Seats ------------------------------------------------------------------------------------ */
+
+static void on_seated(struct seating *seating);
+
+static void seat(struct view_change *change, const struct partitioning *partitions, node_id leaving)
+{
+    const uint64_t now = now_ms(change->front);
+    struct seating *seating = &change->seating;
+    *seating = (struct seating){
+        .keyspace = partitioned_keyspace(change->front->node)->name,
+        .shard_count = partitions->count,
+        .leaving = leaving,
+        .timeout_ms = change->is_in_background     ? BACKGROUND_MS
+                      : now < change->answer_at_ms ? (uint32_t)(change->answer_at_ms - now)
+                                                   : 1,
+        .done = on_seated,
+        .owner = change,
+    };
+    memcpy(seating->shards, partitions->members, partitions->count * sizeof *seating->shards);
+    memcpy(seating->labels, partitions->ids, partitions->count);
+    change->vacated = partitions->vacated;
+    change->has_seated = true;
+    node_seat(change->front->node, seating);
+}
+
+/* Takes the node that is to leave out of its partition. */
+static bool let_go(const struct view_change *change, struct partitioning *partitions)
+{
+    const struct node *node = change->front->node;
+    const node_id self = node_self(node);
+    if (change->node == self) {
+        /* This node goes last of all: it could not wait for what comes after it has left. */
+        return partitioning_remove(partitions, self);
+    }
+    return partitioning_take(partitions, change->node) ||
+           (!node_is_alive(node, change->node) &&
+            partitioning_stand_in(partitions, change->node, self)) ||
+           partitioning_remove(partitions, change->node);
+}
+
+/* The next wish, from the map as it is now. False: all is as it should be. */
+static bool seat_next(struct view_change *change, struct partitioning *out_partitions)
+{
+    uint16_t number = 0;
+    if (!partitioned_read(change->front, out_partitions)) {
+        return false;
+    }
+    out_partitions->vacated = change->vacated;
+    const bool is_in = partitioning_find(out_partitions, change->node, &number);
+    if (change->is_add && !is_in && partitioning_add(out_partitions, change->node)) {
+        seat(change, out_partitions, NODE_NONE);
+        return true;
+    }
+    if (!change->is_add && is_in && let_go(change, out_partitions)) {
+        seat(change, out_partitions, change->node);
+        return true;
+    }
+    /* With nothing to change, a request that is repeated still waits for what the first began. */
+    if (partitioning_merge(out_partitions) || !change->has_seated) {
+        seat(change, out_partitions, NODE_NONE);
+        return true;
+    }
+    return false;
+}
+
+static void go_on(struct view_change *change)
+{
+    struct partitioning partitions;
+    if (seat_next(change, &partitions)) {
+        return;
+    }
+    struct http_session *http = detach(change);
+    if (http != NULL) {
+        answer(http, &partitions, change->is_add, change->node);
+        session_wake(http->session);
+    }
+    end(change);
+}
+
+/* --- Without the only other node ---------------------------------------------------------------
+ */
+
+static void on_alone(struct going_alone *going, bool is_alone)
+{
+    struct view_change *change = LIST_ITEM(going, struct view_change, going);
+    if (is_alone) {
+        change->has_seated = true;
+        go_on(change);
+        return;
+    }
+    refuse(change, 503, NO_QUORUM);
+    end(change);
+}
+
+/* It had the only vote on the cluster map. False: that is not so, or somebody votes. */
+static bool go_on_alone(struct view_change *change)
+{
+    struct front *front = change->front;
+    if (change->is_add || change->http == NULL || node_sees_majority(front->node) ||
+        !node_can_go_on_alone(front->node, change->node)) {
+        return false;
+    }
+    change->going = (struct going_alone){
+        .lost = change->node, .until_ms = now_ms(front) + GOING_ALONE_MS, .done = on_alone};
+    front->going_alone = &change->going;
+    return true;
+}
+
+static void on_seated(struct seating *seating)
+{
+    struct view_change *change = seating->owner;
+    const int result = seating->result;
+    if (result != Q_OK && go_on_alone(change)) {
+        return;
+    }
+    if (result == Q_OK || (result == Q_ESTALE && ++change->tries < TRIES_MAX)) {
+        go_on(change);
+        return;
+    }
+    char reason[VIEW_REASON_SIZE_MAX];
+    view_name_silent(change->front->node, seating->text, reason);
+    refuse(change, 503, node_sees_majority(change->front->node) ? reason : NO_QUORUM);
+    if (result == Q_EUNAVAILABLE && !change->is_in_background) {
+        change->is_in_background = true;
+        go_on(change);
+        return;
+    }
+    end(change);
+}
+
+/* --- The beginning ---------------------------------------------------------------------------- */
+
+static void on_invited(struct node_invitation *invitation)
+{
+    struct view_change *change = invitation->owner;
+    if (invitation->result != Q_OK) {
+        refuse(change, 503, invitation->text);
+        end(change);
+        return;
+    }
+    change->node = invitation->id;
+    go_on(change);
+}
+
+/* What the request asks for. False: answered. */
+static bool read_request(struct http_session *http,
+                         bool *out_is_add,
+                         char out_peer[NODE_ADDRESS_SIZE_MAX])
+{
+    const struct form form = partitioned_form(http);
+    const char *problem = form_problem(&form);
+    if (problem != NULL) {
+        partitioned_refuse(http, 400, problem);
+        return false;
+    }
+    struct buf type = {0};
+    struct buf address = {0};
+    (void)partitioned_field(http, "type", &type);
+    const bool is_remove = bytes_equal(buf_bytes(&type), bytes_of_text("remove"));
+    *out_is_add = bytes_equal(buf_bytes(&type), bytes_of_text("add"));
+    const bool has_address = partitioned_field(http, "ip_port", &address) == FORM_FOUND &&
+                             view_peer_address(buf_bytes(&address), out_peer);
+    buf_deinit(&type);
+    buf_deinit(&address);
+    if (!*out_is_add && !is_remove) {
+        partitioned_refuse(http, 400, "type is neither add nor remove");
+    } else if (!has_address) {
+        partitioned_refuse(http, 400, "ip_port is no address IP:PORT");
+    }
+    return has_address && (*out_is_add || is_remove);
+}
+
+/* The node in the view that has the address; NODE_NONE when there is none. */
+static node_id find_node(const struct node *node,
+                         const struct partitioning *partitions,
+                         const char *peer)
+{
+    const struct cluster_map *map = node_map(node);
+    for (size_t i = 0; i < map->node_count; i++) {
+        uint16_t number = 0;
+        if (strcmp(map->nodes[i].peer.text, peer) == 0 &&
+            partitioning_find(partitions, map->nodes[i].id, &number)) {
+            return map->nodes[i].id;
+        }
+    }
+    return NODE_NONE;
+}
+
+/* It has its partition's keys, and is not only about to get them. */
+static bool is_replica(const struct node *node, node_id id)
+{
+    const struct cluster_map *map = node_map(node);
+    const keyspace_id keyspace = partitioned_keyspace(node)->id;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == keyspace && cluster_members_have(&shard->target, id)) {
+            return cluster_members_have(&shard->replicas, id);
+        }
+    }
+    return true;
+}
+
+/* From here on the answer comes when all is done. */
+static void start(struct http_session *http, bool is_add, node_id node, const char *peer)
+{
+    struct front *front = http->session->front;
+    struct view_change *change = heap_alloc(sizeof *change);
+    *change = (struct view_change){.errand.abandon = abandon,
+                                   .front = front,
+                                   .http = http,
+                                   .is_add = is_add,
+                                   .node = node,
+                                   .answer_at_ms = now_ms(front) + ANSWER_MS};
+    front->view_change = change;
+    http_await(http, &change->errand);
+    if (is_add && node == NODE_NONE) {
+        change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
+        node_invite(front->node, &change->invitation, peer);
+    } else if (!go_on_alone(change)) {
+        go_on(change);
+    }
+}
+
+void partitioned_update_view(struct http_session *http, const struct partitioning *partitions)
+{
+    const struct front *front = http->session->front;
+    char peer[NODE_ADDRESS_SIZE_MAX];
+    bool is_add = false;
+    if (!read_request(http, &is_add, peer)) {
+        return;
+    }
+    const node_id node = find_node(front->node, partitions, peer);
+    struct partitioning without = *partitions;
+    if (is_add && node != NODE_NONE && is_replica(front->node, node)) {
+        answer(http, partitions, true, node);
+    } else if (!is_add && node == NODE_NONE) {
+        partitioned_refuse(http, 404, "node is not in the view");
+    } else if (!is_add && !partitioning_remove(&without, node)) {
+        partitioned_refuse(http, 409, "the last node cannot be removed");
+    } else if (front->view_change != NULL && !front->view_change->is_in_background) {
+        partitioned_refuse(http, 503, "another view change is under way");
+    } else if (!node_sees_majority(front->node) &&
+               (is_add || !node_can_go_on_alone(front->node, node))) {
+        node_ask_silent(front->node);
+        partitioned_refuse(http, 503, NO_QUORUM);
+    } else {
+        if (front->view_change != NULL) {
+            /* It may wait for the very node that is to leave now. Its client was told that it is
+             * not done. */
+            node_seat_cancel(&front->view_change->seating);
+            end(front->view_change);
+        }
+        start(http, is_add, node, peer);
+    }
+}

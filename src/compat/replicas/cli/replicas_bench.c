@@ -1,0 +1,149 @@
+#include "compat/replicas/cli/replicas_bench.h"
+
+#include "base/os/clock.h"
+
+enum step { WRITE, READ, FAIL, RECOVER, STEP_COUNT };
+
+static const char *const STEPS[] = {"write", "read", "fail", "recover"};
+
+/* Seconds; below 0 = nobody has measured it. */
+struct figures {
+    double published[STEP_COUNT];
+    double repeated[STEP_COUNT]; /* The older system on a machine of two cores. */
+};
+
+static const struct scenario {
+    const char *strategy;
+    int factor;
+    size_t keys;
+    struct figures figures;
+} scenarios[] = {
+    {"consistent",
+     2,
+     10,
+     {.published = {0.1703, 0.0105, 0.0200, 0.0100}, .repeated = {0.0161, 0.0006, -1, -1}}},
+    {"full",
+     3,
+     5,
+     {.published = {0.1118, 0.0000, 0.0000, 0.2274}, .repeated = {0.0120, 0.0003, -1, 0.0121}}},
+};
+
+#define SCENARIO_COUNT (sizeof scenarios / sizeof scenarios[0])
+
+struct bench {
+    const struct replicas_client *client;
+    FILE *out;
+    FILE *errors;
+};
+
+static double now_s(void)
+{
+    return (double)clock_monotonic_us() / 1e6;
+}
+
+/* One request that has to succeed; `value`: what its answer must hold, or NULL. */
+static bool demand(
+    const struct bench *bench, const char *method, const char *path, json_t *body, int value)
+{
+    json_t *answer = NULL;
+    const int status = replicas_call(bench->client, method, path, bytes_of_text(""), body, &answer);
+    const json_t *found = json_object_get(answer, "value");
+    const bool is_right = status == 200 && (value < 0 || json_integer_value(found) == value);
+    if (!is_right) {
+        (void)fprintf(bench->errors, "quorate bench: %s %s: status %d, %s\n", method, path, status,
+                      replicas_message(answer));
+    }
+    json_decref(answer);
+    return is_right;
+}
+
+static bool set_strategy(const struct bench *bench, const struct scenario *scenario)
+{
+    json_t *body = json_object();
+    (void)json_object_set_new(body, "strategy", json_string(scenario->strategy));
+    (void)json_object_set_new(body, "replication_factor", json_integer(scenario->factor));
+    return demand(bench, "POST", "/set_replication_strategy", body, -1);
+}
+
+/* Each run has keys of its own: a key can be written once. */
+static bool write_keys(const struct bench *bench, const char *run, size_t keys)
+{
+    bool is_fine = true;
+    for (size_t i = 0; i < keys && is_fine; i++) {
+        char name[80];
+        (void)snprintf(name, sizeof name, "%s_%zu_%zu", run, keys, i);
+        json_t *body = json_object();
+        (void)json_object_set_new(body, "key", json_string(name));
+        (void)json_object_set_new(body, "value", json_integer((json_int_t)i));
+        is_fine = demand(bench, "POST", "/write", body, -1);
+    }
+    return is_fine;
+}
+
+static bool read_keys(const struct bench *bench, const char *run, size_t keys)
+{
+    bool is_fine = true;
+    for (size_t i = 0; i < keys && is_fine; i++) {
+        char path[100];
+        (void)snprintf(path, sizeof path, "/read/%s_%zu_%zu", run, keys, i);
+        is_fine = demand(bench, "GET", path, NULL, (int)i);
+    }
+    return is_fine;
+}
+
+static bool run_step(const struct bench *bench, enum step step, const char *run, size_t keys)
+{
+    switch (step) {
+    case WRITE: return write_keys(bench, run, keys);
+    case READ: return read_keys(bench, run, keys);
+    case FAIL: return demand(bench, "POST", "/fail/0", NULL, -1);
+    case RECOVER: return demand(bench, "POST", "/recover/0", NULL, -1);
+    case STEP_COUNT: break;
+    }
+    return false;
+}
+
+static void print_figure(FILE *out, double seconds)
+{
+    if (seconds < 0) {
+        (void)fprintf(out, " %10s", "-");
+    } else {
+        (void)fprintf(out, " %10.4f", seconds);
+    }
+}
+
+static bool run_scenario(const struct bench *bench, const struct scenario *scenario, size_t keys)
+{
+    const bool is_published = keys == scenario->keys;
+    bool is_fine = set_strategy(bench, scenario);
+    for (size_t step = 0; step < STEP_COUNT && is_fine; step++) {
+        const double began_s = now_s();
+        is_fine = run_step(bench, (enum step)step, scenario->strategy, keys);
+        const double took_s = now_s() - began_s;
+        (void)fprintf(bench->out, "%-11s %7zu  %-8s", scenario->strategy, keys, STEPS[step]);
+        print_figure(bench->out, is_published ? scenario->figures.published[step] : -1);
+        print_figure(bench->out, is_published ? scenario->figures.repeated[step] : -1);
+        print_figure(bench->out, took_s);
+        (void)fprintf(bench->out, "\n");
+        (void)fflush(bench->out);
+    }
+    return is_fine;
+}
+
+enum cli_exit replicas_bench_run(const struct replicas_client *client,
+                                 size_t keys,
+                                 FILE *out,
+                                 FILE *errors)
+{
+    const struct bench bench = {.client = client, .out = out, .errors = errors};
+    bool is_fine = true;
+    (void)fprintf(out, "%-11s %7s  %-8s %10s %10s %10s\n", "strategy", "keys", "seconds",
+                  "published", "repeated", "quorate");
+    for (size_t i = 0; i < SCENARIO_COUNT && is_fine; i++) {
+        is_fine = run_scenario(&bench, &scenarios[i], scenarios[i].keys);
+    }
+    for (size_t i = 0; i < SCENARIO_COUNT && is_fine && keys > 0; i++) {
+        is_fine = keys == scenarios[i].keys || run_scenario(&bench, &scenarios[i], keys);
+    }
+    return is_fine ? CLI_OK : CLI_ERROR;
+}

@@ -1,0 +1,279 @@
+#include "compat/replicas/cli/replicas_shell.h"
+
+#include "base/os/buf.h"
+#include "base/os/heap.h"
+#include "cli/terminal.h"
+
+#include <string.h>
+
+#define WORDS_MAX 3
+#define LINE_SIZE 65536 /* Of a value that somebody types or pastes. */
+
+struct shell {
+    const struct replicas_client *client;
+    FILE *in;
+    FILE *out;
+    bool has_prompts;
+    char line[LINE_SIZE];   /* Words point into it. */
+    char answer[LINE_SIZE]; /* The last one to a question. */
+};
+
+/* False at the end of the input. */
+static bool read_line(FILE *in, char line[LINE_SIZE])
+{
+    if (fgets(line, LINE_SIZE, in) == NULL) {
+        return false;
+    }
+    line[strcspn(line, "\r\n")] = '\0';
+    return true;
+}
+
+/* The word, or what is said when asked for it. NULL at the end of the input. */
+static const char *get(struct shell *shell, const char *word, const char *question)
+{
+    if (word != NULL) {
+        return word;
+    }
+    if (shell->has_prompts) {
+        (void)fprintf(shell->out, "%s: ", question);
+        (void)fflush(shell->out);
+    }
+    return read_line(shell->in, shell->answer) ? shell->answer : NULL;
+}
+
+static int append(const char *text, size_t size, void *out)
+{
+    buf_append(out, bytes_of(text, size));
+    return 0;
+}
+
+/* Texts as they are, all else as JSON. */
+static void print_value(FILE *out, const json_t *value)
+{
+    struct buf text = {0};
+    if (json_is_string(value)) {
+        buf_append(&text, bytes_of(json_string_value(value), json_string_length(value)));
+    } else {
+        (void)json_dump_callback(value, append, &text, JSON_ENCODE_ANY);
+    }
+    terminal_write(out, buf_bytes(&text), TERMINAL_VALUE);
+    (void)fputc('\n', out);
+    buf_deinit(&text);
+}
+
+/* Prints what was said and lets go of it. */
+static enum cli_exit tell(const struct shell *shell, int status, json_t *answer)
+{
+    const json_t *value = json_object_get(answer, "value");
+    const json_t *nodes = json_object_get(answer, "nodes");
+    if (status == 200 && value != NULL) {
+        print_value(shell->out, value);
+    }
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        (void)fprintf(shell->out, "node %lld: %s\n",
+                      (long long)json_integer_value(json_object_get(node, "node_id")),
+                      json_string_value(json_object_get(node, "status")));
+    }
+    if (nodes == NULL) {
+        (void)fputs(status == 200 ? "" : "error: ", shell->out);
+        terminal_write(shell->out, bytes_of_text(replicas_message(answer)), TERMINAL_MESSAGE);
+        (void)fputc('\n', shell->out);
+    }
+    json_decref(answer);
+    return status == 200 ? CLI_OK : CLI_ERROR;
+}
+
+static enum cli_exit ask(
+    const struct shell *shell, const char *method, const char *path, const char *rest, json_t *body)
+{
+    json_t *answer = NULL;
+    const int status =
+        replicas_call(shell->client, method, path, bytes_of_text(rest), body, &answer);
+    return tell(shell, status, answer);
+}
+
+static enum cli_exit set_strategy(struct shell *shell, char *const *words)
+{
+    const char *strategy = get(shell, words[0], "strategy (full or consistent)");
+    if (strategy == NULL) {
+        return CLI_USAGE;
+    }
+    json_t *body = json_object();
+    (void)json_object_set_new(body, "strategy", json_string(strategy));
+    if (strcmp(strategy, "consistent") == 0) {
+        const char *factor = get(shell, words[1], "replicas of each key");
+        int64_t number = 0; /* What is none is refused as 0 is. */
+        if (factor != NULL) {
+            (void)bytes_to_int64(bytes_of_text(factor), &number);
+            (void)json_object_set_new(body, "replication_factor", json_integer(number));
+        }
+    }
+    return ask(shell, "POST", "/set_replication_strategy", "", body);
+}
+
+static enum cli_exit write_key(struct shell *shell, char *const *words)
+{
+    json_t *body = json_object();
+    const char *key = get(shell, words[0], "key");
+    (void)json_object_set_new(body, "key", json_string(key));
+    const char *value = key != NULL ? get(shell, words[1], "value") : NULL;
+    (void)json_object_set_new(body, "value", json_string(value));
+    return ask(shell, "POST", "/write", "", body);
+}
+
+static enum cli_exit read_key(struct shell *shell, char *const *words)
+{
+    const char *key = get(shell, words[0], "key");
+    return key != NULL ? ask(shell, "GET", "/read/", key, NULL) : CLI_USAGE;
+}
+
+static enum cli_exit delete_key(struct shell *shell, char *const *words)
+{
+    const char *key = get(shell, words[0], "key");
+    return key != NULL ? ask(shell, "DELETE", "/delete/", key, NULL) : CLI_USAGE;
+}
+
+static enum cli_exit fail_node(struct shell *shell, char *const *words)
+{
+    const char *node = get(shell, words[0], "node");
+    return node != NULL ? ask(shell, "POST", "/fail/", node, NULL) : CLI_USAGE;
+}
+
+static enum cli_exit show_nodes(struct shell *shell, char *const *words)
+{
+    (void)words;
+    return ask(shell, "GET", "/nodes", "", NULL);
+}
+
+static enum cli_exit recover_all(struct shell *shell, char *const *words)
+{
+    (void)words;
+    json_t *answer = NULL;
+    const int status =
+        replicas_call(shell->client, "GET", "/nodes", bytes_of_text(""), NULL, &answer);
+    const json_t *nodes = json_object_get(answer, "nodes");
+    if (status != 200) {
+        return tell(shell, status, answer);
+    }
+    enum cli_exit result = CLI_OK;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        char number[24];
+        (void)snprintf(number, sizeof number, "%zu", i);
+        if (ask(shell, "POST", "/recover/", number, NULL) != CLI_OK) {
+            result = CLI_ERROR;
+        }
+    }
+    json_decref(answer);
+    return result;
+}
+
+static enum cli_exit recover_node(struct shell *shell, char *const *words)
+{
+    const char *node = get(shell, words[0], "node");
+    if (node != NULL && strcmp(node, "all") == 0) {
+        return recover_all(shell, words);
+    }
+    return node != NULL ? ask(shell, "POST", "/recover/", node, NULL) : CLI_USAGE;
+}
+
+static const struct {
+    const char *name;
+    const char *operands;
+    enum cli_exit (*run)(struct shell *shell, char *const *words); /* NULL: the end. */
+} commands[] = {
+    {"strategy", "full | consistent N", set_strategy},
+    {"write", "KEY VALUE", write_key},
+    {"read", "KEY", read_key},
+    {"delete", "KEY", delete_key},
+    {"fail", "NODE", fail_node},
+    {"recover", "NODE", recover_node},
+    {"nodes", "", show_nodes},
+    {"recover all", "", recover_all},
+    {"exit", "", NULL},
+};
+
+#define COMMAND_COUNT (sizeof commands / sizeof commands[0])
+
+static void print_menu(FILE *out)
+{
+    for (size_t i = 0; i < COMMAND_COUNT; i++) {
+        (void)fprintf(out, "%zu  %s %s\n", i + 1, commands[i].name, commands[i].operands);
+    }
+}
+
+/* COMMAND_COUNT when there is none of that name or number. */
+static size_t find_command(const char *word)
+{
+    size_t place = 0;
+    while (place < COMMAND_COUNT && strcmp(word, commands[place].name) != 0 &&
+           !(word[0] == (char)('1' + place) && word[1] == '\0')) {
+        place++;
+    }
+    return place;
+}
+
+/* The last word goes on to the end of the line, so a value may have blanks. */
+static void split(char *line, char *words[WORDS_MAX + 1])
+{
+    char *at = line;
+    for (size_t i = 0; i <= WORDS_MAX; i++) {
+        words[i] = NULL;
+    }
+    for (size_t i = 0; i < WORDS_MAX; i++) {
+        at += strspn(at, " \t");
+        if (*at == '\0') {
+            return;
+        }
+        words[i] = at;
+        at += i + 1 < WORDS_MAX ? strcspn(at, " \t") : strlen(at);
+        if (*at != '\0') {
+            *at++ = '\0';
+        }
+    }
+}
+
+/* True: go on. `result` is of the last command. */
+static bool run_line(struct shell *shell, enum cli_exit *result)
+{
+    char *words[WORDS_MAX + 1];
+    split(shell->line, words);
+    if (words[0] == NULL) {
+        return true;
+    }
+    const size_t place = find_command(words[0]);
+    if (place == COMMAND_COUNT) {
+        print_menu(shell->out);
+        *result = CLI_USAGE;
+        return true;
+    }
+    if (commands[place].run == NULL) {
+        return false;
+    }
+    *result = commands[place].run(shell, words + 1);
+    return true;
+}
+
+enum cli_exit replicas_shell_run(const struct replicas_client *client,
+                                 FILE *in,
+                                 FILE *out,
+                                 bool has_prompts)
+{
+    struct shell *shell = heap_alloc(sizeof *shell);
+    shell->client = client;
+    shell->in = in;
+    shell->out = out;
+    shell->has_prompts = has_prompts;
+    enum cli_exit result = CLI_OK;
+    if (has_prompts) {
+        print_menu(out);
+    }
+    do {
+        if (has_prompts) {
+            (void)fprintf(out, "replicas> ");
+            (void)fflush(out);
+        }
+    } while (read_line(in, shell->line) && run_line(shell, &result));
+    heap_free(shell);
+    return result;
+}

@@ -1,0 +1,343 @@
+#include "compat/replicas/front/replicas.h"
+
+#include "base/check.h"
+#include "front/http/http_answer.h"
+#include "front/http/json_text.h"
+
+#include <stddef.h>
+
+void replicas_request_deinit(struct replicas_request *request)
+{
+    buf_deinit(&request->key);
+    buf_deinit(&request->value);
+}
+
+void replicas_answer_deinit(struct replicas_answer *answer)
+{
+    buf_deinit(&answer->value);
+}
+
+static const struct replicas_dialect *dialect_of(const struct http_session *http)
+{
+    const char *at = (const char *)http->dialect;
+    return (const struct replicas_dialect *)(const void *)(at -
+                                                           offsetof(struct replicas_dialect, http));
+}
+
+/* --- Answers ---------------------------------------------------------------------------------- */
+
+static void add_text(json_t *json, const char *name, const char *text)
+{
+    (void)json_object_set_new(json, name, json_string(text));
+}
+
+/* `before`, the key, `after`. A key that is there is UTF-8, because it came in JSON. */
+static void add_message(json_t *json, const char *before, struct bytes key, const char *after)
+{
+    struct buf text = {0};
+    buf_append_text(&text, before);
+    buf_append(&text, key);
+    buf_append_text(&text, after);
+    (void)json_object_set_new(json, "message",
+                              json_stringn((const char *)buf_bytes(&text).data, buf_size(&text)));
+    buf_deinit(&text);
+}
+
+static json_t *make_success(void)
+{
+    json_t *json = json_object();
+    add_text(json, "status", "success");
+    return json;
+}
+
+static void answer_error(struct http_session *http,
+                         int status,
+                         const char *error,
+                         const char *message)
+{
+    json_t *json = json_object();
+    add_text(json, "error", error);
+    add_text(json, "message", message);
+    http_answer_json(http, status, json);
+}
+
+static void answer_no_page(struct http_session *http)
+{
+    answer_error(http, 404, "Not found", "There is no such page");
+}
+
+static void refuse(struct http_session *http, int status, const char *reason)
+{
+    answer_error(http, status, http_status_text(status), reason);
+}
+
+static void add_value(json_t *json, const struct replicas_request *request, struct bytes value)
+{
+    const struct bytes key = buf_bytes(&request->key);
+    (void)json_object_set_new(json, "key", json_stringn((const char *)key.data, key.size));
+    json_t *found =
+        json_loadb((const char *)value.data, value.size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    /* Somebody else than serve_write has put it there. */
+    (void)json_object_set_new(json, "value", found != NULL ? found : json_text_of(value));
+}
+
+static void add_nodes(json_t *json,
+                      const struct replicas_answer *answer,
+                      const struct replicas_dialect *dialect)
+{
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < answer->node_count; i++) {
+        if (dialect == NULL) {
+            (void)json_array_append_new(nodes, json_integer(answer->nodes[i]));
+            continue;
+        }
+        json_t *node = json_object();
+        (void)json_object_set_new(node, "node_id", json_integer(answer->nodes[i]));
+        add_text(node, "status", answer->is_alive[i] ? "alive" : "dead");
+        (void)json_object_set_new(node, "port", json_integer(dialect->port));
+        (void)json_array_append_new(nodes, node);
+    }
+    (void)json_object_set_new(json, "nodes", nodes);
+}
+
+static void answer_done(struct http_session *http,
+                        const struct replicas_request *request,
+                        const struct replicas_answer *answer)
+{
+    const struct bytes key = buf_bytes(&request->key);
+    json_t *json = make_success();
+    struct buf text = {0};
+    switch (request->verb) {
+    case REPLICAS_WRITE: add_message(json, "Key ", key, " written successfully"); break;
+    case REPLICAS_DELETE: add_message(json, "Key ", key, " deleted successfully"); break;
+    case REPLICAS_READ:
+        add_value(json, request, buf_bytes(&answer->value));
+        buf_append_format(&text, "Read from replica %u", answer->node);
+        break;
+    case REPLICAS_FAIL: buf_append_format(&text, "Node %u failed", request->node); break;
+    case REPLICAS_RECOVER: buf_append_format(&text, "Node %u recovered", request->node); break;
+    case REPLICAS_STRATEGY:
+        buf_append_format(&text, "Replication strategy set to %s with factor %u",
+                          request->is_full ? "full" : "consistent", answer->factor);
+        break;
+    case REPLICAS_NODES: add_nodes(json, answer, dialect_of(http)); break;
+    case REPLICAS_NODES_FOR_KEY: add_nodes(json, answer, NULL); break;
+    }
+    if (buf_size(&text) > 0) {
+        add_message(json, "", buf_bytes(&text), "");
+    }
+    buf_deinit(&text);
+    http_answer_json(http, 200, json);
+}
+
+static void answer_exists(struct http_session *http, struct bytes key)
+{
+    json_t *json = json_object();
+    add_text(json, "error", "Key already exists");
+    add_message(json, "The key ", key, " already exists");
+    http_answer_json(http, 409, json);
+}
+
+void replicas_answer(struct http_session *http,
+                     const struct replicas_request *request,
+                     const struct replicas_answer *answer)
+{
+    char text[80];
+    struct writer w = writer_of((uint8_t *)text, sizeof text - 1);
+    switch (answer->outcome) {
+    case REPLICAS_DONE: answer_done(http, request, answer); break;
+    case REPLICAS_EXISTS: answer_exists(http, buf_bytes(&request->key)); break;
+    case REPLICAS_MISSING:
+        answer_error(http, 404, "Key not found",
+                     request->verb == REPLICAS_READ ? "All replicas failed or key not found"
+                                                    : "Key does not exist");
+        break;
+    case REPLICAS_NO_NODE:
+        answer_error(http, 404, "Node not found", "There is no node of that number");
+        break;
+    case REPLICAS_BAD_FACTOR:
+        write_bytes(&w, bytes_of_text("Replication factor must be a number from 1 to "));
+        write_u8(&w, (uint8_t)('0' + answer->factor)); /* At most NODES_MAX. */
+        text[writer_size(&w)] = '\0';
+        answer_error(http, 400, "Invalid input", text);
+        break;
+    case REPLICAS_NOT_CONSISTENT:
+        answer_error(http, 400, "Invalid strategy", "Consistent hashing is not enabled");
+        break;
+    case REPLICAS_TOO_LARGE:
+        answer_error(http, 413, "Too large", "The key or the value exceeds a limit");
+        break;
+    case REPLICAS_UNAVAILABLE:
+        answer_error(http, 503, "Service unavailable", answer->reason);
+        break;
+    }
+}
+
+_Static_assert(NODES_MAX < 10, "a number of nodes is one digit");
+
+/* --- Requests --------------------------------------------------------------------------------- */
+
+static void carry_out(struct http_session *http, const struct replicas_request *request)
+{
+    const struct replicas_dialect *dialect = dialect_of(http);
+    dialect->carry_out(dialect->context, http, request);
+}
+
+static int append(const char *text, size_t size, void *out)
+{
+    buf_append(out, bytes_of(text, size));
+    return 0;
+}
+
+static bool is_said(const json_t *json)
+{
+    return json != NULL && !json_is_null(json);
+}
+
+static void serve_write(struct http_session *http, const json_t *body)
+{
+    const json_t *key = json_object_get(body, "key"); /* NULL of what is no object. */
+    const json_t *value = json_object_get(body, "value");
+    if (!json_is_string(key) || json_string_length(key) == 0 || !is_said(value)) {
+        answer_error(http, 400, "Invalid input", "Key and value are required");
+        return;
+    }
+    struct replicas_request request = {.verb = REPLICAS_WRITE};
+    buf_append(&request.key, bytes_of(json_string_value(key), json_string_length(key)));
+    const int dumped =
+        json_dump_callback(value, append, &request.value, JSON_COMPACT | JSON_ENCODE_ANY);
+    Q_CHECK(dumped == 0);
+    carry_out(http, &request);
+}
+
+static void serve_strategy(struct http_session *http, const json_t *body)
+{
+    const json_t *strategy = json_object_get(body, "strategy");
+    const json_t *factor = json_object_get(body, "replication_factor");
+    const char *name = json_string_value(strategy); /* NULL of what is no string. */
+    if (!is_said(strategy)) {
+        answer_error(http, 400, "Invalid input", "Replication strategy is required");
+        return;
+    }
+    const bool is_full = name != NULL && strcmp(name, "full") == 0;
+    if (!is_full && (name == NULL || strcmp(name, "consistent") != 0)) {
+        answer_error(http, 400, "Invalid input", "Replication strategy must be full or consistent");
+        return;
+    }
+    struct replicas_request request = {.verb = REPLICAS_STRATEGY, .is_full = is_full};
+    if (is_said(factor)) {
+        /* What is no such number is given on as one that no cluster can have. */
+        const json_int_t number = json_integer_value(factor);
+        request.factor = number >= 1 && number <= NODES_MAX ? (uint32_t)number : UINT32_MAX;
+    }
+    carry_out(http, &request);
+}
+
+/* Digits alone, as many as a node's number may have. */
+static bool read_node(struct bytes text, uint32_t *out_node)
+{
+    uint32_t node = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9' || i == 9) {
+            return false;
+        }
+        node = 10 * node + text.data[i] - '0';
+    }
+    *out_node = node;
+    return text.size > 0;
+}
+
+static const struct page {
+    const char *path; /* With a slash at its end: a key or a number follows. */
+    const char *allow;
+    enum http_method method;
+    enum replicas_verb verb;
+} pages[] = {
+    {"/write", "POST", HTTP_METHOD_POST, REPLICAS_WRITE},
+    {"/read/", "GET", HTTP_METHOD_GET, REPLICAS_READ},
+    {"/delete/", "DELETE", HTTP_METHOD_DELETE, REPLICAS_DELETE},
+    {"/fail/", "POST", HTTP_METHOD_POST, REPLICAS_FAIL},
+    {"/recover/", "POST", HTTP_METHOD_POST, REPLICAS_RECOVER},
+    {"/nodes", "GET", HTTP_METHOD_GET, REPLICAS_NODES},
+    {"/set_replication_strategy", "POST", HTTP_METHOD_POST, REPLICAS_STRATEGY},
+    {"/nodes_for_key/", "GET", HTTP_METHOD_GET, REPLICAS_NODES_FOR_KEY},
+};
+
+static const struct page *find_page(struct bytes path, struct bytes *out_rest)
+{
+    for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
+        const struct bytes wanted = bytes_of_text(pages[i].path);
+        const bool has_rest = wanted.data[wanted.size - 1] == '/';
+        if (path.size >= wanted.size && memcmp(path.data, wanted.data, wanted.size) == 0 &&
+            (path.size > wanted.size) == has_rest) {
+            *out_rest = bytes_of(path.data + wanted.size, path.size - wanted.size);
+            return &pages[i];
+        }
+    }
+    return NULL;
+}
+
+/* Takes as long for a wrong token as for the right one. */
+static bool is_authorised(const struct http_session *http)
+{
+    const struct bytes scheme = bytes_of_text("Bearer ");
+    const struct bytes token = bytes_of_text(dialect_of(http)->token);
+    struct bytes said;
+    if (!http_header_find(&http->request, "AUTHORIZATION", &said) ||
+        said.size != scheme.size + token.size || memcmp(said.data, scheme.data, scheme.size) != 0) {
+        return false;
+    }
+    uint8_t difference = 0;
+    for (size_t i = 0; i < token.size; i++) {
+        difference |= said.data[scheme.size + i] ^ token.data[i];
+    }
+    return difference == 0;
+}
+
+static void serve_body(struct http_session *http, enum replicas_verb verb)
+{
+    const struct bytes text = http->request.body;
+    json_t *body = json_text_load(text, JSON_ALLOW_NUL);
+    (verb == REPLICAS_WRITE ? serve_write : serve_strategy)(http, body);
+    json_decref(body);
+}
+
+static void serve(struct http_session *http)
+{
+    struct bytes rest;
+    const struct page *page = find_page(http->request.path, &rest);
+    if (!is_authorised(http)) {
+        answer_error(http, 403, "Unauthorized", "Invalid API token");
+        return;
+    }
+    if (page == NULL) {
+        answer_no_page(http);
+        return;
+    }
+    if (http->request.method != page->method) {
+        http_answer_method(http, page->allow);
+        return;
+    }
+    struct replicas_request request = {.verb = page->verb};
+    switch (page->verb) {
+    case REPLICAS_WRITE:
+    case REPLICAS_STRATEGY: serve_body(http, page->verb); return;
+    case REPLICAS_FAIL:
+    case REPLICAS_RECOVER:
+        if (!read_node(rest, &request.node)) {
+            answer_no_page(http);
+            return;
+        }
+        break;
+    case REPLICAS_READ:
+    case REPLICAS_DELETE:
+    case REPLICAS_NODES_FOR_KEY: buf_append(&request.key, rest); break;
+    case REPLICAS_NODES: break;
+    }
+    carry_out(http, &request);
+}
+
+void replicas_dialect_init(struct replicas_dialect *dialect)
+{
+    dialect->http = (struct http_dialect){.name = "replicas", .serve = serve, .refuse = refuse};
+}

@@ -1,0 +1,124 @@
+/* `quorate bench replicas`: measures a cluster of its own, which is gone afterwards. */
+#include "compat/replicas/cli/replicas_bench.h"
+#include "compat/replicas/front/replicas.h"
+#include "server/commands/commands.h"
+#include "server/config/config.h"
+
+#include <fcntl.h>
+#include <ftw.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define TIMEOUT_MS 60000
+
+static const struct option_spec specs[] = {
+    {"keys", OPTION_NUMBER, false, "100", "once more with so many keys; 0: not", 0, 10000000, NULL},
+    {"port", OPTION_NUMBER, false, "5900",
+     "of the cluster that is measured; its nodes are 10,000 above", 1024, 50000, NULL},
+    {"dir", OPTION_PATH, false, "/tmp", "where its data are meanwhile: the disk that is measured",
+     0, 0, NULL},
+};
+
+static const struct option_table table = {
+    .command = "bench replicas",
+    .purpose =
+        "Starts three nodes, runs the scenarios that an older system was measured with, and\n"
+        "prints its figures beside ours.",
+    .examples = "  quorate bench replicas\n"
+                "  quorate bench replicas --keys 100000\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+};
+
+static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+    (void)status;
+    (void)kind;
+    (void)walk;
+    return remove(path);
+}
+
+/* In the child: becomes the server, which ends when this process does. */
+static _Noreturn void become_server(const char *port, const char *directory, pid_t parent)
+{
+    char log[600];
+    char data[600];
+    (void)snprintf(log, sizeof log, "%s/log", directory);
+    (void)snprintf(data, sizeof data, "--data-dir=%s/data", directory);
+    (void)setpgid(0, 0);
+    (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+    const int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (getppid() == parent && fd >= 0 && dup2(fd, 1) >= 0 && dup2(fd, 2) >= 0) {
+        (void)execl("/proc/self/exe", "quorate", "serve", "--profile=replicas", port, "3", data,
+                    (char *)NULL);
+    }
+    _exit(EXIT_ERROR);
+}
+
+/* A server that could not start has ended; its first answer comes when its nodes are ready. */
+static bool is_ready(const struct replicas_client *client, pid_t server)
+{
+    for (int tries = 0; tries < 600 && waitpid(server, NULL, WNOHANG) == 0; tries++) {
+        json_t *answer = NULL;
+        const int status = replicas_call(client, "GET", "/nodes", bytes_of_text(""), NULL, &answer);
+        json_decref(answer);
+        if (status == 200) {
+            return true;
+        }
+        (void)usleep(100000);
+    }
+    return false;
+}
+
+static int run(const struct options *options)
+{
+    char directory[500];
+    char address[32];
+    const char *port = options_text(options, "port");
+    (void)snprintf(directory, sizeof directory, "%.400s/quorate-bench-XXXXXX",
+                   options_text(options, "dir"));
+    (void)snprintf(address, sizeof address, "127.0.0.1:%s", port);
+    if (mkdtemp(directory) == NULL) {
+        (void)fprintf(stderr, "quorate bench: cannot make directory %s\n", directory);
+        return EXIT_ERROR;
+    }
+    const pid_t parent = getpid();
+    const pid_t server = fork();
+    if (server == 0) {
+        become_server(port, directory, parent);
+    }
+    const struct replicas_client client = {
+        .address = address, .token = REPLICAS_TOKEN_DEFAULT, .timeout_ms = TIMEOUT_MS};
+    int code = EXIT_ERROR;
+    if (server > 0 && is_ready(&client, server)) {
+        code = (int)replicas_bench_run(&client, options_number(options, "keys"), stdout, stderr);
+        (void)kill(server, SIGTERM);
+        (void)waitpid(server, NULL, 0);
+    } else {
+        (void)fprintf(stderr, "quorate bench: its cluster does not start; see %s/log\n", directory);
+        return EXIT_ERROR;
+    }
+    (void)nftw(directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    return code;
+}
+
+int bench_replicas_main(int argc, char *const *argv, char *const *environment)
+{
+    struct options options;
+    int code = EXIT_OK;
+    if (options_begin(&options, &table, argc, argv, environment, &code)) {
+        code = run(&options);
+    }
+    options_deinit(&options);
+    return code;
+}
+
+/* For the reference, the manual and completion: it asks no node, so bench_main runs it itself. */
+static const struct subcommand replicas = {.name = "replicas", .table = &table};
+const struct subcommands bench_command = {
+    .name = "bench", .purpose = "Measures a cluster.", .subcommands = &replicas, .count = 1};

@@ -1,0 +1,350 @@
+/* Keys of the profile `replicas`: commands to the nodes that hold them.
+ *
+ * A write is to be on every replica that lives, because any of them may be the next to fail; a read
+ * asks a majority, so that it finds what was written while a replica was away. Where fewer live,
+ * both ask for less, down to one: answering is what this system is for.
+ *
+ *   live replicas       write      read
+ *   all                 all        quorum
+ *   a majority          quorum     quorum
+ *   fewer               one        one, and the next one when it has nothing
+ *
+ * Who lives is known here first, since it is this process that kills. A node that knows better says
+ * NOREPLICAS, and the next weaker level is tried. Every command may be repeated: a SET of the same
+ * value and a DEL come to the same.
+ */
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/os/clock.h"
+#include "compat/replicas/server/replicas.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+#define PAUSE_MS 20
+
+enum reach { REACH_ALL, REACH_QUORUM, REACH_ONE };
+
+static const char *const LEVELS[] = {"all", "quorum", "one"};
+
+/* The nodes that hold a key, by place, in their order. */
+struct holding {
+    uint32_t nodes[NODES_MAX];
+    size_t count;
+};
+
+struct command {
+    const char *name;
+    struct bytes key;
+    struct bytes value; /* Of a SET. */
+    bool writes;
+};
+
+enum found {
+    FOUND_NOBODY, /* No replica has answered. */
+    FOUND_NOTHING,
+    FOUND_DONE
+};
+
+/* ---- questions to a node ---- */
+
+static struct resp_connection *take_kept(struct replicas_node *node, pthread_mutex_t *lock)
+{
+    (void)pthread_mutex_lock(lock);
+    struct resp_connection *kept = node->kept_count > 0 ? node->kept[--node->kept_count] : NULL;
+    (void)pthread_mutex_unlock(lock);
+    return kept;
+}
+
+static void keep(struct replicas *replicas, size_t place, struct resp_connection *connection)
+{
+    struct replicas_node *node = &replicas->nodes[place];
+    (void)pthread_mutex_lock(&replicas->lock);
+    if (node->kept_count < REPLICAS_CONNECTIONS_MAX && !node->is_failed && !replicas->is_stopping) {
+        node->kept[node->kept_count++] = connection;
+        connection = NULL;
+    }
+    (void)pthread_mutex_unlock(&replicas->lock);
+    resp_connection_free(connection);
+}
+
+/* The connection has the reply; `keep` it. NULL: the node does not answer. */
+static struct resp_connection *ask(struct replicas *replicas,
+                                   size_t place,
+                                   const struct bytes *words,
+                                   size_t count)
+{
+    struct replicas_node *node = &replicas->nodes[place];
+    struct resp_connection *kept = take_kept(node, &replicas->lock);
+    if (kept != NULL && resp_connection_ask(kept, words, count, REPLICAS_ASK_MS) == Q_OK) {
+        return kept;
+    }
+    /* It may have been of a process that is gone. */
+    resp_connection_free(kept);
+    char address[32];
+    char error[200];
+    struct resp_connection *fresh = NULL;
+    (void)snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)node->child.port);
+    (void)resp_connection_open(address, REPLICAS_KEYSPACE_NUMBER, REPLICAS_ASK_MS, &fresh, error,
+                               sizeof error);
+    if (fresh != NULL && resp_connection_ask(fresh, words, count, REPLICAS_ASK_MS) != Q_OK) {
+        resp_connection_free(fresh);
+        return NULL;
+    }
+    return fresh;
+}
+
+/* ---- who holds a key ---- */
+
+/* They are the last thing that Q.EXPLAIN says. False: one of them is not known here. */
+static bool read_holding(const struct replicas *replicas,
+                         const struct resp_connection *connection,
+                         struct holding *out)
+{
+    size_t at = connection->item_count;
+    while (at > 0 && connection->items[at - 1].type == RESP_TYPE_INTEGER) {
+        at--;
+    }
+    const size_t said = connection->item_count - at;
+    out->count = 0;
+    for (; at < connection->item_count; at++) {
+        for (uint32_t i = 0; i < replicas->count && out->count < NODES_MAX; i++) {
+            if (connection->items[at].number == (int64_t)replicas->nodes[i].member) {
+                out->nodes[out->count++] = i;
+            }
+        }
+    }
+    return out->count == said;
+}
+
+/* False: no node can tell. */
+static bool find_holding(struct replicas *replicas, struct bytes key, struct holding *out)
+{
+    const struct bytes words[] = {bytes_of_text("Q.EXPLAIN"), bytes_of_text("GET"), key};
+    out->count = 0;
+    for (size_t i = 0; i < replicas->count && out->count == 0; i++) {
+        struct resp_connection *connection =
+            replicas_is_alive(replicas, i) ? ask(replicas, i, words, 3) : NULL;
+        if (connection != NULL) {
+            if (!read_holding(replicas, connection, out)) {
+                replicas_learn_members(replicas);
+                (void)read_holding(replicas, connection, out);
+            }
+            keep(replicas, i, connection);
+        }
+    }
+    if (out->count == replicas->count) {
+        for (uint32_t i = 0; i < out->count; i++) {
+            out->nodes[i] = i; /* On all of them, none is first by right. */
+        }
+    }
+    return out->count > 0;
+}
+
+/* ---- commands ---- */
+
+static enum reach reach_of(struct replicas *replicas, const struct holding *holding, bool writes)
+{
+    size_t live = 0;
+    for (size_t i = 0; i < holding->count; i++) {
+        live += replicas_is_alive(replicas, holding->nodes[i]) ? 1 : 0;
+    }
+    if (writes && live == holding->count) {
+        return REACH_ALL;
+    }
+    return 2 * live > holding->count ? REACH_QUORUM : REACH_ONE;
+}
+
+static struct resp_connection *ask_with_level(struct replicas *replicas,
+                                              size_t place,
+                                              const struct command *command,
+                                              enum reach reach)
+{
+    struct bytes words[6] = {bytes_of_text("Q.WITH"), bytes_of_text("LEVEL"),
+                             bytes_of_text(LEVELS[reach]), bytes_of_text(command->name),
+                             command->key};
+    size_t count = 5;
+    if (command->value.size > 0) {
+        words[count++] = command->value;
+    }
+    return ask(replicas, place, words, count);
+}
+
+static enum found judge(const struct resp_connection *connection, struct buf *out_value)
+{
+    const struct resp_reply_item *reply = &connection->items[0];
+    if (reply->type == RESP_TYPE_ERROR) {
+        return FOUND_NOBODY;
+    }
+    if (reply->type == RESP_TYPE_NIL) {
+        return FOUND_NOTHING;
+    }
+    if (reply->type == RESP_TYPE_BULK && out_value != NULL) {
+        buf_append(out_value, reply->bytes);
+    }
+    return FOUND_DONE;
+}
+
+/* Whether a weaker level may do. One replica that is too slow to confirm does not keep a write from
+ * being done: reads ask a majority, and that has it then. */
+static bool asks_too_much(const struct resp_connection *connection, enum reach reach)
+{
+    return (reach != REACH_ONE && resp_connection_failed(connection, "NOREPLICAS")) ||
+           (reach == REACH_ALL && resp_connection_failed(connection, "OUTCOMEUNKNOWN"));
+}
+
+/* Asks the replicas one after the other until one has an answer that counts. */
+static enum found ask_holders(struct replicas *replicas,
+                              const struct command *command,
+                              const struct holding *holding,
+                              struct replicas_answer *answer)
+{
+    enum reach reach = reach_of(replicas, holding, command->writes);
+    enum found found = FOUND_NOBODY;
+    for (size_t i = 0; i < holding->count; i++) {
+        const uint32_t place = holding->nodes[i];
+        struct resp_connection *connection = NULL;
+        if (replicas_is_alive(replicas, place)) {
+            connection = ask_with_level(replicas, place, command, reach);
+        }
+        while (connection != NULL && asks_too_much(connection, reach)) {
+            keep(replicas, place, connection);
+            reach++;
+            connection = ask_with_level(replicas, place, command, reach);
+        }
+        if (connection == NULL) {
+            continue;
+        }
+        const enum found here = judge(connection, &answer->value);
+        keep(replicas, place, connection);
+        answer->node = place;
+        if (here != FOUND_NOBODY) {
+            found = here;
+        }
+        /* Of one that was asked alone, "nothing" may be what it has missed. */
+        if (here == FOUND_DONE || (here == FOUND_NOTHING && reach != REACH_ONE)) {
+            break;
+        }
+    }
+    return found;
+}
+
+static bool are_failed(struct replicas *replicas, const struct holding *holding)
+{
+    bool are_failed = true;
+    for (uint32_t i = 0; i < replicas->count && holding->count == 0; i++) {
+        are_failed = are_failed && replicas_is_failed(replicas, i);
+    }
+    for (size_t i = 0; i < holding->count; i++) {
+        are_failed = are_failed && replicas_is_failed(replicas, holding->nodes[i]);
+    }
+    return are_failed;
+}
+
+/* Nodes that are meant to live and do not answer are starting, or about to: they are waited for. */
+static enum found run(struct replicas *replicas,
+                      const struct command *command,
+                      struct replicas_answer *answer)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + REPLICAS_PATIENCE_MS;
+    for (;;) {
+        struct holding holding;
+        enum found found = FOUND_NOBODY;
+        if (find_holding(replicas, command->key, &holding)) {
+            found = ask_holders(replicas, command, &holding, answer);
+        }
+        if (found != FOUND_NOBODY || are_failed(replicas, &holding) || replicas->is_stopping ||
+            clock_monotonic_ms() >= until_ms) {
+            return found;
+        }
+        (void)poll(NULL, 0, PAUSE_MS);
+    }
+}
+
+/* ---- what is asked for ---- */
+
+static enum replicas_outcome outcome_of(enum found found, struct replicas_answer *answer)
+{
+    answer->reason = "No replica of the key is alive; nothing is known to be written";
+    switch (found) {
+    case FOUND_NOBODY: return REPLICAS_UNAVAILABLE;
+    case FOUND_NOTHING: return REPLICAS_MISSING;
+    case FOUND_DONE: return REPLICAS_DONE;
+    }
+    return REPLICAS_UNAVAILABLE;
+}
+
+static enum found look_up(struct replicas *replicas, struct bytes key, struct replicas_answer *out)
+{
+    const struct command get = {.name = "GET", .key = key};
+    return run(replicas, &get, out);
+}
+
+static pthread_mutex_t *lock_key(struct replicas *replicas, struct bytes key)
+{
+    pthread_mutex_t *lock = &replicas->key_locks[hash_bytes(key) % REPLICAS_KEY_LOCKS];
+    (void)pthread_mutex_lock(lock);
+    return lock;
+}
+
+void replicas_write(struct replicas *replicas,
+                    const struct replicas_request *request,
+                    struct replicas_answer *answer)
+{
+    const struct command set = {.name = "SET",
+                                .key = buf_bytes(&request->key),
+                                .value = buf_bytes(&request->value),
+                                .writes = true};
+    if (set.key.size > KEY_SIZE_MAX || set.value.size > VALUE_SIZE_DEFAULT) {
+        answer->outcome = REPLICAS_TOO_LARGE;
+        return;
+    }
+    pthread_mutex_t *lock = lock_key(replicas, set.key);
+    enum found found = look_up(replicas, set.key, answer);
+    if (found == FOUND_DONE) {
+        answer->outcome = REPLICAS_EXISTS;
+    } else {
+        found = found == FOUND_NOTHING ? run(replicas, &set, answer) : found;
+        answer->outcome = outcome_of(found, answer);
+    }
+    (void)pthread_mutex_unlock(lock);
+}
+
+void replicas_read(struct replicas *replicas,
+                   const struct replicas_request *request,
+                   struct replicas_answer *answer)
+{
+    const enum found found = look_up(replicas, buf_bytes(&request->key), answer);
+    answer->outcome = found == FOUND_DONE ? REPLICAS_DONE : REPLICAS_MISSING;
+}
+
+void replicas_delete(struct replicas *replicas,
+                     const struct replicas_request *request,
+                     struct replicas_answer *answer)
+{
+    const struct command del = {.name = "DEL", .key = buf_bytes(&request->key), .writes = true};
+    pthread_mutex_t *lock = lock_key(replicas, del.key);
+    enum found found = look_up(replicas, del.key, answer);
+    found = found == FOUND_DONE ? run(replicas, &del, answer) : found;
+    answer->outcome = outcome_of(found, answer);
+    (void)pthread_mutex_unlock(lock);
+}
+
+void replicas_nodes_for_key(struct replicas *replicas,
+                            const struct replicas_request *request,
+                            struct replicas_answer *answer)
+{
+    struct holding holding;
+    (void)pthread_mutex_lock(&replicas->lock);
+    const bool is_full = replicas->is_full;
+    (void)pthread_mutex_unlock(&replicas->lock);
+    if (is_full) {
+        answer->outcome = REPLICAS_NOT_CONSISTENT;
+    } else if (!find_holding(replicas, buf_bytes(&request->key), &holding)) {
+        answer->reason = "No node is alive that could tell";
+        answer->outcome = REPLICAS_UNAVAILABLE;
+    } else {
+        memcpy(answer->nodes, holding.nodes, sizeof answer->nodes);
+        answer->node_count = holding.count;
+    }
+}

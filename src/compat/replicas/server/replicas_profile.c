@@ -1,0 +1,218 @@
+/* The profile `replicas`: its arguments and settings (compat/replicas/server/replicas.h has the
+ * rest).
+ *
+ *   quorate serve --profile replicas [PORT [NODES]]
+ *
+ * Settings of nodes (--heartbeat-ms and the like) are passed on to each node. Those that say where
+ * a node is are not for this profile, which gives its nodes their places.
+ */
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "compat/common/server/profile.h"
+#include "compat/replicas/server/replicas_server.h"
+#include "server/config/config.h"
+#include "server/config/options_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PORT_DEFAULT  5000
+#define NODES_DEFAULT 3
+#define FLAG_SIZE     (OPTION_VALUE_SIZE_MAX + 80)
+
+static const struct profile_setting settings[] = {
+    {"shards", "1"}, /* Of the first keyspace, which nobody uses. */
+    {"bootstrap", "majority"},
+    {"request-timeout-ms", "1000"},
+    /* The nodes' directories are this process's: nobody puts old ones back. */
+    {"resume-alone", "true"},
+};
+
+/* Not passed on: this process's own, ... */
+static const char *const OWN[] = {"profile", "bind", "token", "data-dir", "clients-max"};
+/* ... and what each node is given. */
+static const char *const PLACES[] = {"cluster",  "join", "await-invite", "listen",
+                                     "listener", "http", "peer",         "advertise"};
+
+static bool is_among(const char *name, const char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* From 1 to `most`; 0, with an error, for anything else. */
+static uint16_t read_number(const char *text,
+                            uint16_t most,
+                            const char *what,
+                            struct option_error error)
+{
+    int64_t number = 0;
+    if (bytes_to_int64(bytes_of_text(text), &number) && number >= 1 && number <= most) {
+        return (uint16_t)number;
+    }
+    (void)snprintf(error.text, error.size, "profile replicas: '%.100s' is no %s from 1 to %u", text,
+                   what, (unsigned)most);
+    return 0;
+}
+
+static bool read_operands(const struct options *options,
+                          struct replicas_config *config,
+                          struct option_error error)
+{
+    config->listen.port = PORT_DEFAULT;
+    config->node_count = NODES_DEFAULT;
+    if (options->operand_count > 2) {
+        (void)snprintf(error.text, error.size,
+                       "profile replicas takes a port and a number of "
+                       "nodes, and no more");
+        return false;
+    }
+    if (options->operand_count > 0) {
+        config->listen.port = read_number(options->operands[0], UINT16_MAX, "port", error);
+    }
+    if (options->operand_count > 1 && config->listen.port != 0) {
+        config->node_count = read_number(options->operands[1], NODES_MAX, "number of nodes", error);
+    }
+    return config->listen.port != 0 && config->node_count != 0;
+}
+
+/* An image of containers has QUORATE_HTTP for the health check of any node: that may stay in the
+ * environment. */
+static bool says_place(const struct options *options, const char *name)
+{
+    const char *origin = options_origin(options, name);
+    return strcmp(origin, "default") != 0 && strcmp(origin, "QUORATE_HTTP") != 0;
+}
+
+static bool offer_settings(struct options *options,
+                           const struct replicas_config *config,
+                           struct option_error error)
+{
+    static const char origin[] = "profile replicas";
+    for (size_t i = 0; i < sizeof PLACES / sizeof PLACES[0]; i++) {
+        if (says_place(options, PLACES[i])) {
+            (void)snprintf(error.text, error.size,
+                           "%s: profile replicas gives its nodes their places; see "
+                           "docs/reference/dialects.md",
+                           PLACES[i]);
+            return false;
+        }
+    }
+    char directory[2 * OPTION_VALUE_SIZE_MAX];
+    (void)snprintf(directory, sizeof directory, "%s/replicas-%s:%u",
+                   options_text(options, "data-dir"), config->listen.host,
+                   (unsigned)config->listen.port);
+    bool is_fine = options_offer(options, "data-dir", directory, origin, error);
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0] && is_fine; i++) {
+        is_fine = options_offer(options, settings[i].name, settings[i].text, origin, error);
+    }
+    return is_fine;
+}
+
+/* Whatever somebody has said, and what the profile has, as flags. The caller owns them. */
+static char **make_flags(const struct options *options, size_t *out_count)
+{
+    const struct option_table *table = options->table;
+    char **flags = heap_alloc((table->count + 1) * sizeof *flags);
+    size_t count = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        const char *name = table->specs[i].name;
+        if (table->specs[i].not_in_file || !options_is_set(options, name) ||
+            strcmp(options_origin(options, name), "default") == 0 ||
+            is_among(name, OWN, sizeof OWN / sizeof OWN[0]) ||
+            is_among(name, PLACES, sizeof PLACES / sizeof PLACES[0])) {
+            continue;
+        }
+        flags[count] = heap_alloc(FLAG_SIZE);
+        (void)snprintf(flags[count++], FLAG_SIZE, "--%s=%s", name, options_text(options, name));
+    }
+    *out_count = count;
+    return flags;
+}
+
+/* The nodes are told everything by flags: what is meant for this process must not reach them. */
+static void clear_environment(void)
+{
+    static const char prefix[] = "QUORATE_";
+    for (size_t i = 0; environ[i] != NULL;) {
+        const char *equals = strchr(environ[i], '=');
+        char name[128];
+        if (equals == NULL || strncmp(environ[i], prefix, sizeof prefix - 1) != 0 ||
+            (size_t)(equals - environ[i]) >= sizeof name) {
+            i++;
+            continue;
+        }
+        (void)snprintf(name, sizeof name, "%.*s", (int)(equals - environ[i]), environ[i]);
+        (void)unsetenv(name); /* The next one has its place now. */
+    }
+}
+
+static int serve(const struct options *options, struct replicas_config *config)
+{
+    char here[PATH_MAX] = "";
+    char error[1024];
+    const char *path = options_text(options, "data-dir");
+    if (path[0] != '/' && getcwd(here, sizeof here) == NULL) {
+        (void)fprintf(stderr, "quorate serve: data-dir: there is no present directory\n");
+        return EXIT_ERROR;
+    }
+    const int length = snprintf(config->directory, sizeof config->directory, "%s%s%s", here,
+                                here[0] != '\0' ? "/" : "", path);
+    if (length < 0 || (size_t)length >= sizeof config->directory - 64) {
+        (void)fprintf(stderr, "quorate serve: data-dir: the path is too long\n");
+        return EXIT_USAGE;
+    }
+    config->token = options_text(options, "token");
+    config->connections_max = options_number(options, "clients-max");
+    char **flags = make_flags(options, &config->flag_count);
+    config->flags = flags;
+    if (strcmp(config->token, REPLICAS_TOKEN_DEFAULT) == 0) {
+        (void)fprintf(stderr,
+                      "quorate serve: warning: everybody knows the default --token: whoever "
+                      "reaches %s:%u can read and change everything\n",
+                      config->listen.host, (unsigned)config->listen.port);
+    }
+    clear_environment();
+    log_configure((enum log_level)config_log_level(options_text(options, "log-level")),
+                  options_text(options, "log-format")[0] == 'j');
+    const int result = replicas_serve(config, error, sizeof error);
+    if (result != Q_OK) {
+        (void)fprintf(stderr, "quorate serve: %s\n", error);
+    }
+    for (size_t i = 0; i < config->flag_count; i++) {
+        heap_free(flags[i]);
+    }
+    heap_free(flags);
+    return result == Q_OK ? EXIT_OK : result == Q_ELOCKED ? EXIT_LOCKED : EXIT_ERROR;
+}
+
+static int run(struct options *options)
+{
+    struct replicas_config config = {0};
+    char error[800];
+    const struct option_error where = {error, sizeof error};
+    (void)snprintf(config.listen.host, sizeof config.listen.host, "%s",
+                   options_is_set(options, "bind") ? options_text(options, "bind") : "127.0.0.1");
+    if (!read_operands(options, &config, where) || !offer_settings(options, &config, where)) {
+        (void)fprintf(stderr, "quorate serve: %s\n", error);
+        return EXIT_USAGE;
+    }
+    if (options_switch(options, "print-config")) {
+        options_print(options, stdout);
+        return EXIT_OK;
+    }
+    if (options_switch(options, "check-config")) {
+        (void)puts("the configuration is sound");
+        return EXIT_OK;
+    }
+    return serve(options, &config);
+}
+
+const struct profile replicas_profile = {.name = "replicas", .run = run};

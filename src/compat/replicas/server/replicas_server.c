@@ -1,0 +1,267 @@
+#include "compat/replicas/server/replicas_server.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "cli/credentials.h"
+#include "front/http/http_session.h"
+#include "server/data_directory.h"
+#include "server/notify.h"
+#include "server/server_private.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LOOK_MS     20
+#define PATIENCE_MS 5000  /* Not ready for so long: say so, and again after as long. */
+#define ENOUGH_MS   10000 /* Then those that serve are enough. */
+/* Nodes' ports are that much above the own one, or below it where there is no room. */
+#define NODE_PORTS_AWAY 10000
+#define NODE_PORTS      (DEV_PORTS_PER_NODE * NODES_MAX)
+
+struct replicas_server {
+    struct replicas replicas;
+    struct data_directory directory;
+    struct env env; /* A clock. */
+    struct front front;
+    struct replicas_dialect dialect;
+    struct loop *loop;
+    struct listener *listener;
+    uv_signal_t signals[2];
+    uv_timer_t look;
+};
+
+/* One request on its way through a thread of the pool. */
+struct errand {
+    struct http_errand base; /* First. */
+    uv_work_t work;
+    struct replicas *replicas;
+    struct http_session *http; /* NULL: the client is gone. */
+    struct replicas_request request;
+    struct replicas_answer answer;
+};
+
+/* ---- requests ---- */
+
+static void run_errand(uv_work_t *work)
+{
+    struct errand *errand = work->data;
+    replicas_carry_out(errand->replicas, &errand->request, &errand->answer);
+}
+
+static void errand_done(uv_work_t *work, int status)
+{
+    struct errand *errand = work->data;
+    Q_CHECK(status == 0); /* Nobody cancels work. */
+    if (errand->http != NULL) {
+        http_errand_ended(errand->http);
+        replicas_answer(errand->http, &errand->request, &errand->answer);
+        session_wake(errand->http->session);
+    }
+    replicas_request_deinit(&errand->request);
+    replicas_answer_deinit(&errand->answer);
+    heap_free(errand);
+}
+
+/* What was begun goes on: half a recovery would be none. */
+static void abandon(struct http_errand *base)
+{
+    struct errand *errand = (struct errand *)(void *)base;
+    errand->http = NULL;
+}
+
+static void send_errand(void *context,
+                        struct http_session *http,
+                        const struct replicas_request *request)
+{
+    struct replicas_server *server = context;
+    struct errand *errand = heap_alloc(sizeof *errand);
+    errand->base.abandon = abandon;
+    errand->work.data = errand;
+    errand->replicas = &server->replicas;
+    errand->http = http;
+    errand->request = *request;
+    http_await(http, &errand->base);
+    const int queued = uv_queue_work(loop_uv(server->loop), &errand->work, run_errand, errand_done);
+    Q_CHECK(queued == 0);
+}
+
+static void *opened(void *context, struct connection *connection, const char *peer)
+{
+    struct replicas_server *server = context;
+    struct session *session =
+        session_new(&server->front, SESSION_HTTP, peer, clients_wake, connection);
+    session_set_dialect(session, &server->dialect.http);
+    return session;
+}
+
+/* ---- the loop ---- */
+
+static uint64_t monotonic_ms(void *context)
+{
+    (void)context;
+    return clock_monotonic_ms();
+}
+
+static void turn(void *context)
+{
+    (void)context; /* Everything is done when it comes. */
+}
+
+static uint64_t next_deadline(void *context)
+{
+    (void)context;
+    return LOOP_NO_DEADLINE;
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct replicas_server *server = handle->data;
+    log_event(LOG_INFO, "stopping", "signal=%d drain_ms=0", number);
+    server->replicas.is_stopping = true;
+    loop_stop(server->loop);
+}
+
+static void on_look(uv_timer_t *timer)
+{
+    struct replicas_server *server = timer->data;
+    replicas_look_after(&server->replicas);
+}
+
+static void open_handles(struct replicas_server *server)
+{
+    static const int numbers[] = {SIGTERM, SIGINT};
+    uv_loop_t *uv = loop_uv(server->loop);
+    for (size_t i = 0; i < 2; i++) {
+        (void)uv_signal_init(uv, &server->signals[i]);
+        server->signals[i].data = server;
+        (void)uv_signal_start(&server->signals[i], on_signal, numbers[i]);
+    }
+    (void)uv_timer_init(uv, &server->look);
+    server->look.data = server;
+    (void)uv_timer_start(&server->look, on_look, LOOK_MS, LOOK_MS);
+}
+
+static void close_handles(struct replicas_server *server)
+{
+    uv_close((uv_handle_t *)&server->signals[0], NULL);
+    uv_close((uv_handle_t *)&server->signals[1], NULL);
+    uv_close((uv_handle_t *)&server->look, NULL);
+}
+
+/* ---- the beginning ---- */
+
+static int listen_to_clients(struct replicas_server *server,
+                             const struct replicas_config *config,
+                             char *error,
+                             size_t error_size)
+{
+    server->env.monotonic_ms = monotonic_ms;
+    server->front.env = &server->env;
+    server->dialect = (struct replicas_dialect){.token = config->token,
+                                                .port = config->listen.port,
+                                                .context = server,
+                                                .carry_out = send_errand};
+    replicas_dialect_init(&server->dialect);
+    struct listener_options options = {
+        .address = config->listen,
+        .limits = clients_limits(SESSION_HTTP),
+        .refusal = bytes_of_text("HTTP/1.1 503 Service Unavailable\r\n"
+                                 "Content-Length: 0\r\nConnection: close\r\n\r\n"),
+        .owner = clients_owner(server, opened),
+    };
+    options.limits.connections_max = clients_possible(config->connections_max, 1);
+    return listener_new(server->loop, &options, &server->listener, error, error_size);
+}
+
+static size_t count_serving(struct replicas *replicas)
+{
+    size_t serving = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        json_t *status = replicas_status(replicas, i);
+        serving += status != NULL ? 1 : 0;
+        json_decref(status);
+    }
+    return serving;
+}
+
+/* Clients that come meanwhile wait in the queue of the socket. A node that cannot start, because
+ * its disk is broken, does not keep the others from serving for ever. */
+static void wait_for_nodes(struct replicas *replicas)
+{
+    const uint64_t began_ms = clock_monotonic_ms();
+    uint64_t tell_at_ms = began_ms + PATIENCE_MS;
+    bool is_open = false;
+    for (;;) {
+        replicas_look_after(replicas);
+        is_open = is_open || replicas_open(replicas);
+        const size_t serving = is_open ? count_serving(replicas) : 0;
+        const uint64_t now_ms = clock_monotonic_ms();
+        if (serving == replicas->count || (is_open && now_ms >= began_ms + ENOUGH_MS)) {
+            return;
+        }
+        if (now_ms >= tell_at_ms) {
+            tell_at_ms = now_ms + PATIENCE_MS;
+            log_event(LOG_WARN, "waiting_for_nodes", "serving=%zu of=%zu logs=\"%s/node-*/log\"",
+                      serving, replicas->count, replicas->directory);
+        }
+        (void)poll(NULL, 0, LOOK_MS);
+    }
+}
+
+static void serve(struct replicas_server *server, const struct replicas_config *config)
+{
+    wait_for_nodes(&server->replicas);
+    open_handles(server);
+    log_event(LOG_INFO, "serving",
+              "version=%s pid=%ld node=- resp=- http=%s:%u profile=replicas data=\"%s\"",
+              QUORATE_VERSION, (long)getpid(), config->listen.host, (unsigned)config->listen.port,
+              config->directory);
+    notify_send("READY=1");
+    loop_run(server->loop);
+    close_handles(server);
+}
+
+int replicas_serve(const struct replicas_config *config, char *error, size_t error_size)
+{
+    /* Its nodes are its own, and have no users. */
+    credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
+    struct replicas_server *server = heap_alloc(sizeof *server);
+    struct replicas *replicas = &server->replicas;
+    int result = data_directory_open(config->directory, &server->directory, error, error_size);
+    if (result != Q_OK) {
+        heap_free(server);
+        return result;
+    }
+    char threads[8];
+    (void)snprintf(threads, sizeof threads, "%d", REPLICAS_CONNECTIONS_MAX);
+    (void)setenv("UV_THREADPOOL_SIZE", threads, 1); /* Read when the pool is first used. */
+    (void)signal(SIGPIPE, SIG_IGN);
+    json_set_alloc_funcs(heap_alloc_raw, heap_free); /* As sessions do, but before the threads. */
+    const struct loop_owner owner = {server, turn, next_deadline};
+    server->loop = loop_new(&owner);
+    result = listen_to_clients(server, config, error, error_size);
+    const uint32_t port = config->listen.port;
+    const bool has_room_above = port + NODE_PORTS_AWAY + NODE_PORTS <= UINT16_MAX;
+    const uint32_t base = has_room_above ? port + NODE_PORTS_AWAY : port - NODE_PORTS_AWAY;
+    (void)snprintf(replicas->directory, sizeof replicas->directory, "%s", config->directory);
+    replicas->launch =
+        (struct dev_launch){.flags = config->flags, .flag_count = config->flag_count};
+    if (result == Q_OK &&
+        !replicas_init(replicas, config->node_count, (uint16_t)base, error, error_size)) {
+        result = Q_EIO;
+    }
+    if (result == Q_OK) {
+        serve(server, config);
+        replicas_deinit(replicas);
+    }
+    listener_close(server->listener);
+    loop_free(server->loop); /* Waits for the threads. */
+    data_directory_close(&server->directory);
+    heap_free(server);
+    return result;
+}

@@ -1,0 +1,22 @@
+/* The process of the profile `replicas`: its port, its loop, its end. */
+#ifndef Q_COMPAT_REPLICAS_SERVER_REPLICAS_SERVER_H
+#define Q_COMPAT_REPLICAS_SERVER_REPLICAS_SERVER_H
+
+#include "compat/replicas/server/replicas.h"
+#include "net/address.h"
+
+struct replicas_config {
+    struct address listen;
+    const char *token;
+    char directory[PATH_MAX]; /* Absolute. */
+    size_t node_count;
+    size_t connections_max;
+    char *const *flags; /* For each node. */
+    size_t flag_count;
+};
+
+/* Serves until SIGTERM or SIGINT. Q_OK, or why it could not begin, with a sentence in `error`:
+ * Q_ELOCKED, Q_EEXIST (the port is in use), Q_EINVAL, Q_EIO. */
+int replicas_serve(const struct replicas_config *config, char *error, size_t error_size);
+
+#endif

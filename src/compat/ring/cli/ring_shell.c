@@ -1,0 +1,116 @@
+#include "compat/ring/cli/ring_shell.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "cli/terminal.h"
+
+#define WORDS_MAX 5 /* One more than any command has. */
+
+/* What the console says of a line that it does not send. */
+static const char bad_request[] = "Bad request format";
+static const char bad_key[] = "Keys are out of range [0, 255]";
+static const char bad_level[] = "ConstLevel should be either \"ONE\" or \"QUORUM\"";
+
+static size_t split(struct bytes line, struct bytes *words)
+{
+    size_t count = 0;
+    size_t at = 0;
+    while (at < line.size && count < WORDS_MAX) {
+        while (at < line.size && line.data[at] <= ' ') {
+            at++;
+        }
+        const size_t begin = at;
+        while (at < line.size && line.data[at] > ' ') {
+            at++;
+        }
+        if (at > begin) {
+            words[count++] = bytes_of(line.data + begin, at - begin);
+        }
+    }
+    return count;
+}
+
+/* NULL: the call is complete. Else what is wrong with the line. */
+static const char *read_command(const struct bytes *words, size_t count, struct thrift_call *call)
+{
+    const bool is_put = count == 4 && bytes_equal_word(words[0], "PUT");
+    const bool is_get = count == 3 && bytes_equal_word(words[0], "GET");
+    int64_t key = 0;
+    if ((!is_put && !is_get) || !bytes_to_int64(words[1], &key)) {
+        return bad_request;
+    }
+    if (key < 0 || key >= RING_CLIENT_KEYS) {
+        return bad_key;
+    }
+    const struct bytes level = words[count - 1];
+    const bool is_one = bytes_equal_word(level, "ONE");
+    if (!is_one && !bytes_equal_word(level, "QUORUM")) {
+        return bad_level;
+    }
+    *call = (struct thrift_call){.method = is_put ? THRIFT_CLIENT_PUT : THRIFT_CLIENT_GET,
+                                 .level = bytes_of_text(is_one ? "ONE" : "QUORUM"),
+                                 .kv = {.key = (int32_t)key, .has_key = true}};
+    if (is_put) {
+        call->kv.value = words[2];
+        call->kv.has_value = true;
+    }
+    return NULL;
+}
+
+static void print_reply(const struct thrift_reply *reply, FILE *out)
+{
+    struct buf text = {0};
+    if (reply->kind == THRIFT_RESPONSE) {
+        buf_append_text(&text, "ServerResponse(status=");
+        ring_print_text(&text, reply->text);
+        buf_append_text(&text, ", kv=");
+        if (reply->has_kv) {
+            ring_print_kv(&text, &reply->kv);
+        } else {
+            buf_append_text(&text, "None");
+        }
+        buf_append_text(&text, ")");
+    } else {
+        buf_append(&text, reply->text);
+    }
+    terminal_write(out, buf_bytes(&text), TERMINAL_MESSAGE);
+    (void)fputc('\n', out);
+    buf_deinit(&text);
+}
+
+static void run_line(struct ring_client *client, const struct bytes *words, size_t count, FILE *out)
+{
+    struct thrift_call call;
+    struct thrift_reply reply;
+    char error[400];
+    const char *problem = read_command(words, count, &call);
+    if (problem != NULL) {
+        (void)fprintf(out, "%s\n", problem);
+    } else if (ring_client_call(client, &call, &reply, error, sizeof error) == Q_OK) {
+        print_reply(&reply, out);
+    } else {
+        (void)fprintf(out, "%s\n", error);
+    }
+}
+
+enum cli_exit ring_shell(const char *address, int timeout_ms, bool prompts, FILE *in, FILE *out)
+{
+    struct ring_client client = {.address = address, .timeout_ms = timeout_ms};
+    char *line = NULL;
+    size_t capacity = 0;
+    bool goes_on = true;
+    while (goes_on) {
+        (void)fputs(prompts ? "> " : "", out);
+        (void)fflush(out);
+        const ssize_t size = getline(&line, &capacity, in);
+        struct bytes words[WORDS_MAX];
+        const size_t count = size > 0 ? split(bytes_of(line, (size_t)size), words) : 0;
+        goes_on = size > 0 && !(count == 1 && bytes_equal_word(words[0], "EXIT"));
+        if (goes_on && count > 0) {
+            run_line(&client, words, count, out);
+        }
+    }
+    heap_free(line);
+    ring_client_close(&client);
+    return ferror(out) != 0 ? CLI_ERROR : CLI_OK;
+}

@@ -1,0 +1,213 @@
+#include "compat/ring/front/ring_session.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "compat/ring/front/ring.h"
+
+/* For the levels above the one that a client asked for: a server that hangs is not waited for as
+ * long as one without which the call fails. */
+#define STRONGER_MS 300
+
+struct ring_session *ring_session_new(struct session *session)
+{
+    struct ring_session *ring = heap_alloc(sizeof *ring);
+    ring->session = session;
+    return ring;
+}
+
+void ring_session_free(struct ring_session *ring)
+{
+    if (ring == NULL) {
+        return;
+    }
+    if (ring->is_waiting) {
+        node_cancel(ring->session->front->node, &ring->node_request);
+    }
+    buf_deinit(&ring->message);
+    buf_deinit(&ring->record);
+    buf_deinit(&ring->keys);
+    heap_free(ring);
+}
+
+/* --- Requests to the node --------------------------------------------------------------------- */
+
+void ring_submit(struct ring_session *ring,
+                 void (*done)(struct node_request *request, struct bytes reply))
+{
+    Q_CHECK(!ring->is_waiting);
+    ring->node_request.done = done;
+    ring->node_request.owner = ring;
+    ring->is_waiting = true;
+    node_submit(ring->session->front->node, &ring->node_request);
+}
+
+struct ring_session *ring_answered(struct node_request *request)
+{
+    struct ring_session *ring = request->owner;
+    Q_CHECK(ring->is_waiting && request == &ring->node_request);
+    ring->is_waiting = false;
+    return ring;
+}
+
+/* The keys of the records that a call needs: `out[0]` is the common one's, unless the call is about
+ * this server and it is no replica. Returns how many. */
+static size_t write_keys(const struct ring_session *ring,
+                         uint8_t out[1 + RING_SERVERS][RING_OWN_KEY_SIZE],
+                         struct bytes out_args[1 + RING_SERVERS])
+{
+    const int32_t key = ring->call.kv.key;
+    const unsigned self = ring->session->front->place;
+    const bool is_client = ring->call.method == THRIFT_CLIENT_GET;
+    size_t count = 0;
+    if (is_client || ring_has_replica(key, self)) {
+        ring_key_write(key, out[0]);
+        out_args[count++] = bytes_of(out[0], RING_KEY_SIZE);
+    }
+    for (unsigned i = 0; i < RING_SERVERS; i++) {
+        if (is_client ? ring_has_replica(key, i) : i == self) {
+            ring_own_key_write(key, i, out[count]);
+            out_args[count] = bytes_of(out[count], RING_OWN_KEY_SIZE);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* The records, in the order of their keys. False: an error is among them. */
+static bool take_records(struct ring_session *ring, struct reader *r)
+{
+    uint8_t keys[1 + RING_SERVERS][RING_OWN_KEY_SIZE];
+    struct bytes args[1 + RING_SERVERS];
+    const size_t count = write_keys(ring, keys, args);
+    ring->common = bytes_of(NULL, 0);
+    memset(ring->own, 0, sizeof ring->own);
+    for (size_t i = 0; i < count; i++) {
+        struct reply_item item = {.kind = REPLY_ERROR};
+        if (!reply_read(r, &item) || item.kind == REPLY_ERROR) {
+            return false;
+        }
+        struct bytes *record =
+            args[i].size == RING_KEY_SIZE ? &ring->common : &ring->own[keys[i][RING_KEY_SIZE]];
+        *record = item.kind == REPLY_BULK ? item.bytes : bytes_of(NULL, 0);
+    }
+    return true;
+}
+
+static void try_level(struct ring_session *ring);
+
+static void on_key(struct node_request *request, struct bytes reply)
+{
+    struct ring_session *ring = ring_answered(request);
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_ERROR};
+    const bool has_failed = !reply_read(&r, &item) || item.kind == REPLY_ERROR ||
+                            (ring->op == OP_MGET && !take_records(ring, &r));
+    if (has_failed && ring->level != ring->weakest) {
+        /* A write that may have been done already is the same one again. */
+        ring->level = ring->level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
+        try_level(ring);
+        return;
+    }
+    ring->then(ring, has_failed);
+    session_wake(ring->session);
+}
+
+static void try_level(struct ring_session *ring)
+{
+    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node);
+    if (keyspace == NULL) {
+        ring->then(ring, true);
+        session_wake(ring->session);
+        return;
+    }
+    uint8_t keys[1 + RING_SERVERS][RING_OWN_KEY_SIZE];
+    struct bytes args[1 + RING_SERVERS] = {bytes_of(ring->key, ring->key_size),
+                                           buf_bytes(&ring->record)};
+    const size_t count = ring->op == OP_MGET  ? write_keys(ring, keys, args)
+                         : ring->op == OP_SET ? 2
+                                              : 1;
+    /* A write that is repeated at a weaker level must not take effect later at a replica that hung.
+     */
+    const struct env *env = ring->session->front->env;
+    const bool expires = ring->op == OP_SET && ring->level != ring->weakest;
+    const int64_t not_after_ms = expires ? (int64_t)env->wall_ms(env->context) + STRONGER_MS : 0;
+    ring->node_request =
+        (struct node_request){.request = {.op = ring->op,
+                                          .level = ring->level,
+                                          .b = not_after_ms,
+                                          .keyspace = keyspace->id,
+                                          .args = args,
+                                          .arg_count = count},
+                              .timeout_ms = ring->level == ring->weakest ? 0 : STRONGER_MS};
+    ring_submit(ring, on_key);
+}
+
+void ring_ask(struct ring_session *ring,
+              enum op op,
+              enum level strongest,
+              enum level weakest,
+              ring_then_fn then)
+{
+    ring->op = op;
+    ring->level = strongest;
+    ring->weakest = weakest;
+    ring->then = then;
+    try_level(ring);
+}
+
+/* --- Calls and replies ------------------------------------------------------------------------ */
+
+void ring_reply(struct ring_session *ring, const struct thrift_reply *reply)
+{
+    struct buf *output = &ring->session->output;
+    const size_t size = thrift_size_max(&reply->kv, reply->text);
+    struct writer w = writer_of(buf_reserve(output, size), size);
+    thrift_write_reply(&w, &ring->call, reply);
+    Q_CHECK(!w.failed);
+    buf_added(output, writer_size(&w));
+    ring->session->front->commands_processed++;
+    if (ring->message.capacity > SESSION_BUF_KEEP) {
+        buf_deinit(&ring->message);
+        buf_deinit(&ring->record);
+    }
+}
+
+bool ring_session_is_full(const struct ring_session *ring)
+{
+    return ring->is_closing || ring->is_waiting ||
+           buf_size(&ring->session->output) >= session_output_limit(ring->session);
+}
+
+/* The input may move while the node has the call, so the call moves out of it. */
+static void take_call(struct ring_session *ring, size_t size)
+{
+    struct buf *input = &ring->session->input;
+    size_t consumed = 0;
+    buf_clear(&ring->message);
+    buf_append(&ring->message, bytes_of(buf_bytes(input).data, size));
+    const int result = thrift_read_call(buf_bytes(&ring->message), &ring->call, &consumed);
+    Q_CHECK(result == Q_OK && consumed == size);
+    buf_trim(input, size);
+}
+
+void ring_session_process(struct ring_session *ring)
+{
+    struct buf *input = &ring->session->input;
+    while (!ring_session_is_full(ring) && buf_size(input) > 0) {
+        size_t size = 0;
+        const int result = thrift_read_call(buf_bytes(input), &ring->call, &size);
+        if (result == Q_EAGAIN) {
+            break;
+        }
+        if (result != Q_OK) {
+            ring->is_closing = true;
+            break;
+        }
+        take_call(ring, size);
+        ring_serve(ring);
+    }
+    if (ring->is_closing) {
+        buf_clear(input);
+    }
+}

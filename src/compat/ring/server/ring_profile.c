@@ -1,0 +1,93 @@
+/* The profile `ring`: four servers that hold keys in turn, written down in one file.
+ *
+ *   quorate serve --profile ring 9000 [nodes.txt]
+ *
+ * its own port, by which it finds its line, or the whole address where two lines have that port.
+ */
+#include "compat/common/server/profile.h"
+#include "compat/ring/cli/ring_client.h"
+#include "compat/ring/front/ring.h"
+
+#include <stdio.h>
+#include <string.h>
+
+_Static_assert(RING_SERVERS == RING_CLIENT_SERVERS, "one ring");
+
+static const struct profile_setting settings[] = {
+    {"bootstrap", "majority"},
+    {"shards", "1"},                /* Of the keyspace that this profile does not use. */
+    {"request-timeout-ms", "2000"}, /* Then a call fails. */
+    {"resume-alone", "true"},
+    {"hint-bytes-max", "64M"},
+};
+
+/* The number of the line that has this port or address; RING_SERVERS when none, or several, do. */
+static size_t find_own(const struct ring_servers *servers, const char *operand)
+{
+    size_t found = RING_SERVERS;
+    for (size_t i = 0; i < RING_SERVERS; i++) {
+        const char *address = servers->addresses[i];
+        if (strcmp(address, operand) == 0) {
+            return i;
+        }
+        if (strcmp(strrchr(address, ':') + 1, operand) == 0) {
+            if (found < RING_SERVERS) {
+                return RING_SERVERS;
+            }
+            found = i;
+        }
+    }
+    return found;
+}
+
+static bool read_start(const struct options *options,
+                       struct profile_start *out_start,
+                       char *error,
+                       size_t error_size)
+{
+    const char *path = options->operand_count > 1 ? options->operands[1] : RING_NODES_FILE;
+    struct ring_servers servers;
+    if (options->operand_count < 1 || options->operand_count > 2) {
+        (void)snprintf(error, error_size,
+                       "profile ring needs its own port, as it stands in " RING_NODES_FILE
+                       " or in the file that is named next: 9000");
+        return false;
+    }
+    if (!ring_servers_read(path, &servers, error, error_size)) {
+        return false;
+    }
+    const size_t own = find_own(&servers, options->operands[0]);
+    if (own == RING_SERVERS) {
+        (void)snprintf(error, error_size,
+                       "profile ring: '%.100s' is not the port, or the address, of exactly one "
+                       "server in %.200s (%s, %s, %s, %s)",
+                       options->operands[0], path, servers.addresses[0], servers.addresses[1],
+                       servers.addresses[2], servers.addresses[3]);
+        return false;
+    }
+    *out_start = (struct profile_start){0};
+    size_t used = 0;
+    for (size_t i = 0; i < RING_SERVERS; i++) {
+        char peer[NODE_ADDRESS_SIZE_MAX];
+        if (!profile_peer_address(servers.addresses[i], peer)) {
+            (void)snprintf(error, error_size, "profile ring: '%.100s' is no address HOST:PORT",
+                           servers.addresses[i]);
+            return false;
+        }
+        used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
+                                 "%s%s", i > 0 ? "," : "", peer);
+        if (i == own) {
+            memcpy(out_start->self, peer, sizeof peer);
+        }
+    }
+    ring_describe(&out_start->own_keyspace);
+    return address_parse(servers.addresses[own], &out_start->own);
+}
+
+const struct profile ring_profile = {
+    .name = "ring",
+    .kind = SESSION_RING,
+    .settings = settings,
+    .setting_count = sizeof settings / sizeof settings[0],
+    .read = read_start,
+};

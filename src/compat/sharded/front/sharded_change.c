@@ -1,0 +1,277 @@
+/* Changes of the view and of the shards, from the request to the answer: it comes when the replicas
+ * are where they are to be, and the other nodes know it (node/rebalance/seating.h). What is to be
+ * where is decided in sharded_plan.c. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "compat/common/front/view.h"
+#include "compat/sharded/front/sharded.h"
+#include "front/going_alone.h"
+#include "front/http/http_answer.h"
+#include "node/health/sight.h"
+#include "node/rebalance/reservation.h"
+
+#include <stdio.h>
+
+#define SEAT_MS    10000
+#define RESHARD_MS 20000
+/* For a node to answer an invitation, before its address is added without it. */
+#define INVITE_MS 500
+/* The profile's dead-after-ms: from then on a node that is deleted is not waited for. */
+#define DEAD_MS   2000
+#define NO_QUORUM "no quorum for view changes"
+
+enum change_kind { ADD_NODE, REMOVE_NODE, ADD_MEMBER, RESHARD };
+
+struct view_change {
+    struct http_errand errand;
+    struct http_session *http; /* Borrowed: waits for it. */
+    enum change_kind kind;
+    node_id node;       /* That is added, to the view or to a shard. */
+    int64_t number;     /* The index of that shard, or the number of shards. */
+    int status;         /* Of the answer when all is well, and ... */
+    const char *result; /* ... its text. */
+    uint64_t until_ms;
+    char peer[NODE_ADDRESS_SIZE_MAX]; /* That is added to the view. */
+    uint64_t reserve_at_ms;
+    struct node_invitation invitation;
+    struct reservation reservation;
+    struct seating seating;
+    struct going_alone going;
+};
+
+static struct front *front_of(const struct view_change *change)
+{
+    return change->http->session->front;
+}
+
+static uint64_t now_ms(const struct front *front)
+{
+    return front->env->monotonic_ms(front->env->context);
+}
+
+static void abandon(struct http_errand *errand)
+{
+    struct view_change *change = LIST_ITEM(errand, struct view_change, errand);
+    struct front *front = front_of(change);
+    node_invite_cancel(&change->invitation);
+    node_reserve_cancel(front->node, &change->reservation);
+    node_seat_cancel(&change->seating);
+    if (front->going_alone == &change->going) {
+        front->going_alone = NULL;
+    }
+    heap_free(change);
+}
+
+/* What cannot be done now may be done later; what was refused will be again. */
+static void finish(struct view_change *change, int result, const char *text)
+{
+    struct http_session *http = change->http;
+    const struct node *node = front_of(change)->node;
+    http_errand_ended(http);
+    if (result == Q_OK) {
+        sharded_answer_result(http, change->status, change->result);
+    } else if (result == Q_EINVAL) {
+        sharded_answer_error(http, 400, text);
+    } else {
+        char reason[VIEW_REASON_SIZE_MAX];
+        view_name_silent(node, text, reason);
+        sharded_answer_error(http, 503, node_sees_majority(node) ? reason : NO_QUORUM);
+    }
+    abandon(&change->errand);
+    session_wake(http->session);
+}
+
+/* --- Without the only other node -------------------------------------------------------------- */
+
+static void on_alone(struct going_alone *going, bool is_alone)
+{
+    finish(LIST_ITEM(going, struct view_change, going), is_alone ? Q_OK : Q_EUNAVAILABLE,
+           NO_QUORUM);
+}
+
+/* The node that is to leave had the only vote on the cluster map. False: that is not so, or
+ * somebody votes. */
+static bool go_on_alone(struct view_change *change)
+{
+    struct front *front = front_of(change);
+    const node_id lost = change->seating.leaving;
+    if (front->going_alone != NULL || lost == NODE_NONE || node_sees_majority(front->node) ||
+        !node_can_go_on_alone(front->node, lost)) {
+        return false;
+    }
+    change->going = (struct going_alone){
+        .lost = lost, .until_ms = now_ms(front) + GOING_ALONE_MS, .done = on_alone};
+    front->going_alone = &change->going;
+    return true;
+}
+
+/* --- Seats ------------------------------------------------------------------------------------ */
+
+/* A node that waits at the address joins by the invitation. Otherwise its seat is reserved. */
+static int plan_addition(struct view_change *change, struct seating *seating)
+{
+    struct front *front = front_of(change);
+    if (change->node == NODE_NONE && now_ms(front) >= change->reserve_at_ms) {
+        change->node = node_reserve(front->node, &change->reservation, change->peer);
+    }
+    if (change->node != NODE_NONE) {
+        return sharded_plan_addition(front->node, change->node, seating);
+    }
+    (void)snprintf(seating->text, sizeof seating->text, "%s",
+                   change->reservation.change.result != Q_OK ? change->reservation.change.text
+                                                             : "No node has joined from there");
+    return Q_EAGAIN;
+}
+
+static int plan_seats(struct view_change *change, struct seating *seating)
+{
+    const struct node *node = front_of(change)->node;
+    switch (change->kind) {
+    case ADD_NODE: return plan_addition(change, seating);
+    case REMOVE_NODE: return sharded_plan_removal(node, seating);
+    case ADD_MEMBER:
+        return sharded_plan_member(node, (uint16_t)change->number, change->node, seating);
+    case RESHARD: return sharded_plan_reshard(node, change->number, seating);
+    }
+    Q_CHECK(false);
+    return Q_EINVAL;
+}
+
+static int plan(struct seating *seating)
+{
+    struct view_change *change = seating->owner;
+    const int result = plan_seats(change, seating);
+    if (node_sees_majority(front_of(change)->node)) {
+        return result;
+    }
+    /* Only these two answers stand without a quorum. */
+    if (change->kind == ADD_NODE && change->node != NODE_NONE) {
+        return Q_OK;
+    }
+    return change->kind == REMOVE_NODE && result == Q_EINVAL ? result : Q_EUNAVAILABLE;
+}
+
+static void seat(struct view_change *change)
+{
+    struct front *front = front_of(change);
+    const uint64_t now = now_ms(front);
+    change->seating.timeout_ms = now < change->until_ms ? (uint32_t)(change->until_ms - now) : 1;
+    node_seat(front->node, &change->seating);
+}
+
+static void on_seated(struct seating *seating)
+{
+    struct view_change *change = seating->owner;
+    const bool has_evicted = seating->result == Q_OK && seating->evicted_count > 0;
+    if (has_evicted || seating->result == Q_ESTALE) {
+        seat(change); /* It ends at once when the time is up. */
+    } else if (seating->result == Q_OK || seating->result == Q_EINVAL || !go_on_alone(change)) {
+        finish(change, seating->result, seating->text);
+    }
+}
+
+/* The session waits from here on. */
+static struct view_change *begin(struct http_session *http,
+                                 enum change_kind kind,
+                                 int status,
+                                 const char *result)
+{
+    struct view_change *change = heap_alloc(sizeof *change);
+    change->errand.abandon = abandon;
+    change->http = http;
+    change->kind = kind;
+    change->status = status;
+    change->result = result;
+    change->until_ms = now_ms(front_of(change)) + (kind == RESHARD ? RESHARD_MS : SEAT_MS);
+    struct seating *seating = &change->seating;
+    const int err = cluster_name_set(&seating->keyspace, bytes_of_text(SHARDED_KEYSPACE));
+    Q_CHECK(err == Q_OK);
+    seating->plan = plan;
+    seating->silence_ms = kind == ADD_NODE ? 0 : kind == REMOVE_NODE ? DEAD_MS : SHARDED_SILENT_MS;
+    seating->done = on_seated;
+    seating->owner = change;
+    http_await(http, &change->errand);
+    return change;
+}
+
+/* False: answered. Without `leaving` there may be a quorum. */
+static bool has_quorum(struct http_session *http, node_id leaving)
+{
+    const struct node *node = http->session->front->node;
+    if (node_sees_majority(node) || (leaving != NODE_NONE && node_can_go_on_alone(node, leaving))) {
+        return true;
+    }
+    sharded_answer_error(http, 503, NO_QUORUM);
+    return false;
+}
+
+/* --- Requests --------------------------------------------------------------------------------- */
+
+/* The plan waits for a member at the address, so a refusal needs no answer of its own. */
+static void on_invited(struct node_invitation *invitation)
+{
+    struct view_change *change = invitation->owner;
+    if (invitation->result == Q_OK) {
+        change->reserve_at_ms = 0;
+    }
+}
+
+void sharded_add_node(struct http_session *http, struct bytes address)
+{
+    struct node *node = http->session->front->node;
+    const struct cluster_node *member = view_find(node, address);
+    if (member != NULL) {
+        /* It may have joined by itself a moment ago, and the others may not know yet. */
+        struct view_change *change = begin(http, ADD_NODE, 200, "already present");
+        change->node = member->id;
+        seat(change);
+    } else if (has_quorum(http, NODE_NONE)) {
+        struct view_change *change = begin(http, ADD_NODE, 201, "added");
+        const bool is_address = view_peer_address(address, change->peer);
+        Q_CHECK(is_address); /* Who calls has looked at it. */
+        change->reserve_at_ms = now_ms(front_of(change)) + INVITE_MS;
+        change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
+        node_invite(node, &change->invitation, change->peer);
+        seat(change);
+    }
+}
+
+void sharded_remove_node(struct http_session *http, struct bytes address)
+{
+    const struct cluster_node *member = view_find(http->session->front->node, address);
+    if (member == NULL) {
+        sharded_answer_error(http, 404, "View has no such replica");
+    } else if (has_quorum(http, member->id)) {
+        struct view_change *change = begin(http, REMOVE_NODE, 200, "deleted");
+        change->seating.leaving = member->id;
+        seat(change);
+    }
+}
+
+void sharded_add_member(struct http_session *http,
+                        const struct cluster_shard *shard,
+                        struct bytes address)
+{
+    const struct cluster_node *member = view_find(http->session->front->node, address);
+    if (member == NULL) {
+        sharded_answer_error(http, 404, "View has no such replica");
+    } else if (cluster_members_have(&shard->target, member->id) &&
+               cluster_members_have(&shard->replicas, member->id)) {
+        sharded_answer_result(http, 200, "node added to shard");
+    } else if (has_quorum(http, NODE_NONE)) {
+        struct view_change *change = begin(http, ADD_MEMBER, 200, "node added to shard");
+        change->node = member->id;
+        change->number = shard->index;
+        seat(change);
+    }
+}
+
+void sharded_reshard(struct http_session *http, int64_t shard_count)
+{
+    if (has_quorum(http, NODE_NONE)) {
+        struct view_change *change = begin(http, RESHARD, 200, "resharded");
+        change->number = shard_count;
+        seat(change);
+    }
+}

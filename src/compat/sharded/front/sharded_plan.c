@@ -1,0 +1,281 @@
+/* Who is to be in which shard after a change, given who is alive: the plans of
+ * node/rebalance/seating.h.
+ *
+ * A shard cannot take a new member or be resharded while it waits for a silent replica. The two
+ * requests that restore fault tolerance, reshard and add-member, therefore first evict the replicas
+ * in their way that are no longer in the view. That is a step of its own, after which the request
+ * is planned again. No plan leaves a shard that has a live replica without one.
+ */
+#include "base/err.h"
+#include "compat/common/front/view.h"
+#include "compat/sharded/front/sharded.h"
+#include "node/health/sight.h"
+#include "node/rebalance/reservation.h"
+
+#include <stdio.h>
+
+/* A shard without a second node has no fault tolerance. */
+#define SHARD_NODES_MIN 2
+/* For a connection to an address that was just added, where a node may be starting. */
+#define DIAL_MS 500
+
+#define IS_BUSY "A reshard is under way; try again later"
+
+static int say(struct seating *seating, int result, const char *text)
+{
+    (void)snprintf(seating->text, sizeof seating->text, "%s", text);
+    return result;
+}
+
+static bool is_silent(const struct node *node, const struct seating *seating, node_id id)
+{
+    return node_silent_ms(node, id) >= seating->silence_ms;
+}
+
+static size_t count_live(const struct node *node,
+                         const struct seating *seating,
+                         const struct cluster_members *members)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        count += !is_silent(node, seating, members->nodes[i]);
+    }
+    return count;
+}
+
+static void leave_out(struct cluster_members *members, node_id id)
+{
+    struct cluster_members others = {0};
+    for (size_t i = 0; i < members->count; i++) {
+        if (members->nodes[i] != id) {
+            others.nodes[others.count++] = members->nodes[i];
+        }
+    }
+    *members = others;
+}
+
+/* The shard that the node is in; NULL when it has none. */
+static struct cluster_members *shard_of(struct seating *seating, node_id id)
+{
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        if (cluster_members_have(&seating->shards[i], id)) {
+            return &seating->shards[i];
+        }
+    }
+    return NULL;
+}
+
+static const struct cluster_keyspace *keyspace_of(const struct node *node)
+{
+    return node_keyspace_by_name(node, bytes_of_text(SHARDED_KEYSPACE));
+}
+
+/* A live node is about to take the seat of one whose disk it has lost. */
+static bool is_any_seat_changing_hands(const struct node *node, struct seating *seating)
+{
+    const struct cluster_map *map = node_map(node);
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        if (member->replaces != NODE_NONE && view_has(member) &&
+            !is_silent(node, seating, member->id) && shard_of(seating, member->replaces) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Fills in the shards as they are, or are about to be. */
+static int read_seats(const struct node *node, struct seating *seating)
+{
+    const struct cluster_keyspace *keyspace = keyspace_of(node);
+    const struct cluster_map *map = node_map(node);
+    seating->evicted_count = 0;
+    if (keyspace == NULL) {
+        return say(seating, Q_EAGAIN, SHARDED_NOT_READY);
+    }
+    seating->shard_count = keyspace->shard_count;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == keyspace->id && shard->index < SEATING_SHARDS_MAX) {
+            seating->shards[shard->index] = shard->target;
+        }
+    }
+    return is_any_seat_changing_hands(node, seating)
+               ? say(seating, Q_EAGAIN, "A node is being replaced; try again later")
+               : Q_OK;
+}
+
+/* --- Eviction --------------------------------------------------------------------------------- */
+
+static int evict_silent(const struct node *node, struct seating *seating, uint16_t index)
+{
+    const struct cluster_members before = seating->shards[index];
+    if (count_live(node, seating, &before) == 0) {
+        (void)snprintf(seating->text, sizeof seating->text,
+                       "No replica of shard %d answers, so its keys cannot be moved", index + 1);
+        return Q_EUNAVAILABLE;
+    }
+    for (size_t i = 0; i < before.count; i++) {
+        if (is_silent(node, seating, before.nodes[i])) {
+            leave_out(&seating->shards[index], before.nodes[i]);
+            seating->evicted[seating->evicted_count++] = before.nodes[i];
+        }
+    }
+    return Q_OK;
+}
+
+/* A reshard that is under way may wait for a silent node that has no shard yet. Evicting any node
+ * calls that reshard off. */
+static int wait_for_reshard(const struct node *node, struct seating *seating)
+{
+    const struct cluster_map *map = node_map(node);
+    if (keyspace_of(node)->next_count == 0 || seating->evicted_count > 0) {
+        return Q_OK;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        if (view_has(&map->nodes[i]) && is_silent(node, seating, id) &&
+            shard_of(seating, id) == NULL) {
+            seating->evicted[seating->evicted_count++] = id;
+        }
+    }
+    return seating->evicted_count > 0 ? Q_OK : say(seating, Q_EAGAIN, IS_BUSY);
+}
+
+/* --- The view --------------------------------------------------------------------------------- */
+
+int sharded_plan_addition(const struct node *node, node_id id, struct seating *seating)
+{
+    const struct cluster_node *member = cluster_map_node(node_map(node), id);
+    seating->shard_count = 0;
+    if (member != NULL && member->state == CLUSTER_NODE_JOINING &&
+        (node_may_answer(node, id) || node_member_age_ms(node, id) < DIAL_MS)) {
+        return say(seating, Q_EAGAIN, "The process at that address has not joined the cluster yet");
+    }
+    return Q_OK;
+}
+
+int sharded_plan_removal(const struct node *node, struct seating *seating)
+{
+    const int result = read_seats(node, seating);
+    if (result != Q_OK) {
+        return result;
+    }
+    const bool is_live = !is_silent(node, seating, seating->leaving);
+    struct cluster_members *members = shard_of(seating, seating->leaving);
+    if (members != NULL) {
+        leave_out(members, seating->leaving);
+        if (members->count == 0) {
+            return say(seating, Q_EINVAL, "This replica is the only one of its shard");
+        }
+        if (is_live && count_live(node, seating, members) < members->count) {
+            return say(seating, Q_EUNAVAILABLE,
+                       "This replica cannot hand over its keys while another one of its shard is "
+                       "silent; delete that one first");
+        }
+    }
+    return is_live && keyspace_of(node)->next_count > 0 ? say(seating, Q_EAGAIN, IS_BUSY) : Q_OK;
+}
+
+/* --- One more member -------------------------------------------------------------------------- */
+
+int sharded_plan_member(const struct node *node,
+                        uint16_t index,
+                        node_id id,
+                        struct seating *seating)
+{
+    int result = read_seats(node, seating);
+    if (result != Q_OK) {
+        return result;
+    }
+    if (index >= seating->shard_count) {
+        return say(seating, Q_EINVAL, "There is no such shard");
+    }
+    struct cluster_members *members = &seating->shards[index];
+    const struct cluster_members *own = shard_of(seating, id);
+    if (own != NULL) {
+        return own != members ? say(seating, Q_EINVAL, "This node has another shard") : Q_OK;
+    }
+    if (members->count == CLUSTER_REPLICAS_MAX) {
+        return say(seating, Q_EINVAL, "This shard is full");
+    }
+    if (is_silent(node, seating, id)) {
+        return say(seating, Q_EAGAIN, "That node does not answer");
+    }
+    if (2 * count_live(node, seating, members) <= members->count) {
+        result = evict_silent(node, seating, index);
+    } else {
+        members->nodes[members->count++] = id;
+    }
+    return result == Q_OK && keyspace_of(node)->next_count > 0 && seating->evicted_count == 0
+               ? say(seating, Q_EAGAIN, IS_BUSY)
+               : result;
+}
+
+/* --- Resharding ------------------------------------------------------------------------------- */
+
+static bool may_serve(const struct node *node,
+                      const struct seating *seating,
+                      const struct cluster_node *member)
+{
+    return view_has(member) && !is_silent(node, seating, member->id) &&
+           (member->state == CLUSTER_NODE_NORMAL || node_may_answer(node, member->id));
+}
+
+static struct cluster_members *extreme_of(struct seating *seating, bool is_largest)
+{
+    struct cluster_members *found = &seating->shards[0];
+    for (size_t i = 1; i < seating->shard_count; i++) {
+        struct cluster_members *members = &seating->shards[i];
+        const bool is_more = members->count > found->count;
+        found = (is_largest ? is_more : members->count < found->count) ? members : found;
+    }
+    return found;
+}
+
+/* Live nodes without a shard go to the smallest one, oldest first. Then the sizes are evened out.
+ */
+static void deal_out(const struct node *node, struct seating *seating)
+{
+    const struct cluster_map *map = node_map(node);
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        struct cluster_members *smallest = extreme_of(seating, false);
+        if (may_serve(node, seating, member) && shard_of(seating, member->id) == NULL &&
+            smallest->count < CLUSTER_REPLICAS_MAX) {
+            smallest->nodes[smallest->count++] = member->id;
+        }
+    }
+    while (extreme_of(seating, true)->count > extreme_of(seating, false)->count + 1) {
+        struct cluster_members *from = extreme_of(seating, true);
+        struct cluster_members *to = extreme_of(seating, false);
+        to->nodes[to->count++] = from->nodes[from->count - 1];
+        leave_out(from, from->nodes[from->count - 1]);
+    }
+}
+
+int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating)
+{
+    const struct cluster_map *map = node_map(node);
+    int64_t live = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        live += may_serve(node, seating, &map->nodes[i]);
+    }
+    if (shard_count > live / SHARD_NODES_MIN) {
+        return say(seating, Q_EINVAL, SHARDED_TOO_FEW);
+    }
+    int result = read_seats(node, seating);
+    for (uint16_t i = 0; result == Q_OK && i < seating->shard_count; i++) {
+        result = evict_silent(node, seating, i);
+    }
+    result = result == Q_OK ? wait_for_reshard(node, seating) : result;
+    if (result != Q_OK || seating->evicted_count > 0) {
+        return result;
+    }
+    if (shard_count != seating->shard_count) {
+        memset(seating->shards, 0, sizeof seating->shards);
+        seating->shard_count = (uint16_t)shard_count;
+    }
+    deal_out(node, seating);
+    return Q_OK;
+}

@@ -1,0 +1,185 @@
+/* The profile `sharded`: nodes that are told by their environment who they are.
+ *
+ *   SOCKET_ADDRESS=10.0.0.2:8090 VIEW=10.0.0.2:8090,10.0.0.3:8090,... SHARD_COUNT=2 quorate serve
+ *
+ * A node that is added later has no SHARD_COUNT, and joins those of its VIEW.
+ */
+#include "compat/common/front/view.h"
+#include "compat/common/server/profile.h"
+#include "compat/sharded/front/sharded.h"
+#include "server/config/options_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A cut of the network is to be noticed, and to be over, within half a second. */
+#define WATCH_MS 100
+/* Clients expect that a replica which was cut off for a second is still behind right after. */
+#define RESUME_DELAY_MS 2000
+
+static const struct profile_setting settings[] = {
+    {"bootstrap", "majority"},
+    {"resume-alone", "true"}, /* A restarted replica serves although its partners are down. */
+    {"shards", "1"},          /* Of the keyspace that this profile does not use. */
+    {"replication", "3"},
+    {"dead-after-ms", "2000"}, /* Then a node that is removed or replaced is not waited for. */
+};
+
+static bool is_meant(const struct options *options)
+{
+    return options_variable(options, "SOCKET_ADDRESS") != NULL &&
+           options_variable(options, "VIEW") != NULL;
+}
+
+static void tune(struct node_options *node)
+{
+    node->joins_formed = true;
+    node->goes_on_alone = true;
+    node->rebuilds_map = true;
+    node->own_copy_ms = SHARDED_WAIT_MS;
+    node->watch_ms = WATCH_MS;
+    node->resume_delay_ms = RESUME_DELAY_MS;
+}
+
+struct view {
+    size_t count;
+    char peers[CLUSTER_NODES_MAX][NODE_ADDRESS_SIZE_MAX];
+};
+
+static bool has(const struct view *view, const char *peer)
+{
+    for (size_t i = 0; i < view->count; i++) {
+        if (strcmp(view->peers[i], peer) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The peer addresses of VIEW. A node that comes later needs only some of them, and has itself in
+ * front; the first ones need all, in the order in which everybody has them. */
+static bool read_view(const char *text,
+                      const char *self,
+                      bool is_late,
+                      struct view *out_view,
+                      struct option_error error)
+{
+    *out_view = (struct view){0};
+    if (is_late) {
+        memcpy(out_view->peers[out_view->count++], self, NODE_ADDRESS_SIZE_MAX);
+    }
+    for (const char *at = text; *at != '\0';) {
+        const size_t length = strcspn(at, ",");
+        char peer[NODE_ADDRESS_SIZE_MAX];
+        if (!view_peer_address(bytes_of(at, length), peer)) {
+            (void)snprintf(error.text, error.size,
+                           "profile sharded: VIEW has '%.*s', which is no address IP:PORT",
+                           (int)(length < 100 ? length : 100), at);
+            return false;
+        }
+        if (!has(out_view, peer) && out_view->count < CLUSTER_NODES_MAX) {
+            memcpy(out_view->peers[out_view->count++], peer, sizeof peer);
+        } else if (!has(out_view, peer) && !is_late) {
+            (void)snprintf(error.text, error.size, "profile sharded: VIEW has more than %d nodes",
+                           CLUSTER_NODES_MAX);
+            return false;
+        }
+        at += length + (at[length] == ',');
+    }
+    return true;
+}
+
+/* Each shard needs a second node, but for a single node that somebody tries out. */
+static bool read_shard_count(const char *text,
+                             size_t node_count,
+                             size_t *out_count,
+                             struct option_error error)
+{
+    int64_t count = 1;
+    if (text != NULL && (!bytes_to_int64(bytes_of_text(text), &count) || count < 1 ||
+                         (count > 1 && (size_t)count > node_count / 2))) {
+        (void)snprintf(error.text, error.size,
+                       "profile sharded: SHARD_COUNT is '%.20s'; it is 1, or at most half the "
+                       "number of nodes in VIEW (%zu)",
+                       text, node_count);
+        return false;
+    }
+    if (text != NULL && node_count > (size_t)count * CLUSTER_REPLICAS_MAX) {
+        (void)snprintf(error.text, error.size,
+                       "profile sharded: a shard has at most %d nodes, so the %zu of VIEW need a "
+                       "SHARD_COUNT of %zu or more",
+                       CLUSTER_REPLICAS_MAX, node_count,
+                       (node_count - 1) / CLUSTER_REPLICAS_MAX + 1);
+        return false;
+    }
+    *out_count = (size_t)count;
+    return true;
+}
+
+static bool read_start(const struct options *options,
+                       struct profile_start *out_start,
+                       char *error,
+                       size_t error_size)
+{
+    const char *own = options_variable(options, "SOCKET_ADDRESS");
+    const char *view_text = options_variable(options, "VIEW");
+    const char *count_text = options_variable(options, "SHARD_COUNT");
+    *out_start = (struct profile_start){0};
+    if (own == NULL || view_text == NULL || options->operand_count > 0 ||
+        !view_peer_address(bytes_of_text(own), out_start->self)) {
+        (void)snprintf(error, error_size,
+                       "profile sharded is told by its environment who it is: SOCKET_ADDRESS, its "
+                       "own IP:PORT, VIEW, those of all nodes with commas between them, and "
+                       "SHARD_COUNT; it takes no arguments");
+        return false;
+    }
+    struct view view;
+    size_t shard_count = 0;
+    const struct option_error where = {error, error_size};
+    if (!read_view(view_text, out_start->self, count_text == NULL, &view, where) ||
+        !read_shard_count(count_text, view.count, &shard_count, where)) {
+        return false;
+    }
+    size_t used = 0;
+    for (size_t i = 0; i < view.count && !options_switch(options, "await-invite"); i++) {
+        used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
+                                 "%s%s", i > 0 ? "," : "", view.peers[i]);
+        if (used >= sizeof out_start->cluster) {
+            (void)snprintf(error, error_size,
+                           "profile sharded: VIEW: its peer addresses are longer than %zu bytes",
+                           sizeof out_start->cluster - 1);
+            return false;
+        }
+    }
+    /* Without SHARD_COUNT there is one shard, and nodes beyond its size are in none. */
+    const size_t seats = shard_count * CLUSTER_REPLICAS_MAX;
+    sharded_describe(view.count < seats ? view.count : seats, shard_count,
+                     &out_start->own_keyspace);
+    return address_parse(own, &out_start->own);
+}
+
+/* A node that was deleted while it ran must not undo that by joining again: it waits for PUT /view.
+ * One that was removed while it was away comes back into the view by itself. */
+static void before_start_over(bool was_present)
+{
+    (void)setenv("QUORATE_PROFILE", "sharded", 1);
+    if (was_present) {
+        (void)setenv("QUORATE_AWAIT_INVITE", "true", 1);
+    } else {
+        (void)unsetenv("QUORATE_AWAIT_INVITE");
+    }
+}
+
+const struct profile sharded_profile = {
+    .name = "sharded",
+    .kind = SESSION_HTTP,
+    .dialect = &sharded_dialect,
+    .settings = settings,
+    .setting_count = sizeof settings / sizeof settings[0],
+    .starts_over = true,
+    .before_start_over = before_start_over,
+    .is_meant = is_meant,
+    .read = read_start,
+    .tune = tune,
+};

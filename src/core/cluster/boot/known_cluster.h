@@ -1,0 +1,54 @@
+/* Evidence that a cluster already exists, kept by a node that does not belong to one.
+ *
+ * A node with such evidence never takes part in founding a cluster (boot.h). It stores the evidence
+ * and passes it on in a notice, a HELLO body that carries no list and no vote. Members that have no
+ * genesis, because they joined later, answer hellos with a notice too.
+ *
+ * Layout of a notice: u8 HELLO_NOTICE, u8 standing, u16-sized address of the sender, u64 hash of
+ * the sender's list (0 from a member), then the evidence: u64 cluster id, u16-sized address of a
+ * member. Release 0.1.0 drops it as a malformed hello.
+ *
+ * Pure. The caller owns everything.
+ */
+#ifndef Q_CORE_CLUSTER_BOOT_KNOWN_CLUSTER_H
+#define Q_CORE_CLUSTER_BOOT_KNOWN_CLUSTER_H
+
+#include "core/cluster/genesis.h"
+#include "core/cluster/text.h"
+
+/* The whole first byte of a notice; no other hello has this bit. */
+#define HELLO_NOTICE              8u
+#define KNOWN_CLUSTER_ENCODED_MAX (10 + CLUSTER_ADDRESS_SIZE_MAX)
+#define CLUSTER_NOTICE_SIZE_MAX   (12 + CLUSTER_ADDRESS_SIZE_MAX + KNOWN_CLUSTER_ENCODED_MAX)
+
+struct known_cluster {
+    uint64_t cluster_id;           /* 0 = no cluster is known. */
+    struct cluster_address member; /* The member that answered. */
+};
+
+/* What the sender of a notice knows about the receiver's place in the cluster. */
+enum notice_standing {
+    NOTICE_RELAYED, /* Nothing: the sender is no member itself. */
+    NOTICE_LISTED,  /* The cluster map has a node at the receiver's address. */
+    NOTICE_UNLISTED /* It has none. */
+};
+
+struct cluster_notice {
+    enum notice_standing standing;
+    struct cluster_address sender;
+    uint64_t list_hash; /* NOTICE_RELAYED: of the list that the sender was started with. */
+    struct known_cluster cluster;
+};
+
+void known_cluster_write(struct writer *w, const struct known_cluster *cluster);
+/* Sets r->failed on cluster id 0 or a malformed address. */
+void known_cluster_read(struct reader *r, struct known_cluster *out_cluster);
+/* Appends why the node waits and what the operator can do. */
+void known_cluster_explain(const struct known_cluster *cluster, struct text *text);
+
+/* At most CLUSTER_NOTICE_SIZE_MAX bytes. */
+void cluster_notice_write(struct writer *w, const struct cluster_notice *notice);
+/* False when `body` is not a well-formed notice. */
+bool cluster_notice_read(struct bytes body, struct cluster_notice *out_notice);
+
+#endif

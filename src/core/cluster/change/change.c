@@ -1,0 +1,294 @@
+#include "core/cluster/change/change.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/plant.h"
+#include "core/cluster/change/change_private.h"
+#include "core/cluster/change/map_edit.h"
+#include "core/cluster/processes.h"
+
+int change_none(struct change *change, uint32_t id)
+{
+    change->answer->id = id;
+    return Q_OK;
+}
+
+uint64_t change_begin(struct change *change, uint32_t id)
+{
+    change->answer->id = id;
+    change->answer->changed = true;
+    return ++change->map->version;
+}
+
+int change_refuse(struct change *change, const char *text)
+{
+    text_word(&change->text, text);
+    return Q_EINVAL;
+}
+
+int change_stale(struct change *change, const char *what, uint32_t id, uint64_t changed)
+{
+    text_word(&change->text, what);
+    text_word(&change->text, " ");
+    text_number(&change->text, id);
+    text_word(&change->text, " changed in version ");
+    text_number(&change->text, changed);
+    text_word(&change->text, " of the cluster map, but this was asked for version ");
+    text_number(&change->text, change->command->made_for);
+    text_word(&change->text, ": nothing was done; look at it again and repeat what is still right");
+    return Q_ESTALE;
+}
+
+const struct cluster_keyspace *change_short_of(const struct cluster_map *map, size_t normal)
+{
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        const uint8_t replication = map->keyspaces[i].replication;
+        if (replication <= CLUSTER_REPLICAS_MAX && replication > normal) {
+            return &map->keyspaces[i];
+        }
+    }
+    return NULL;
+}
+
+/* --- Shards ----------------------------------------------------------------------------------- */
+
+/* NULL, with *out_result, when the group is not there. */
+static struct cluster_shard *find_shard(struct change *change, int *out_result)
+{
+    const group_id group = change->command->group;
+    struct cluster_shard *shard = map_edit_shard(change->map, group);
+    if (shard != NULL) {
+        return shard;
+    }
+    text_word(&change->text, "there is no shard ");
+    text_number(&change->text, group);
+    const bool is_gone = cluster_map_is_gone(change->map, CLUSTER_GONE_SHARD, group);
+    text_word(&change->text, is_gone ? " any more" : "");
+    *out_result = is_gone ? Q_ESTALE : Q_EINVAL;
+    return NULL;
+}
+
+static bool members_identical(const struct cluster_members *a, const struct cluster_members *b)
+{
+    return a->count == b->count && memcmp(a->nodes, b->nodes, a->count * sizeof a->nodes[0]) == 0;
+}
+
+/* Nodes that are new to the shard must be normal; those it has may be leaving. */
+static int check_target(struct change *change, const struct cluster_shard *shard)
+{
+    const struct cluster_members *wanted = &change->command->members;
+    for (size_t i = 0; i < wanted->count; i++) {
+        const node_id id = wanted->nodes[i];
+        const struct cluster_node *node = cluster_map_node(change->map, id);
+        const bool is_new = !cluster_members_have(&shard->replicas, id) &&
+                            !cluster_members_have(&shard->target, id);
+        if (node == NULL || (is_new && node->state != CLUSTER_NODE_NORMAL)) {
+            text_word(&change->text, "node ");
+            text_number(&change->text, id);
+            text_word(&change->text, " is ");
+            text_word(&change->text,
+                      node == NULL ? "no member" : cluster_node_state_text(node->state));
+            return change_refuse(change, " and cannot be given a replica");
+        }
+    }
+    if (!cluster_members_are_apart(change->map, wanted)) {
+        return change_refuse(change, "two of these nodes are cells of one process, and would fail "
+                                     "together: choose nodes of different processes");
+    }
+    if (shard->group == CLUSTER_GROUP_ROOT && wanted->count % 2 == 0) {
+        return change_refuse(change, "the cluster map has an odd number of voters");
+    }
+    return Q_OK;
+}
+
+/* What the old target had beyond replicas and the new target may hold something already. */
+static bool give_up(const struct cluster_shard *shard,
+                    const struct cluster_members *wanted,
+                    struct cluster_members *out_abandoned)
+{
+    struct cluster_members all = {0};
+    const struct cluster_members *from[] = {&shard->abandoned, &shard->target};
+    for (size_t i = 0; i < 2; i++) {
+        for (size_t j = 0; j < from[i]->count; j++) {
+            const node_id id = from[i]->nodes[j];
+            if (cluster_members_have(wanted, id) || cluster_members_have(&shard->replicas, id) ||
+                cluster_members_have(&all, id)) {
+                continue;
+            }
+            if (all.count == CLUSTER_REPLICAS_MAX) {
+                return false;
+            }
+            all.nodes[all.count++] = id;
+        }
+    }
+    *out_abandoned = all;
+    return true;
+}
+
+/* Whoever leaves the replicas of a leaderless shard joins them, until it has drained. */
+static bool has_room_to_drain(const struct cluster_map *map,
+                              const struct cluster_shard *shard,
+                              const struct cluster_members *wanted,
+                              const struct cluster_members *abandoned)
+{
+    size_t count = abandoned->count;
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        count += !cluster_members_have(wanted, shard->replicas.nodes[i]);
+    }
+    return count <= CLUSTER_REPLICAS_MAX || !cluster_shard_is_leaderless(map, shard);
+}
+
+int change_target(struct change *change)
+{
+    const struct cluster_command *command = change->command;
+    int result = Q_OK;
+    struct cluster_shard *shard = find_shard(change, &result);
+    if (shard == NULL) {
+        return result;
+    }
+    if (members_identical(&shard->target, &command->members)) {
+        return change_none(change, shard->group);
+    }
+    if (shard->epoch != command->epoch || shard->changed != command->made_for) {
+        return change_stale(change, "shard", shard->group, shard->changed);
+    }
+    result = check_target(change, shard);
+    if (result != Q_OK) {
+        return result;
+    }
+    struct cluster_members abandoned;
+    if (!give_up(shard, &command->members, &abandoned) ||
+        !has_room_to_drain(change->map, shard, &command->members, &abandoned)) {
+        return change_refuse(change,
+                             "too many targets of this shard were given up: wait until it has "
+                             "reached the present one");
+    }
+    shard->changed = change_begin(change, shard->group);
+    shard->target = command->members;
+    if (!Q_PLANT(MAPABANDON)) {
+        shard->abandoned = abandoned;
+    }
+    if (!cluster_shard_is_moving(shard)) {
+        shard->replicas = shard->target; /* Only another order: nothing is to be moved. */
+    }
+    successor_retarget(change->map, shard);
+    return Q_OK;
+}
+
+/* A replica that takes writes may have some that nobody else has: one that leaves stays known until
+ * another report says that it has passed them on. */
+static struct cluster_members who_must_drain(const struct change *change,
+                                             const struct cluster_shard *shard)
+{
+    struct cluster_members left = {0};
+    const bool is_drained = cluster_members_same(&shard->replicas, &shard->target);
+    const struct cluster_members *from[] = {&shard->replicas, &shard->abandoned};
+    if (is_drained || !cluster_shard_is_leaderless(change->map, shard)) {
+        return left;
+    }
+    for (size_t i = 0; i < 2; i++) {
+        for (size_t j = 0; j < from[i]->count; j++) {
+            const node_id id = from[i]->nodes[j];
+            if (!cluster_members_have(&shard->target, id) && !cluster_members_have(&left, id) &&
+                left.count < CLUSTER_REPLICAS_MAX) {
+                left.nodes[left.count++] = id;
+            }
+        }
+    }
+    return left;
+}
+
+int change_placed(struct change *change)
+{
+    const struct cluster_command *command = change->command;
+    int result = Q_OK;
+    struct cluster_shard *shard = find_shard(change, &result);
+    if (shard == NULL) {
+        return result;
+    }
+    if (shard->epoch == command->epoch + 1 &&
+        cluster_members_same(&shard->replicas, &command->members)) {
+        return change_none(change, shard->group);
+    }
+    const bool is_of_now = shard->epoch == command->epoch && shard->changed == command->made_for;
+    if ((!is_of_now && !Q_PLANT(MAPLATE)) ||
+        !cluster_members_same(&shard->target, &command->members)) {
+        return change_stale(change, "shard", shard->group, shard->changed);
+    }
+    if (!cluster_shard_is_moving(shard)) {
+        return change_none(change, shard->group);
+    }
+    shard->changed = change_begin(change, shard->group);
+    shard->abandoned = who_must_drain(change, shard);
+    shard->replicas = shard->target;
+    shard->epoch++;
+    const struct cluster_keyspace *successor = cluster_map_successor(change->map, shard->keyspace);
+    if (successor != NULL) {
+        successor_go_on(change->map, successor->id); /* It may have waited for this. */
+    }
+    return Q_OK;
+}
+
+/* --- The cluster version ---------------------------------------------------------------------- */
+
+static int change_finalize(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    const struct cluster_command *command = change->command;
+    if (map->cluster_version >= command->cluster_version) {
+        return change_none(change, map->cluster_version);
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].changed > command->made_for) {
+            return change_stale(change, "node", map->nodes[i].id, map->nodes[i].changed);
+        }
+    }
+    (void)change_begin(change, command->cluster_version); /* No item carries the new version. */
+    map->cluster_version = command->cluster_version;
+    return Q_OK;
+}
+
+/* --- All -------------------------------------------------------------------------------------- */
+
+static int apply(struct change *change)
+{
+    switch (change->command->kind) {
+    case CLUSTER_COMMAND_JOIN: return change_join(change);
+    case CLUSTER_COMMAND_UPDATE: return change_update(change);
+    case CLUSTER_COMMAND_STATE: return change_state(change);
+    case CLUSTER_COMMAND_REPLACE: return change_replace(change);
+    case CLUSTER_COMMAND_DISPLACE: return change_displace(change);
+    case CLUSTER_COMMAND_CREATE: return change_create(change);
+    case CLUSTER_COMMAND_ALTER: return change_alter(change);
+    case CLUSTER_COMMAND_DROP: return change_drop(change);
+    case CLUSTER_COMMAND_TARGET: return change_target(change);
+    case CLUSTER_COMMAND_PLACED: return change_placed(change);
+    case CLUSTER_COMMAND_RESHARD: return change_reshard(change);
+    case CLUSTER_COMMAND_PASSED: return change_passed(change);
+    case CLUSTER_COMMAND_FILLED: return change_filled(change);
+    case CLUSTER_COMMAND_UNSEAL: return change_unseal(change);
+    case CLUSTER_COMMAND_SET_USER: return change_set_user(change);
+    case CLUSTER_COMMAND_DELETE_USER: return change_delete_user(change);
+    case CLUSTER_COMMAND_FINALIZE: return change_finalize(change);
+    }
+    Q_CHECK(false);
+    return Q_EINVAL;
+}
+
+int cluster_map_apply(struct cluster_map *map,
+                      const struct cluster_command *command,
+                      struct cluster_answer *out_answer)
+{
+    Q_CHECK(map->version > 0);
+    *out_answer = (struct cluster_answer){0};
+    struct change change = {.map = map,
+                            .command = command,
+                            .answer = out_answer,
+                            .text = text_of(out_answer->text, sizeof out_answer->text)};
+    const uint64_t version = map->version;
+    const int result = apply(&change);
+    Q_CHECK((result == Q_OK) == (out_answer->text[0] == '\0'));
+    Q_CHECK(map->version == version + (out_answer->changed ? 1 : 0));
+    Q_CHECK(result == Q_OK || !out_answer->changed);
+    return result;
+}

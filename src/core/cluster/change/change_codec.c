@@ -1,0 +1,212 @@
+/* Encoding of commands. docs/formats/cluster-map.md. */
+#include "base/check.h"
+#include "base/err.h"
+#include "core/cluster/change/change.h"
+#include "core/cluster/map_codec.h"
+#include "core/cluster/slot.h"
+
+#define COMMAND_FORMAT 3
+
+bool cluster_command_add_split(struct writer *w, struct bytes key)
+{
+    if (key.size == 0 || key.size > CLUSTER_SPLIT_SIZE_MAX) {
+        return false;
+    }
+    write_u8(w, (uint8_t)key.size);
+    write_bytes(w, key);
+    return !w->failed;
+}
+
+void cluster_command_add_seats(struct writer *w, const struct cluster_members *members)
+{
+    map_write_members(w, members);
+}
+
+static void write_create(struct writer *w, const struct cluster_command *command)
+{
+    map_write_keyspace(w, &command->keyspace);
+    write_sized(w, command->splits);
+    write_u8(w, command->dead_count);
+    for (size_t i = 0; i < command->dead_count; i++) {
+        write_u32(w, command->dead[i]);
+    }
+    if (command->keyspace.replication == CLUSTER_RF_GIVEN) {
+        write_sized(w, command->seats);
+    }
+}
+
+void cluster_command_write(struct writer *w, const struct cluster_command *command)
+{
+    write_u8(w, COMMAND_FORMAT);
+    write_u8(w, (uint8_t)command->kind);
+    write_u64(w, command->made_for);
+    switch (command->kind) {
+    case CLUSTER_COMMAND_JOIN:
+    case CLUSTER_COMMAND_UPDATE:
+    case CLUSTER_COMMAND_DISPLACE:
+    case CLUSTER_COMMAND_REPLACE:
+        write_u32(w, command->old);
+        write_u32(w, command->node.id);
+        write_u64(w, command->node.nonce);
+        map_write_places(w, &command->node);
+        break;
+    case CLUSTER_COMMAND_STATE:
+        write_u32(w, command->node.id);
+        write_u8(w, (uint8_t)command->node.state);
+        break;
+    case CLUSTER_COMMAND_RESHARD:
+    case CLUSTER_COMMAND_CREATE: write_create(w, command); break;
+    case CLUSTER_COMMAND_ALTER: map_write_keyspace(w, &command->keyspace); break;
+    case CLUSTER_COMMAND_DROP:
+        write_u32(w, command->keyspace.id);
+        write_u64(w, command->key_count);
+        write_u8(w, command->is_forced ? 1 : 0);
+        break;
+    case CLUSTER_COMMAND_TARGET:
+    case CLUSTER_COMMAND_PLACED:
+        write_u32(w, command->group);
+        write_u64(w, command->epoch);
+        map_write_members(w, &command->members);
+        break;
+    case CLUSTER_COMMAND_PASSED:
+        write_u32(w, command->group);
+        write_u64(w, command->epoch);
+        write_u16(w, command->passed);
+        break;
+    case CLUSTER_COMMAND_FILLED:
+        write_u32(w, command->group);
+        write_u64(w, command->epoch);
+        write_u32(w, command->filler);
+        write_u64(w, command->sealed);
+        write_u64(w, command->time);
+        break;
+    case CLUSTER_COMMAND_UNSEAL: write_u32(w, command->keyspace.id); break;
+    case CLUSTER_COMMAND_SET_USER: cluster_user_write(w, &command->user); break;
+    case CLUSTER_COMMAND_DELETE_USER: cluster_user_write_name(w, &command->user); break;
+    case CLUSTER_COMMAND_FINALIZE: write_u16(w, command->cluster_version); break;
+    }
+}
+
+static void read_node(struct reader *r, struct cluster_command *out_command)
+{
+    const bool is_update = out_command->kind == CLUSTER_COMMAND_UPDATE;
+    const bool is_replace = out_command->kind == CLUSTER_COMMAND_REPLACE ||
+                            out_command->kind == CLUSTER_COMMAND_DISPLACE;
+    out_command->old = read_u32(r);
+    out_command->node.id = read_u32(r);
+    out_command->node.nonce = read_u64(r);
+    map_read_places(r, &out_command->node);
+    if ((out_command->old != NODE_NONE) != is_replace ||
+        (out_command->node.id != NODE_NONE) != is_update || out_command->node.nonce == 0) {
+        r->failed = true;
+    }
+    /* One name stands for one door. */
+    for (size_t i = 0; i < out_command->node.listener_count && !r->failed; i++) {
+        const struct cluster_listener *listener = &out_command->node.listeners[i];
+        const struct bytes name = cluster_name_bytes(&listener->name);
+        if (name.size == 0 || cluster_node_listener(&out_command->node, name) != listener) {
+            r->failed = true;
+        }
+    }
+}
+
+static void read_create(struct reader *r, struct cluster_command *out_command)
+{
+    map_read_keyspace(r, &out_command->keyspace);
+    out_command->splits = read_sized(r);
+    const uint8_t count = read_u8(r);
+    if (count > CLUSTER_NODES_MAX) {
+        r->failed = true;
+    }
+    for (size_t i = 0; i < count && !r->failed; i++) {
+        out_command->dead[i] = read_u32(r);
+        out_command->dead_count++;
+    }
+    if (out_command->keyspace.replication == CLUSTER_RF_GIVEN) {
+        out_command->seats = read_sized(r);
+    }
+}
+
+static void read_drop(struct reader *r, struct cluster_command *out_command)
+{
+    out_command->keyspace.id = read_u32(r);
+    out_command->key_count = read_u64(r);
+    const uint8_t forced = read_u8(r);
+    out_command->is_forced = forced == 1;
+    if (forced > 1) {
+        r->failed = true;
+    }
+}
+
+static void read_shard(struct reader *r, struct cluster_command *out_command)
+{
+    const struct cluster_members *members = &out_command->members;
+    out_command->group = read_u32(r);
+    out_command->epoch = read_u64(r);
+    map_read_members(r, &out_command->members);
+    if (members->count == 0) {
+        r->failed = true;
+    }
+    for (size_t i = 0; i < members->count; i++) {
+        for (size_t j = 0; j < i; j++) {
+            r->failed = r->failed || members->nodes[i] == members->nodes[j];
+        }
+    }
+}
+
+int cluster_command_read(struct bytes bytes, struct cluster_command *out_command)
+{
+    struct reader r = reader_of(bytes);
+    memset(out_command, 0, sizeof *out_command);
+    if (read_u8(&r) != COMMAND_FORMAT) {
+        return Q_EPROTO;
+    }
+    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_DISPLACE);
+    out_command->made_for = read_u64(&r);
+    switch (out_command->kind) {
+    case CLUSTER_COMMAND_JOIN:
+    case CLUSTER_COMMAND_UPDATE:
+    case CLUSTER_COMMAND_DISPLACE:
+    case CLUSTER_COMMAND_REPLACE: read_node(&r, out_command); break;
+    case CLUSTER_COMMAND_STATE:
+        out_command->node.id = read_u32(&r);
+        out_command->node.state = (enum cluster_node_state)map_read_choice(&r, CLUSTER_NODE_LEFT);
+        break;
+    case CLUSTER_COMMAND_RESHARD:
+    case CLUSTER_COMMAND_CREATE: read_create(&r, out_command); break;
+    case CLUSTER_COMMAND_ALTER: map_read_keyspace(&r, &out_command->keyspace); break;
+    case CLUSTER_COMMAND_DROP: read_drop(&r, out_command); break;
+    case CLUSTER_COMMAND_TARGET:
+    case CLUSTER_COMMAND_PLACED: read_shard(&r, out_command); break;
+    case CLUSTER_COMMAND_PASSED:
+        out_command->group = read_u32(&r);
+        out_command->epoch = read_u64(&r);
+        out_command->passed = read_u16(&r);
+        r.failed = r.failed || out_command->passed > SLOT_COUNT;
+        break;
+    case CLUSTER_COMMAND_FILLED:
+        out_command->group = read_u32(&r);
+        out_command->epoch = read_u64(&r);
+        out_command->filler = read_u32(&r);
+        out_command->sealed = read_u64(&r);
+        out_command->time = read_u64(&r);
+        break;
+    case CLUSTER_COMMAND_UNSEAL: out_command->keyspace.id = read_u32(&r); break;
+    case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
+    case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;
+    case CLUSTER_COMMAND_FINALIZE:
+        out_command->cluster_version = read_u16(&r);
+        r.failed = r.failed || out_command->cluster_version < CLUSTER_VERSION_2 ||
+                   out_command->cluster_version > CLUSTER_VERSION_MAX;
+        break;
+    }
+    return reader_is_done(&r) ? Q_OK : Q_EPROTO;
+}
+
+bool cluster_command_is_of_version_1(struct bytes bytes)
+{
+    struct reader r = reader_of(bytes);
+    const uint8_t format = read_u8(&r);
+    (void)map_read_choice(&r, CLUSTER_COMMAND_DELETE_USER); /* Only its range matters. */
+    return format == COMMAND_FORMAT && !r.failed;
+}

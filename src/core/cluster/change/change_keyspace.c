@@ -1,0 +1,500 @@
+/* Commands about keyspaces: what may be made of them, and why not. */
+#include "base/check.h"
+#include "base/err.h"
+#include "core/cluster/change/change_private.h"
+#include "core/cluster/change/map_edit.h"
+#include "core/cluster/map_codec.h"
+#include "core/cluster/placement.h"
+#include "core/cluster/processes.h"
+
+void change_say_keyspace(struct change *change, const struct cluster_keyspace *keyspace)
+{
+    text_word(&change->text, "keyspace ");
+    text_bytes(&change->text, cluster_name_bytes(&keyspace->name));
+}
+
+/* --- What a description may say --------------------------------------------------------------- */
+
+/* The name is part of paths: /v1/<name>/<key> beside /v1/cluster/... */
+static int check_name(struct change *change, keyspace_id self)
+{
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    const struct bytes name = cluster_name_bytes(&asked->name);
+    if (name.size == 0) {
+        return change_refuse(change, "a keyspace needs a name");
+    }
+    if (bytes_equal(name, bytes_of_text("cluster"))) {
+        return change_refuse(change,
+                             "cluster is not a name for a keyspace, because /v1/cluster is the "
+                             "path of administration: choose another one");
+    }
+    const struct cluster_keyspace *holder = cluster_map_keyspace_by_name(change->map, name);
+    if (holder != NULL && holder->id != self) {
+        change_say_keyspace(change, holder);
+        return change_refuse(change,
+                             " exists already: choose another name, or drop that one first");
+    }
+    return Q_OK;
+}
+
+static int check_number(struct change *change, keyspace_id self)
+{
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    if (asked->number != CLUSTER_NUMBER_NONE && asked->number > CLUSTER_NUMBER_MAX) {
+        text_word(&change->text, "the number of a keyspace is at most ");
+        text_number(&change->text, CLUSTER_NUMBER_MAX);
+        return change_refuse(change, ": it is what clients give to SELECT");
+    }
+    const struct cluster_keyspace *holder =
+        cluster_map_keyspace_by_number(change->map, asked->number);
+    if (holder == NULL || holder->id == self) {
+        return Q_OK;
+    }
+    text_word(&change->text, "number ");
+    text_number(&change->text, asked->number);
+    text_word(&change->text, " is that of ");
+    change_say_keyspace(change, holder);
+    return change_refuse(change, ": choose another number, or none");
+}
+
+/* The replicas of the next shard; false at the end, or when the rest is malformed (r->failed). */
+static bool next_seats(struct reader *r, struct cluster_members *out_seats)
+{
+    if (reader_left(r) == 0) {
+        return false;
+    }
+    *out_seats = (struct cluster_members){0};
+    map_read_members(r, out_seats);
+    return !r->failed;
+}
+
+/* At least one node, each process once, and all of them may be given replicas. */
+static bool seats_are_fine(const struct cluster_map *map, const struct cluster_members *seats)
+{
+    bool is_fine = seats->count > 0;
+    for (size_t i = 0; i < seats->count; i++) {
+        const struct cluster_node *node = cluster_map_node(map, seats->nodes[i]);
+        is_fine = is_fine && node != NULL && node->state == CLUSTER_NODE_NORMAL;
+    }
+    return is_fine && cluster_members_are_apart(map, seats);
+}
+
+/* For a new keyspace they come with the command; an old one has them. */
+int change_check_seats(struct change *change, keyspace_id self)
+{
+    const struct cluster_keyspace *old = cluster_map_keyspace(change->map, self);
+    if (old != NULL) {
+        return old->replication == CLUSTER_RF_GIVEN
+                   ? Q_OK
+                   : change_refuse(change, "only a new keyspace can be told where its replicas "
+                                           "are to be: ask for a number of them");
+    }
+    struct reader r = reader_of(change->command->seats);
+    struct cluster_members seats;
+    size_t count = 0;
+    while (next_seats(&r, &seats)) {
+        count++;
+        if (!seats_are_fine(change->map, &seats)) {
+            return change_refuse(change, "the replicas of each shard are to be on at least one "
+                                         "node, each on another one that may hold data");
+        }
+    }
+    if (!reader_is_done(&r) || count != change->command->keyspace.shard_count) {
+        return change_refuse(change, "the replicas of every shard must be given, or a number");
+    }
+    return Q_OK;
+}
+
+static int check_replication(struct change *change, keyspace_id self)
+{
+    const uint8_t wanted = change->command->keyspace.replication;
+    const size_t nodes = cluster_map_normal_count(change->map);
+    if (wanted == CLUSTER_RF_GIVEN) {
+        return change_check_seats(change, self);
+    }
+    if (wanted == CLUSTER_RF_ALL && nodes > 0) {
+        return Q_OK;
+    }
+    if (wanted == 0 || wanted > CLUSTER_REPLICAS_MAX) {
+        text_word(&change->text, "a shard has 1 to ");
+        text_number(&change->text, CLUSTER_REPLICAS_MAX);
+        return change_refuse(change, " replicas");
+    }
+    if (wanted <= nodes) {
+        return Q_OK;
+    }
+    text_number(&change->text, wanted);
+    const bool has_cells = cluster_count_processes(change->map, NULL) < change->map->node_count;
+    text_word(&change->text, " replicas need as many ");
+    text_word(&change->text, has_cells ? "processes" : "nodes");
+    text_word(&change->text, ", and the cluster has ");
+    text_number(&change->text, nodes);
+    text_word(&change->text, " that may hold data: add nodes, or ask for --rf ");
+    text_number(&change->text, nodes);
+    text_word(&change->text, nodes == 1 ? "" : " or less");
+    return Q_EINVAL;
+}
+
+/* Connections begin in number 0, and MULTI, counters and lists are expected there. */
+static int check_engine(struct change *change)
+{
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    const enum cluster_level levels[] = {asked->level, asked->floor};
+    if (asked->engine == CLUSTER_ENGINE_LEADERLESS && asked->number == 0) {
+        return change_refuse(change, "the keyspace of number 0 is a raft one: choose another "
+                                     "number for a leaderless one");
+    }
+    for (size_t i = 0; i < 2; i++) {
+        if (!cluster_engine_serves(asked->engine, levels[i])) {
+            text_word(&change->text, "a ");
+            text_word(&change->text, cluster_engine_text(asked->engine));
+            text_word(&change->text, " keyspace does not know level ");
+            text_word(&change->text, cluster_level_text(levels[i]));
+            return change_refuse(change, asked->engine == CLUSTER_ENGINE_RAFT
+                                             ? ": it has linearizable, causal and local"
+                                             : ": it has one, causal, quorum and all");
+        }
+    }
+    return Q_OK;
+}
+
+static int check_levels(struct change *change)
+{
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    if (cluster_level_is_below(asked->level, asked->floor)) {
+        text_word(&change->text, "the default level (");
+        text_word(&change->text, cluster_level_text(asked->level));
+        text_word(&change->text, ") is below the floor (");
+        text_word(&change->text, cluster_level_text(asked->floor));
+        return change_refuse(change, "): raise the one or lower the other");
+    }
+    if (asked->value_size_max == 0 || asked->value_size_max > VALUE_SIZE_MAX) {
+        text_word(&change->text, "the largest value of a keyspace has 1 to ");
+        text_number(&change->text, VALUE_SIZE_MAX);
+        return change_refuse(change, " bytes");
+    }
+    return Q_OK;
+}
+
+/* What create and alter have in common; `self` is KEYSPACE_NONE for a new one. */
+static int check_description(struct change *change, keyspace_id self)
+{
+    int result = check_name(change, self);
+    if (result == Q_OK) {
+        result = check_number(change, self);
+    }
+    if (result == Q_OK) {
+        result = check_replication(change, self);
+    }
+    if (result == Q_OK) {
+        result = check_engine(change);
+    }
+    if (result == Q_OK) {
+        result = check_levels(change);
+    }
+    return result;
+}
+
+/* --- Creating --------------------------------------------------------------------------------- */
+
+int change_check_shards(struct change *change, const struct cluster_keyspace *wanted, size_t added)
+{
+    if (!placement_fits(wanted)) {
+        text_word(&change->text, "placement ");
+        text_word(&change->text, cluster_placement_text(wanted->placement));
+        if (wanted->placement == CLUSTER_PLACEMENT_FULL) {
+            return change_refuse(change, " has exactly one shard and no virtual nodes");
+        }
+        const bool has_labels = wanted->placement == CLUSTER_PLACEMENT_RENDEZVOUS;
+        text_word(&change->text, has_labels ? " is leaderless, and has 1 to " : " has 1 to ");
+        text_number(&change->text, has_labels ? PLACEMENT_LABELS : CLUSTER_SHARDS_MAX);
+        text_word(&change->text, " shards and ");
+        if (wanted->placement != CLUSTER_PLACEMENT_RING) {
+            return change_refuse(change, "no virtual nodes");
+        }
+        text_word(&change->text, "1 to ");
+        text_number(&change->text, PLACEMENT_VIRTUAL_NODES_MAX);
+        text_word(&change->text, " virtual nodes for each, at most ");
+        text_number(&change->text, PLACEMENT_TOKENS_MAX);
+        return change_refuse(change, " in all");
+    }
+    const size_t free = CLUSTER_SHARDS_MAX - change->map->shard_count;
+    if (added > free) {
+        text_number(&change->text, added);
+        text_word(&change->text, " more shards are too many: a cluster has at most ");
+        text_number(&change->text, CLUSTER_SHARDS_MAX);
+        text_word(&change->text, ", and ");
+        text_number(&change->text, free);
+        return change_refuse(change, " are left");
+    }
+    return Q_OK;
+}
+
+int change_check_keyspace_count(struct change *change)
+{
+    if (change->map->keyspace_count < CLUSTER_KEYSPACES_MAX) {
+        return Q_OK;
+    }
+    text_word(&change->text, "the cluster has ");
+    text_number(&change->text, CLUSTER_KEYSPACES_MAX);
+    return change_refuse(change, " keyspaces, which is the most it can have: drop one first");
+}
+
+bool change_next_split(struct reader *r, struct bytes *out_split)
+{
+    if (reader_left(r) == 0) {
+        return false;
+    }
+    const size_t size = read_u8(r);
+    *out_split = read_bytes(r, size);
+    if (size == 0 || size > CLUSTER_SPLIT_SIZE_MAX) {
+        r->failed = true;
+    }
+    return !r->failed;
+}
+
+static int check_splits(struct change *change)
+{
+    const struct cluster_keyspace *wanted = &change->command->keyspace;
+    const bool has_ranges = wanted->placement == CLUSTER_PLACEMENT_RANGES;
+    struct reader r = reader_of(change->command->splits);
+    struct bytes before = {0};
+    struct bytes split;
+    size_t count = 0;
+    while (change_next_split(&r, &split)) {
+        if (bytes_compare(before, split) >= 0) {
+            return change_refuse(change, "split points must ascend, and none may be empty");
+        }
+        before = split;
+        count++;
+    }
+    if (!reader_is_done(&r)) {
+        text_word(&change->text, "a split point has 1 to ");
+        text_number(&change->text, CLUSTER_SPLIT_SIZE_MAX);
+        return change_refuse(change, " bytes");
+    }
+    if (count == (has_ranges ? wanted->shard_count - 1u : 0u)) {
+        return Q_OK;
+    }
+    if (!has_ranges) {
+        return change_refuse(change, "split points are for placement ranges only");
+    }
+    text_number(&change->text, wanted->shard_count);
+    text_word(&change->text, " ranges have ");
+    text_number(&change->text, wanted->shard_count - 1u);
+    text_word(&change->text, " split points between them, not ");
+    text_number(&change->text, count);
+    return Q_EINVAL;
+}
+
+bool change_mark_dead(const struct change *change, uint8_t replication, bool *out_dead)
+{
+    const struct cluster_command *command = change->command;
+    bool may_take[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < change->map->node_count; i++) {
+        out_dead[i] = false;
+        for (size_t j = 0; j < command->dead_count; j++) {
+            out_dead[i] = out_dead[i] || command->dead[j] == change->map->nodes[i].id;
+        }
+        may_take[i] = change->map->nodes[i].state == CLUSTER_NODE_NORMAL && !out_dead[i];
+    }
+    const size_t takers = cluster_count_processes(change->map, may_take);
+    return takers > 0 && (replication > CLUSTER_REPLICAS_MAX || takers >= replication);
+}
+
+/* Everything but what applying the command chose itself. */
+static bool is_same(const struct cluster_keyspace *a, const struct cluster_keyspace *b)
+{
+    return a->number == b->number && memcmp(&a->name, &b->name, sizeof a->name) == 0 &&
+           a->engine == b->engine && a->keeps_siblings == b->keeps_siblings &&
+           a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
+           a->replication == b->replication && a->shard_count == b->shard_count &&
+           a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
+           a->value_size_max == b->value_size_max;
+}
+
+void change_set_splits(struct change *change, keyspace_id id, size_t first)
+{
+    struct reader r = reader_of(change->command->splits);
+    for (size_t i = 0; i < change->map->shard_count; i++) {
+        struct cluster_shard *shard = &change->map->shards[i];
+        struct bytes split;
+        if (shard->keyspace == id && shard->index >= first && change_next_split(&r, &split)) {
+            shard->split.size = (uint8_t)split.size;
+            memcpy(shard->split.bytes, split.data, split.size);
+        }
+    }
+}
+
+/* In the place of what was chosen for them. */
+void change_set_seats(struct change *change, keyspace_id id)
+{
+    struct reader r = reader_of(change->command->seats);
+    for (size_t i = 0; i < change->map->shard_count; i++) {
+        struct cluster_shard *shard = &change->map->shards[i];
+        struct cluster_members seats;
+        if (shard->keyspace == id && next_seats(&r, &seats)) {
+            shard->replicas = seats;
+            shard->target = seats;
+            shard->first = seats;
+        }
+    }
+}
+
+int change_create(struct change *change)
+{
+    const struct cluster_command *command = change->command;
+    struct cluster_keyspace wanted = command->keyspace;
+    const struct cluster_keyspace *there =
+        cluster_map_keyspace_by_name(change->map, cluster_name_bytes(&wanted.name));
+    /* Made since the sender looked, and just as asked for: the command was repeated. */
+    if (there != NULL && there->created > command->made_for && is_same(there, &wanted)) {
+        return change_none(change, there->id);
+    }
+    wanted.first_count =
+        wanted.placement == CLUSTER_PLACEMENT_SLOTS ? wanted.shard_count : (uint16_t)0;
+    wanted.next_count = 0;
+    wanted.reshard = 0;
+    wanted.succeeds = KEYSPACE_NONE;
+    wanted.sealed = 0;
+    wanted.filled = 0;
+    wanted.since = 0;
+    int result = check_description(change, KEYSPACE_NONE);
+    if (result == Q_OK) {
+        result = change_check_shards(change, &wanted, wanted.shard_count);
+    }
+    if (result == Q_OK) {
+        result = change_check_keyspace_count(change);
+    }
+    if (result == Q_OK) {
+        result = check_splits(change);
+    }
+    if (result != Q_OK) {
+        return result;
+    }
+    bool is_dead[CLUSTER_NODES_MAX];
+    if (!change_mark_dead(change, wanted.replication, is_dead)) {
+        return change_refuse(change,
+                             "too few nodes are alive for the replicas: bring the others back "
+                             "first, or ask for fewer replicas");
+    }
+    wanted.id = change->map->next_keyspace++;
+    wanted.created = change_begin(change, wanted.id);
+    wanted.changed = wanted.created;
+    const bool put = map_edit_put_keyspace(change->map, &wanted);
+    Q_CHECK(put);
+    map_edit_add_shards(change->map, &wanted, 0, is_dead);
+    change_set_splits(change, wanted.id, 1);
+    if (wanted.replication == CLUSTER_RF_GIVEN) {
+        change_set_seats(change, wanted.id);
+    }
+    return Q_OK;
+}
+
+/* --- Altering and dropping -------------------------------------------------------------------- */
+
+struct cluster_keyspace *change_find_keyspace(struct change *change, int *out_result)
+{
+    const keyspace_id id = change->command->keyspace.id;
+    struct cluster_keyspace *keyspace = map_edit_keyspace(change->map, id);
+    if (keyspace != NULL && keyspace->succeeds == KEYSPACE_NONE) {
+        return keyspace;
+    }
+    text_word(&change->text, "there is no keyspace with id ");
+    text_number(&change->text, id);
+    if (cluster_map_is_gone(change->map, CLUSTER_GONE_KEYSPACE, id)) {
+        text_word(&change->text, " any more");
+    }
+    *out_result = change_refuse(change, ": see quorate keyspace list");
+    return NULL;
+}
+
+/* Of what decides where keys are, nothing can be altered. */
+static int check_unalterable(struct change *change, const struct cluster_keyspace *keyspace)
+{
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    if (asked->engine != keyspace->engine || asked->keeps_siblings != keyspace->keeps_siblings ||
+        asked->placement != keyspace->placement ||
+        asked->virtual_nodes != keyspace->virtual_nodes ||
+        asked->shard_count != keyspace->shard_count) {
+        change_say_keyspace(change, keyspace);
+        return change_refuse(change,
+                             " keeps its engine and placement: create another one and copy the "
+                             "data; its number of shards is changed by quorate reshard");
+    }
+    if (keyspace->number == 0 && asked->number != 0) {
+        change_say_keyspace(change, keyspace);
+        return change_refuse(change, " keeps number 0, because connections begin in it");
+    }
+    return Q_OK;
+}
+
+int change_alter(struct change *change)
+{
+    const struct cluster_command *command = change->command;
+    int result = Q_OK;
+    struct cluster_keyspace *keyspace = change_find_keyspace(change, &result);
+    if (keyspace == NULL) {
+        return result;
+    }
+    if (is_same(keyspace, &command->keyspace)) {
+        return change_none(change, keyspace->id);
+    }
+    if (keyspace->changed != command->made_for) {
+        return change_stale(change, "keyspace", keyspace->id, keyspace->changed);
+    }
+    result = check_unalterable(change, keyspace);
+    if (result == Q_OK) {
+        result = check_description(change, keyspace->id);
+    }
+    if (result != Q_OK) {
+        return result;
+    }
+    keyspace->changed = change_begin(change, keyspace->id);
+    keyspace->number = command->keyspace.number;
+    keyspace->name = command->keyspace.name;
+    keyspace->level = command->keyspace.level;
+    keyspace->floor = command->keyspace.floor;
+    keyspace->is_fully_ordered = command->keyspace.is_fully_ordered;
+    keyspace->replication = command->keyspace.replication;
+    keyspace->value_size_max = command->keyspace.value_size_max;
+    const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);
+    if (successor != NULL) {
+        struct cluster_keyspace *too = map_edit_keyspace(change->map, successor->id);
+        too->replication = keyspace->replication;
+        too->changed = keyspace->changed;
+    }
+    return Q_OK;
+}
+
+int change_drop(struct change *change)
+{
+    const struct cluster_command *command = change->command;
+    const keyspace_id id = command->keyspace.id;
+    if (cluster_map_is_gone(change->map, CLUSTER_GONE_KEYSPACE, id)) {
+        return change_none(change, id);
+    }
+    int result = Q_OK;
+    const struct cluster_keyspace *keyspace = change_find_keyspace(change, &result);
+    if (keyspace == NULL) {
+        return result;
+    }
+    if (keyspace->changed != command->made_for) {
+        return change_stale(change, "keyspace", id, keyspace->changed);
+    }
+    if (keyspace->number == 0) {
+        change_say_keyspace(change, keyspace);
+        return change_refuse(change, " cannot be dropped, because connections begin in it");
+    }
+    if (command->key_count > 0 && !command->is_forced) {
+        change_say_keyspace(change, keyspace);
+        text_word(&change->text, " is not empty: it holds ");
+        text_number(&change->text, command->key_count);
+        text_word(&change->text, command->key_count == 1 ? " key" : " keys");
+        return change_refuse(change, "; delete them first, or drop it with --force");
+    }
+    (void)change_begin(change, id);
+    successor_end(change->map, id);
+    map_edit_let_go(change->map, CLUSTER_GONE_KEYSPACE, id);
+    return Q_OK;
+}

@@ -1,0 +1,260 @@
+/* Another number of shards for a leaderless keyspace: a successor is filled beside it, and takes
+ * over (docs/decisions/0025-leaderless-keyspaces-have-successors.md).
+ *
+ *   RESHARD   the successor is there; its replicas fetch what they are to have
+ *   FILLED    by each of them; the last one seals the keyspace: it takes no writes any more
+ *   FILLED    by each of them once more, when it has what was written before the seal; the last one
+ *             gives the successor's shards to the keyspace, and lets the old ones go
+ *
+ * UNSEAL goes back to before the first, as does whatever changes the replicas of one of the two.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/plant.h"
+#include "core/cluster/change/change_private.h"
+#include "core/cluster/change/map_edit.h"
+#include "core/cluster/placement.h"
+
+/* A replica of the successor keeps two vectors for each shard that there was. */
+#define PAIRS_MAX 16384
+
+/* --- The beginning, and no beginning ---------------------------------------------------------- */
+
+int successor_check(struct change *change, const struct cluster_keyspace *keyspace)
+{
+    const uint32_t pairs = (uint32_t)keyspace->shard_count * change->command->keyspace.shard_count;
+    if (pairs <= PAIRS_MAX) {
+        return change_check_keyspace_count(change);
+    }
+    change_say_keyspace(change, keyspace);
+    text_word(&change->text, " is leaderless and has ");
+    text_number(&change->text, keyspace->shard_count);
+    text_word(&change->text, " shards: it can have at most ");
+    text_number(&change->text, PAIRS_MAX / keyspace->shard_count);
+    return change_refuse(change, " after one reshard; go there in several steps");
+}
+
+/* Ranges that stay begin where they did, and labels stay. */
+static void copy_splits(struct cluster_map *map, keyspace_id from, keyspace_id to)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *old = &map->shards[i];
+        for (size_t k = i + 1; k < map->shard_count && old->keyspace == from; k++) {
+            if (map->shards[k].keyspace == to && map->shards[k].index == old->index) {
+                map->shards[k].split = old->split;
+            }
+        }
+    }
+}
+
+/* Shards from index `first` on get the lowest labels that the earlier ones do not have. */
+static void label_new_shards(struct cluster_map *map, keyspace_id id, uint16_t first)
+{
+    bool is_used[PLACEMENT_LABELS] = {false};
+    size_t lowest = 0;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace != id) {
+            continue;
+        }
+        if (shard->index >= first) {
+            while (is_used[lowest]) {
+                lowest++;
+            }
+            shard->split = (struct cluster_split){.size = 1, .bytes = {(uint8_t)lowest}};
+        }
+        is_used[placement_label(&shard->split, shard->index)] = true;
+    }
+}
+
+void successor_begin(struct change *change,
+                     const struct cluster_keyspace *keyspace,
+                     const bool *is_dead)
+{
+    struct cluster_map *map = change->map;
+    const keyspace_id id = keyspace->id;
+    const uint16_t shard_count = keyspace->shard_count;
+    struct cluster_keyspace successor = *keyspace;
+    successor.id = map->next_keyspace++;
+    successor.number = CLUSTER_NUMBER_NONE;
+    successor.name = (struct cluster_name){{0}};
+    successor.created = map->version;
+    successor.changed = map->version;
+    successor.shard_count = keyspace->next_count;
+    successor.next_count = 0;
+    successor.reshard = 0;
+    successor.succeeds = id;
+    successor.filled = 0;
+    successor.since = 0;
+    const bool put = map_edit_put_keyspace(map, &successor);
+    Q_CHECK(put);
+    map_edit_add_shards(map, &successor, 0, is_dead);
+    copy_splits(map, id, successor.id);
+    const bool has_labels = successor.placement == CLUSTER_PLACEMENT_RENDEZVOUS;
+    if (has_labels) {
+        label_new_shards(map, successor.id, shard_count);
+    }
+    change_set_splits(change, successor.id, has_labels ? 0 : shard_count);
+    if (successor.replication == CLUSTER_RF_GIVEN) {
+        change_set_seats(change, successor.id);
+    }
+}
+
+void successor_end(struct cluster_map *map, keyspace_id id)
+{
+    const struct cluster_keyspace *successor = cluster_map_successor(map, id);
+    if (successor != NULL) {
+        map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, successor->id);
+    }
+    struct cluster_keyspace *keyspace = map_edit_keyspace(map, id);
+    keyspace->next_count = 0;
+    keyspace->reshard = 0;
+    keyspace->changed = map->version;
+}
+
+/* --- Filling ---------------------------------------------------------------------------------- */
+
+static void forget_reports(struct cluster_map *map, keyspace_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == id && shard->passed != 0) {
+            shard->passed = 0;
+            shard->changed = map->version;
+        }
+    }
+}
+
+static void seal(struct cluster_map *map, struct cluster_keyspace *successor, uint64_t sealed)
+{
+    successor->sealed = sealed;
+    successor->changed = map->version;
+    forget_reports(map, successor->id);
+}
+
+void successor_retarget(struct cluster_map *map, struct cluster_shard *shard)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+    if (keyspace == NULL) {
+        return; /* Group 0. */
+    }
+    const bool is_successor = keyspace->succeeds != KEYSPACE_NONE;
+    const struct cluster_keyspace *successor =
+        is_successor ? keyspace : cluster_map_successor(map, keyspace->id);
+    if (is_successor) {
+        shard->replicas = shard->target;
+        shard->abandoned = (struct cluster_members){0};
+        shard->passed = 0;
+        shard->epoch++;
+    }
+    if (successor != NULL && successor->sealed != 0) {
+        seal(map, map_edit_keyspace(map, successor->id), 0);
+    }
+}
+
+static bool all_have_filled(const struct cluster_map *map, keyspace_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == id && shard->passed != (1u << shard->replicas.count) - 1) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool any_is_moving(const struct cluster_map *map, keyspace_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == id && cluster_shard_is_moving(&map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The old shards go, and those of the successor become the keyspace's. */
+static void take_over(struct cluster_map *map, const struct cluster_keyspace *successor)
+{
+    const keyspace_id from = successor->id;
+    struct cluster_keyspace *keyspace = map_edit_keyspace(map, successor->succeeds);
+    keyspace->filled = successor->sealed;
+    keyspace->since = successor->since;
+    keyspace->shard_count = successor->shard_count;
+    keyspace->next_count = 0;
+    keyspace->reshard = 0;
+    keyspace->changed = map->version;
+    for (size_t i = map->shard_count; i > 0; i--) {
+        if (map->shards[i - 1].keyspace == keyspace->id) {
+            map_edit_let_go(map, CLUSTER_GONE_SHARD, map->shards[i - 1].group);
+        }
+    }
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == from) {
+            map->shards[i].keyspace = keyspace->id;
+            map->shards[i].passed = 0;
+            map->shards[i].changed = map->version;
+        }
+    }
+    map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, from);
+}
+
+void successor_go_on(struct cluster_map *map, keyspace_id id)
+{
+    struct cluster_keyspace *successor = map_edit_keyspace(map, id);
+    if (!all_have_filled(map, id)) {
+        return;
+    }
+    if (successor->sealed != 0 || Q_PLANT(UNSEALEDFLIP)) {
+        take_over(map, successor);
+    } else if (!any_is_moving(map, successor->succeeds)) {
+        seal(map, successor, map->version);
+    }
+}
+
+int change_filled(struct change *change)
+{
+    const struct cluster_command *command = change->command;
+    struct cluster_shard *shard = map_edit_shard(change->map, command->group);
+    struct cluster_keyspace *successor =
+        shard == NULL ? NULL : map_edit_keyspace(change->map, shard->keyspace);
+    size_t place = 0;
+    while (shard != NULL && place < shard->replicas.count &&
+           shard->replicas.nodes[place] != command->filler) {
+        place++;
+    }
+    if (successor == NULL || successor->succeeds == KEYSPACE_NONE ||
+        successor->sealed != command->sealed || shard->epoch != command->epoch ||
+        place == shard->replicas.count) {
+        text_word(&change->text, "shard ");
+        text_number(&change->text, command->group);
+        text_word(&change->text, " is not being filled for that seal (any more)");
+        return Q_ESTALE;
+    }
+    if ((shard->passed >> place & 1) != 0) {
+        return change_none(change, shard->group);
+    }
+    shard->changed = change_begin(change, shard->group);
+    shard->passed |= (uint16_t)(1u << place);
+    if (command->time > successor->since) {
+        successor->since = command->time;
+        successor->changed = change->map->version;
+    }
+    successor_go_on(change->map, successor->id);
+    return Q_OK;
+}
+
+int change_unseal(struct change *change)
+{
+    const keyspace_id id = change->command->keyspace.id;
+    struct cluster_keyspace *successor = map_edit_keyspace(change->map, id);
+    if (successor == NULL || successor->sealed == 0) {
+        return change_none(change, id); /* It has taken over, or was called off. */
+    }
+    if (successor->sealed != change->command->made_for) {
+        return change_stale(change, "keyspace", id, successor->changed);
+    }
+    (void)change_begin(change, id);
+    seal(change->map, successor, 0);
+    return Q_OK;
+}

@@ -1,0 +1,69 @@
+/* Commands about users. They are made for the version in which any user was changed last: what
+ * their sender has checked, such as that an administrator is left, is about all of them. */
+#include "base/err.h"
+#include "core/cluster/change/change_private.h"
+
+/* Where the user of that name is, or would be. */
+static size_t place_of(const struct cluster_map *map, const char *name, bool *out_is_there)
+{
+    for (size_t i = 0; i < map->user_count; i++) {
+        const int order = bytes_compare(bytes_of_text(map->users[i].name), bytes_of_text(name));
+        if (order >= 0) {
+            *out_is_there = order == 0;
+            return i;
+        }
+    }
+    *out_is_there = false;
+    return map->user_count;
+}
+
+static int refuse_stale(struct change *change)
+{
+    text_word(&change->text, "the users were changed meanwhile: nothing was done; try again");
+    return Q_ESTALE;
+}
+
+int change_set_user(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    const struct cluster_user *user = &change->command->user;
+    bool is_there = false;
+    const size_t place = place_of(map, user->name, &is_there);
+    if (is_there && cluster_user_equal(&map->users[place], user)) {
+        return change_none(change, 0);
+    }
+    if (change->command->made_for != map->users_changed) {
+        return refuse_stale(change);
+    }
+    if (!is_there && map->user_count == CLUSTER_USERS_MAX) {
+        text_word(&change->text, "a cluster has at most ");
+        text_number(&change->text, CLUSTER_USERS_MAX);
+        return change_refuse(change, " users: delete one first");
+    }
+    if (!is_there) {
+        memmove(map->users + place + 1, map->users + place,
+                (map->user_count - place) * sizeof map->users[0]);
+        map->user_count++;
+    }
+    map->users[place] = *user;
+    map->users_changed = change_begin(change, 0);
+    return Q_OK;
+}
+
+int change_delete_user(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    bool is_there = false;
+    const size_t place = place_of(map, change->command->user.name, &is_there);
+    if (!is_there) {
+        return change_none(change, 0);
+    }
+    if (change->command->made_for != map->users_changed) {
+        return refuse_stale(change);
+    }
+    map->user_count--;
+    memmove(map->users + place, map->users + place + 1,
+            (map->user_count - place) * sizeof map->users[0]);
+    map->users_changed = change_begin(change, 0);
+    return Q_OK;
+}

@@ -1,0 +1,167 @@
+#include "core/cluster/planner/planner.h"
+
+#include "base/check.h"
+#include "core/cluster/epoch.h"
+#include "core/cluster/planner/planner_private.h"
+#include "core/cluster/processes.h"
+
+bool planner_is_full(const struct planner *planner)
+{
+    return planner->plan->target_count == PLANNER_TARGETS_MAX;
+}
+
+bool planner_is_busy(const struct planner *planner, size_t place)
+{
+    return planner->moves[place] >= planner->view->moves_max;
+}
+
+bool planner_may_place(const struct planner *planner, const struct cluster_shard *shard)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(planner->map, shard->keyspace);
+    Q_CHECK(keyspace != NULL);
+    return keyspace->replication != CLUSTER_RF_GIVEN;
+}
+
+size_t planner_replicas(const struct planner *planner, const struct cluster_shard *shard)
+{
+    return planner_may_place(planner, shard)
+               ? cluster_map_replication(planner->map,
+                                         cluster_map_keyspace(planner->map, shard->keyspace))
+               : shard->replicas.count;
+}
+
+/* Counts every node that is in one of the two sets only. */
+static void count_moves(struct planner *planner,
+                        const struct cluster_members *a,
+                        const struct cluster_members *b)
+{
+    for (size_t i = 0; i < a->count; i++) {
+        if (!cluster_members_have(b, a->nodes[i])) {
+            planner->moves[spread_place(&planner->spread, a->nodes[i])]++;
+        }
+    }
+    for (size_t i = 0; i < b->count; i++) {
+        if (!cluster_members_have(a, b->nodes[i])) {
+            planner->moves[spread_place(&planner->spread, b->nodes[i])]++;
+        }
+    }
+}
+
+void planner_propose(struct planner *planner,
+                     const struct cluster_shard *shard,
+                     const struct cluster_members *members)
+{
+    Q_CHECK(!planner_is_full(planner) && members->count > 0);
+    planner->plan->targets[planner->plan->target_count++] =
+        (struct planner_target){.group = shard->group,
+                                .made_for = shard->changed,
+                                .epoch = shard->epoch,
+                                .members = *members};
+    count_moves(planner, &shard->replicas, members);
+    if (shard->group != CLUSTER_GROUP_ROOT) {
+        planner->is_settled[shard - planner->map->shards] = false;
+    }
+}
+
+static void begin(struct planner *planner)
+{
+    const struct cluster_map *map = planner->map;
+    const struct planner_view *view = planner->view;
+    bool is_dead[CLUSTER_NODES_MAX];
+    bool is_given_up[CLUSTER_NODES_MAX];
+    for (size_t i = 0; i < map->node_count; i++) {
+        is_dead[i] =
+            view->silent_ms[i] >= view->dead_after_ms || cluster_node_is_lost(&map->nodes[i]);
+        is_given_up[i] = view->replace_after_ms > 0 && view->silent_ms[i] >= view->replace_after_ms;
+    }
+    spread_init(&planner->spread, map, is_dead, is_given_up);
+    spread_count(&planner->spread, KEYSPACE_NONE);
+    memset(planner->moves, 0, sizeof planner->moves);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        planner->is_settled[i] = !cluster_shard_is_moving(shard);
+        count_moves(planner, &shard->replicas, &shard->target);
+    }
+}
+
+static size_t count_misplaced(const struct planner *planner, const struct cluster_shard *shard)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const size_t place = spread_place(&planner->spread, shard->replicas.nodes[i]);
+        count += !planner->spread.nodes[place].may_keep;
+    }
+    return count;
+}
+
+static void count_progress(struct planner *planner)
+{
+    const struct cluster_map *map = planner->map;
+    size_t misplaced = count_misplaced(planner, &map->root);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        const size_t wanted = planner_replicas(planner, shard);
+        misplaced += count_misplaced(planner, shard);
+        misplaced += wanted > shard->replicas.count ? wanted - shard->replicas.count : 0;
+    }
+    planner->plan->misplaced = misplaced;
+}
+
+static void let_leave(struct planner *planner)
+{
+    const struct cluster_map *map = planner->map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].state == CLUSTER_NODE_REMOVING &&
+            cluster_next_cell(map, &map->nodes[i], NULL) == NULL &&
+            cluster_map_node_load(map, map->nodes[i].id) == 0) {
+            planner->plan->leaves[planner->plan->leave_count++] = map->nodes[i].id;
+        }
+    }
+}
+
+void planner_plan(const struct cluster_map *map,
+                  const struct planner_view *view,
+                  struct planner_plan *out_plan)
+{
+    Q_CHECK(map->version > 0 && view->dead_after_ms > 0 && view->moves_max > 0);
+    struct planner planner;
+    planner.map = map;
+    planner.view = view;
+    planner.plan = out_plan;
+    out_plan->target_count = 0;
+    out_plan->leave_count = 0;
+    begin(&planner);
+    planner_share_out(&planner);
+    planner_vote(&planner);
+    planner_repair(&planner);
+    planner_balance(&planner);
+    planner_turn_leads(&planner);
+    count_progress(&planner);
+    let_leave(&planner);
+}
+
+void planner_target_command(const struct planner_plan *plan,
+                            size_t at,
+                            struct cluster_command *out_command)
+{
+    Q_CHECK(at < plan->target_count);
+    const struct planner_target *target = &plan->targets[at];
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_TARGET,
+                                            .made_for = target->made_for,
+                                            .group = target->group,
+                                            .epoch = target->epoch,
+                                            .members = target->members};
+}
+
+void planner_leave_command(const struct planner_plan *plan,
+                           const struct cluster_map *map,
+                           size_t at,
+                           struct cluster_command *out_command)
+{
+    Q_CHECK(at < plan->leave_count);
+    const struct cluster_node *node = cluster_map_node(map, plan->leaves[at]);
+    Q_CHECK(node != NULL);
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_STATE,
+                                            .made_for = node->changed,
+                                            .node = {.id = node->id, .state = CLUSTER_NODE_LEFT}};
+}

@@ -1,0 +1,442 @@
+/* What the planner does with time left: equal loads, and equally many leaders. */
+#include "base/check.h"
+#include "core/cluster/planner/planner_private.h"
+#include "core/cluster/processes.h"
+
+/* --- Shares ----------------------------------------------------------------------------------- */
+
+/* The live and normal nodes of each zone, by the place of the zone's first node. */
+static void count_zones(const struct planner *planner, size_t *out_nodes)
+{
+    memset(out_nodes, 0, CLUSTER_NODES_MAX * sizeof out_nodes[0]);
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        const struct spread_node *node = &planner->spread.nodes[i];
+        out_nodes[node->zone] += node->may_take;
+    }
+}
+
+/* Likewise their processes: the most replicas of one shard that each zone can hold. */
+static void count_processes(const struct planner *planner,
+                            const size_t *zone_nodes,
+                            size_t *out_processes)
+{
+    for (size_t zone = 0; zone < CLUSTER_NODES_MAX; zone++) {
+        bool counts[CLUSTER_NODES_MAX] = {false};
+        for (size_t i = 0; zone_nodes[zone] > 0 && i < planner->map->node_count; i++) {
+            counts[i] = planner->spread.nodes[i].may_take && planner->spread.nodes[i].zone == zone;
+        }
+        out_processes[zone] =
+            zone_nodes[zone] > 0 ? cluster_count_processes(planner->map, counts) : 0;
+    }
+}
+
+static size_t lesser(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The smallest number of replicas in a zone with which all zones together hold a whole shard. */
+static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
+{
+    for (size_t limit = 1; limit < replicas; limit++) {
+        size_t room = 0;
+        for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
+            room += lesser(zone_processes[i], limit);
+        }
+        if (room >= replicas) {
+            return limit;
+        }
+    }
+    return replicas;
+}
+
+/* How many shards have how many replicas, and what live nodes are to hold of them in all. */
+static uint64_t count_demand(const struct planner *planner, uint64_t *out_shards)
+{
+    const struct cluster_map *map = planner->map;
+    uint64_t demand = 0;
+    memset(out_shards, 0, (CLUSTER_REPLICAS_MAX + 1) * sizeof out_shards[0]);
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        const size_t replicas = cluster_map_replication(map, &map->keyspaces[i]);
+        const size_t shards = cluster_keyspace_shards(&map->keyspaces[i]);
+        if (map->keyspaces[i].replication != CLUSTER_RF_GIVEN) {
+            out_shards[replicas] += shards;
+            demand += replicas * shards;
+        }
+    }
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (!planner_may_place(planner, &map->shards[i])) {
+            out_shards[map->shards[i].replicas.count]++;
+            demand += map->shards[i].replicas.count;
+        }
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct spread_node *node = &planner->spread.nodes[i];
+        /* A dead node keeps what it has until it is given up. */
+        if (node->may_keep && !node->may_take) {
+            demand -= demand < node->load ? demand : node->load;
+        }
+    }
+    return demand;
+}
+
+static void share_in_zone(struct planner *planner, size_t zone, uint64_t load, uint64_t nodes)
+{
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        if (planner->spread.nodes[i].zone == zone) {
+            planner->shares[i] = (struct planner_share){
+                .least = (uint32_t)(load / nodes), .most = (uint32_t)((load + nodes - 1) / nodes)};
+        }
+    }
+}
+
+/* Nodes of a small zone hold what the zone may hold; the others share the rest. Each round settles
+ * at least one zone, or all that are left. */
+void planner_share_out(struct planner *planner)
+{
+    size_t zone_nodes[CLUSTER_NODES_MAX];
+    size_t zone_processes[CLUSTER_NODES_MAX];
+    uint64_t shards[CLUSTER_REPLICAS_MAX + 1];
+    count_zones(planner, zone_nodes);
+    count_processes(planner, zone_nodes, zone_processes);
+    uint64_t demand = count_demand(planner, shards);
+    for (size_t i = 0; i <= CLUSTER_REPLICAS_MAX; i++) {
+        planner->zone_max[i] = zone_max_of(zone_processes, i);
+    }
+    memset(planner->shares, 0, sizeof planner->shares);
+    bool is_capped = true;
+    while (is_capped) {
+        uint64_t nodes = 0;
+        for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
+            nodes += zone_nodes[i];
+        }
+        const uint64_t even = demand;
+        is_capped = false;
+        for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
+            uint64_t room = 0;
+            for (size_t j = 1; j <= CLUSTER_REPLICAS_MAX; j++) {
+                room += shards[j] * lesser(zone_processes[i], planner->zone_max[j]);
+            }
+            if (zone_nodes[i] > 0 && room * nodes < even * zone_nodes[i]) {
+                share_in_zone(planner, i, room, zone_nodes[i]);
+                demand -= lesser(demand, room);
+                zone_nodes[i] = 0;
+                is_capped = true;
+            } else if (zone_nodes[i] > 0) {
+                share_in_zone(planner, i, even, nodes);
+            }
+        }
+    }
+}
+
+/* Prefers emptier zones, then emptier nodes, then those whose turn it is. */
+size_t planner_choose(const struct planner *planner,
+                      const struct cluster_members *members,
+                      bool is_urgent)
+{
+    const size_t best = spread_choose(&planner->spread, members);
+    if (best == SPREAD_NOBODY || !planner_is_busy(planner, best)) {
+        return best;
+    }
+    struct spread idle = planner->spread;
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        idle.nodes[i].may_take = idle.nodes[i].may_take && !planner_is_busy(planner, i);
+    }
+    const size_t other = spread_choose(&idle, members);
+    if (other == SPREAD_NOBODY || is_urgent) {
+        return other;
+    }
+    const struct spread_node *node = &idle.nodes[other];
+    const bool is_as_good =
+        node->load < planner->shares[other].least || node->load == planner->spread.nodes[best].load;
+    const bool is_as_far = spread_in_zone(&planner->spread, members, node->zone) ==
+                           spread_in_zone(&planner->spread, members, idle.nodes[best].zone);
+    return is_as_good && is_as_far ? other : SPREAD_NOBODY;
+}
+
+/* --- Loads ------------------------------------------------------------------------------------ */
+
+/* A process with more cells than others may be unable to reach their shares, for it holds each
+ * shard once. What it has is spread over its cells all the same. */
+static bool evens_cells(const struct planner *planner, size_t from, size_t to)
+{
+    const struct spread_node *giver = &planner->spread.nodes[from];
+    const struct spread_node *taker = &planner->spread.nodes[to];
+    return giver->process == taker->process && giver->zone == taker->zone &&
+           giver->load > taker->load + 1;
+}
+
+static bool has_too_many(const struct planner *planner, size_t place)
+{
+    bool has = planner->spread.nodes[place].load > planner->shares[place].least;
+    for (size_t i = 0; i < planner->map->node_count && !has; i++) {
+        has = evens_cells(planner, place, i);
+    }
+    return has;
+}
+
+/* Is it one of the moves that have to be made? From above a share to below one; not from one node
+ * to another that is as near to its share. */
+static bool brings_nearer(const struct planner *planner, size_t from, size_t to)
+{
+    const uint32_t has = planner->spread.nodes[from].load;
+    const uint32_t gets = planner->spread.nodes[to].load;
+    return (has > planner->shares[from].most && gets < planner->shares[to].most) ||
+           (has > planner->shares[from].least && gets < planner->shares[to].least) ||
+           evens_cells(planner, from, to);
+}
+
+/* The emptiest node that may take a shard's replica from `from`; SPREAD_NOBODY when none may. */
+static size_t receiver_of(const struct planner *planner,
+                          const struct cluster_members *others,
+                          size_t from,
+                          size_t zone_max)
+{
+    size_t best = SPREAD_NOBODY;
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        const struct spread_node *node = &planner->spread.nodes[i];
+        if (node->may_take && brings_nearer(planner, from, i) && !planner_is_busy(planner, i) &&
+            (best == SPREAD_NOBODY || node->load < planner->spread.nodes[best].load) &&
+            !cluster_members_have_process(planner->map, others, planner->map->nodes[i].id) &&
+            spread_in_zone(&planner->spread, others, node->zone) < zone_max) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+/* A replica to move, from a node to a node. */
+struct move {
+    const struct cluster_shard *shard; /* NULL = none found. */
+    size_t to;
+    bool leads; /* The node it comes from is the preferred leader: better another one. */
+};
+
+/* The shard's members but for that node. */
+static struct cluster_members without(const struct cluster_members *members, node_id node)
+{
+    struct cluster_members others = {0};
+    for (size_t i = 0; i < members->count; i++) {
+        if (members->nodes[i] != node) {
+            others.nodes[others.count++] = members->nodes[i];
+        }
+    }
+    return others;
+}
+
+static struct move find_move(const struct planner *planner, size_t from)
+{
+    const struct cluster_map *map = planner->map;
+    const node_id donor = map->nodes[from].id;
+    struct move best = {0};
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (!planner->is_settled[i] || !cluster_members_have(&shard->replicas, donor) ||
+            !planner_may_place(planner, shard)) {
+            continue;
+        }
+        const struct cluster_members others = without(&shard->replicas, donor);
+        const size_t zone_max = planner->zone_max[shard->replicas.count];
+        const struct move move = {.shard = shard,
+                                  .to = receiver_of(planner, &others, from, zone_max),
+                                  .leads = shard->replicas.nodes[0] == donor};
+        if (move.to == SPREAD_NOBODY) {
+            continue;
+        }
+        const uint32_t load = planner->spread.nodes[move.to].load;
+        if (best.shard == NULL || load < planner->spread.nodes[best.to].load ||
+            (load == planner->spread.nodes[best.to].load && best.leads && !move.leads)) {
+            best = move;
+        }
+    }
+    return best;
+}
+
+/* The fullest node above its share that was not tried in vain. */
+static size_t fullest(const struct planner *planner, const bool *is_tried)
+{
+    size_t best = SPREAD_NOBODY;
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        const struct spread_node *node = &planner->spread.nodes[i];
+        if (node->may_take && !is_tried[i] && !planner_is_busy(planner, i) &&
+            (best == SPREAD_NOBODY || node->load > planner->spread.nodes[best].load) &&
+            has_too_many(planner, i)) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+void planner_balance(struct planner *planner)
+{
+    bool is_tried[CLUSTER_NODES_MAX] = {false};
+    size_t from = fullest(planner, is_tried);
+    while (from != SPREAD_NOBODY && !planner_is_full(planner)) {
+        const struct move move = find_move(planner, from);
+        is_tried[from] = move.shard == NULL;
+        if (move.shard != NULL) {
+            struct cluster_members members = move.shard->replicas;
+            spread_remove(&planner->spread, &members, from);
+            spread_add(&planner->spread, &members, move.to);
+            if (move.leads) {
+                spread_lead(&planner->spread, &members);
+            }
+            planner_propose(planner, move.shard, &members);
+        }
+        from = fullest(planner, is_tried);
+    }
+}
+
+/* --- Leaders ---------------------------------------------------------------------------------- */
+
+/* Who prefers whom while leads are turned; and, for one chain, how each node was reached. */
+struct leads {
+    uint8_t of_shard[CLUSTER_SHARDS_MAX]; /* The leader's place, by the shard's. */
+    uint32_t count[CLUSTER_NODES_MAX];
+    size_t distance[CLUSTER_NODES_MAX]; /* SPREAD_NOBODY = not reached. */
+    size_t by_shard[CLUSTER_NODES_MAX]; /* That the node could lead instead of the one before it. */
+    bool is_tried[CLUSTER_NODES_MAX];
+};
+
+_Static_assert(CLUSTER_NODES_MAX <= 256, "places of nodes have 8 bits");
+
+static bool all_is_settled(const struct planner *planner)
+{
+    for (size_t i = 0; i < planner->map->shard_count; i++) {
+        if (!planner->is_settled[i]) {
+            return false;
+        }
+    }
+    return planner->plan->target_count == 0;
+}
+
+static void begin_leads(const struct planner *planner, struct leads *leads)
+{
+    memset(leads, 0, sizeof *leads);
+    for (size_t i = 0; i < planner->map->shard_count; i++) {
+        const size_t place =
+            spread_place(&planner->spread, planner->map->shards[i].replicas.nodes[0]);
+        leads->of_shard[i] = (uint8_t)place;
+        leads->count[place]++;
+    }
+}
+
+/* One step outwards from the nodes at that distance. Returns a node that leads at least two less
+ * than the first one did, or SPREAD_NOBODY. */
+static size_t reach(const struct planner *planner,
+                    struct leads *leads,
+                    size_t distance,
+                    size_t first)
+{
+    for (size_t i = 0; i < planner->map->shard_count; i++) {
+        const struct cluster_members *members = &planner->map->shards[i].replicas;
+        if (leads->distance[leads->of_shard[i]] != distance ||
+            !planner_may_place(planner, &planner->map->shards[i])) {
+            continue;
+        }
+        for (size_t j = 0; j < members->count; j++) {
+            const size_t place = spread_place(&planner->spread, members->nodes[j]);
+            if (leads->distance[place] != SPREAD_NOBODY || !planner->spread.nodes[place].may_take) {
+                continue;
+            }
+            leads->distance[place] = distance + 1;
+            leads->by_shard[place] = i;
+            if (leads->count[place] + 2 <= leads->count[first]) {
+                return place;
+            }
+        }
+    }
+    return SPREAD_NOBODY;
+}
+
+/* The nearest node, by way of shards that each could pass on the lead, that should lead more. */
+static size_t search(const struct planner *planner, struct leads *leads, size_t first)
+{
+    for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
+        leads->distance[i] = SPREAD_NOBODY;
+    }
+    leads->distance[first] = 0;
+    for (size_t distance = 0; distance < planner->map->node_count; distance++) {
+        const size_t found = reach(planner, leads, distance, first);
+        if (found != SPREAD_NOBODY) {
+            return found;
+        }
+    }
+    return SPREAD_NOBODY;
+}
+
+/* The node that leads most and was not tried; SPREAD_NOBODY when all are within one. */
+static size_t leads_most(const struct planner *planner, const struct leads *leads)
+{
+    size_t best = SPREAD_NOBODY;
+    uint32_t least = UINT32_MAX;
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        if (planner->spread.nodes[i].may_take && leads->count[i] < least) {
+            least = leads->count[i];
+        }
+        if (!leads->is_tried[i] &&
+            (best == SPREAD_NOBODY || leads->count[i] > leads->count[best])) {
+            best = i;
+        }
+    }
+    return best != SPREAD_NOBODY && leads->count[best] > least && leads->count[best] - least >= 2
+               ? best
+               : SPREAD_NOBODY;
+}
+
+/* Each shard on the way passes its lead on by one; all others keep theirs. */
+static void pass_on(struct leads *leads, size_t first, size_t last)
+{
+    leads->count[first]--;
+    leads->count[last]++;
+    for (size_t at = last; at != first;) {
+        const size_t shard = leads->by_shard[at];
+        const size_t before = leads->of_shard[shard];
+        leads->of_shard[shard] = (uint8_t)at;
+        at = before;
+    }
+}
+
+/* The same members, turned round until that node is in front. */
+static struct cluster_members led_by(const struct cluster_members *members, node_id leader)
+{
+    struct cluster_members turned = {.count = members->count};
+    size_t first = 0;
+    while (members->nodes[first] != leader) {
+        first++;
+        Q_CHECK(first < members->count);
+    }
+    for (size_t i = 0; i < members->count; i++) {
+        turned.nodes[i] = members->nodes[(first + i) % members->count];
+    }
+    return turned;
+}
+
+void planner_turn_leads(struct planner *planner)
+{
+    if (!all_is_settled(planner)) {
+        return; /* What moves changes leaders, too. */
+    }
+    struct leads leads;
+    begin_leads(planner, &leads);
+    size_t turned = 0;
+    size_t first = leads_most(planner, &leads);
+    while (first != SPREAD_NOBODY && turned < PLANNER_TARGETS_MAX) {
+        const size_t last = search(planner, &leads, first);
+        if (last == SPREAD_NOBODY) {
+            leads.is_tried[first] = true;
+        } else {
+            pass_on(&leads, first, last);
+            turned++;
+        }
+        first = leads_most(planner, &leads);
+    }
+    for (size_t i = 0; i < planner->map->shard_count && !planner_is_full(planner); i++) {
+        const struct cluster_shard *shard = &planner->map->shards[i];
+        const node_id leader = planner->map->nodes[leads.of_shard[i]].id;
+        if (shard->replicas.nodes[0] != leader) {
+            const struct cluster_members next = led_by(&shard->replicas, leader);
+            planner_propose(planner, shard, &next);
+        }
+    }
+}

@@ -1,0 +1,237 @@
+#include "front/http/admin/http_cut.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/record.h"
+#include "front/http/http_answer.h"
+#include "node/backup/cut.h"
+
+/* What a connection waits for: one of the two. */
+struct http_cut {
+    struct http_session *http; /* Borrowed: its owner. */
+    bool is_opening;
+    struct cut_opening opening;
+    struct cut_page page;
+};
+
+void http_cut_free(struct http_cut *cut)
+{
+    if (cut == NULL) {
+        return;
+    }
+    if (cut->is_opening) {
+        node_cut_open_cancel(&cut->opening);
+    } else {
+        node_cut_read_cancel(&cut->page);
+    }
+    heap_free(cut);
+}
+
+/* The session waits from here on, perhaps not for long. */
+static struct http_cut *begin(struct http_session *http, bool is_opening)
+{
+    struct http_cut *cut = heap_alloc(sizeof *cut);
+    cut->http = http;
+    cut->is_opening = is_opening;
+    http->cut = cut;
+    http->is_waiting = true;
+    return cut;
+}
+
+/* It is answered. */
+static void end(struct http_cut *cut)
+{
+    struct http_session *http = cut->http;
+    Q_CHECK(http->cut == cut);
+    http->cut = NULL;
+    http->is_waiting = false;
+    heap_free(cut);
+    session_wake(http->session);
+}
+
+/* False: answered. */
+static bool read_number(struct http_session *http, struct bytes word, uint64_t *out_number)
+{
+    int64_t number = 0;
+    if (!bytes_to_int64(word, &number) || number < 0) {
+        http_answer_error(http, 404, "not_found", "shards and cuts are named by their numbers",
+                          word);
+        return false;
+    }
+    *out_number = (uint64_t)number;
+    return true;
+}
+
+/* ---- opening ---- */
+
+static json_t *make_cut(const struct node *node, const struct node_cut *cut)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "cut", http_json_of_count(cut->id));
+    (void)json_object_set_new(json, "node", http_json_of_count(node_self(node)));
+    (void)json_object_set_new(json, "shard", http_json_of_count(cut->group));
+    (void)json_object_set_new(json, "index", http_json_of_count(cut->index));
+    (void)json_object_set_new(json, "term", http_json_of_count(cut->term));
+    (void)json_object_set_new(json, "time_ms", http_json_of_count(cut->time_ms));
+    return json;
+}
+
+static void answer_not_leader(struct http_session *http, node_id leader)
+{
+    uint8_t text[20];
+    const struct bytes detail = bytes_of(text, bytes_from_int64(leader, text));
+    http_answer_error(http, 503, "not_leader",
+                      leader != NODE_NONE ? "another node leads this shard: ask that one"
+                                          : "nobody is known to lead this shard: ask again",
+                      detail);
+}
+
+static void on_opened(struct cut_opening *opening)
+{
+    struct http_cut *cut = opening->owner;
+    struct http_session *http = cut->http;
+    const struct bytes nothing = {0};
+    if (opening->result == Q_OK) {
+        http_answer_json(http, 200, make_cut(http->session->front->node, &opening->cut));
+    } else if (opening->result == Q_ENOTFOUND) {
+        http_answer_error(http, 404, "not_found", "there is no such shard of keys", nothing);
+    } else if (opening->result == Q_ENOTLEADER) {
+        answer_not_leader(http, opening->leader);
+    } else if (opening->result == Q_EBUSY) {
+        http_answer_error(http, 503, "busy",
+                          "this node holds as many cuts as it may: wait until other backups end",
+                          nothing);
+    } else {
+        http_answer_error(
+            http, 503, "not_ready",
+            "no majority has confirmed that this node leads the shard, or its keyspace is being "
+            "resharded: ask again",
+            nothing);
+    }
+    end(cut);
+}
+
+void http_cut_open(struct http_session *http, struct bytes id)
+{
+    uint64_t group = 0;
+    if (!read_number(http, id, &group)) {
+        return;
+    }
+    struct http_cut *cut = begin(http, true);
+    cut->opening = (struct cut_opening){
+        .group = group <= UINT32_MAX ? (group_id)group : 0, .done = on_opened, .owner = cut};
+    node_cut_open(http->session->front->node, &cut->opening);
+}
+
+/* ---- what there is ---- */
+
+static void answer_gone(struct http_session *http)
+{
+    http_answer_error(http, 404, "cut_gone",
+                      "this node does not hold that cut any more: make another one",
+                      bytes_of(NULL, 0));
+}
+
+void http_cut_show(struct http_session *http, struct bytes id)
+{
+    struct node *node = http->session->front->node;
+    struct node_cut cut;
+    uint64_t number = 0;
+    if (!read_number(http, id, &number)) {
+        return;
+    }
+    if (node_cut_renew(node, number, &cut)) {
+        http_answer_json(http, 200, make_cut(node, &cut));
+    } else {
+        answer_gone(http);
+    }
+}
+
+void http_cut_close(struct http_session *http, struct bytes id)
+{
+    uint64_t number = 0;
+    if (!read_number(http, id, &number)) {
+        return;
+    }
+    if (node_cut_close(http->session->front->node, number)) {
+        http_answer(http, 200, bytes_of_text("{\"closed\":true}\n"));
+    } else {
+        answer_gone(http);
+    }
+}
+
+/* ---- pages ---- */
+
+static void on_page(struct cut_page *page)
+{
+    struct http_cut *cut = page->owner;
+    struct http_session *http = cut->http;
+    if (page->result == Q_OK) {
+        http_answer_value(http, page->bytes);
+    } else if (page->result == Q_ENOTFOUND) {
+        answer_gone(http);
+    } else if (page->result == Q_ESTALE || page->result == Q_EBUSY) {
+        http_answer_error(http, 409, "wrong_page",
+                          "pages are read one after the other: begin again with page=0",
+                          bytes_of(NULL, 0));
+    } else {
+        http_answer_error(http, 500, "storage", "reading the state failed here: ask another node",
+                          bytes_of_text(err_text(page->result)));
+    }
+    end(cut);
+}
+
+/* A number of the query, or what is in *out_number. False: answered. */
+static bool take_number(struct http_session *http,
+                        const char *name,
+                        uint64_t max,
+                        uint64_t *out_number)
+{
+    struct bytes text = {0};
+    int64_t number = 0;
+    if (!http_query_find(http->request.query, name, &text)) {
+        return true;
+    }
+    if (!bytes_to_int64(text, &number) || number < 0 || (uint64_t)number > max) {
+        http_answer_error(http, 400, "bad_field",
+                          "page, from, to, alive and format are numbers; slots are from 0 to "
+                          "16384, and the format is 1 or 2",
+                          bytes_of_text(name));
+        return false;
+    }
+    *out_number = (uint64_t)number;
+    return true;
+}
+
+void http_cut_read(struct http_session *http, struct bytes id, bool records)
+{
+    uint64_t number = 0;
+    uint64_t page = 0;
+    uint64_t from = 0;
+    uint64_t to = CUT_SLOT_END;
+    uint64_t alive_ms = 0;
+    uint64_t format = RECORD_FORMAT_1;
+    if (!read_number(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
+        !take_number(http, "from", CUT_SLOT_END, &from) ||
+        !take_number(http, "to", CUT_SLOT_END, &to) ||
+        !take_number(http, "alive", INT64_MAX, &alive_ms) ||
+        !take_number(http, "format", RECORD_FORMAT_2, &format)) {
+        return;
+    }
+    if (from >= to) {
+        http_answer_error(http, 400, "bad_field", "from must be below to", bytes_of_text("from"));
+        return;
+    }
+    struct http_cut *cut = begin(http, false);
+    cut->page = (struct cut_page){.cut = number,
+                                  .content = records ? CUT_RECORDS : CUT_SLOTS,
+                                  .slot_from = (uint32_t)from,
+                                  .slot_to = (uint32_t)to,
+                                  .alive_ms = alive_ms,
+                                  .format = (unsigned)format,
+                                  .number = page,
+                                  .done = on_page,
+                                  .owner = cut};
+    node_cut_read(http->session->front->node, &cut->page);
+}

@@ -1,0 +1,29 @@
+/* Cuts of shards over HTTP (node/backup/cut, docs/reference/http.md): what `quorate backup` reads.
+ *
+ *   POST   /v1/cluster/shards/ID/cut     of a shard that this node leads
+ *   GET    /v1/cluster/cuts/ID           is it still held? It is, for another while
+ *   GET    /v1/cluster/cuts/ID/records   ?page=N&from=SLOT&to=SLOT&alive=MS
+ *   GET    /v1/cluster/cuts/ID/slots     likewise: the sums of its hash slots
+ *   DELETE /v1/cluster/cuts/ID
+ *
+ * The connection waits for the node, the loop does not.
+ */
+#ifndef Q_FRONT_HTTP_ADMIN_HTTP_CUT_H
+#define Q_FRONT_HTTP_ADMIN_HTTP_CUT_H
+
+#include "base/bytes.h"
+
+struct http_session;
+struct http_cut;
+
+/* Answer the request, or will; the caller has looked at the method. `id` is a word of the path, as
+ * sent. */
+void http_cut_open(struct http_session *http, struct bytes id);
+void http_cut_show(struct http_session *http, struct bytes id);
+void http_cut_close(struct http_session *http, struct bytes id);
+void http_cut_read(struct http_session *http, struct bytes id, bool records);
+
+/* The connection is gone: whatever it waits for is cancelled. NULL is fine. */
+void http_cut_free(struct http_cut *cut);
+
+#endif

@@ -1,0 +1,295 @@
+/* The native interface: its table of routes, and the pages that say how the node is.
+ *
+ * GET or HEAD of /livez (the process and its loop run), /readyz?level=linearizable|local (this
+ * level can be served here and now, and the node has caught up: node/health/readiness.h), /status
+ * (the cluster as this node sees it), /metrics and /version.
+ */
+#include "db/reply.h"
+#include "front/acl/http_access.h"
+#include "front/acl/http_users.h"
+#include "front/http/admin/http_cluster.h"
+#include "front/http/http_answer.h"
+#include "front/http/http_openapi.h"
+#include "front/http/http_origin.h"
+#include "front/http/http_routes.h"
+#include "front/http/keys/http_batch.h"
+#include "front/http/keys/http_changes.h"
+#include "front/http/keys/http_keys.h"
+#include "front/http/keys/http_scan.h"
+#include "front/metrics.h"
+#include "node/health/readiness.h"
+#include "node/health/sight.h"
+
+/* A probe must hear quickly that a node is not ready, sooner than orchestrators give up. */
+#define HTTP_READY_TIMEOUT_MS 1000
+
+static void serve_livez(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    http_answer(http, 200, bytes_of_text("{\"alive\":true}\n"));
+}
+
+static void serve_version(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    http_answer(http, 200, bytes_of_text("{\"version\":\"" QUORATE_VERSION "\"}\n"));
+}
+
+static void serve_metrics(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    struct buf body = {0};
+    metrics_print(&body, http->session->front);
+    http_answer_as(http, 200, "text/plain; version=0.0.4", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+static void serve_status(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    node_ask_silent(http->session->front->node);
+    struct buf body = {0};
+    http_status_print(&body, http->session->front);
+    http_answer(http, 200, buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+static void answer_not_ready(struct http_session *http, const char *message, struct bytes detail)
+{
+    http_answer_error(http, 503, "not_ready", message, detail);
+}
+
+static void on_ready(struct node_request *request, struct bytes reply)
+{
+    struct http_session *http = http_node_answered(request);
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    const bool read = reply_read(&r, &item);
+    const bool local = http->level == LEVEL_LOCAL;
+    const bool serves = read && item.kind == REPLY_STATUS;
+    char reason[READINESS_TEXT_SIZE];
+    if (serves && !node_is_ready(http->session->front->node, local, reason)) {
+        answer_not_ready(http, "catching up", bytes_of_text(reason));
+    } else if (serves) {
+        http_answer(http, 200,
+                    bytes_of_text(local ? "{\"ready\":true,\"level\":\"local\"}\n"
+                                        : "{\"ready\":true,\"level\":\"linearizable\"}\n"));
+    } else {
+        const bool told = read && item.kind == REPLY_ERROR;
+        answer_not_ready(http, "this level cannot be served here now",
+                         told ? item.bytes : bytes_of_text("the node gave no reason"));
+    }
+    session_wake(http->session);
+}
+
+static void serve_readyz(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    struct bytes level = bytes_of_text("linearizable");
+    (void)http_query_find(http->request.query, "level", &level);
+    if (bytes_equal_word(level, "LINEARIZABLE")) {
+        http->level = LEVEL_LINEARIZABLE;
+    } else if (bytes_equal_word(level, "LOCAL")) {
+        http->level = LEVEL_LOCAL;
+    } else {
+        http_answer_error(http, 400, "bad_level", "possible levels are: linearizable, local",
+                          level);
+        return;
+    }
+    struct node_status status;
+    node_status(http->session->front->node, &status);
+    if (!status.booted) {
+        answer_not_ready(http, "starting", bytes_of_text(status.waiting_for));
+        return;
+    }
+    http->node_request = (struct node_request){.request = {.op = OP_NOTHING, .level = http->level},
+                                               .timeout_ms = HTTP_READY_TIMEOUT_MS};
+    http_ask_node(http, on_ready);
+}
+
+static void serve_openapi(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    http_answer(http, 200, http_openapi());
+}
+
+/* --- Routes --- */
+
+/* Clients send a token and an id with every request. An answer without keys satisfies any token,
+ * and a read is safe to repeat. A cut has keys, but cannot wait for a token. */
+#define NO_KEYS HTTP_TAKES(TOKEN)
+#define PAGE    (NO_KEYS | HTTP_TAKES(ID))
+#define BODY    (HTTP_TAKES(ENCODING) | HTTP_TAKES(RANGE))
+#define KEYS    (HTTP_TAKES(LEVEL) | HTTP_TAKES(WAIT) | HTTP_TAKES(TOKEN) | HTTP_TAKES(ID))
+#define ONE_KEY (KEYS | HTTP_TAKES(IF_MATCH) | HTTP_TAKES(IF_NONE_MATCH))
+#define LISTING                                                                                    \
+    (KEYS | HTTP_TAKES(MAXSTALE) | HTTP_TAKES(PREFIX) | HTTP_TAKES(AFTER) | HTTP_TAKES(CURSOR) |   \
+     HTTP_TAKES(LIMIT) | HTTP_TAKES(VALUES) | HTTP_TAKES(SNAPSHOT))
+#define CHANGES                                                                                    \
+    (PAGE | HTTP_TAKES(PREFIX) | HTTP_TAKES(CHANGES_FROM) | HTTP_TAKES(CHANGES_WAIT) |             \
+     HTTP_TAKES(CHANGES_LIMIT) | HTTP_TAKES(LAST_EVENT_ID))
+#define CUT_PAGES                                                                                  \
+    (HTTP_TAKES(CUT_PAGE) | HTTP_TAKES(CUT_FROM) | HTTP_TAKES(CUT_TO) | HTTP_TAKES(CUT_ALIVE) |    \
+     HTTP_TAKES(CUT_FORMAT))
+
+/* The first one that fits counts: what has words of its own stands above what takes any. */
+static const struct http_route routes[] = {
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/livez", serve_livez, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/metrics", serve_metrics, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/openapi.json", serve_openapi, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz", serve_readyz, PAGE | HTTP_TAKES(READY_LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/status", serve_status, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_show, PAGE},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_close,
+     NO_KEYS},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records,
+     CUT_PAGES},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots,
+     CUT_PAGES},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces", http_cluster_create_keyspace,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/changes", http_changes_read,
+     CHANGES},
+    {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
+     http_cluster_alter_keyspace, NO_KEYS | BODY},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
+     http_cluster_drop_keyspace, NO_KEYS | HTTP_TAKES(FORCE)},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes", http_cluster_invite, NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/drain", http_cluster_drain,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/remove", http_cluster_remove,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/replace", http_cluster_replace,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/cut", http_cluster_cut, BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/users", http_users_list, PAGE},
+    {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_set,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_delete, NO_KEYS},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}", http_scan_read, LISTING},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}", http_batch_post,
+     KEYS | BODY | HTTP_TAKES(MAXSTALE)},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_read,
+     ONE_KEY | HTTP_TAKES(MAXSTALE) | HTTP_TAKES(INSPECT)},
+    {HTTP_METHOD_PUT, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_put,
+     ONE_KEY | BODY | HTTP_TAKES(TTL)},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_post,
+     ONE_KEY | BODY | HTTP_TAKES(INCREMENT)},
+    {HTTP_METHOD_DELETE, HTTP_NEED_KEYS, "/v1/{keyspace}/{key}", http_key_delete, ONE_KEY},
+};
+
+#define ROUTE_COUNT (sizeof routes / sizeof routes[0])
+
+const struct http_route *http_routes(size_t *out_count)
+{
+    *out_count = ROUTE_COUNT;
+    return routes;
+}
+
+/* Takes what a {word} stands for off the front of a path. Administration has its own words, and no
+ * keyspace is called `cluster`. */
+static bool take_word(const char *name, struct bytes *path, struct http_words *words)
+{
+    const bool is_key = strncmp(name, "{key}", 5) == 0;
+    const uint8_t *slash = is_key || path->size == 0 ? NULL : memchr(path->data, '/', path->size);
+    const size_t size = slash != NULL ? (size_t)(slash - path->data) : path->size;
+    const struct bytes word = bytes_of(path->data, size);
+    if (strncmp(name, "{keyspace}", 10) == 0 && bytes_equal(word, bytes_of_text("cluster"))) {
+        return false;
+    }
+    words->at[words->count++] = word;
+    *path = bytes_of(path->data + size, path->size - size);
+    return is_key || word.size > 0 || slash != NULL;
+}
+
+static bool path_fits(const char *route, struct bytes path, struct http_words *out_words)
+{
+    *out_words = (struct http_words){0};
+    while (*route != '\0') {
+        if (*route == '{') {
+            if (!take_word(route, &path, out_words)) {
+                return false;
+            }
+            route = strchr(route, '}') + 1;
+        } else if (path.size > 0 && path.data[0] == (uint8_t)*route) {
+            path = bytes_of(path.data + 1, path.size - 1);
+            route++;
+        } else {
+            return false;
+        }
+    }
+    return path.size == 0;
+}
+
+/* 405, with the methods of all rows of that path. */
+static void answer_method(struct http_session *http, size_t first)
+{
+    static const struct {
+        enum http_method method;
+        const char *text;
+    } methods[] = {
+        {HTTP_METHOD_GET, "GET, HEAD"}, {HTTP_METHOD_PUT, "PUT"},       {HTTP_METHOD_POST, "POST"},
+        {HTTP_METHOD_PATCH, "PATCH"},   {HTTP_METHOD_DELETE, "DELETE"},
+    };
+    struct buf allow = {0};
+    for (size_t i = first; i < ROUTE_COUNT && strcmp(routes[i].path, routes[first].path) == 0;
+         i++) {
+        for (size_t j = 0; j < sizeof methods / sizeof methods[0]; j++) {
+            if (methods[j].method == routes[i].method) {
+                buf_append_format(&allow, "%s%s", i > first ? ", " : "", methods[j].text);
+            }
+        }
+    }
+    buf_append(&allow, bytes_of("", 1));
+    http_answer_method(http, (const char *)buf_bytes(&allow).data);
+    buf_deinit(&allow);
+}
+
+static void serve(struct http_session *http)
+{
+    const struct http_request *request = &http->request;
+    const enum http_method method = http->is_head ? HTTP_METHOD_GET : request->method;
+    const struct bytes cluster = bytes_of_text("/v1/cluster/");
+    struct bytes path = request->path;
+    if (path.size >= cluster.size && memcmp(path.data, cluster.data, cluster.size) == 0 &&
+        path.data[path.size - 1] == '/') {
+        path.size--;
+    }
+    struct http_words words;
+    size_t first = 0;
+    while (first < ROUTE_COUNT && !path_fits(routes[first].path, path, &words)) {
+        first++;
+    }
+    if (first == ROUTE_COUNT) {
+        http_answer_error(http, 404, "not_found", "there is no such page", request->path);
+        return;
+    }
+    for (size_t i = first; i < ROUTE_COUNT && strcmp(routes[i].path, routes[first].path) == 0;
+         i++) {
+        if (routes[i].method == method) {
+            if (http_access_admits(http, routes[i].need) &&
+                (method == HTTP_METHOD_GET || http_origin_may_change(http)) &&
+                http_inputs_admit(http, routes[i].inputs)) {
+                routes[i].serve(http, &words);
+            }
+            return;
+        }
+    }
+    answer_method(http, first);
+}
+
+static void refuse(struct http_session *http, int status, const char *reason)
+{
+    http_answer_error(http, status, "bad_request", reason, bytes_of(NULL, 0));
+}
+
+const struct http_dialect http_native = {.name = "native", .serve = serve, .refuse = refuse};

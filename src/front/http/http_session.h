@@ -1,0 +1,89 @@
+/* An HTTP conversation: reads requests and has the listener's dialect answer them (http_dialect.h).
+ *
+ * Requests of a connection are answered one after the other; pipelined ones wait in the input.
+ */
+#ifndef Q_FRONT_HTTP_HTTP_SESSION_H
+#define Q_FRONT_HTTP_HTTP_SESSION_H
+
+#include "front/http/http_dialect.h"
+#include "front/session_private.h"
+#include "wire/http.h"
+
+/* Of any request: a value. Where none is wanted a body is read and ignored. */
+#define HTTP_BODY_MAX VALUE_SIZE_MAX
+
+/* What an answer needs besides one answer of the node: embedded in whatever the dialect has begun.
+ * It may ask the node itself (http_ask_node), as often as it likes. */
+struct http_errand {
+    /* The client is gone: there is nobody to answer. */
+    void (*abandon)(struct http_errand *errand);
+    /* Output was written: there may be room for more of a stream. NULL = it answers at once. */
+    void (*go_on)(struct http_errand *errand);
+    size_t memory; /* That it holds for its client now. */
+};
+
+struct http_session {
+    /* Borrowed. */
+    struct session *session;
+    const struct http_dialect *dialect;
+
+    struct http_parser parser;
+    struct http_request request; /* Slices are valid while it is being served only. */
+    struct node_request node_request;
+    void (*answered)(struct node_request *request, struct bytes reply); /* As http_ask_node. */
+    struct http_change *change; /* Owned; NULL = none is under way. */
+    struct http_cut *cut;       /* Likewise. */
+    struct http_errand *errand; /* Borrowed; NULL = none is under way. */
+    struct token *token;        /* Likewise; of the last request that had one. */
+    bool tells_token;           /* This one has. */
+    struct buf headers;         /* Of the next answer, beside the usual ones. */
+    struct buf kept;            /* Of the request, by its dialect, until it is answered. */
+    struct buf held;            /* The bytes of `request` while it waits for its login. */
+    bool is_waiting;            /* For the node, or the errand. */
+    enum http_framing stream;   /* Of the answer that http_stream_begin began. */
+    bool is_head;               /* Of the request being answered: no body. */
+    bool close_after;           /* Close when it is answered. */
+    bool is_closing;            /* Answered with close: read nothing more. */
+    bool is_last;               /* The server wants to close: say so, unless the head has left. */
+    bool is_overflow;           /* front/http/http_overflow.h */
+    bool is_overflow_counted;   /* In front->overflow_requests. */
+    bool is_older;              /* The dialect `sharded`: the request is in older words. */
+    enum level level;           /* The probe asked for. */
+    uint64_t began_us;          /* By metrics_begin. */
+};
+
+/* The caller owns the result; it belongs to `session`. */
+struct http_session *http_session_new(struct session *session);
+/* Cancels what is in flight. NULL is fine. */
+void http_session_free(struct http_session *http);
+/* Serves the session's input as far as it goes. */
+void http_session_process(struct http_session *http);
+/* As session_probe. False: there are no such words now. */
+bool http_session_probe(struct http_session *http);
+/* What it holds beside the session's input and output. */
+size_t http_session_memory(const struct http_session *http);
+bool http_session_is_full(const struct http_session *http);
+bool http_session_wants_close(const struct http_session *http);
+
+/* Gives http->node_request to the node, with `done` for its end: there http_node_answered comes
+ * first, then an answer or another request, and last session_wake. */
+void http_ask_node(struct http_session *http,
+                   void (*done)(struct node_request *request, struct bytes reply));
+/* The session that the request is of, which waits for it no more. */
+struct http_session *http_node_answered(struct node_request *request);
+
+/* For the metrics: a request of the session's was answered that began then (metrics_begin).
+ * http_node_answered does this, an errand for the requests of its own. */
+void http_note_time(const struct http_session *http,
+                    const struct request *request,
+                    uint64_t began_us);
+
+/* The answer comes when the errand is done: there http_errand_ended comes first, then an answer,
+ * and last session_wake. */
+void http_await(struct http_session *http, struct http_errand *errand);
+void http_errand_ended(struct http_session *http);
+
+/* Appends the JSON of /status (http_status.c). */
+void http_status_print(struct buf *out, const struct front *front);
+
+#endif

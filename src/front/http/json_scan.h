@@ -1,0 +1,50 @@
+/* Validates JSON (RFC 8259) without building a tree, and finds members as spans of the text.
+ *
+ * DESIGN
+ *
+ * Dialects store a client's JSON value as its original bytes. A tree would round its numbers, and
+ * costs about 100 times the text in memory; jansson can neither validate without one nor report
+ * where a value begins and ends. The scan is one pass that allocates nothing, so its only limit is
+ * the nesting depth. Numbers of any size and unpaired surrogate escapes are valid, as in the RFC.
+ */
+#ifndef Q_FRONT_HTTP_JSON_SCAN_H
+#define Q_FRONT_HTTP_JSON_SCAN_H
+
+#include "base/os/buf.h"
+
+/* Nested arrays and objects; the same as jansson's, so both readers take the same texts. */
+#define JSON_DEPTH_MAX 2048
+
+/* Why a text was refused. */
+struct json_fault {
+    bool is_limit;  /* It may be JSON, but exceeds a limit. Otherwise it is not JSON. */
+    char text[128]; /* ASCII, without any of the input: "expected ':' at byte 7". */
+};
+
+struct json_member {
+    const char *name;   /* In: ASCII. */
+    struct bytes value; /* Out: borrowed from the text, without white space around it. Size 0 when
+                           it is absent; of duplicates the last one. */
+};
+
+/* True when `text` is one JSON value of any type. If it is an object, `members` (NULL with a count
+ * of 0) get their values; otherwise all are absent. False fills `out_fault`. */
+bool json_scan(struct bytes text,
+               struct json_member *members,
+               size_t member_count,
+               struct json_fault *out_fault);
+
+/* The functions below take a `value` that json_scan has found, which may be absent. */
+
+/* The number of elements of an array; 0 for any other value. */
+size_t json_scan_array_size(struct bytes value);
+
+/* Appends the characters of a string as UTF-8. False, with nothing appended, for another type and
+ * for a string with an unpaired surrogate. */
+bool json_scan_string(struct bytes value, struct buf *out);
+
+/* Appends the value as it is if it has at most `size_max` bytes, or else without white space and
+ * needless escapes if that is enough. False, with nothing appended, when it is not. */
+bool json_scan_fit(struct bytes value, size_t size_max, struct buf *out);
+
+#endif

@@ -1,0 +1,181 @@
+/* KEYS and RANDOMKEY: one SCAN after the other. */
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "front/resp/resp_causal.h"
+#include "front/resp/resp_errand.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+#include "node/health/routing.h"
+
+/* Looked at by one request, and requests: a client that has more keys is better off with SCAN,
+ * which does not keep others waiting. */
+#define PAGE_COUNT        1000
+#define PAGES_MAX         1000
+#define ALL_KEYS_SIZE_MAX ((size_t)64 * 1024 * 1024)
+
+struct key_walk {
+    struct resp_errand base;
+    struct node *node; /* Borrowed. */
+    struct node_request request;
+    keyspace_id keyspace;
+    struct token *token; /* Borrowed: the session's. */
+    struct buf pattern;  /* Owned; RANDOMKEY has none. */
+    bool wants_one;
+    bool begins_anew; /* RANDOMKEY came to the end without a key: once more from the beginning. */
+    int protocol;
+    int64_t cursor;
+    struct buf found; /* Printed. */
+    size_t count;
+    size_t pages;
+    bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
+    struct buf answer;
+};
+
+static void free_walk(struct key_walk *walk)
+{
+    buf_deinit(&walk->pattern);
+    buf_deinit(&walk->found);
+    buf_deinit(&walk->answer);
+    heap_free(walk);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct key_walk *walk = LIST_ITEM(base, struct key_walk, base);
+    node_cancel(walk->node, &walk->request);
+    free_walk(walk);
+}
+
+static void end(struct key_walk *walk, struct bytes printed)
+{
+    resp_errand_ended(&walk->base, printed);
+    free_walk(walk);
+}
+
+static void end_with_error(struct key_walk *walk, struct bytes error)
+{
+    struct buf out = {0};
+    resp_print_error(&out, error);
+    end(walk, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void end_with_keys(struct key_walk *walk)
+{
+    struct buf out = {0};
+    if (!walk->wants_one) {
+        resp_print_array(&out, walk->count);
+    } else if (walk->count == 0) {
+        resp_print_nil(&out, walk->protocol);
+    }
+    buf_append(&out, buf_bytes(&walk->found));
+    end(walk, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+/* [cursor, keys], or an error. False: the walk has ended. */
+static bool take_page(struct key_walk *walk)
+{
+    struct reader r = reader_of(buf_bytes(&walk->answer));
+    struct reply_item item = {0};
+    (void)reply_read(&r, &item);
+    if (item.kind == REPLY_ERROR) {
+        end_with_error(walk, item.bytes);
+        return false;
+    }
+    (void)reply_read(&r, &item);
+    const bool is_sound = bytes_to_int64(item.bytes, &walk->cursor);
+    Q_CHECK(is_sound);
+    (void)reply_read(&r, &item);
+    while (reply_read(&r, &item) && !(walk->wants_one && walk->count > 0)) {
+        resp_print_bulk(&walk->found, item.bytes);
+        walk->count++;
+    }
+    const bool is_at_end = walk->cursor == 0 && !walk->begins_anew;
+    walk->begins_anew = walk->begins_anew && walk->cursor != 0;
+    if (is_at_end || (walk->wants_one && walk->count > 0)) {
+        end_with_keys(walk);
+        return false;
+    }
+    if (buf_size(&walk->found) > ALL_KEYS_SIZE_MAX || ++walk->pages == PAGES_MAX) {
+        end_with_error(walk, bytes_of_text("TOOBIG there are too many keys to go through at once; "
+                                           "use SCAN"));
+        return false;
+    }
+    return true;
+}
+
+static void on_page(struct node_request *request, struct bytes reply);
+
+static void ask_once(struct key_walk *walk)
+{
+    const struct bytes pattern = buf_bytes(&walk->pattern);
+    walk->request = (struct node_request){.request = {.op = OP_SCAN,
+                                                      .keyspace = walk->keyspace,
+                                                      .a = walk->cursor,
+                                                      .b = PAGE_COUNT,
+                                                      .args = &pattern,
+                                                      .arg_count = !walk->wants_one},
+                                          .token = walk->token,
+                                          .done = on_page,
+                                          .owner = walk};
+    buf_clear(&walk->answer);
+    walk->is_asking = true;
+    node_submit(walk->node, &walk->request);
+    walk->is_asking = false;
+}
+
+/* Goes on as long as answers come at once. */
+static void ask(struct key_walk *walk)
+{
+    bool is_answered = true;
+    while (is_answered) {
+        ask_once(walk);
+        is_answered = buf_size(&walk->answer) > 0;
+        if (is_answered && !take_page(walk)) {
+            return;
+        }
+    }
+}
+
+static void run(struct resp_errand *base)
+{
+    ask(LIST_ITEM(base, struct key_walk, base));
+}
+
+static void on_page(struct node_request *request, struct bytes reply)
+{
+    struct key_walk *walk = request->owner;
+    buf_append(&walk->answer, reply);
+    if (!walk->is_asking && take_page(walk)) {
+        ask(walk);
+    }
+}
+
+static struct key_walk *begin(struct call *call)
+{
+    struct key_walk *walk = heap_alloc(sizeof *walk);
+    walk->base = (struct resp_errand){.run = run, .abandon = abandon};
+    walk->node = call->resp->session->front->node;
+    walk->keyspace = call->keyspace->id;
+    walk->token = resp_causal_token(call->resp);
+    walk->protocol = call->protocol;
+    return walk;
+}
+
+struct resp_errand *start_keys(struct call *call)
+{
+    struct key_walk *walk = begin(call);
+    buf_append(&walk->pattern, call->args[1]);
+    return &walk->base;
+}
+
+struct resp_errand *start_randomkey(struct call *call)
+{
+    struct key_walk *walk = begin(call);
+    walk->wants_one = true;
+    walk->begins_anew = true;
+    walk->cursor = node_random_cursor(walk->node, walk->keyspace, resp_session_random(call->resp));
+    return &walk->base;
+}

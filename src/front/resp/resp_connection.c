@@ -1,0 +1,148 @@
+/* Commands about the connection itself. */
+#include "front/acl/resp_access.h"
+#include "front/resp/resp_client.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+static const char *const redis_version = "7.2.0";
+
+static void print_ok(struct call *call)
+{
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+void answer_ping(struct call *call)
+{
+    if (call->arg_count > 2) {
+        resp_print_error_format(call->out, "ERR", "wrong number of arguments for 'ping' command");
+    } else if (call->protocol == RESP2 && subscriptions_are_there(call->resp)) {
+        resp_print_array(call->out, 2);
+        resp_print_text(call->out, "pong");
+        resp_print_bulk(call->out, call->arg_count == 2 ? call->args[1] : bytes_of_text(""));
+    } else if (call->arg_count == 2) {
+        resp_print_bulk(call->out, call->args[1]);
+    } else {
+        resp_print_status(call->out, bytes_of_text("PONG"));
+    }
+}
+
+void answer_echo(struct call *call)
+{
+    resp_print_bulk(call->out, call->args[1]);
+}
+
+void answer_quit(struct call *call)
+{
+    call->resp->is_closing = true;
+    print_ok(call);
+}
+
+void answer_reset(struct call *call)
+{
+    resp_session_reset(call->resp);
+    resp_print_status(call->out, bytes_of_text("RESET"));
+}
+
+void answer_select(struct call *call)
+{
+    int64_t number = 0;
+    if (!call_integer(call, call->args[1], &number)) {
+        return;
+    }
+    const struct node *node = call->resp->session->front->node;
+    const struct cluster_keyspace *keyspace = number >= 0 && number <= CLUSTER_NUMBER_MAX
+                                                  ? node_keyspace_by_number(node, (uint16_t)number)
+                                                  : NULL;
+    if (keyspace == NULL) {
+        resp_print_error_format(call->out, "ERR",
+                                "DB index is out of range: no keyspace has the number %lld; "
+                                "`quorate keyspace list` shows them",
+                                (long long)number);
+        return;
+    }
+    call->resp->keyspace = keyspace->id;
+    call->resp->keyspace_number = keyspace->number;
+    print_ok(call);
+}
+
+void answer_auth(struct call *call)
+{
+    if (call->arg_count > 3) {
+        (void)call_syntax_error(call);
+    } else if (resp_access_log_in(call)) {
+        print_ok(call);
+    }
+}
+
+static void print_greeting(struct call *call)
+{
+    const struct session *session = call->resp->session;
+    struct buf *out = call->out;
+    resp_print_map(out, call->protocol, 7);
+    resp_print_text(out, "server");
+    resp_print_text(out, "quorate");
+    resp_print_text(out, "version");
+    resp_print_text(out, redis_version);
+    resp_print_text(out, "proto");
+    resp_print_integer(out, call->protocol);
+    resp_print_text(out, "id");
+    resp_print_integer(out, (int64_t)session->id);
+    resp_print_text(out, "mode");
+    resp_print_text(out, "cluster");
+    resp_print_text(out, "role");
+    resp_print_text(out, "master");
+    resp_print_text(out, "modules");
+    resp_print_array(out, 0);
+}
+
+/* Reads the options behind the version. False after printing an error. */
+static bool take_hello_options(struct call *call, struct bytes *out_name, bool *out_has_name)
+{
+    for (size_t i = 2; i < call->arg_count;) {
+        if (bytes_equal_word(call->args[i], "AUTH") && i + 2 < call->arg_count) {
+            i += 3;
+            continue;
+        }
+        if (!bytes_equal_word(call->args[i], "SETNAME") || i + 1 >= call->arg_count) {
+            const struct bytes option = call->args[i];
+            resp_print_error_format(call->out, "ERR", "syntax error in HELLO option '%.*s'",
+                                    (int)(option.size < 32 ? option.size : 32),
+                                    (const char *)option.data);
+            return false;
+        }
+        *out_name = call->args[i + 1];
+        *out_has_name = true;
+        i += 2;
+    }
+    return true;
+}
+
+void answer_hello(struct call *call)
+{
+    int64_t version = call->resp->protocol;
+    if (call->arg_count > 1) {
+        if (!bytes_to_int64(call->args[1], &version)) {
+            resp_print_error_format(call->out, "ERR",
+                                    "Protocol version is not an integer or out of range");
+            return;
+        }
+        if (version != RESP2 && version != RESP3) {
+            resp_print_error_format(call->out, "NOPROTO", "unsupported protocol version");
+            return;
+        }
+    }
+    struct bytes name = {0};
+    bool has_name = false;
+    if (!take_hello_options(call, &name, &has_name) || !resp_access_log_in(call)) {
+        return;
+    }
+    if (has_name && !client_name_set(call->resp->name, name)) {
+        resp_print_error_format(call->out, "ERR",
+                                "Client names cannot contain spaces, newlines or special "
+                                "characters, and have at most 64 bytes");
+        return;
+    }
+    call->resp->protocol = (int)version;
+    call->protocol = (int)version;
+    print_greeting(call);
+}

@@ -1,0 +1,22 @@
+/* A command that takes more than one answer of the node: it has a slot of its session until it
+ * ends, and asks as it likes. Embedded in whatever the command has begun. */
+#ifndef Q_FRONT_RESP_RESP_ERRAND_H
+#define Q_FRONT_RESP_RESP_ERRAND_H
+
+#include "base/bytes.h"
+
+struct slot;
+
+struct resp_errand {
+    /* Begins; resp_errand_ended may come from within it. */
+    void (*run)(struct resp_errand *errand);
+    /* The client is gone: cancels what is under way, and frees the errand. */
+    void (*abandon)(struct resp_errand *errand);
+    struct slot *slot; /* The session's. */
+    bool watches_keys; /* It tells of what is yet to happen: it ends when rights are taken away. */
+};
+
+/* The reply is there. The caller frees the errand. */
+void resp_errand_ended(struct resp_errand *errand, struct bytes printed);
+
+#endif

@@ -1,0 +1,117 @@
+/* The checks that a command on data passes on its way to becoming a request. */
+#include "base/mark.h"
+#include "db/parse.h"
+#include "front/acl/resp_access.h"
+#include "front/resp/resp_cluster.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_options.h"
+#include "front/resp/resp_session.h"
+
+bool call_arity_fits(struct call *call)
+{
+    if (command_arity_fits(call->command, call->arg_count)) {
+        return true;
+    }
+    Q_MARK(FRONT_WRONG_ARITY);
+    resp_print_error_format(call->out, "ERR", "wrong number of arguments for '%s%s%s' command",
+                            call->parent != NULL ? call->parent->name : "",
+                            call->parent != NULL ? "|" : "", call->command->name);
+    return false;
+}
+
+static bool key_fits(void *context, struct bytes key)
+{
+    struct call *call = context;
+    if (key.size > KEY_SIZE_MAX) {
+        Q_MARK(FRONT_KEY_TOO_BIG);
+        resp_print_error_format(call->out, "TOOBIG", "a key may have at most %zu bytes",
+                                KEY_SIZE_MAX);
+    }
+    return key.size <= KEY_SIZE_MAX;
+}
+
+/* Whether a value may be so large in this keyspace, over this node. */
+static bool call_value_fits(struct call *call, uint64_t size)
+{
+    const struct cluster_keyspace *keyspace = call->keyspace;
+    const uint64_t here = call->resp->session->front->value_size_max;
+    const uint64_t limit = keyspace->value_size_max < here ? keyspace->value_size_max : here;
+    if (size <= limit) {
+        return true;
+    }
+    Q_MARK(FRONT_VALUE_TOO_BIG);
+    if (limit < here) {
+        resp_print_error_format(call->out, "TOOBIG",
+                                "a value in keyspace '%s' may have at most %llu bytes",
+                                keyspace->name.text, (unsigned long long)limit);
+    } else {
+        resp_print_error_format(call->out, "TOOBIG", "a value may have at most %llu bytes",
+                                (unsigned long long)limit);
+    }
+    return false;
+}
+
+/* Sizes a client chose. Keys are looked at first: a key's limit is the smaller one. */
+static bool sizes_fit(struct call *call)
+{
+    bool do_fit = command_each_key(call->command, call->args, call->arg_count, key_fits, call);
+    for (size_t i = 1; i < call->arg_count && do_fit; i++) {
+        do_fit = call_value_fits(call, call->args[i].size);
+    }
+    return do_fit;
+}
+
+/* The keyspace that the connection selected may have been dropped since. */
+bool call_find_keyspace(struct call *call)
+{
+    const struct node *node = call->resp->session->front->node;
+    call->keyspace = node_keyspace(node, call->resp->keyspace);
+    if (call->keyspace == NULL) {
+        const char *prefix = NULL;
+        const char *text = node_keyspace_missing(node, call->resp->keyspace, &prefix);
+        resp_print_error_format(call->out, prefix, "%s", text);
+        return false;
+    }
+    call->request.keyspace = call->keyspace->id;
+    return true;
+}
+
+static bool parse_arguments(struct call *call)
+{
+    const struct command *command = call->command;
+    struct buf error = {0};
+    struct parse parse = {
+        .command = command,
+        .args = call->args,
+        .arg_count = call->arg_count,
+        .seed = (command->flags & COMMAND_RANDOM) != 0 ? resp_session_random(call->resp) : 0,
+        .request = &call->request,
+        .error = &error};
+    if (!command_parse(&parse)) {
+        resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
+        buf_deinit(&error);
+        return false;
+    }
+    call->adapt = parse.adapt;
+    const bool is_whole =
+        command->keys.last != command->keys.first && !request_splits(&call->request);
+    return call_value_fits(call, parse.value_size) && (!is_whole || call_one_slot(call));
+}
+
+bool resp_session_prepare(struct call *call)
+{
+    call->request = (struct request){.op = call->command->op};
+    bool fit = call_find_keyspace(call) && resp_options_take(call) && call_arity_fits(call);
+    fit = fit && (!call->resp->session->front->checks_access || resp_access_has_keys(call));
+    if (!fit || !sizes_fit(call) || call_redirects(call)) {
+        transaction_refuse_arguments(call);
+        return false;
+    }
+    if (!parse_arguments(call)) {
+        return false;
+    }
+    if (call->command->id == CMD_EXEC) {
+        return prepare_exec(call);
+    }
+    return call->command->id != CMD_WATCH || prepare_watch(call);
+}

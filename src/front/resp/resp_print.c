@@ -1,0 +1,219 @@
+#include "front/resp/resp_print.h"
+
+#include "base/check.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define ERROR_TEXT_MAX 512
+
+/* "<type><value>\r\n", the line that begins most replies. */
+static void print_count(struct buf *out, char type, int64_t value)
+{
+    uint8_t *room = buf_reserve(out, 32);
+    room[0] = (uint8_t)type;
+    const size_t digits = bytes_from_int64(value, room + 1);
+    room[1 + digits] = '\r';
+    room[2 + digits] = '\n';
+    buf_added(out, digits + 3);
+}
+
+static void print_line(struct buf *out, char type, struct bytes text)
+{
+    uint8_t *room = buf_reserve(out, 2 * text.size + 3);
+    size_t size = 0;
+    room[size++] = (uint8_t)type;
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t c = text.data[i];
+        if (c == '\r' || c == '\n') {
+            room[size++] = '\\';
+            room[size++] = c == '\r' ? 'r' : 'n';
+        } else {
+            room[size++] = c;
+        }
+    }
+    room[size++] = '\r';
+    room[size++] = '\n';
+    buf_added(out, size);
+}
+
+void resp_print_status(struct buf *out, struct bytes text)
+{
+    print_line(out, '+', text);
+}
+
+void resp_print_error(struct buf *out, struct bytes text)
+{
+    print_line(out, '-', text);
+}
+
+void resp_print_error_format(struct buf *out, const char *prefix, const char *format, ...)
+{
+    char text[ERROR_TEXT_MAX];
+    const int prefix_size = snprintf(text, sizeof text, "%s ", prefix);
+    Q_CHECK(prefix_size > 1 && (size_t)prefix_size < sizeof text);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text + prefix_size, sizeof text - (size_t)prefix_size, format, arguments);
+    va_end(arguments);
+    resp_print_error(out, bytes_of_text(text));
+}
+
+void resp_print_integer(struct buf *out, int64_t value)
+{
+    print_count(out, ':', value);
+}
+
+void resp_print_bulk(struct buf *out, struct bytes value)
+{
+    print_count(out, '$', (int64_t)value.size);
+    uint8_t *room = buf_reserve(out, value.size + 2);
+    if (value.size > 0) {
+        memcpy(room, value.data, value.size);
+    }
+    room[value.size] = '\r';
+    room[value.size + 1] = '\n';
+    buf_added(out, value.size + 2);
+}
+
+void resp_print_text(struct buf *out, const char *value)
+{
+    resp_print_bulk(out, bytes_of_text(value));
+}
+
+void resp_print_array(struct buf *out, size_t count)
+{
+    print_count(out, '*', (int64_t)count);
+}
+
+void resp_print_nil(struct buf *out, int protocol)
+{
+    buf_append_text(out, protocol == RESP3 ? "_\r\n" : "$-1\r\n");
+}
+
+void resp_print_nil_array(struct buf *out, int protocol)
+{
+    buf_append_text(out, protocol == RESP3 ? "_\r\n" : "*-1\r\n");
+}
+
+void resp_print_map(struct buf *out, int protocol, size_t pair_count)
+{
+    if (protocol == RESP3) {
+        print_count(out, '%', (int64_t)pair_count);
+    } else {
+        print_count(out, '*', (int64_t)pair_count * 2);
+    }
+}
+
+void resp_print_set(struct buf *out, int protocol, size_t count)
+{
+    print_count(out, protocol == RESP3 ? '~' : '*', (int64_t)count);
+}
+
+void resp_print_boolean(struct buf *out, int protocol, bool value)
+{
+    if (protocol == RESP3) {
+        buf_append_text(out, value ? "#t\r\n" : "#f\r\n");
+    } else {
+        print_count(out, ':', value ? 1 : 0);
+    }
+}
+
+static void print_item(struct buf *out, int protocol, const struct reply_item *item)
+{
+    const size_t count = (size_t)item->integer;
+    switch (item->kind) {
+    case REPLY_NIL: resp_print_nil(out, protocol); break;
+    case REPLY_INTEGER: resp_print_integer(out, item->integer); break;
+    case REPLY_BULK: resp_print_bulk(out, item->bytes); break;
+    case REPLY_STATUS: resp_print_status(out, item->bytes); break;
+    case REPLY_ERROR: resp_print_error(out, item->bytes); break;
+    case REPLY_ARRAY: resp_print_array(out, count); break;
+    case REPLY_NIL_ARRAY: resp_print_nil_array(out, protocol); break;
+    case REPLY_SET: resp_print_set(out, protocol, count); break;
+    case REPLY_MAP: resp_print_map(out, protocol, count); break;
+    case REPLY_PAIRS: resp_print_array(out, protocol == RESP3 ? count : 2 * count); break;
+    case REPLY_DOUBLE:
+        if (protocol == RESP3) {
+            print_line(out, ',', item->bytes);
+        } else {
+            resp_print_bulk(out, item->bytes);
+        }
+        break;
+    }
+}
+
+/* The contents of REPLY_PAIRS. False when they are malformed. */
+static bool print_pairs(struct buf *out, int protocol, uint64_t item_count, struct reader *r)
+{
+    for (uint64_t i = 0; i < item_count; i++) {
+        struct reply_item item;
+        if (!reply_read(r, &item) || reply_child_count(&item) > 0) {
+            return false;
+        }
+        if (protocol == RESP3 && i % 2 == 0) {
+            resp_print_array(out, 2);
+        }
+        print_item(out, protocol, &item);
+    }
+    return true;
+}
+
+/* Prints one whole item: an aggregate with all that it announces. False when it is malformed. */
+static bool print_whole(struct buf *out, int protocol, reply_adapter_fn adapt, struct reader *r)
+{
+    struct reply_item item;
+    if (!reply_read(r, &item)) {
+        return false;
+    }
+    if (adapt != NULL) {
+        adapt(&item, r);
+    }
+    uint64_t expected = 0; /* Items that are announced and still to come. */
+    do {
+        print_item(out, protocol, &item);
+        if (item.kind != REPLY_PAIRS) {
+            expected += reply_child_count(&item);
+        } else if (!print_pairs(out, protocol, reply_child_count(&item), r)) {
+            return false;
+        }
+        if (expected-- == 0) {
+            return true;
+        }
+    } while (reply_read(r, &item));
+    return false;
+}
+
+static void print_malformed(struct buf *out, size_t before)
+{
+    buf_chop_to(out, before);
+    resp_print_error(out, bytes_of_text("ERR internal error: malformed reply"));
+}
+
+void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, struct bytes reply)
+{
+    const size_t before = buf_size(out);
+    struct reader r = reader_of(reply);
+    if (!print_whole(out, protocol, adapt, &r) || !reader_is_done(&r)) {
+        print_malformed(out, before);
+    }
+}
+
+void resp_print_exec(struct buf *out,
+                     int protocol,
+                     const reply_adapter_fn *adapters,
+                     size_t count,
+                     struct bytes reply)
+{
+    const size_t before = buf_size(out);
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    bool is_sound = reply_read(&r, &item) && (uint64_t)item.integer == count;
+    resp_print_array(out, count);
+    for (size_t i = 0; i < count && is_sound; i++) {
+        is_sound = print_whole(out, protocol, adapters[i], &r);
+    }
+    if (!is_sound || !reader_is_done(&r)) {
+        print_malformed(out, before);
+    }
+}

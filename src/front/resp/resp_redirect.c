@@ -1,0 +1,108 @@
+/* MOVED and CROSSSLOT. */
+#include "base/mark.h"
+#include "front/resp/resp_cluster.h"
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return bytes_equal(bytes_of_text(a), bytes_of_text(b));
+}
+
+bool cluster_address(const struct front *front,
+                     const struct front_listener *listener,
+                     node_id id,
+                     struct client_address *out_address)
+{
+    struct client_address addresses[LISTENERS_MAX];
+    const size_t count = node_client_addresses(front->node, id, addresses);
+    const struct client_address *found = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (addresses[i].protocol != CLIENT_RESP) {
+            continue;
+        }
+        if (is_same_text(addresses[i].name, listener->name)) {
+            found = &addresses[i];
+            break;
+        }
+        if (is_same_text(addresses[i].name, LISTENER_DEFAULT)) {
+            found = &addresses[i];
+        }
+    }
+    if (found == NULL) {
+        return false;
+    }
+    *out_address = *found;
+    return true;
+}
+
+/* Those who sent a cluster command know MOVED; to anybody else it is an error. */
+static bool understands_moved(const struct resp_session *resp)
+{
+    switch (resp->session->listener->moved) {
+    case MOVED_ALWAYS: return true;
+    case MOVED_NEVER: return false;
+    case MOVED_AUTO: break;
+    }
+    return resp->knows_cluster;
+}
+
+struct key_slots {
+    size_t count; /* Keys seen. */
+    uint16_t slot;
+};
+
+static bool is_in_same_slot(void *context, struct bytes key)
+{
+    struct key_slots *slots = context;
+    const uint16_t before = slots->slot;
+    slots->slot = slot_of_key(key);
+    return slots->count++ == 0 || slots->slot == before;
+}
+
+/* Is this node as good a place as the leader? A read that a client sends to a replica on purpose
+ * must not be sent back and forth for ever: it is answered, by way of the leader. */
+static bool is_wanted_here(const struct call *call,
+                           const struct node_shard_view *view,
+                           node_id self)
+{
+    if (view->leader == NODE_NONE || view->leader == self) {
+        return true;
+    }
+    const bool reads_here =
+        call->request.level == LEVEL_LOCAL ||
+        (call->request.level == LEVEL_CAUSAL && !op_writes(call->command->op)) ||
+        (call->resp->reads_here && (call->command->flags & COMMAND_READONLY) != 0);
+    return reads_here && node_shard_view_has(view, self);
+}
+
+bool call_redirects(struct call *call)
+{
+    /* Who computes slots where keys do not go by them would be sent the wrong way. */
+    if (!understands_moved(call->resp) || call->keyspace->placement != CLUSTER_PLACEMENT_SLOTS ||
+        call->keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        return false;
+    }
+    struct key_slots slots = {0};
+    const bool is_one_slot =
+        command_each_key(call->command, call->args, call->arg_count, is_in_same_slot, &slots);
+    if (slots.count == 0) {
+        return false;
+    }
+    if (!is_one_slot) {
+        resp_print_error_format(call->out, "CROSSSLOT",
+                                "Keys in request don't hash to the same slot");
+        return true;
+    }
+    const struct front *front = call->resp->session->front;
+    struct front_listener *listener = call->resp->session->listener;
+    struct node_shard_view view;
+    struct client_address address;
+    if (!node_shard_view_of(front->node, call->keyspace->id, slots.slot, &view) ||
+        is_wanted_here(call, &view, node_self(front->node)) ||
+        !cluster_address(front, listener, view.leader, &address)) {
+        return false;
+    }
+    listener->moved_answers++;
+    resp_print_error_format(call->out, "MOVED", "%u %s:%u", (unsigned)slots.slot, address.host,
+                            (unsigned)address.port);
+    return true;
+}

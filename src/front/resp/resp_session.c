@@ -1,0 +1,703 @@
+#include "front/resp/resp_session.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "db/reply.h"
+#include "front/acl/resp_access.h"
+#include "front/metrics.h"
+#include "front/request_level.h"
+#include "front/resp/resp_causal.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_options.h"
+
+#include <stdio.h>
+
+#define SLOTS_FIRST 4
+/* After a longer pipeline the rest is given back. */
+#define SLOTS_KEEP 32
+/* Expected of the first replies: so many reads and writes may be in flight until one has come. A
+ * client that begins with large reads would else have 64 of them in memory; that of a write is
+ * small, but for LPOP, SET with GET, and transactions. */
+#define FIRST_READS  4
+#define FIRST_WRITES 64
+#define ARGS_FIRST   16
+/* A command with more arguments than this gives the room back afterwards. */
+#define ARGS_KEEP 1024
+
+_Static_assert((SESSION_PIPELINE_MAX & (SESSION_PIPELINE_MAX - 1)) == 0,
+               "the ring is a power of 2");
+
+struct resp_session *resp_session_new(struct session *session)
+{
+    struct resp_session *resp = heap_alloc(sizeof *resp);
+    resp->session = session;
+    resp->protocol = RESP2;
+    resp->replies[RUN_READS].size = SESSION_OUTPUT_MAX / FIRST_READS;
+    resp->replies[RUN_WRITES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
+    resp->replies[RUN_WATCHES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
+    return resp;
+}
+
+void resp_session_reset(struct resp_session *resp)
+{
+    resp->protocol = RESP2;
+    resp->replies_off = false;
+    resp->skip_next = false;
+    resp->skip_this = false;
+    resp->knows_cluster = false;
+    resp->reads_here = false;
+    resp->keyspace = KEYSPACE_NONE;
+    resp->keyspace_number = 0;
+    resp->name[0] = '\0';
+    resp->level = 0;
+    resp->trailing = TRAILING_AS_LISTENER;
+    resp->session->login.user = NULL;
+    pipeline_resume(&resp->session->pipeline, false);
+    if (resp->token != NULL) {
+        *resp->token = (struct token){0};
+    }
+    transaction_reset(&resp->transaction, resp->session->front);
+    subscriptions_free(resp->subscriptions);
+    resp->subscriptions = NULL;
+    resp->written = (struct written){0};
+}
+
+uint64_t resp_session_random(const struct resp_session *resp)
+{
+    const struct env *env = resp->session->front->env;
+    const uint64_t parts[] = {env->monotonic_ms(env->context), resp->session->id, resp->served,
+                              hash_bytes(bytes_of_text(resp->session->front->run_id))};
+    return hash_bytes(bytes_of(parts, sizeof parts));
+}
+
+/* --- Slots --- */
+
+static struct slot *slot_at(const struct resp_session *resp, size_t position)
+{
+    return resp->slots[(resp->slot_first + position) & (resp->slot_capacity - 1)];
+}
+
+static void grow_slots(struct resp_session *resp)
+{
+    const size_t capacity = resp->slot_capacity == 0 ? SLOTS_FIRST : resp->slot_capacity * 2;
+    Q_CHECK(capacity <= SESSION_PIPELINE_MAX);
+    Q_MARK_IF(FRONT_SLOTS_GROW, resp->slot_capacity > 0);
+    struct slot **slots = heap_alloc(capacity * sizeof(struct slot *));
+    for (size_t i = 0; i < resp->slot_capacity; i++) {
+        slots[i] = slot_at(resp, i);
+    }
+    heap_free(resp->slots);
+    resp->slots = slots;
+    resp->slot_capacity = capacity;
+    resp->slot_first = 0;
+}
+
+/* Opens the slot behind the last one. */
+static struct slot *slot_open(struct resp_session *resp)
+{
+    Q_CHECK(resp->slot_count < SESSION_PIPELINE_MAX);
+    if (resp->slot_count == resp->slot_capacity) {
+        grow_slots(resp);
+    } else if (resp->slot_count == 0) {
+        resp->slot_first = 0; /* The slot that was used last time may be in a cache. */
+    }
+    const size_t index = (resp->slot_first + resp->slot_count) & (resp->slot_capacity - 1);
+    if (resp->slots[index] == NULL) {
+        resp->slots[index] = heap_alloc(sizeof(struct slot));
+        resp->slots_made++;
+    }
+    struct slot *slot = resp->slots[index];
+    slot->resp = resp;
+    slot->is_done = false;
+    slot->is_silent = false;
+    slot->protocol = resp->protocol;
+    Q_CHECK(slot->adapters == NULL);
+    resp->slot_count++;
+    return slot;
+}
+
+static void slot_keep_small(struct slot *slot)
+{
+    buf_clear(&slot->text);
+    if (slot->text.capacity > SESSION_BUF_KEEP) {
+        buf_deinit(&slot->text);
+    }
+}
+
+size_t resp_session_memory(const struct resp_session *resp)
+{
+    return resp->slots_made * sizeof(struct slot) + resp->waiting_bytes;
+}
+
+/* None is in use. */
+static void release_slots(struct resp_session *resp)
+{
+    for (size_t i = SLOTS_KEEP; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
+        if (resp->slots[i] != NULL) {
+            buf_deinit(&resp->slots[i]->text);
+            heap_free(resp->slots[i]);
+            resp->slots[i] = NULL;
+            resp->slots_made--;
+        }
+    }
+}
+
+/* Sends the replies at the front that are there. */
+static void flush_slots(struct resp_session *resp)
+{
+    while (resp->slot_count > 0 && slot_at(resp, 0)->is_done) {
+        struct slot *slot = slot_at(resp, 0);
+        const size_t size = buf_size(&slot->text);
+        buf_append(&resp->session->output, buf_bytes(&slot->text));
+        Q_CHECK(resp->waiting_bytes >= size);
+        resp->waiting_bytes -= size;
+        slot_keep_small(slot);
+        resp->slot_first = (resp->slot_first + 1) & (resp->slot_capacity - 1);
+        resp->slot_count--;
+    }
+    if (resp->slot_count == 0 && resp->slots_made > SLOTS_KEEP) {
+        release_slots(resp);
+    }
+}
+
+static void slot_finish(struct slot *slot)
+{
+    struct resp_session *resp = slot->resp;
+    slot->is_done = true;
+    resp->waiting_bytes += buf_size(&slot->text);
+    Q_MARK_IF(FRONT_REPLY_EARLY, slot != slot_at(resp, 0));
+    if (slot == slot_at(resp, 0)) {
+        flush_slots(resp);
+    }
+}
+
+/* A large reply counts at once, and is forgotten over some tens of small ones. */
+static void expect_replies_like(struct resp_session *resp, size_t size)
+{
+    struct expectation *replies = &resp->replies[resp->run];
+    const size_t faded = replies->is_known ? replies->size - replies->size / 8 : 0;
+    replies->size = size > faded ? size : faded;
+    replies->is_known = true;
+}
+
+static void print_reply(const struct slot *slot, struct buf *out, struct bytes reply)
+{
+    if (slot->node_request.request.op == OP_EXEC && reply.size > 0 &&
+        reply.data[0] == REPLY_ARRAY) {
+        resp_print_exec(out, slot->protocol, slot->adapters, slot->adapter_count, reply);
+    } else {
+        resp_print_reply(out, slot->protocol, slot->adapt, reply);
+    }
+}
+
+static bool is_error(struct bytes reply)
+{
+    return reply.size > 0 && reply.data[0] == REPLY_ERROR;
+}
+
+static void call_up(struct fair_place *place)
+{
+    session_wake(LIST_ITEM(place, struct resp_session, place)->session);
+}
+
+bool front_call_waiting(struct front *front)
+{
+    if (front->sessions.next != NULL) {
+        fair_share_call(&front->share, call_up);
+    }
+    return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
+}
+
+/* A large reply that nobody expected, and no memory to keep it until it is read. What is asked next
+ * waits for memory: now it is known to be large. */
+static bool is_too_much(const struct resp_session *resp, enum op op, struct bytes reply)
+{
+    const struct budget *memory = resp->session->front->share.memory;
+    return reply.size >= FAIR_BULK_MIN && memory != NULL && !resp->place.is_reader &&
+           !op_writes(op) && budget_is_too_small(memory, reply.size);
+}
+
+/* The node's reply to a slot's request. May come from within node_submit. */
+static void on_reply(struct node_request *request, struct bytes reply)
+{
+    struct slot *slot = request->owner;
+    struct resp_session *resp = slot->resp;
+    Q_CHECK(!slot->is_done && resp->in_flight > 0);
+    resp->in_flight--;
+    fair_share_end(&resp->session->front->share, slot->bulk);
+    fair_share_call(&resp->session->front->share, call_up);
+    slow_command_answered(resp->session, &slot->what,
+                          metrics_answered(resp->session->front->metrics, request->request.op,
+                                           slot->level, slot->began_us));
+    if (op_writes(request->request.op) && !is_error(reply)) {
+        written_note(&resp->written, resp->session->front->node, request, slot->level);
+    }
+    metrics_judge(resp->session->front->metrics, reply);
+    resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
+    const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
+    resp->place.has_large |= reply.size >= FAIR_BULK_MIN && !is_refused;
+    expect_replies_like(resp, reply.size);
+    if (request->request.op == OP_VERSIONS) {
+        transaction_watched_reply(&resp->transaction, slot->asked, reply);
+    }
+    if (!slot->is_silent) {
+        /* The first in line has nobody to wait for: its reply skips the slot. */
+        struct buf *out = slot == slot_at(resp, 0) ? &resp->session->output : &slot->text;
+        if (is_refused) {
+            pipeline_note_error(&resp->session->pipeline, bytes_of_text("BUSY "));
+            resp_print_error_format(out, "BUSY",
+                                    "replies that clients have not read fill client-memory-max; "
+                                    "nothing was done, ask again");
+        } else if (slot->wants_meta && !is_error(reply)) {
+            resp_print_array(out, 5);
+            print_reply(slot, out, reply);
+            resp_causal_print_meta(slot, out);
+        } else {
+            print_reply(slot, out, reply);
+        }
+    }
+    heap_free(slot->adapters);
+    slot->adapters = NULL;
+    slot_finish(slot);
+    session_wake(resp->session);
+}
+
+void resp_session_free(struct resp_session *resp)
+{
+    if (resp == NULL) {
+        return;
+    }
+    struct fair_share *share = &resp->session->front->share;
+    for (size_t i = 0; i < resp->slot_count; i++) {
+        struct slot *slot = slot_at(resp, i);
+        if (!slot->is_done && slot->errand != NULL) {
+            slot->errand->abandon(slot->errand);
+        } else if (!slot->is_done) {
+            Q_MARK(FRONT_CANCELLED);
+            fair_share_end(share, slot->bulk);
+            node_cancel(resp->session->front->node, &slot->node_request);
+        }
+    }
+    fair_share_leave(share, &resp->place, call_up);
+    fair_share_call(share, call_up);
+    for (size_t i = 0; i < resp->slot_capacity; i++) {
+        if (resp->slots[i] != NULL) {
+            buf_deinit(&resp->slots[i]->text);
+            heap_free(resp->slots[i]->adapters);
+            heap_free(resp->slots[i]);
+        }
+    }
+    heap_free(resp->slots);
+    heap_free(resp->args);
+    buf_deinit(&resp->scratch);
+    heap_free(resp->token);
+    transaction_reset(&resp->transaction, resp->session->front);
+    subscriptions_free(resp->subscriptions);
+    heap_free(resp);
+}
+
+/* --- Answers of the front itself --- */
+
+/* Where the next reply in line is printed: the output, or a slot behind those still open. */
+static struct buf *answer_begin(struct resp_session *resp, struct slot **out_slot)
+{
+    *out_slot = resp->slot_count > 0 ? slot_open(resp) : NULL;
+    return *out_slot != NULL ? &(*out_slot)->text : &resp->session->output;
+}
+
+/* `before` is the size of `out` when the answer began: a silent answer is taken back. */
+static void answer_end(struct resp_session *resp, struct slot *slot, struct buf *out, size_t before)
+{
+    if (resp->replies_off || resp->skip_this) {
+        buf_chop_to(out, before);
+    }
+    if (slot != NULL) {
+        slot_finish(slot);
+    }
+}
+
+/* What was printed elsewhere becomes the next reply. */
+static void answer_now(struct resp_session *resp, struct bytes printed)
+{
+    if (printed.size > 0 && printed.data[0] == '-') {
+        pipeline_note_error(&resp->session->pipeline, bytes_of(printed.data + 1, printed.size - 1));
+    }
+    struct slot *slot = NULL;
+    struct buf *out = answer_begin(resp, &slot);
+    const size_t before = buf_size(out);
+    buf_append(out, printed);
+    answer_end(resp, slot, out, before);
+}
+
+/* --- Commands --- */
+
+/* Redis' text, so that people and libraries recognise it. */
+static void print_unknown_command(struct buf *out, const struct bytes *args, size_t count)
+{
+    Q_MARK(FRONT_UNKNOWN_COMMAND);
+    char text[400];
+    size_t at = 0;
+    const size_t name_size = args[0].size < 128 ? args[0].size : 128;
+    at += (size_t)snprintf(text, sizeof text,
+                           "unknown command '%.*s', with args beginning with: ", (int)name_size,
+                           (const char *)args[0].data);
+    const size_t args_end = at + 128;
+    for (size_t i = 1; i < count && at < args_end; i++) {
+        const size_t room = args_end - at;
+        const size_t size = args[i].size < room ? args[i].size : room;
+        at += (size_t)snprintf(text + at, sizeof text - at, "'%.*s' ", (int)size,
+                               (const char *)args[i].data);
+    }
+    resp_print_error_format(out, "ERR", "%s", text);
+}
+
+static void print_unknown_sub(struct buf *out, const struct command *parent, struct bytes name)
+{
+    const bool has_help = commands_find_sub(parent, bytes_of_text("help")) != NULL;
+    const int size = (int)(name.size < 128 ? name.size : 128);
+    resp_print_error_format(out, "ERR", "unknown subcommand '%.*s' of '%s'%s", size,
+                            (const char *)name.data, parent->name,
+                            has_help ? "; its subcommand HELP lists them" : "");
+}
+
+static void answer_sub(struct call *call)
+{
+    const struct command *parent = call->command;
+    const struct command *command = commands_find_sub(parent, call->args[1]);
+    if (command == NULL) {
+        print_unknown_sub(call->out, parent, call->args[1]);
+        return;
+    }
+    call->parent = parent;
+    call->command = command;
+    if (call_arity_fits(call)) {
+        command_handlers[command->id].answer(call);
+    }
+}
+
+/* In RESP2 a client could not tell a reply from a message. */
+static bool is_only_listening(const struct call *call)
+{
+    return call->command != NULL && call->protocol == RESP2 &&
+           (call->command->flags & COMMAND_SUBSCRIBED) == 0 && subscriptions_are_there(call->resp);
+}
+
+static void serve_here(struct call *call)
+{
+    struct slot *slot = NULL;
+    call->out = answer_begin(call->resp, &slot);
+    const size_t before = buf_size(call->out);
+    if (call->command == NULL) {
+        print_unknown_command(call->out, call->args, call->arg_count);
+    } else if (is_only_listening(call)) {
+        resp_print_error_format(call->out, "ERR",
+                                "Can't execute '%s': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / "
+                                "QUIT / RESET are allowed in this context",
+                                call->command->name);
+    } else if (!call_arity_fits(call)) {
+        call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
+    } else if (call->command->subcommands != NULL && call->arg_count > 1) {
+        answer_sub(call);
+    } else {
+        command_handlers[call->command->id].answer(call);
+    }
+    answer_end(call->resp, slot, call->out, before);
+}
+
+/* A command between MULTI and EXEC. */
+static void serve_queued(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    bool is_queued = false;
+    if (call->command == NULL) {
+        print_unknown_command(call->out, call->args, call->arg_count);
+    } else if (call->command->id == CMD_Q_WITH) {
+        answer_q_with(call);
+    } else if (!command_takes_options(call->command) || call->command->keys.first == 0) {
+        resp_print_error_format(call->out, "ERR",
+                                "'%s' is not possible inside MULTI: it names no key",
+                                call->command->name);
+    } else {
+        is_queued = resp_session_prepare(call) && transaction_queue(&resp->transaction, call);
+    }
+    if (is_queued) {
+        resp_print_status(call->out, bytes_of_text("QUEUED"));
+    } else {
+        Q_MARK(FRONT_NOT_QUEUED);
+        resp->transaction.is_aborted = true;
+    }
+    answer_now(resp, buf_bytes(&resp->scratch));
+}
+
+static enum run run_of(const struct command *command)
+{
+    if (op_writes(command->op)) {
+        return RUN_WRITES;
+    }
+    return command->op == OP_VERSIONS && !Q_PLANT(WATCHLATE) ? RUN_WATCHES : RUN_READS;
+}
+
+static void serve_by_node(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    if (!resp_session_prepare(call)) {
+        answer_now(resp, buf_bytes(&resp->scratch));
+        return;
+    }
+    struct slot *slot = slot_open(resp);
+    slot->adapt = call->adapt;
+    slot->asked = resp->transaction.last_asked;
+    if (call->request.op == OP_EXEC) {
+        slot->adapters = transaction_adapters(&resp->transaction);
+        slot->adapter_count = resp->transaction.queued_count;
+    }
+    slot->is_silent = resp->replies_off || resp->skip_this;
+    slot->wants_meta = call->wants_meta;
+    slow_command_note(&slot->what, call);
+    slot->node_request =
+        (struct node_request){.request = call->request, .done = on_reply, .owner = slot};
+    slot->node_request.pipeline = &resp->session->pipeline;
+    slot->node_request.token = resp_causal_token(resp);
+    slot->level = request_level_named(call->keyspace, call->request.level);
+    resp->run = run_of(call->command);
+    resp->in_flight++;
+    slot->bulk = fair_share_begin(&resp->session->front->share, resp->replies[resp->run].size);
+    resp->session->listener->requests++;
+    if (Q_PLANT(RESP) && resp->slot_count > 1 && resp->served % 7 == 0) {
+        const size_t last = resp->slot_first + resp->slot_count - 1;
+        resp->slots[last & (resp->slot_capacity - 1)] = slot_at(resp, resp->slot_count - 2);
+        resp->slots[(last - 1) & (resp->slot_capacity - 1)] = slot;
+    }
+    slot->began_us = metrics_begin(resp->session->front->metrics);
+    node_submit(resp->session->front->node, &slot->node_request);
+    if (call->request.op == OP_EXEC) {
+        transaction_reset(&resp->transaction, resp->session->front);
+    }
+}
+
+void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
+{
+    struct slot *slot = errand->slot;
+    struct resp_session *resp = slot->resp;
+    Q_CHECK(!slot->is_done && slot->errand == errand && resp->in_flight > 0);
+    resp->in_flight--;
+    slot->errand = NULL;
+    if (!slot->is_silent) {
+        buf_append(&slot->text, printed);
+    }
+    slot_finish(slot);
+    session_wake(resp->session);
+}
+
+static void serve_by_errand(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    struct resp_errand *errand = NULL;
+    if (call_arity_fits(call) && call_find_keyspace(call)) {
+        errand = command_handlers[call->command->id].start(call);
+    }
+    if (errand == NULL) {
+        answer_now(resp, buf_bytes(&resp->scratch));
+        return;
+    }
+    struct slot *slot = slot_open(resp);
+    slot->is_silent = resp->replies_off || resp->skip_this;
+    slot->errand = errand;
+    errand->slot = slot;
+    resp->run = RUN_READS;
+    resp->in_flight++;
+    errand->run(errand);
+}
+
+static bool is_late(const struct call *call)
+{
+    const struct command *command = call->command;
+    if (command != NULL && command->subcommands != NULL && call->arg_count > 1) {
+        const struct command *sub = commands_find_sub(command, call->args[1]);
+        command = sub != NULL ? sub : command;
+    }
+    return command != NULL && (command->flags & COMMAND_LATE) != 0;
+}
+
+/* Serves the command in resp->args. False when it has to wait for the run before it. */
+static bool serve(struct resp_session *resp)
+{
+    struct call call = {
+        .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
+    resp_options_resolve(&call);
+    const bool is_refused = is_only_listening(&call);
+    const bool is_queued =
+        !is_refused && resp->transaction.is_open &&
+        (call.command == NULL || (call.command->flags & COMMAND_NOT_QUEUED) == 0);
+    const bool by_errand = !is_queued && !is_refused && call.command != NULL &&
+                           command_handlers[call.command->id].start != NULL;
+    const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
+                                       command_takes_options(call.command));
+    const bool is_other_run = by_node && run_of(call.command) != resp->run;
+    if (resp->in_flight > 0 && (is_late(&call) || (is_other_run && !Q_PLANT(PIPELINE)))) {
+        Q_MARK(FRONT_HELD);
+        return false;
+    }
+    const enum access_verdict access =
+        resp->session->front->checks_access ? resp_access_judge(&call) : ACCESS_GRANTED;
+    if (access == ACCESS_HELD) {
+        return false;
+    }
+    resp->place.is_reader |=
+        resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
+    if (by_node && access == ACCESS_GRANTED &&
+        !fair_share_admits(&resp->session->front->share, &resp->place,
+                           &resp->replies[run_of(call.command)])) {
+        return false;
+    }
+    resp->skip_this = resp->skip_next;
+    resp->skip_next = false;
+    resp->served++;
+    resp->session->front->commands_processed++;
+    if (call.command != NULL) {
+        resp->last_command = call.command;
+    }
+    if (access == ACCESS_REFUSED) {
+        answer_now(resp, buf_bytes(&resp->scratch));
+    } else if (is_queued) {
+        serve_queued(&call);
+    } else if (by_errand) {
+        serve_by_errand(&call);
+    } else if (by_node) {
+        serve_by_node(&call);
+    } else {
+        serve_here(&call);
+    }
+    if (resp->session->login.attempt != NULL) {
+        login_cancel(resp->session); /* Its command was refused for another reason. */
+    }
+    return true;
+}
+
+/* --- Input --- */
+
+static void make_args_room(struct resp_session *resp, size_t count)
+{
+    size_t capacity = resp->args_capacity == 0 ? ARGS_FIRST : resp->args_capacity;
+    while (capacity < count) {
+        capacity *= 2;
+    }
+    heap_free(resp->args);
+    resp->args = heap_alloc_raw(capacity * sizeof(struct bytes));
+    resp->args_capacity = capacity;
+}
+
+static void refuse_input(struct resp_session *resp)
+{
+    Q_MARK(FRONT_PROTOCOL_ERROR);
+    buf_clear(&resp->scratch);
+    resp_print_error(&resp->scratch, bytes_of_text(resp->parser.error));
+    answer_now(resp, buf_bytes(&resp->scratch));
+    resp->is_closing = true;
+}
+
+/* Cuts the next command off the input into resp->args. False when there is none (yet). */
+static bool next_command(struct resp_session *resp)
+{
+    struct buf *input = &resp->session->input;
+    if (buf_size(input) == 0) {
+        return false;
+    }
+    if (resp->args == NULL) {
+        make_args_room(resp, ARGS_FIRST);
+    }
+    uint8_t *data = input->data + input->start;
+    int result =
+        resp_parse_command(&resp->parser, data, buf_size(input), resp->args, resp->args_capacity);
+    if (result == Q_ENOMEM) {
+        Q_MARK(FRONT_ARGS_GROW);
+        make_args_room(resp, resp->parser.arg_count);
+        result = resp_parse_command(&resp->parser, data, buf_size(input), resp->args,
+                                    resp->args_capacity);
+    }
+    if (result == Q_EAGAIN) {
+        Q_MARK(FRONT_PART_OF_COMMAND);
+        return false;
+    }
+    if (result != Q_OK) {
+        refuse_input(resp);
+        return false;
+    }
+    resp->arg_count = resp->parser.arg_count;
+    resp->command_size = resp->parser.consumed;
+    return true;
+}
+
+static void drop_command(struct resp_session *resp)
+{
+    buf_trim(&resp->session->input, resp->command_size);
+    resp->arg_count = 0;
+    if (resp->args_capacity > ARGS_KEEP) {
+        heap_free(resp->args);
+        resp->args = NULL;
+        resp->args_capacity = 0;
+    }
+}
+
+/* Room for another command, held or new? */
+static bool has_room(const struct resp_session *resp)
+{
+    const size_t expected = resp->in_flight * resp->replies[resp->run].size;
+    const bool fits = buf_size(&resp->session->output) + resp->waiting_bytes + expected <
+                      session_output_limit(resp->session);
+    Q_MARK_IF(FRONT_OUTPUT_FULL, !fits && buf_size(&resp->session->input) > 0);
+    return !resp->is_closing && resp->slot_count < SESSION_PIPELINE_MAX &&
+           resp->in_flight < fair_share_commands(&resp->session->front->share) &&
+           (fits || Q_PLANT(B70));
+}
+
+void resp_session_process(struct resp_session *resp)
+{
+    subscriptions_resume(resp);
+    while (has_room(resp)) {
+        if (!resp->is_held && !next_command(resp)) {
+            break;
+        }
+        resp->is_held = resp->arg_count > 0 && !serve(resp);
+        if (resp->is_held) {
+            break;
+        }
+        drop_command(resp);
+    }
+    if (resp->is_closing) {
+        buf_clear(&resp->session->input);
+    }
+    fair_share_served(&resp->session->front->share, &resp->place, call_up);
+}
+
+void resp_session_input_moved(struct resp_session *resp, const uint8_t *from, const uint8_t *to)
+{
+    if (!resp->is_held || from == to) {
+        return;
+    }
+    Q_MARK(FRONT_HELD_MOVED);
+    for (size_t i = 0; i < resp->arg_count; i++) {
+        const uintptr_t offset = (uintptr_t)resp->args[i].data - (uintptr_t)from;
+        resp->args[i].data = to + offset;
+    }
+}
+
+bool resp_session_is_full(const struct resp_session *resp)
+{
+    return resp->is_held || !has_room(resp) || subscriptions_are_paused(resp);
+}
+
+bool resp_session_wants_close(const struct resp_session *resp)
+{
+    return resp->is_closing && resp->slot_count == 0;
+}

@@ -1,0 +1,132 @@
+/* A RESP conversation: commands in order, replies in the same order, many in flight.
+ *
+ * DESIGN
+ *
+ * Each command that cannot be answered at once gets a slot in a ring; slots leave at the front
+ * only, so replies keep the order of commands whatever order the node finishes them in. The reply
+ * of the first slot is printed straight into the output, those behind it into their slot until it
+ * is their turn. Slots are allocated once and reused: a command costs no allocation here.
+ *
+ * Order of effects. The node keeps the order of a connection's requests per shard or key
+ * (node/request/pipeline.h). A read also sees the connection's earlier writes to other shards: a
+ * run of writes may be in flight together, or a run of reads, never both: a command of the other
+ * kind is held, with all input behind it, until the run is answered. WATCH is a kind of its own:
+ * two reads in flight may be served in either order, and what is read behind WATCH must be no older
+ * than the version it noted. (An answer "unknown" or "unavailable" counts: the client is told, and
+ * what follows goes on.)
+ *
+ * Back pressure. The session is full when SESSION_PIPELINE_MAX commands are in flight, when more
+ * than SESSION_OUTPUT_MAX of replies wait to be written or are to be expected, or while a command
+ * is held; and earlier while others have much in flight, too (fair_share.h). What to expect of a
+ * reply is learnt from those before it: 1,024 pipelined reads of 2 MiB each would otherwise put 2
+ * GiB into memory before the first write to a slow client. Reads and writes are learnt apart, since
+ * only reads are large as a rule; few go out before the first of them has told.
+ */
+#ifndef Q_FRONT_RESP_RESP_SESSION_H
+#define Q_FRONT_RESP_RESP_SESSION_H
+
+#include "front/commands.h"
+#include "front/resp/resp_errand.h"
+#include "front/resp/resp_slow.h"
+#include "front/resp/resp_subscribe.h"
+#include "front/resp/resp_transaction.h"
+#include "front/resp/resp_wait.h"
+#include "front/session_private.h"
+#include "wire/resp.h"
+
+#define CLIENT_NAME_SIZE 65 /* With its terminator. */
+
+/* What may be in flight together. */
+enum run { RUN_READS, RUN_WRITES, RUN_WATCHES, RUN_COUNT };
+
+/* CLIENT TRAILING-OPTIONS. */
+enum trailing_setting { TRAILING_AS_LISTENER, TRAILING_ON, TRAILING_OFF };
+
+struct slot {
+    struct resp_session *resp;
+    struct node_request node_request;
+    struct resp_errand *errand; /* Instead of it; NULL = none. */
+    struct buf text;            /* Owned. The printed reply, while slots before it are open. */
+    bool is_done;
+    bool is_silent; /* CLIENT REPLY: print nothing. */
+    int protocol;   /* As it was when the command came. */
+    reply_adapter_fn adapt;
+    uint64_t asked;  /* WATCH: its number. */
+    bool wants_meta; /* WITHMETA. */
+    enum cluster_level level;
+    uint64_t began_us;          /* By metrics_begin. */
+    size_t bulk;                /* By fair_share_begin. */
+    struct slow_command what;   /* For the slow log. */
+    reply_adapter_fn *adapters; /* EXEC: owned, those of the commands queued. */
+    size_t adapter_count;
+};
+
+struct resp_session {
+    /* Borrowed. */
+    struct session *session;
+    const struct command *last_command; /* For CLIENT LIST; NULL before the first. */
+
+    struct resp_parser parser;
+    int protocol;
+    bool replies_off; /* CLIENT REPLY OFF. */
+    bool skip_next;   /* CLIENT REPLY SKIP came: the next command is silent. */
+    bool skip_this;
+    bool is_closing;      /* QUIT or a protocol error: no command after it is read. */
+    bool is_held;         /* The command in args waits for the run before it. */
+    bool knows_cluster;   /* Sent a command that only cluster-aware clients send. */
+    bool reads_here;      /* READONLY. */
+    keyspace_id keyspace; /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
+    uint16_t keyspace_number;
+    enum cluster_level level; /* By CLIENT LEVEL; 0 = none. */
+    enum trailing_setting trailing;
+    size_t arg_count;    /* Of the command being served or held. */
+    size_t command_size; /* Its bytes at the front of the input. */
+    char name[CLIENT_NAME_SIZE];
+    char library_name[CLIENT_NAME_SIZE];
+    char library_version[CLIENT_NAME_SIZE];
+
+    enum run run;     /* What is in flight. */
+    size_t in_flight; /* In the node. */
+    size_t slot_first;
+    size_t slot_count;
+    size_t waiting_bytes; /* Printed in slots. */
+    struct expectation replies[RUN_COUNT];
+    struct fair_place place; /* Among all sessions of the front. */
+    uint64_t served;         /* Commands since the session began. */
+
+    /* Owned. */
+    struct slot **slots; /* A ring; entries behind the used ones keep their slots for reuse. */
+    size_t slot_capacity;
+    size_t slots_made; /* Of them, those that have memory. */
+    struct bytes *args;
+    size_t args_capacity;
+    struct buf scratch;  /* Errors of prepare. */
+    struct token *token; /* What it depends on (resp_causal.h); NULL = nothing so far. */
+    struct transaction transaction;
+    struct subscriptions *subscriptions; /* NULL = it never had any. */
+    struct written written;              /* For WAIT. */
+};
+
+/* The caller owns the result; it belongs to `session`. */
+struct resp_session *resp_session_new(struct session *session);
+/* Cancels what is in flight. NULL is fine. */
+void resp_session_free(struct resp_session *resp);
+/* What slots and the replies in them take. */
+size_t resp_session_memory(const struct resp_session *resp);
+/* Serves the session's input as far as it goes. */
+void resp_session_process(struct resp_session *resp);
+/* The input buffer was moved: a held command's arguments move with it. */
+void resp_session_input_moved(struct resp_session *resp, const uint8_t *from, const uint8_t *to);
+bool resp_session_is_full(const struct resp_session *resp);
+bool resp_session_wants_close(const struct resp_session *resp);
+/* As new, for RESET; commands in flight stay. */
+void resp_session_reset(struct resp_session *resp);
+
+/* Turns a command for the node into call->request. False after printing an error to call->out. */
+bool resp_session_prepare(struct call *call);
+/* A number that is another one for each command, and hard to guess; nothing depends on it. */
+uint64_t resp_session_random(const struct resp_session *resp);
+/* What this connection wants where a command does not say; 0 = nothing. */
+enum cluster_level resp_session_level(const struct resp_session *resp);
+
+#endif

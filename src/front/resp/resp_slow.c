@@ -1,0 +1,195 @@
+/* SLOWLOG and LATENCY HISTOGRAM. */
+#include "front/resp/resp_slow.h"
+
+#include "front/metrics.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+#include <stdio.h>
+
+#define SLOWLOG_COUNT_DEFAULT 10
+
+void slow_command_note(struct slow_command *out, const struct call *call)
+{
+    const struct bytes key = call->arg_count > 1 ? call->args[1] : (struct bytes){0};
+    const size_t kept = key.size < SLOW_KEY_SIZE_MAX ? key.size : SLOW_KEY_SIZE_MAX;
+    out->name = call->command->name;
+    out->arg_count = (uint32_t)call->arg_count;
+    out->key_size = (uint16_t)(key.size < UINT16_MAX ? key.size : UINT16_MAX);
+    if (kept > 0) {
+        memcpy(out->key, key.data, kept);
+    }
+}
+
+/* Not snprintf: under overload every request is slow, and would be a tenth slower still. */
+static void copy_name(char out[SLOW_NAME_SIZE], const char *name)
+{
+    const size_t whole = strlen(name);
+    const size_t size = whole < SLOW_NAME_SIZE ? whole : SLOW_NAME_SIZE - 1;
+    memcpy(out, name, size);
+    out[size] = '\0';
+}
+
+void slow_command_answered(struct session *session,
+                           const struct slow_command *command,
+                           uint64_t took_us)
+{
+    struct front *front = session->front;
+    if (front->slow_log.least_us == 0 || took_us < front->slow_log.least_us) {
+        return;
+    }
+    struct slow_entry *entry = slow_log_add(&front->slow_log);
+    entry->command = *command;
+    entry->took_us = took_us;
+    entry->wall_ms = front->env->wall_ms(front->env->context);
+    copy_name(entry->peer, session->peer);
+    copy_name(entry->client, session->resp->name);
+}
+
+/* ---- SLOWLOG ---- */
+
+static void print_command(struct buf *out, const struct slow_command *command)
+{
+    const bool has_key = command->arg_count > 1;
+    const bool is_cut = command->key_size > SLOW_KEY_SIZE_MAX;
+    char text[64];
+    resp_print_array(out, 1 + (size_t)has_key + (command->arg_count > 2));
+    resp_print_text(out, command->name);
+    if (has_key) {
+        struct buf key = {0};
+        buf_append(&key, bytes_of(command->key, is_cut ? SLOW_KEY_SIZE_MAX : command->key_size));
+        if (is_cut) {
+            buf_append_format(&key, "... (%u more bytes)", command->key_size - SLOW_KEY_SIZE_MAX);
+        }
+        resp_print_bulk(out, buf_bytes(&key));
+        buf_deinit(&key);
+    }
+    if (command->arg_count > 2) {
+        (void)snprintf(text, sizeof text, "... (%u more arguments)", command->arg_count - 2);
+        resp_print_text(out, text);
+    }
+}
+
+void answer_slowlog_get(struct call *call)
+{
+    const struct slow_log *log = &call->resp->session->front->slow_log;
+    int64_t wanted = SLOWLOG_COUNT_DEFAULT;
+    if (call->arg_count > 3) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    if (call->arg_count == 3 && (!bytes_to_int64(call->args[2], &wanted) || wanted < -1)) {
+        resp_print_error_format(call->out, "ERR", "count should be greater than or equal to -1");
+        return;
+    }
+    const size_t there = slow_log_count(log);
+    const size_t count = wanted < 0 || (uint64_t)wanted > there ? there : (size_t)wanted;
+    resp_print_array(call->out, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct slow_entry *entry = slow_log_at(log, i);
+        resp_print_array(call->out, 6);
+        resp_print_integer(call->out, (int64_t)entry->id);
+        resp_print_integer(call->out, (int64_t)(entry->wall_ms / 1000));
+        resp_print_integer(call->out, (int64_t)entry->took_us);
+        print_command(call->out, &entry->command);
+        resp_print_text(call->out, entry->peer);
+        resp_print_text(call->out, entry->client);
+    }
+}
+
+void answer_slowlog_len(struct call *call)
+{
+    const struct slow_log *log = &call->resp->session->front->slow_log;
+    resp_print_integer(call->out, (int64_t)slow_log_count(log));
+}
+
+void answer_slowlog_reset(struct call *call)
+{
+    slow_log_reset(&call->resp->session->front->slow_log);
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+/* ---- LATENCY HISTOGRAM ---- */
+
+/* All levels together. */
+static struct histogram histogram_of(const struct front *front, enum op op)
+{
+    struct histogram sum = {0};
+    for (size_t level = 0; front->metrics != NULL && level < METRICS_LEVELS; level++) {
+        const struct histogram *one = &front->metrics->requests[op][level];
+        for (size_t i = 0; i <= HISTOGRAM_STEPS; i++) {
+            sum.counts[i] += one->counts[i];
+        }
+        sum.sum_us += one->sum_us;
+    }
+    return sum;
+}
+
+/* Several names may be the same to the node: the shortest one speaks for all, "set" and not
+ * "getset". */
+static bool is_counted(const struct command *all, size_t count, size_t i)
+{
+    bool is_it = command_takes_options(&all[i]);
+    for (size_t other = 0; other < count && is_it; other++) {
+        const size_t size = strlen(all[other].name);
+        const size_t own = strlen(all[i].name);
+        const bool is_before = size < own || (size == own && other < i);
+        is_it = !command_takes_options(&all[other]) || all[other].op != all[i].op || !is_before;
+    }
+    return is_it;
+}
+
+static bool is_asked(const struct call *call, const struct command *command)
+{
+    bool is_named = call->arg_count == 2;
+    for (size_t i = 2; i < call->arg_count && !is_named; i++) {
+        is_named = commands_find(call->args[i]) == command;
+    }
+    return is_named;
+}
+
+static void print_histogram(struct call *call, const struct histogram *histogram)
+{
+    size_t steps = 0;
+    for (size_t i = 0; i < HISTOGRAM_STEPS; i++) {
+        steps += histogram->counts[i] > 0;
+    }
+    uint64_t count = 0;
+    resp_print_map(call->out, call->protocol, 2);
+    resp_print_text(call->out, "calls");
+    resp_print_integer(call->out, (int64_t)histogram_count(histogram));
+    resp_print_text(call->out, "histogram_usec");
+    resp_print_map(call->out, call->protocol, steps);
+    for (size_t i = 0; i < HISTOGRAM_STEPS; i++) {
+        count += histogram->counts[i];
+        if (histogram->counts[i] > 0) {
+            resp_print_integer(call->out, (int64_t)histogram_step_us(i));
+            resp_print_integer(call->out, (int64_t)count);
+        }
+    }
+}
+
+void answer_latency_histogram(struct call *call)
+{
+    const struct front *front = call->resp->session->front;
+    size_t all_count = 0;
+    const struct command *all = commands_all(&all_count);
+    struct buf out = {0};
+    struct buf *const real = call->out;
+    size_t found = 0;
+    call->out = &out;
+    for (size_t i = 0; i < all_count; i++) {
+        const bool is_wanted =
+            call->arg_count == 2 ? is_counted(all, all_count, i) : command_takes_options(&all[i]);
+        const struct histogram histogram = histogram_of(front, is_wanted ? all[i].op : OP_NOTHING);
+        if (is_wanted && is_asked(call, &all[i]) && histogram_count(&histogram) > 0) {
+            resp_print_text(&out, all[i].name);
+            print_histogram(call, &histogram);
+            found++;
+        }
+    }
+    call->out = real;
+    resp_print_map(real, call->protocol, found);
+    buf_append(real, buf_bytes(&out));
+    buf_deinit(&out);
+}

@@ -1,0 +1,436 @@
+#include "front/resp/resp_transaction.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+#include "db/reply.h"
+#include "front/request_level.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+#define WATCHES_FIRST 4
+#define QUEUED_FIRST  16
+/* What an argument costs besides its bytes when EXEC is encoded. */
+#define ARG_OVERHEAD 4
+
+void transaction_reset(struct transaction *transaction, struct front *front)
+{
+    Q_CHECK(front->queued_bytes >= transaction->bytes);
+    front->queued_bytes -= transaction->bytes;
+    for (size_t i = 0; i < transaction->watch_count; i++) {
+        heap_free((void *)(uintptr_t)transaction->watches[i].key.data);
+    }
+    heap_free(transaction->watches);
+    heap_free(transaction->queued);
+    heap_free(transaction->args);
+    buf_deinit(&transaction->key);
+    buf_deinit(&transaction->commands);
+    *transaction = (struct transaction){.last_asked = transaction->last_asked};
+}
+
+/* --- One slot: one point of the keyspace's placement, whatever its kind --- */
+
+struct slot_check {
+    const struct call *call;
+    bool has_slot;
+    uint64_t slot;
+    uint16_t hash_slot;
+    bool differs;
+    bool is_spread;
+};
+
+static uint64_t slot_of(const struct call *call, struct bytes key)
+{
+    return node_point_of_key(call->resp->session->front->node, call->keyspace->id, key);
+}
+
+static bool check_slot(void *context, struct bytes key)
+{
+    struct slot_check *check = context;
+    const uint64_t slot = slot_of(check->call, key);
+    const uint16_t hash_slot = slot_of_key(key);
+    check->differs = check->differs || (check->has_slot && slot != check->slot);
+    check->is_spread = check->is_spread || (check->has_slot && hash_slot != check->hash_slot);
+    check->slot = slot;
+    check->hash_slot = hash_slot;
+    check->has_slot = true;
+    return !check->differs;
+}
+
+static bool in_one_slot(struct call *call, struct slot_check *check)
+{
+    if (!command_each_key(call->command, call->args, call->arg_count, check_slot, check)) {
+        Q_MARK(FRONT_CROSS_SLOT);
+        resp_print_error_format(call->out, "CROSSSLOT",
+                                "Keys in request don't hash to the same slot");
+    }
+    return !check->differs;
+}
+
+bool call_one_slot(struct call *call)
+{
+    struct slot_check check = {.call = call};
+    return in_one_slot(call, &check);
+}
+
+/* The keys of a command that joins the transaction. */
+static bool joins_slot(struct transaction *transaction, struct call *call)
+{
+    if (transaction->has_key && transaction->keyspace != call->keyspace->id) {
+        resp_print_error_format(call->out, "CROSSSLOT",
+                                "the keys of a transaction are in one keyspace: those that are "
+                                "watched are in another one than '%s'",
+                                call->keyspace->name.text);
+        return false;
+    }
+    struct slot_check check = {.call = call, .has_slot = transaction->has_key};
+    if (transaction->has_key) {
+        check.slot = slot_of(call, buf_bytes(&transaction->key));
+        check.hash_slot = slot_of_key(buf_bytes(&transaction->key));
+    }
+    if (!in_one_slot(call, &check)) {
+        return false;
+    }
+    transaction->is_spread |= check.is_spread;
+    if (!transaction->has_key) {
+        buf_append(&transaction->key, request_first_key(&call->request));
+        transaction->has_key = true;
+        transaction->keyspace = call->keyspace->id;
+    }
+    return true;
+}
+
+/* --- Room --- */
+
+/* Takes room for `size` more bytes as EXEC will encode them. */
+static bool take_room(struct transaction *transaction, struct call *call, size_t size)
+{
+    struct front *front = call->resp->session->front;
+    if (size > REQUEST_SIZE_MAX - transaction->bytes) {
+        resp_print_error_format(call->out, "TOOBIG", "a transaction may have at most %zu bytes",
+                                REQUEST_SIZE_MAX);
+        return false;
+    }
+    if (front->queued_bytes + size > WAITING_BYTES_MAX && front->queued_bytes > 0) {
+        resp_print_error_format(call->out, "BUSY",
+                                "too many transactions are open on this node; nothing was done");
+        return false;
+    }
+    transaction->bytes += size;
+    front->queued_bytes += size;
+    return true;
+}
+
+/* --- WATCH --- */
+
+static struct watch *find_watch(struct transaction *transaction, struct bytes key)
+{
+    for (size_t i = 0; i < transaction->watch_count; i++) {
+        if (bytes_equal(transaction->watches[i].key, key)) {
+            return &transaction->watches[i];
+        }
+    }
+    return NULL;
+}
+
+static struct watch *add_watch(struct transaction *transaction, struct bytes key)
+{
+    if (transaction->watch_count == transaction->watch_capacity) {
+        const size_t capacity =
+            transaction->watch_capacity == 0 ? WATCHES_FIRST : transaction->watch_capacity * 2;
+        transaction->watches =
+            heap_realloc(transaction->watches, capacity * sizeof *transaction->watches);
+        transaction->watch_capacity = capacity;
+    }
+    uint8_t *copy = heap_alloc_raw(key.size + 1);
+    if (key.size > 0) {
+        memcpy(copy, key.data, key.size);
+    }
+    struct watch *watch = &transaction->watches[transaction->watch_count++];
+    *watch = (struct watch){.key = bytes_of(copy, key.size)};
+    return watch;
+}
+
+/* Notes one key of the WATCH number `asked`; one whose version is known keeps it. */
+static bool watch_key(struct transaction *transaction, struct call *call, struct bytes key)
+{
+    struct watch *watch = find_watch(transaction, key);
+    if (watch == NULL) {
+        if (transaction->watch_count == WATCHES_MAX) {
+            resp_print_error_format(call->out, "TOOBIG", "at most %d keys can be watched",
+                                    WATCHES_MAX);
+            return false;
+        }
+        if (!take_room(transaction, call, key.size + VERSION_SIZE + (size_t)2 * ARG_OVERHEAD)) {
+            return false;
+        }
+        watch = add_watch(transaction, key);
+        watch->state = WATCH_FAILED;
+    }
+    if (watch->state == WATCH_FAILED) {
+        watch->state = WATCH_ASKED;
+        watch->asked = transaction->last_asked;
+    }
+    return true;
+}
+
+static bool watch_keys(struct transaction *transaction, struct call *call)
+{
+    if (!joins_slot(transaction, call)) {
+        return false;
+    }
+    transaction->last_asked++;
+    for (size_t i = 1; i < call->arg_count; i++) {
+        if (!watch_key(transaction, call, call->args[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool prepare_watch(struct call *call)
+{
+    struct transaction *transaction = &call->resp->transaction;
+    if (transaction->is_open) {
+        resp_print_error_format(call->out, "ERR", "WATCH inside MULTI is not allowed");
+        return false;
+    }
+    const enum cluster_level level = request_level_named(call->keyspace, call->request.level);
+    if (level != CLUSTER_LEVEL_LINEARIZABLE && call->request.level != LEVEL_DEFAULT &&
+        call->keyspace->engine == CLUSTER_ENGINE_RAFT) {
+        resp_print_error_format(call->out, "LEVEL",
+                                "%s is not possible; a WATCH here can be: linearizable",
+                                cluster_level_text(level));
+        transaction->is_aborted = true;
+        return false;
+    }
+    if (!watch_keys(transaction, call)) {
+        transaction->is_aborted = true;
+        return false;
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < transaction->watch_count; i++) {
+        if (transaction->watches[i].asked == transaction->last_asked) {
+            call->args[1 + count++] = transaction->watches[i].key;
+        }
+    }
+    if (count == 0) {
+        resp_print_status(call->out, bytes_of_text("OK"));
+        return false; /* All are watched already. */
+    }
+    call->request.args = call->args + 1;
+    call->request.arg_count = count;
+    call->request.level = Q_PLANT(WATCHLOCAL) ? LEVEL_LOCAL : call->request.level;
+    return true;
+}
+
+void transaction_watched_reply(struct transaction *transaction, uint64_t asked, struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    const bool has_versions = reply_read(&r, &item) && item.kind == REPLY_ARRAY;
+    Q_MARK_IF(FRONT_WATCH_FAILED, !has_versions);
+    /* Keys were asked for in this order. Those of a transaction that ended meanwhile are gone. */
+    for (size_t i = 0; i < transaction->watch_count; i++) {
+        struct watch *watch = &transaction->watches[i];
+        if (watch->asked != asked) {
+            continue;
+        }
+        watch->state = WATCH_FAILED;
+        if (has_versions && reply_read(&r, &item) && item.kind == REPLY_INTEGER) {
+            struct writer w = writer_of(watch->version, sizeof watch->version);
+            write_u64(&w, (uint64_t)item.integer);
+            watch->state = WATCH_KNOWN;
+        }
+    }
+}
+
+void answer_unwatch(struct call *call)
+{
+    transaction_reset(&call->resp->transaction, call->resp->session->front);
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+/* --- MULTI --- */
+
+void answer_multi(struct call *call)
+{
+    if (call->resp->transaction.is_open) {
+        resp_print_error_format(call->out, "ERR", "MULTI calls can not be nested");
+        return;
+    }
+    call->resp->transaction.is_open = true;
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+void answer_discard(struct call *call)
+{
+    if (!call->resp->transaction.is_open) {
+        resp_print_error_format(call->out, "ERR", "DISCARD without MULTI");
+        return;
+    }
+    answer_unwatch(call);
+}
+
+/* Arguments of EXEC: a key, two for each watched key, and the commands. */
+static size_t exec_arg_count(const struct transaction *transaction)
+{
+    return 1 + 2 * transaction->watch_count + transaction->queued_count;
+}
+
+static void add_command(struct transaction *transaction, const struct call *call, size_t size)
+{
+    if (transaction->queued_count == transaction->queued_capacity) {
+        const size_t capacity =
+            transaction->queued_capacity == 0 ? QUEUED_FIRST : transaction->queued_capacity * 2;
+        transaction->queued =
+            heap_realloc(transaction->queued, capacity * sizeof *transaction->queued);
+        transaction->queued_capacity = capacity;
+    }
+    struct writer w = writer_of(buf_reserve(&transaction->commands, size), size);
+    request_encode(&call->request, &w);
+    Q_CHECK(!w.failed && writer_size(&w) == size);
+    buf_added(&transaction->commands, size);
+    transaction->queued[transaction->queued_count++] =
+        (struct queued){.size = size, .adapt = call->adapt};
+}
+
+bool transaction_queue(struct transaction *transaction, struct call *call)
+{
+    const struct request *request = &call->request;
+    if (request->level != LEVEL_DEFAULT || request->request_id.size > 0) {
+        resp_print_error_format(call->out, "ERR",
+                                "LEVEL, MAXSTALE and REQID are not possible inside MULTI; EXEC "
+                                "takes REQID");
+        return false;
+    }
+    if (!transaction_takes(request->op)) {
+        resp_print_error_format(call->out, "ERR", "'%s' is not possible inside MULTI",
+                                call->command->name);
+        return false;
+    }
+    if (!joins_slot(transaction, call)) {
+        return false;
+    }
+    size_t largest = transaction->args_largest;
+    largest = request->arg_count > largest ? request->arg_count : largest;
+    if (transaction->queued_count == TRANSACTION_COMMANDS_MAX ||
+        exec_arg_count(transaction) + 1 + largest > REQUEST_ARGS_MAX) {
+        resp_print_error_format(call->out, "TOOBIG",
+                                "a transaction may have at most %d commands, and their number and "
+                                "the arguments of one at most %zu in sum",
+                                TRANSACTION_COMMANDS_MAX, REQUEST_ARGS_MAX);
+        return false;
+    }
+    const size_t size = request_encoded_size(request);
+    if (!take_room(transaction, call, size + ARG_OVERHEAD)) {
+        return false;
+    }
+    transaction->args_largest = largest;
+    add_command(transaction, call, size);
+    return true;
+}
+
+/* --- EXEC --- */
+
+reply_adapter_fn *transaction_adapters(const struct transaction *transaction)
+{
+    if (transaction->queued_count == 0) {
+        return NULL;
+    }
+    reply_adapter_fn *adapters = heap_alloc_raw(transaction->queued_count * sizeof *adapters);
+    for (size_t i = 0; i < transaction->queued_count; i++) {
+        adapters[i] = transaction->queued[i].adapt;
+    }
+    return adapters;
+}
+
+/* Every WATCH was answered with a version. */
+static bool knows_versions(const struct transaction *transaction)
+{
+    for (size_t i = 0; i < transaction->watch_count; i++) {
+        if (transaction->watches[i].state != WATCH_KNOWN) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void fill_exec(struct transaction *transaction, struct request *request)
+{
+    const size_t count = exec_arg_count(transaction);
+    transaction->args = heap_alloc_raw(count * sizeof *transaction->args);
+    size_t at = 0;
+    transaction->args[at++] = buf_bytes(&transaction->key);
+    for (size_t i = 0; i < transaction->watch_count; i++) {
+        const struct watch *watch = &transaction->watches[i];
+        transaction->args[at++] = watch->key;
+        transaction->args[at++] = bytes_of(watch->version, VERSION_SIZE);
+    }
+    const uint8_t *command = buf_bytes(&transaction->commands).data;
+    for (size_t i = 0; i < transaction->queued_count; i++) {
+        transaction->args[at++] = bytes_of(command, transaction->queued[i].size);
+        command += transaction->queued[i].size;
+    }
+    Q_CHECK(at == count);
+    request->keyspace = transaction->keyspace;
+    request->a = (int64_t)transaction->watch_count;
+    request->args = transaction->args;
+    request->arg_count = count;
+}
+
+void transaction_refuse_arguments(struct call *call)
+{
+    struct transaction *transaction = &call->resp->transaction;
+    if (call->command->op == OP_VERSIONS) {
+        transaction->is_aborted = true;
+    }
+    if (call->command->op != OP_EXEC) {
+        return;
+    }
+    /* "-ERR text" and the end of the line: as Redis, the text without its prefix. */
+    struct buf why = {0};
+    buf_append(&why, buf_bytes(call->out));
+    const struct bytes line = buf_bytes(&why);
+    const uint8_t *space = memchr(line.data, ' ', line.size);
+    Q_CHECK(space != NULL && line.size > 2);
+    buf_clear(call->out);
+    resp_print_error_format(call->out, "EXECABORT", "Transaction discarded because of: %.*s",
+                            (int)(line.data + line.size - 2 - (space + 1)),
+                            (const char *)space + 1);
+    buf_deinit(&why);
+    transaction_reset(transaction, call->resp->session->front);
+}
+
+bool prepare_exec(struct call *call)
+{
+    struct transaction *transaction = &call->resp->transaction;
+    struct front *front = call->resp->session->front;
+    if (!transaction->is_open) {
+        resp_print_error_format(call->out, "ERR", "EXEC without MULTI");
+        return false;
+    }
+    if (transaction->is_aborted || !knows_versions(transaction)) {
+        Q_MARK(FRONT_EXEC_ABORTED);
+        resp_print_error_format(call->out, "EXECABORT",
+                                "Transaction discarded because of previous errors.");
+        transaction_reset(transaction, front);
+        return false;
+    }
+    if (transaction->is_spread && call->request.request_id.size > 0) {
+        /* What became of an id is remembered in one slot. */
+        resp_print_error_format(call->out, "CROSSSLOT",
+                                "with REQID the keys of a transaction are in one hash slot: give "
+                                "them the same {hash tag}; nothing was done");
+        transaction_reset(transaction, front);
+        return false;
+    }
+    if (!transaction->has_key) {
+        resp_print_array(call->out, 0);
+        transaction_reset(transaction, front);
+        return false;
+    }
+    fill_exec(transaction, &call->request);
+    return true;
+}

@@ -1,0 +1,217 @@
+/* WAIT and WAITAOF: on how many replicas besides the leader's the writes of this connection are.
+ *
+ * Whatever was answered is on the disks of a majority, so half of the others have it for sure, and
+ * nobody need be asked about those. For more the shard's leader is asked, and answers when that
+ * many have all it had committed by then, or when the time is up. All that counts is on disk, so
+ * WAITAOF counts the same.
+ */
+#include "front/resp/resp_wait.h"
+
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "front/resp/resp_errand.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+#define WAIT_MS_MAX (INT64_C(60) * 60 * 1000)
+
+void written_note(struct written *written,
+                  const struct node *node,
+                  const struct node_request *request,
+                  enum cluster_level level)
+{
+    const struct cluster_map *map = node_map(node);
+    const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, request->group) : NULL;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, request->request.keyspace);
+    if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        const size_t others =
+            shard != NULL && shard->replicas.count > 0 ? shard->replicas.count - 1 : 0;
+        const size_t sure = level == CLUSTER_LEVEL_ALL      ? others
+                            : level == CLUSTER_LEVEL_QUORUM ? (others + 1) / 2
+                                                            : 0;
+        written->sure =
+            written->has_leaderless && written->sure < sure ? written->sure : (uint32_t)sure;
+        written->has_leaderless = true;
+        return;
+    }
+    /* One that was parted has no group of its own. */
+    for (size_t i = 0; i < written->count; i++) {
+        if (written->groups[i] == request->group) {
+            return;
+        }
+    }
+    if (shard == NULL) {
+        written->count = WRITTEN_GROUPS_MAX;
+    } else if (written->count < WRITTEN_GROUPS_MAX) {
+        written->groups[written->count++] = request->group;
+    }
+}
+
+struct wait_errand {
+    struct resp_errand base;
+    struct front *front;
+    struct node_request request;
+    keyspace_id keyspace;
+    group_id *groups; /* Owned: left to ask. */
+    size_t group_count;
+    int64_t wanted;
+    int64_t least; /* Of all shards so far. */
+    uint64_t until_ms;
+    bool is_aof;
+    bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
+    bool is_answered;
+};
+
+static void free_errand(struct wait_errand *errand)
+{
+    heap_free(errand->groups);
+    heap_free(errand);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct wait_errand *errand = LIST_ITEM(base, struct wait_errand, base);
+    node_cancel(errand->front->node, &errand->request);
+    free_errand(errand);
+}
+
+static void end(struct wait_errand *errand)
+{
+    struct buf out = {0};
+    if (errand->is_aof) {
+        resp_print_array(&out, 2);
+        resp_print_integer(&out, 1);
+    }
+    resp_print_integer(&out, errand->least);
+    resp_errand_ended(&errand->base, buf_bytes(&out));
+    buf_deinit(&out);
+    free_errand(errand);
+}
+
+/* What any answered write of the shard is on, besides its leader. */
+static int64_t sure_of(const struct front *front, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(node_map(front->node), group);
+    return shard != NULL ? (int64_t)(shard->replicas.count / 2) : 0;
+}
+
+static void on_answer(struct node_request *request, struct bytes reply);
+
+/* Asks one leader after the other, as long as they answer at once. */
+static void go_on(struct wait_errand *errand)
+{
+    const struct env *env = errand->front->env;
+    errand->is_asking = true;
+    while (errand->group_count > 0) {
+        const group_id group = errand->groups[errand->group_count - 1];
+        const uint64_t now_ms = env->monotonic_ms(env->context);
+        const int64_t sure = sure_of(errand->front, group);
+        if (errand->wanted <= sure) {
+            errand->least = sure < errand->least ? sure : errand->least;
+            errand->group_count--;
+            continue;
+        }
+        errand->request = (struct node_request){
+            .request = {.op = OP_ACKNOWLEDGED, .keyspace = errand->keyspace, .a = errand->wanted},
+            .only_group = group,
+            .timeout_ms = errand->until_ms > now_ms ? (uint32_t)(errand->until_ms - now_ms) : 1,
+            .done = on_answer,
+            .owner = errand};
+        errand->is_answered = false;
+        node_submit(errand->front->node, &errand->request);
+        if (!errand->is_answered) {
+            errand->is_asking = false;
+            return;
+        }
+    }
+    end(errand);
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct wait_errand *errand = request->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item = {0};
+    (void)reply_read(&r, &item);
+    const int64_t sure = sure_of(errand->front, errand->groups[--errand->group_count]);
+    /* No leader answers: what is sure stays so. */
+    const int64_t have = item.kind == REPLY_INTEGER && item.integer > sure ? item.integer : sure;
+    errand->least = have < errand->least ? have : errand->least;
+    errand->is_answered = true;
+    if (!errand->is_asking) {
+        go_on(errand);
+    }
+}
+
+static void run(struct resp_errand *base)
+{
+    go_on(LIST_ITEM(base, struct wait_errand, base));
+}
+
+/* The shards that this connection has written to; all of its keyspace when they were too many, or
+ * none: then it is about what others have written. */
+static void take_groups(struct wait_errand *errand, const struct written *written)
+{
+    const struct cluster_map *map = node_map(errand->front->node);
+    const bool is_all =
+        written->count == WRITTEN_GROUPS_MAX || (written->count == 0 && !written->has_leaderless);
+    const size_t shard_count = is_all && map != NULL ? map->shard_count : 0;
+    errand->groups = heap_alloc((shard_count + WRITTEN_GROUPS_MAX) * sizeof *errand->groups);
+    for (size_t i = 0; i < shard_count; i++) {
+        if (map->shards[i].keyspace == errand->keyspace) {
+            errand->groups[errand->group_count++] = map->shards[i].group;
+        }
+    }
+    for (size_t i = 0; i < written->count && !is_all; i++) {
+        errand->groups[errand->group_count++] = written->groups[i];
+    }
+    errand->least = written->has_leaderless ? (int64_t)written->sure : INT64_MAX;
+    if (errand->group_count == 0 && !written->has_leaderless) {
+        errand->least = 0;
+    }
+}
+
+static struct resp_errand *start(struct call *call, size_t at, bool is_aof)
+{
+    int64_t wanted = 0;
+    int64_t ms = 0;
+    if (!call_integer(call, call->args[at], &wanted) ||
+        !call_integer(call, call->args[at + 1], &ms)) {
+        return NULL;
+    }
+    if (ms < 0 || wanted < 0) {
+        resp_print_error_format(call->out, "ERR", "%s",
+                                ms < 0 ? "timeout is negative" : "value is out of range");
+        return NULL;
+    }
+    struct wait_errand *errand = heap_alloc(sizeof *errand);
+    const struct env *env = call->resp->session->front->env;
+    errand->base = (struct resp_errand){.run = run, .abandon = abandon};
+    errand->front = call->resp->session->front;
+    errand->keyspace = call->keyspace->id;
+    errand->wanted = wanted;
+    errand->is_aof = is_aof;
+    /* 0 is for ever, as far as anybody waits. */
+    errand->until_ms = env->monotonic_ms(env->context) +
+                       (uint64_t)(ms == 0 || ms > WAIT_MS_MAX ? WAIT_MS_MAX : ms);
+    take_groups(errand, &call->resp->written);
+    return &errand->base;
+}
+
+struct resp_errand *start_wait(struct call *call)
+{
+    return start(call, 1, false);
+}
+
+struct resp_errand *start_waitaof(struct call *call)
+{
+    int64_t local = 0;
+    if (!call_integer(call, call->args[1], &local)) {
+        return NULL;
+    }
+    if (local < 0 || local > 1) {
+        resp_print_error_format(call->out, "ERR", "value is out of range, must be 0 or 1");
+        return NULL;
+    }
+    return start(call, 2, true);
+}

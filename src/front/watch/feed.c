@@ -1,0 +1,314 @@
+#include "front/watch/feed.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "base/plant.h"
+
+#include <stdio.h>
+
+/* ---- positions ---- */
+
+static uint32_t cluster_digits(const struct feed *feed)
+{
+    const struct cluster_map *map = node_map(feed->front->node);
+    return map != NULL ? (uint32_t)map->cluster_id : 0;
+}
+
+static struct feed_place *find_place(struct feed_place *places, size_t count, group_id group)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (places[i].group == group) {
+            return &places[i];
+        }
+    }
+    return NULL;
+}
+
+/* The keyspace's shards as they are now. One that is new begins with its first entry; one that has
+ * gone may have had changes that were not read. */
+static void follow_map(struct feed *feed)
+{
+    const struct cluster_map *map = node_map(feed->front->node);
+    const struct cluster_keyspace *keyspace = node_keyspace(feed->front->node, feed->keyspace);
+    if (map == NULL || keyspace == NULL) {
+        return; /* Whoever is asked says so. */
+    }
+    struct feed_place *places = heap_alloc((map->shard_count + 1) * sizeof *places);
+    size_t count = 0;
+    size_t known = 0;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace != keyspace->id) {
+            continue;
+        }
+        const group_id group = map->shards[i].group;
+        const struct feed_place *place = find_place(feed->places, feed->place_count, group);
+        places[count++] = place != NULL
+                              ? *place
+                              : (struct feed_place){.group = group, .next = feed->place_count > 0};
+        known += place != NULL;
+    }
+    feed->has_missed |= known < feed->place_count;
+    heap_free(feed->places);
+    feed->places = places;
+    feed->place_count = count;
+}
+
+static bool take_byte(struct reader *r, uint8_t byte)
+{
+    return reader_left(r) > 0 && *r->at == byte && read_u8(r) == byte;
+}
+
+/* From 1 to `max`. */
+static bool take_number(struct reader *r, uint64_t max, uint64_t *out_number)
+{
+    *out_number = 0;
+    for (size_t digits = 0; digits < 18 && reader_left(r) > 0 && *r->at >= '0' && *r->at <= '9';
+         digits++) {
+        *out_number = *out_number * 10 + (uint64_t)(read_u8(r) - '0');
+    }
+    return *out_number >= 1 && *out_number <= max;
+}
+
+static bool take_place(struct reader *r, struct feed_place *out_place)
+{
+    uint64_t group = 0;
+    uint64_t next = 0;
+    uint64_t node = 0;
+    uint64_t epoch = 0;
+    if (!take_number(r, UINT32_MAX, &group) || !take_byte(r, ':') ||
+        !take_number(r, INT64_MAX, &next)) {
+        return false;
+    }
+    if (take_byte(r, '@') && !(take_number(r, UINT32_MAX, &node) && take_byte(r, '.') &&
+                               take_number(r, CHANGE_EPOCH_MAX, &epoch))) {
+        return false;
+    }
+    *out_place = (struct feed_place){(group_id)group, next, {(node_id)node, epoch}};
+    return reader_left(r) == 0 || take_byte(r, ',');
+}
+
+static bool take_places(struct feed *feed, struct bytes text)
+{
+    struct reader r = reader_of(text);
+    size_t capacity = 0;
+    while (reader_left(&r) > 0) {
+        struct feed_place place;
+        if (!take_place(&r, &place) || feed->place_count == SHARDS_MAX) {
+            return false;
+        }
+        if (feed->place_count == capacity) {
+            capacity = capacity == 0 ? 16 : capacity * 2;
+            feed->places = heap_realloc(feed->places, capacity * sizeof *feed->places);
+        }
+        feed->places[feed->place_count++] = place;
+    }
+    return feed->place_count > 0;
+}
+
+bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position)
+{
+    list_init(&feed->link);
+    list_init(&feed->poll_link);
+    if (position.size > 0) {
+        char cluster[16];
+        const size_t size =
+            (size_t)snprintf(cluster, sizeof cluster, "%08x/", cluster_digits(feed));
+        const bool is_ours = position.size > size && memcmp(position.data, cluster, size) == 0;
+        if (!is_ours || !take_places(feed, bytes_of(position.data + size, position.size - size))) {
+            heap_free(feed->places);
+            feed->places = NULL;
+            return false;
+        }
+    }
+    buf_append(&feed->prefix, prefix);
+    return true;
+}
+
+void feed_print_position(const struct feed *feed, struct buf *out)
+{
+    buf_append_format(out, "%08x/", cluster_digits(feed));
+    for (size_t i = 0; i < feed->place_count; i++) {
+        buf_append_format(out, "%s%u:%llu", i > 0 ? "," : "", feed->places[i].group,
+                          (unsigned long long)feed->places[i].next);
+        const struct change_source source = feed->places[i].source;
+        if (source.node != NODE_NONE) {
+            buf_append_format(out, "@%u.%llu", source.node, (unsigned long long)source.epoch);
+        }
+    }
+}
+
+void feed_set_prefix(struct feed *feed, struct bytes prefix)
+{
+    buf_clear(&feed->prefix);
+    buf_append(&feed->prefix, prefix);
+}
+
+void feed_deinit(struct feed *feed)
+{
+    if (feed->state == FEED_ASKING) {
+        node_cancel(feed->front->node, &feed->request);
+    }
+    list_remove(&feed->link);
+    list_remove(&feed->poll_link);
+    feed->state = FEED_IDLE;
+    buf_deinit(&feed->found);
+    buf_deinit(&feed->prefix);
+    buf_deinit(&feed->answer);
+    heap_free(feed->places);
+    feed->places = NULL;
+}
+
+/* ---- asking ---- */
+
+static void finish(struct feed *feed, struct bytes error)
+{
+    feed->state = FEED_IDLE;
+    feed->is_stepping = false;
+    feed->done(feed, error);
+}
+
+/* A shard's answer. False: it ended the feed. */
+static bool take_answer(struct feed *feed)
+{
+    struct change_page page;
+    struct bytes error;
+    if (!change_page_read(buf_bytes(&feed->answer), &page, &error)) {
+        if (!feed->asks_leader) {
+            feed->asks_leader = true; /* Which may make it wait, and so it is no loop. */
+            return true;
+        }
+        finish(feed, error);
+        return false;
+    }
+    feed->asks_leader = false;
+    struct feed_place *place = &feed->places[feed->at];
+    if (place->next != 0 && !change_source_is_same(place->source, page.source)) {
+        feed->has_missed |= !Q_PLANT(FEEDSWITCH);
+    } else if (place->next != 0 && place->next < page.first) {
+        feed->has_missed = true;
+        page.next = page.first;
+    }
+    place->next = page.next;
+    place->source = page.source;
+    feed->found_count += page.count;
+    buf_append(&feed->found, page.events);
+    feed->at++;
+    return true;
+}
+
+static void on_answer(struct node_request *request, struct bytes reply);
+
+static void ask(struct feed *feed)
+{
+    const struct feed_place *place = &feed->places[feed->at];
+    uint8_t source[CHANGE_SOURCE_SIZE];
+    const struct bytes args[] = {buf_bytes(&feed->prefix),
+                                 change_source_encode(place->source, source)};
+    feed->request = (struct node_request){
+        .request = {.op = OP_CHANGES,
+                    .level = feed->asks_leader     ? LEVEL_LINEARIZABLE
+                             : feed->token != NULL ? LEVEL_CAUSAL
+                                                   : LEVEL_LOCAL,
+                    .keyspace = feed->keyspace,
+                    .a = (int64_t)place->next,
+                    .b = (int64_t)(feed->count_max - feed->found_count),
+                    .args = args,
+                    .arg_count = 2},
+        .only_group = place->group,
+        .token = feed->token,
+        .done = on_answer,
+        .owner = feed,
+    };
+    buf_clear(&feed->answer);
+    feed->is_answered = false;
+    feed->state = FEED_ASKING;
+    node_submit(feed->front->node, &feed->request);
+}
+
+/* Most shards have nothing new when one has. But what the client has written itself the hub may
+ * hear of later than he asks. */
+static bool may_pass_over(const struct feed *feed)
+{
+    return (feed->token == NULL || feed->woken > 0) && !feed->asks_leader &&
+           feed_hub_has_nothing(feed, &feed->places[feed->at]);
+}
+
+/* Asks one shard after the other, as long as they answer at once. */
+static void step(struct feed *feed)
+{
+    feed->is_stepping = true;
+    while (feed->at < feed->place_count && feed->found_count < feed->count_max) {
+        if (may_pass_over(feed)) {
+            feed->at++;
+            continue;
+        }
+        ask(feed);
+        if (!feed->is_answered) {
+            feed->is_stepping = false;
+            return;
+        }
+        if (!take_answer(feed)) {
+            return;
+        }
+    }
+    feed->is_stepping = false;
+    const struct env *env = feed->front->env;
+    const bool has_news = feed->found_count > 0 || feed->has_missed || feed->wait_ms == 0;
+    if (has_news || env->monotonic_ms(env->context) >= feed->until_ms) {
+        finish(feed, (struct bytes){0});
+        return;
+    }
+    feed->state = FEED_WAITING;
+    feed_hub_wait(feed);
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct feed *feed = request->owner;
+    buf_append(&feed->answer, reply);
+    feed->is_answered = true;
+    feed->state = FEED_IDLE;
+    if (!feed->is_stepping && take_answer(feed)) {
+        step(feed);
+    }
+}
+
+void feed_woken(struct feed *feed, struct bytes error)
+{
+    Q_CHECK(feed->state == FEED_WAITING);
+    if (error.size > 0) {
+        finish(feed, error);
+        return;
+    }
+    feed->at = 0;
+    follow_map(feed);
+    step(feed);
+}
+
+void feed_stop_waiting(struct feed *feed)
+{
+    feed->wait_ms = 0;
+    if (feed->state == FEED_WAITING) {
+        list_remove(&feed->link);
+        finish(feed, (struct bytes){0});
+    }
+}
+
+void feed_go(struct feed *feed)
+{
+    const struct env *env = feed->front->env;
+    Q_CHECK(feed->state == FEED_IDLE);
+    buf_clear(&feed->found);
+    feed->found_count = 0;
+    feed->has_missed = false;
+    feed->asks_leader = false;
+    feed->woken = 0;
+    feed->at = 0;
+    feed->until_ms = env->monotonic_ms(env->context) + feed->wait_ms;
+    follow_map(feed);
+    if (feed->place_count == 0) {
+        finish(feed, bytes_of_text("ERR the keyspace was dropped, or is not known here yet"));
+        return;
+    }
+    step(feed);
+}

@@ -1,0 +1,204 @@
+/* `quorate completion bash|zsh|fish`: a script that makes the shell complete commands, flags and
+ * their values. Made from the table of commands, as the manual page. */
+#include "server/commands/command_table.h"
+#include "server/commands/commands.h"
+#include "server/config/config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+const struct option_table completion_options = {
+    .command = "completion",
+    .purpose = "Prints a script that makes the shell complete commands, flags and their values.",
+    .examples = "  source <(quorate completion bash)   # or zsh; in ~/.bashrc, ~/.zshrc\n"
+                "  quorate completion fish > ~/.config/fish/completions/quorate.fish\n",
+    .flags_only = true,
+    .operands = "bash|zsh|fish",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+/* "a|b|c" with blanks between. */
+static void print_choices(const char *choices, FILE *out)
+{
+    for (const char *at = choices; *at != '\0'; at++) {
+        (void)fputc(*at == '|' ? ' ' : *at, out);
+    }
+}
+
+/* ---- bash, and zsh by its bashcompinit ---- */
+
+/* A line of the `case` that looks at "COMMAND PREVIOUS_WORD". */
+static void print_values(void *context, const struct option_table *table)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        const struct option_spec *spec = &table->specs[i];
+        const bool is_path = spec->kind == OPTION_PATH;
+        if (is_path) {
+            (void)fprintf(context, "        '%s --%s') compopt -o default; return;;\n",
+                          table->command, spec->name);
+        } else if (spec->kind == OPTION_CHOICE) {
+            (void)fprintf(context, "        '%s --%s'%s%s%s) words='", table->command, spec->name,
+                          strcmp(spec->name, "output") == 0 ? "|'" : "",
+                          strcmp(spec->name, "output") == 0 ? table->command : "",
+                          strcmp(spec->name, "output") == 0 ? " -o'" : "");
+            print_choices(spec->choices, context);
+            (void)fputs("'; command=;;\n", context); /* No flag can follow. */
+        } else if (spec->kind != OPTION_SWITCH) {
+            (void)fprintf(context, "        '%s --%s') return;;\n", table->command, spec->name);
+        }
+    }
+}
+
+/* A line of the `case` that looks at the command. */
+static void print_flags(void *context, const struct option_table *table)
+{
+    (void)fprintf(context, "        '%s') words=\"$words", table->command);
+    for (size_t i = 0; i < table->count; i++) {
+        (void)fprintf(context, " --%s", table->specs[i].name);
+    }
+    (void)fputs(" --help\";;\n", context);
+}
+
+static void print_names(FILE *out)
+{
+    for (size_t i = 0; program_command_at(i) != NULL; i++) {
+        (void)fprintf(out, "%s ", program_command_at(i)->name);
+    }
+    (void)fputs("help", out);
+}
+
+static void print_subcommands(FILE *out)
+{
+    for (size_t i = 0; program_command_at(i) != NULL; i++) {
+        const struct subcommands *of = program_command_at(i)->subcommands;
+        if (of == NULL) {
+            continue;
+        }
+        (void)fprintf(out, "        '%s')\n            words='", of->name);
+        for (size_t k = 0; k < of->count; k++) {
+            (void)fprintf(out, "%s%s", k > 0 ? " " : "", of->subcommands[k].name);
+        }
+        (void)fputs("'\n            case \" $words \" in *\" ${COMP_WORDS[2]} \"*) "
+                    "if ((COMP_CWORD > 2)); then command+=\" ${COMP_WORDS[2]}\"; words=; fi;; "
+                    "esac;;\n",
+                    out);
+    }
+}
+
+static void print_bash(FILE *out)
+{
+    (void)fputs("_quorate() {\n"
+                "    local current=${COMP_WORDS[COMP_CWORD]} command=${COMP_WORDS[1]} words=\n"
+                "    COMPREPLY=()\n"
+                "    if ((COMP_CWORD == 1)); then\n"
+                "        COMPREPLY=($(compgen -W '",
+                out);
+    print_names(out);
+    (void)fputs("' -- \"$current\"))\n        return\n    fi\n    case $command in\n", out);
+    print_subcommands(out);
+    (void)fputs("    esac\n    case \"$command ${COMP_WORDS[COMP_CWORD - 1]}\" in\n", out);
+    program_each_table(print_values, out);
+    (void)fputs("    esac\n    case $command in\n", out);
+    program_each_table(print_flags, out);
+    (void)fputs("    esac\n"
+                "    COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))\n"
+                "}\n"
+                "complete -F _quorate quorate\n",
+                out);
+}
+
+static void print_zsh(FILE *out)
+{
+    (void)fputs("autoload -U +X compinit && compinit\n"
+                "autoload -U +X bashcompinit && bashcompinit\n",
+                out);
+    print_bash(out);
+}
+
+/* ---- fish ---- */
+
+/* In single quotes. */
+static void print_quoted(const char *text, FILE *out)
+{
+    (void)fputc('\'', out);
+    for (const char *at = text; *at != '\0'; at++) {
+        (void)fputs(*at == '\'' || *at == '\\' ? "\\" : "", out);
+        (void)fputc(*at, out);
+    }
+    (void)fputc('\'', out);
+}
+
+static void print_fish_flags(void *context, const struct option_table *table)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        const struct option_spec *spec = &table->specs[i];
+        (void)fputs("complete -c quorate -n '", context);
+        const char *space = strchr(table->command, ' ');
+        const int first =
+            space != NULL ? (int)(space - table->command) : (int)strlen(table->command);
+        (void)fprintf(context, "__fish_seen_subcommand_from %.*s", first, table->command);
+        if (space != NULL) {
+            (void)fprintf(context, "; and __fish_seen_subcommand_from %s", space + 1);
+        }
+        (void)fprintf(context, "' -l %s -d ", spec->name);
+        print_quoted(spec->help, context);
+        if (spec->kind == OPTION_CHOICE) {
+            (void)fputs(" -x -a '", context);
+            print_choices(spec->choices, context);
+            (void)fputc('\'', context);
+        } else if (spec->kind != OPTION_SWITCH) {
+            (void)fputs(spec->kind == OPTION_PATH ? " -r -F" : " -x", context);
+        }
+        (void)fputc('\n', context);
+    }
+}
+
+static void print_fish(FILE *out)
+{
+    (void)fputs("complete -c quorate -f\n", out);
+    for (size_t i = 0; program_command_at(i) != NULL; i++) {
+        const struct program_command *command = program_command_at(i);
+        const struct subcommands *of = command->subcommands;
+        (void)fprintf(out, "complete -c quorate -n __fish_use_subcommand -a %s -d ", command->name);
+        print_quoted(command->summary, out);
+        (void)fputc('\n', out);
+        for (size_t k = 0; of != NULL && k < of->count; k++) {
+            (void)fprintf(out, "complete -c quorate -n '__fish_seen_subcommand_from %s' -a %s -d ",
+                          command->name, of->subcommands[k].name);
+            print_quoted(of->subcommands[k].table->purpose, out);
+            (void)fputc('\n', out);
+        }
+    }
+    program_each_table(print_fish_flags, out);
+}
+
+/* ---- the command ---- */
+
+static const struct {
+    const char *shell;
+    void (*print)(FILE *out);
+} shells[] = {{"bash", print_bash}, {"zsh", print_zsh}, {"fish", print_fish}};
+
+static int print_for(const char *shell)
+{
+    for (size_t i = 0; i < sizeof shells / sizeof shells[0]; i++) {
+        if (strcmp(shells[i].shell, shell) == 0) {
+            shells[i].print(stdout);
+            return EXIT_OK;
+        }
+    }
+    (void)fprintf(stderr, "quorate completion: there is one for bash, zsh and fish\n");
+    return EXIT_USAGE;
+}
+
+int completion_main(int argc, char *const *argv, char *const *environment)
+{
+    struct options options;
+    int code = EXIT_OK;
+    if (options_begin(&options, &completion_options, argc, argv, environment, &code)) {
+        code = print_for(options.operands[0]);
+    }
+    options_deinit(&options);
+    return code;
+}

@@ -1,0 +1,167 @@
+/* `quorate member ...`: flags. The work is done in cli/admin/member. */
+#include "base/bytes.h"
+#include "cli/admin/member.h"
+#include "server/commands/commands.h"
+
+#define FORCE                                                                                      \
+    {                                                                                              \
+        "force", OPTION_SWITCH, false, "false",                                                    \
+            "do it although a group would lose its majority, or may not come to an end", 0, 0,     \
+            NULL                                                                                   \
+    }
+#define NO_WAIT                                                                                    \
+    {                                                                                              \
+        "no-wait", OPTION_SWITCH, false, "false", "come back as soon as it has begun", 0, 0, NULL  \
+    }
+#define WAIT_S                                                                                     \
+    {                                                                                              \
+        "wait-s", OPTION_NUMBER, false, "3600", "how many seconds to wait for its end", 1, 604800, \
+            NULL                                                                                   \
+    }
+
+static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
+static const struct option_spec add_specs[] = {SUBCOMMAND_OPTIONS, NO_WAIT, WAIT_S, FORCE};
+static const struct option_spec leave_specs[] = {SUBCOMMAND_OPTIONS, NO_WAIT, WAIT_S, FORCE};
+static const struct option_spec drain_specs[] = {
+    SUBCOMMAND_OPTIONS,
+    NO_WAIT,
+    WAIT_S,
+    FORCE,
+    {"undo", OPTION_SWITCH, false, "false", "the node may hold data again", 0, 0, NULL},
+};
+
+#define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
+
+static const struct option_table list_options = {
+    .command = "member list",
+    .purpose = "Lists the nodes: number, state, address, what they hold.",
+    .examples = "  quorate member list\n"
+                "  quorate member list --http 127.0.0.1:7491 -o json\n",
+    .specs = list_specs,
+    .count = COUNT(list_specs),
+    .flags_only = true,
+};
+
+static const struct option_table add_options = {
+    .command = "member add",
+    .purpose = "Invites the node that waits at a peer address to join.",
+    .examples = "  quorate member add 10.0.0.4:7482   # there: quorate serve --await-invite ...\n",
+    .specs = add_specs,
+    .count = COUNT(add_specs),
+    .flags_only = true,
+    .operands = "HOST:PORT",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static const struct option_table remove_options = {
+    .command = "member remove",
+    .purpose = "Moves what a node holds to the others; then it leaves for good.",
+    .examples = "  quorate member remove 3\n"
+                "  quorate member remove 3 --no-wait\n",
+    .specs = leave_specs,
+    .count = COUNT(leave_specs),
+    .flags_only = true,
+    .operands = "N",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static const struct option_table replace_options = {
+    .command = "member replace",
+    .purpose = "Gives all that a node holds, alive or dead, to a new one.",
+    .examples = "  quorate member replace 2 10.0.0.5:7482\n",
+    .specs = leave_specs,
+    .count = COUNT(leave_specs),
+    .flags_only = true,
+    .operands = "N HOST:PORT",
+    .operands_min = 2,
+    .operands_max = 2,
+};
+
+static const struct option_table drain_options = {
+    .command = "member drain",
+    .purpose = "Moves what a node holds to the others; it stays a member.",
+    .examples = "  quorate member drain 3\n"
+                "  quorate member drain 3 --undo\n",
+    .specs = drain_specs,
+    .count = COUNT(drain_specs),
+    .flags_only = true,
+    .operands = "N",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static struct member_request make_request(const struct options *options,
+                                          const struct cluster_client *client)
+{
+    return (struct member_request){.client = *client,
+                                   .is_forced = options_switch(options, "force"),
+                                   .waits = !options_switch(options, "no-wait"),
+                                   .wait_ms = options_number(options, "wait-s") * 1000,
+                                   .poll_ms = 250};
+}
+
+/* False, and said why, when it is no number of a node. */
+static bool read_node(const struct cluster_client *client, const char *text, int64_t *out_node)
+{
+    if (bytes_to_int64(bytes_of_text(text), out_node) && *out_node > 0 && *out_node <= UINT32_MAX) {
+        return true;
+    }
+    cluster_complain(client, "'%.100s' is not the number of a node: see quorate member list", text);
+    return false;
+}
+
+static enum cli_exit run_list(const struct options *options, const struct cluster_client *client)
+{
+    (void)options;
+    return member_list(client);
+}
+
+static enum cli_exit run_add(const struct options *options, const struct cluster_client *client)
+{
+    struct member_request request = make_request(options, client);
+    request.address = options->operands[0];
+    return member_add(&request);
+}
+
+static enum cli_exit run_remove(const struct options *options, const struct cluster_client *client)
+{
+    struct member_request request = make_request(options, client);
+    return read_node(client, options->operands[0], &request.node) ? member_remove(&request)
+                                                                  : CLI_USAGE;
+}
+
+static enum cli_exit run_replace(const struct options *options, const struct cluster_client *client)
+{
+    struct member_request request = make_request(options, client);
+    request.address = options->operands[1];
+    return read_node(client, options->operands[0], &request.node) ? member_replace(&request)
+                                                                  : CLI_USAGE;
+}
+
+static enum cli_exit run_drain(const struct options *options, const struct cluster_client *client)
+{
+    struct member_request request = make_request(options, client);
+    request.takes_back = options_switch(options, "undo");
+    return read_node(client, options->operands[0], &request.node) ? member_drain(&request)
+                                                                  : CLI_USAGE;
+}
+
+static const struct subcommand subcommands[] = {
+    {"list", &list_options, run_list},       {"add", &add_options, run_add},
+    {"drain", &drain_options, run_drain},    {"replace", &replace_options, run_replace},
+    {"remove", &remove_options, run_remove},
+};
+
+const struct subcommands member_command = {
+    .name = "member",
+    .purpose = "Nodes that come, go, and take each other's place.",
+    .subcommands = subcommands,
+    .count = COUNT(subcommands),
+};
+
+int member_main(int argc, char *const *argv, char *const *environment)
+{
+    return subcommand_run(&member_command, argc, argv, environment);
+}

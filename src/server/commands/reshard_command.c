@@ -1,0 +1,55 @@
+/* `quorate reshard`: its flags. The work is done in cli/admin/reshard. */
+#include "cli/admin/reshard.h"
+#include "server/commands/commands.h"
+
+static const struct option_spec specs[] = {
+    SUBCOMMAND_OPTIONS,
+    {"shards", OPTION_NUMBER, false, "", "number of shards that it is to have", 1, 4096, NULL},
+    {"split", OPTION_TEXTS, false, "",
+     "of placement ranges: first key of one more shard, ascending, once for each", 0, 0, NULL},
+    {"cancel", OPTION_SWITCH, false, "false", "leave it as it was: until the first key has moved",
+     0, 0, NULL},
+    {"detach", OPTION_SWITCH, false, "false", "do not wait until it is done", 0, 0, NULL},
+};
+
+const struct option_table reshard_options = {
+    .command = "reshard",
+    .purpose = "Changes the number of shards of a keyspace while it is in use.",
+    .examples = "  quorate reshard default --shards 32\n"
+                "  quorate reshard names --split m --split t\n"
+                "  quorate reshard default --cancel\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+    .operands = "KEYSPACE",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static enum cli_exit run(const struct options *options, const struct cluster_client *client)
+{
+    struct reshard_request request = {.client = *client,
+                                      .keyspace = options->operands[0],
+                                      .splits = json_array(),
+                                      .is_cancelled = options_switch(options, "cancel"),
+                                      .is_detached = options_switch(options, "detach")};
+    if (options_is_set(options, "shards")) {
+        request.shards = (int64_t)options_number(options, "shards");
+    }
+    const char *text = NULL;
+    size_t size = 0;
+    while (options_texts(options, "split", json_array_size(request.splits), &text, &size)) {
+        json_t *split = json_stringn(text, size);
+        /* No UTF-8: the node says what a split may be. */
+        (void)json_array_append_new(request.splits, split != NULL ? split : json_null());
+    }
+    const enum cli_exit result = reshard_run(&request);
+    json_decref(request.splits);
+    return result;
+}
+
+int reshard_main(int argc, char *const *argv, char *const *environment)
+{
+    const struct subcommand command = {.name = "reshard", .table = &reshard_options, .run = run};
+    return subcommand_run_one(&command, argc, argv, environment);
+}

@@ -1,0 +1,77 @@
+#include "server/commands/subcommand.h"
+
+#include "server/config/config.h"
+#include "server/config/options_private.h"
+
+#include <string.h>
+
+static void print_usage(const struct subcommands *commands, FILE *out)
+{
+    (void)fprintf(out, "usage: quorate %s COMMAND [flags]\n\n%s\n\ncommands:\n", commands->name,
+                  commands->purpose);
+    for (size_t i = 0; i < commands->count; i++) {
+        const struct option_table *table = commands->subcommands[i].table;
+        char left[64];
+        (void)snprintf(left, sizeof left, "%s %s", commands->subcommands[i].name,
+                       table->operands != NULL ? table->operands : "");
+        (void)fprintf(out, "  %-24s %s\n", left, table->purpose);
+    }
+    (void)fprintf(out, "\n`quorate %s COMMAND --help` has the flags.\n\nexamples:\n",
+                  commands->name);
+    for (size_t i = 0; i < commands->count; i++) {
+        (void)fputs(commands->subcommands[i].table->examples, out);
+    }
+}
+
+int subcommand_run_one(const struct subcommand *command,
+                       int argc,
+                       char *const *argv,
+                       char *const *environment)
+{
+    struct options options;
+    int code = EXIT_OK;
+    if (options_begin(&options, command->table, argc, argv, environment, &code)) {
+        const char form = options_text(&options, "output")[0];
+        const struct cluster_client client = {
+            .command = command->table->command,
+            .http = options_find(command->table, "http") != NULL ? options_text(&options, "http")
+                                                                 : NULL,
+            .timeout_ms = (int)options_number(&options, "timeout-ms"),
+            .output = form == 'j'   ? CLI_JSON
+                      : form == 'p' ? CLI_PLAIN
+                                    : CLI_TABLE,
+            .out = stdout,
+            .errors = stderr,
+        };
+        code = (int)command->run(&options, &client);
+        if (fflush(stdout) != 0 || ferror(stdout) != 0) {
+            code = EXIT_ERROR;
+        }
+    }
+    options_deinit(&options);
+    return code;
+}
+
+int subcommand_run(const struct subcommands *commands,
+                   int argc,
+                   char *const *argv,
+                   char *const *environment)
+{
+    const char *name = argc > 0 ? argv[0] : NULL;
+    if (name == NULL) {
+        print_usage(commands, stderr);
+        return EXIT_USAGE;
+    }
+    if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0 || strcmp(name, "help") == 0) {
+        print_usage(commands, stdout);
+        return EXIT_OK;
+    }
+    for (size_t i = 0; i < commands->count; i++) {
+        if (strcmp(commands->subcommands[i].name, name) == 0) {
+            return subcommand_run_one(&commands->subcommands[i], argc - 1, argv + 1, environment);
+        }
+    }
+    (void)fprintf(stderr, "quorate %s: unknown command '%.100s'; `quorate %s --help` lists them\n",
+                  commands->name, name, commands->name);
+    return EXIT_USAGE;
+}

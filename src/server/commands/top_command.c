@@ -1,0 +1,37 @@
+/* `quorate top`: its flags. The work is done in cli/top. */
+#include "cli/top/top.h"
+#include "server/commands/commands.h"
+
+static const struct option_spec specs[] = {
+    {"http", OPTION_ADDRESS, false, "127.0.0.1:7481", "HTTP address of any node", 0, 0, NULL},
+    {"once", OPTION_SWITCH, false, "false", "show what happens within one step, and end", 0, 0,
+     NULL},
+    {"every-ms", OPTION_NUMBER, false, "1000", "from one step to the next", 100, 60000, NULL},
+    {"output", OPTION_CHOICE, false, "table",
+     "form of the answer, also -o; json and plain are once", 0, 0, "table|json|plain"},
+    {"timeout-ms", OPTION_NUMBER, false, "1000", "how long to wait for a node", 1, 600000, NULL},
+};
+
+const struct option_table top_options = {
+    .command = "top",
+    .purpose = "Shows what a cluster does, each second anew: nodes, times, the busiest shards.",
+    .examples = "  quorate top\n"
+                "  quorate top --http 10.0.0.2:7481 --once -o json\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+};
+
+static enum cli_exit run(const struct options *options, const struct cluster_client *client)
+{
+    const struct top_request request = {.client = *client,
+                                        .every_ms = options_number(options, "every-ms"),
+                                        .once = options_switch(options, "once")};
+    return top_run(&request);
+}
+
+int top_main(int argc, char *const *argv, char *const *environment)
+{
+    const struct subcommand command = {.name = "top", .table = &top_options, .run = run};
+    return subcommand_run_one(&command, argc, argv, environment);
+}

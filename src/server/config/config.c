@@ -1,0 +1,536 @@
+#include "server/config/config.h"
+
+#include "base/err.h"
+#include "base/limits.h"
+#include "base/os/log.h"
+#include "compat/common/server/profile.h"
+#include "compat/replicas/front/replicas.h"
+#include "core/cluster/map.h"
+#include "server/config/cell_config.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct option_spec specs[] = {
+    {"profile", OPTION_CHOICE, false, PROFILE_NONE,
+     "start as an older system was, and answer as it did; its arguments follow", 0, 0,
+     PROFILE_NONE "|raft-keys|ring|partitioned|sharded|replicas"},
+    {"bind", OPTION_TEXT, false, "",
+     "address that a profile's two ports are on; default the host of its own addresses", 0, 0,
+     NULL},
+    {"token", OPTION_TEXT, false, REPLICAS_TOKEN_DEFAULT,
+     "what clients of the profile replicas send as `Authorization: Bearer TOKEN`", 0, 0, NULL},
+    {"data-dir", OPTION_PATH, false, "",
+     "where everything is kept, one directory per node; default "
+     "/var/lib/quorate as root, else ~/.local/share/quorate",
+     0, 0, NULL},
+    {"cluster", OPTION_ADDRESSES, false, "",
+     "peer addresses of all nodes, the same list on each; empty: a cluster of one", 0, 0, NULL},
+    {"bootstrap", OPTION_CHOICE, false, "all",
+     "who must be up at the same time before the nodes of --cluster form it; the same on each", 0,
+     0, "all|majority"},
+    {"join", OPTION_ADDRESSES, false, "",
+     "peer addresses of members: a new data directory joins their cluster; not with --cluster", 0,
+     0, NULL},
+    {"await-invite", OPTION_SWITCH, false, "false",
+     "a new data directory waits until a member is told to add this node; not with --cluster", 0, 0,
+     NULL},
+    {"resume-alone", OPTION_SWITCH, false, "false",
+     "a restarted node serves what needs no majority before it has heard one; an old copy of a "
+     "data directory is then stopped only when it meets a peer that knows better",
+     0, 0, NULL},
+    {"hint-bytes-max", OPTION_SIZE, false, "0",
+     "hinted handoff: forwarded leaderless writes kept for replicas that lack them, at most "
+     "log-keep-bytes; 0: off; the same on each node",
+     0, (uint64_t)64 << 30, NULL},
+    {"zone", OPTION_TEXT, false, "", "where this node stands; replicas are spread over zones", 0, 0,
+     NULL},
+    {"shards", OPTION_NUMBER, false, "16",
+     "shards of the first keyspace when the cluster forms; the same on each of its first nodes", 1,
+     SHARDS_MAX, NULL},
+    {"replication", OPTION_NUMBER, false, "3",
+     "replicas of each of them, or as many as there are nodes; the same on each of its first nodes",
+     1, CLUSTER_REPLICAS_MAX, NULL},
+    {"cells", OPTION_NUMBER, false, "1",
+     "threads that serve, each a node of the cluster with a part of the shards, the clients and "
+     "the memory",
+     1, PROCESS_CELLS_MAX, NULL},
+    {"give-up-cells", OPTION_SWITCH, false, "false",
+     "start although the directory of a cell is lost, with all that only it held", 0, 0, NULL},
+    {"cell-port-step", OPTION_NUMBER, false, "100",
+     "with several cells, cell k has ports of its own, k times so much above those given", 1, 30000,
+     NULL},
+    {"listen", OPTION_ADDRESS, false, "127.0.0.1:7480", "where Redis clients connect", 0, 0, NULL},
+    {"listener", OPTION_LISTENERS, false, "",
+     "another place for Redis clients, or more about that of --listen (name=client); may be given "
+     "several times",
+     0, 0, NULL},
+    {"http", OPTION_ADDRESS, false, "127.0.0.1:7481", "where HTTP is served", 0, 0, NULL},
+    {"peer", OPTION_ADDRESS, false, "127.0.0.1:7482", "where the other nodes connect", 0, 0, NULL},
+    {"advertise", OPTION_TEXT, false, "",
+     "own peer address as it stands in --cluster; default --peer", 0, 0, NULL},
+    {"insecure", OPTION_SWITCH, false, "false",
+     "allow addresses that others can reach, without TLS", 0, 0, NULL},
+    {"skip-auth", OPTION_SWITCH, false, "false",
+     "whoever does not log in may do everything here: to replace a lost password", 0, 0, NULL},
+    {"heartbeat-ms", OPTION_NUMBER, false, "50", "pause between a leader's heartbeats", 5, 60000,
+     NULL},
+    {"election-min-ms", OPTION_NUMBER, false, "350",
+     "shortest silence of the leader before an election", 20, 600000, NULL},
+    {"election-max-ms", OPTION_NUMBER, false, "700",
+     "longest silence, drawn at random between the two", 21, 600000, NULL},
+    {"quiet-after-ms", OPTION_NUMBER, false, "500",
+     "a shard idle for so long sends no heartbeats; 0: never", 0, 600000, NULL},
+    {"linger-ms", OPTION_NUMBER, false, "3",
+     "how long writes may be gathered for a replica that is busy with earlier ones, or that nobody "
+     "waits for (up to four times that while commits go on); 0: they are sent at once, as always "
+     "in a profile",
+     0, 20, NULL},
+    {"lease-reads", OPTION_SWITCH, false, "false",
+     "leaders answer linearizable reads without asking a majority; only where no node's clock "
+     "ever stops or runs more than 10 % fast or slow",
+     0, 0, NULL},
+    {"request-timeout-ms", OPTION_NUMBER, false, "5000",
+     "how long a request may wait for a leader or a majority", 10, 600000, NULL},
+    {"value-size-max", OPTION_SIZE, false, "16M",
+     "largest value that this node takes, whatever a keyspace allows", 1, VALUE_SIZE_MAX, NULL},
+    {"log-keep-bytes", OPTION_SIZE, false, "64M", "log kept for replicas that lag", UINT64_C(65536),
+     (uint64_t)64 << 30, NULL},
+    {"wal-segment-size", OPTION_SIZE, false, "64M", "size of a log file", UINT64_C(65536),
+     (uint64_t)1 << 30, NULL},
+    {"checksum-every-ms", OPTION_NUMBER, false, "60000",
+     "how often replicas of a shard that was written to compare a part of it; 0: never", 0,
+     86400000, NULL},
+    {"dead-after-ms", OPTION_NUMBER, false, "10000",
+     "a node silent for so long gets no new replica, and its vote on the cluster map goes to "
+     "another one",
+     1000, 86400000, NULL},
+    {"replace-after-ms", OPTION_NUMBER, false, "0",
+     "a node silent for so long is replaced: its replicas are made anew on others; 0: never, an "
+     "operator does it",
+     0, 604800000, NULL},
+    {"replace-stopped", OPTION_SWITCH, false, "false",
+     "a node whose peer port refuses connections is replaced at once; every restart then moves "
+     "replicas",
+     0, 0, NULL},
+    {"give-up-lost", OPTION_SWITCH, false, "false",
+     "a leaderless shard whose replicas are all on dead nodes that are being removed begins "
+     "empty, and its keys are lost; the same on all nodes",
+     0, 0, NULL},
+    {"moves-max", OPTION_NUMBER, false, "4", "replicas that come to or leave a node at a time", 1,
+     64, NULL},
+    {"prefer-leader-ms", OPTION_NUMBER, false, "5000",
+     "a leader that the cluster map does not prefer hands over after so long; 0: never", 0,
+     86400000, NULL},
+    {"reshard-pace", OPTION_NUMBER, false, "50",
+     "of its time, in percent, what a node spends on handing over keys in a reshard", 1, 100, NULL},
+    {"waiting-max", OPTION_NUMBER, false, "65536", "requests in flight on this node; past it BUSY",
+     1, 1 << 20, NULL},
+    {"clients-max", OPTION_NUMBER, false, "10000", "connections of Redis clients at a time", 1,
+     1 << 20, NULL},
+    {"background-rate", OPTION_SIZE, false, "32M",
+     "bytes a second at which each snapshot is sent, and checksums are made at most: more heals "
+     "sooner, less disturbs clients less",
+     (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
+    {"table-memory", OPTION_SIZE, false, "128M",
+     "memory for the keys that were written or read last; all others are read from the disk",
+     UINT64_C(65536), (uint64_t)1 << 30, NULL},
+    {"client-memory-max", OPTION_SIZE, false, "512M",
+     "what clients together may keep in memory by replies that they do not read and commands that "
+     "they do not finish; past it those are closed that have read nothing for the longest",
+     UINT64_C(1048576), (uint64_t)1 << 40, NULL},
+    {"idle-timeout-ms", OPTION_NUMBER, false, "0", "close clients silent for so long; 0: never", 0,
+     86400000, NULL},
+    {"slow-log-us", OPTION_NUMBER, false, "10000",
+     "requests that take so long are kept for SLOWLOG; 0: none", 0, 60000000, NULL},
+    {"drain-ms", OPTION_NUMBER, false, "2000", "how long a stopping node finishes what it began", 0,
+     60000, NULL},
+    {"log-level", OPTION_CHOICE, false, "info", "how much is logged", 0, 0,
+     "debug|info|warn|error|off"},
+    {"log-format", OPTION_CHOICE, false, "logfmt", "how it is logged", 0, 0, "logfmt|json"},
+    {"config", OPTION_PATH, true, "", "file with settings, one `name = value` a line", 0, 0, NULL},
+    {"print-config", OPTION_SWITCH, true, "false", "print every setting and where it comes from", 0,
+     0, NULL},
+    {"check-config", OPTION_SWITCH, true, "false", "check the settings and stop", 0, 0, NULL},
+};
+
+const struct option_table serve_options = {
+    .command = "serve",
+    .purpose = "Runs one node in the foreground until SIGTERM or Ctrl-C.",
+    .examples = "  quorate serve --data-dir ./data                        a cluster of one\n"
+                "  quorate serve --data-dir ./n1 --listen 10.0.0.1:7480 --http 10.0.0.1:7481 \\\n"
+                "      --peer 10.0.0.1:7482 --cluster 10.0.0.1:7482,10.0.0.2:7482,10.0.0.3:7482 "
+                "--insecure\n"
+                "  quorate serve --profile raft-keys 8080 127.0.0.1:6000 127.0.0.1:6001 "
+                "127.0.0.1:6002\n"
+                "  quorate serve --profile ring 9000\n"
+                "  quorate serve --profile replicas 5000 3                   port, nodes\n"
+                "  quorate serve --config /etc/quorate.conf --check-config\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .operands = "[arguments of a profile]",
+    .operands_max = 1 + NODES_MAX,
+};
+
+void config_default_data_directory(char *out, size_t size)
+{
+    const char *data = getenv("XDG_DATA_HOME");
+    const char *home = getenv("HOME");
+    if (geteuid() == 0) {
+        (void)snprintf(out, size, "/var/lib/quorate");
+    } else if (data != NULL && data[0] == '/') {
+        (void)snprintf(out, size, "%s/quorate", data);
+    } else {
+        (void)snprintf(out, size, "%s/.local/share/quorate", home != NULL ? home : "");
+    }
+}
+
+int config_log_level(const char *text)
+{
+    const char *names[] = {"debug", "info", "warn", "error"};
+    const int levels[] = {LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(text, names[i]) == 0) {
+            return levels[i];
+        }
+    }
+    return LOG_OFF;
+}
+
+/* The directory may not exist yet, so realpath is no help. */
+static bool absolute_path(const char *path, char *out, size_t size)
+{
+    char here[PATH_MAX] = "";
+    if (path[0] != '/' && getcwd(here, sizeof here) == NULL) {
+        return false;
+    }
+    const int length =
+        path[0] == '/' ? snprintf(out, size, "%s", path) : snprintf(out, size, "%s/%s", here, path);
+    return length > 0 && (size_t)length < size;
+}
+
+/* Splits the list and finds our own address in it. */
+static bool read_cluster(const struct options *options,
+                         struct node_options *node,
+                         char *error,
+                         size_t size)
+{
+    const char *self = options_text(options, "advertise");
+    if (self[0] == '\0') {
+        self = options_text(options, "peer");
+    }
+    struct address address;
+    if (!address_parse(self, &address) || strlen(self) >= sizeof node->self) {
+        (void)snprintf(error, size, "advertise: '%.100s' is not an address HOST:PORT", self);
+        return false;
+    }
+    (void)snprintf(node->self, sizeof node->self, "%s", self);
+    const char *list = options_text(options, "cluster");
+    bool has_self = list[0] == '\0';
+    for (const char *at = list[0] != '\0' ? list : self; at != NULL;) {
+        const char *comma = strchr(at, ',');
+        const size_t length = comma != NULL ? (size_t)(comma - at) : strlen(at);
+        if (node->address_count == CLUSTER_NODES_MAX) {
+            (void)snprintf(error, size, "cluster: more than %d addresses", CLUSTER_NODES_MAX);
+            return false;
+        }
+        char *slot = node->addresses[node->address_count++];
+        (void)snprintf(slot, NODE_ADDRESS_SIZE_MAX, "%.*s", (int)length, at);
+        for (size_t i = 0; i + 1 < node->address_count; i++) {
+            if (strcmp(node->addresses[i], slot) == 0) {
+                (void)snprintf(error, size, "cluster: %s stands twice in the list", slot);
+                return false;
+            }
+        }
+        has_self = has_self || strcmp(slot, self) == 0;
+        at = comma != NULL ? comma + 1 : NULL;
+    }
+    if (!has_self) {
+        (void)snprintf(error, size,
+                       "cluster: this node's own peer address %s is not in the list; give it as "
+                       "it stands there with --advertise; a node that has data needs no list",
+                       self);
+    }
+    return has_self;
+}
+
+/* Who lets this node in, if it is to join a cluster. */
+static bool read_contacts(const struct options *options,
+                          struct node_options *node,
+                          char *error,
+                          size_t size)
+{
+    const char *list = options_text(options, "join");
+    node->await_invite = options_switch(options, "await-invite");
+    if (options_text(options, "cluster")[0] != '\0' && (list[0] != '\0' || node->await_invite)) {
+        (void)snprintf(error, size,
+                       "%s: a node forms a cluster with others (--cluster) or joins one that is "
+                       "there; say one of the two",
+                       list[0] != '\0' ? "join" : "await-invite");
+        return false;
+    }
+    for (const char *at = list[0] != '\0' ? list : NULL; at != NULL;) {
+        const char *comma = strchr(at, ',');
+        const size_t length = comma != NULL ? (size_t)(comma - at) : strlen(at);
+        if (node->contact_count == NODES_MAX) {
+            (void)snprintf(error, size, "join: more than %d addresses", NODES_MAX);
+            return false;
+        }
+        char *slot = node->contacts[node->contact_count++];
+        (void)snprintf(slot, NODE_ADDRESS_SIZE_MAX, "%.*s", (int)length, at);
+        if (strcmp(slot, node->self) == 0) {
+            (void)snprintf(error, size,
+                           "join: %s is this node's own peer address; name members of the cluster",
+                           slot);
+            return false;
+        }
+        at = comma != NULL ? comma + 1 : NULL;
+    }
+    const char *zone = options_text(options, "zone");
+    struct cluster_name name;
+    if (cluster_name_set(&name, bytes_of_text(zone)) != Q_OK) {
+        (void)snprintf(error, size,
+                       "zone: '%.80s' is not up to 63 letters, digits, '.', '_' and '-'", zone);
+        return false;
+    }
+    (void)snprintf(node->zone, sizeof node->zone, "%s", zone);
+    return true;
+}
+
+static bool can_listen(const char *name, const struct address *address, char *error, size_t size)
+{
+    struct sockaddr_storage where;
+    if (!address_resolve(address, &where)) {
+        (void)snprintf(error, size, "%s: no such host: %.200s", name, address->host);
+        return false;
+    }
+    return true;
+}
+
+/* Without TLS, whoever can listen or reach the peer port owns the data, users or not. */
+static bool check_address(const struct options *options,
+                          const char *name,
+                          const struct address *address,
+                          char *error,
+                          size_t size)
+{
+    struct sockaddr_storage where;
+    if (!can_listen(name, address, error, size) || !address_resolve(address, &where)) {
+        return false;
+    }
+    if (!address_is_loopback(&where) && !options_switch(options, "insecure")) {
+        (void)snprintf(error, size,
+                       "%s: others can reach %.200s:%u, and anybody who can may read and change "
+                       "everything; say --insecure if that is meant",
+                       name, address->host, (unsigned)address->port);
+        return false;
+    }
+    return true;
+}
+
+static bool check_exposure(const struct options *options,
+                           const char *name,
+                           struct address *out_address,
+                           char *error,
+                           size_t size)
+{
+    const char *text = options_text(options, name);
+    if (!address_parse(text, out_address)) {
+        (void)snprintf(error, size, "%s: not an address HOST:PORT: %.200s", name, text);
+        return false;
+    }
+    return check_address(options, name, out_address, error, size);
+}
+
+static bool read_listeners(const struct options *options,
+                           struct config *config,
+                           char *error,
+                           size_t size)
+{
+    if (!options_is_set(options, "listen")) {
+        if (options_is_set(options, "listener")) {
+            (void)snprintf(error, size, "listener: a profile needs --listen as well");
+            return false;
+        }
+        return true; /* No Redis clients. */
+    }
+    struct address own = {0};
+    struct address default_listen;
+    (void)address_parse(config->node.self, &own); /* read_cluster has looked at it. */
+    if (!check_exposure(options, "listen", &default_listen, error, size) ||
+        !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
+                                error, size)) {
+        return false;
+    }
+    for (size_t i = 1; i < config->listener_count; i++) {
+        char name[LISTENER_NAME_SIZE + 16];
+        (void)snprintf(name, sizeof name, "listener '%s'", config->listeners[i].name);
+        if (!check_address(options, name, &config->listeners[i].listen, error, size)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_native_http(const struct options *options,
+                             struct config *config,
+                             char *error,
+                             size_t size)
+{
+    if (!options_is_set(options, "http")) {
+        return true;
+    }
+    struct http_door_config *door = &config->http[config->http_count++];
+    *door = (struct http_door_config){
+        .name = LISTENER_HTTP, .kind = SESSION_HTTP, .dialect = &http_native};
+    if (!check_exposure(options, "http", &door->listen, error, size)) {
+        return false;
+    }
+    door->advertise = door->listen;
+    return true;
+}
+
+/* The profile's own port, and the peer port: of these it says at the start that they are open. */
+static bool read_profile_ports(const struct options *options,
+                               const struct profile *profile,
+                               const struct profile_start *start,
+                               struct config *config,
+                               char *error,
+                               size_t size)
+{
+    struct http_door_config *door = &config->http[config->http_count++];
+    *door = (struct http_door_config){.name = profile->name,
+                                      .kind = profile->kind,
+                                      .dialect = profile->dialect,
+                                      .listen = start->own,
+                                      .advertise = start->own};
+    if (options_is_set(options, "bind")) {
+        (void)snprintf(door->listen.host, sizeof door->listen.host, "%s",
+                       options_text(options, "bind"));
+    }
+    (void)address_parse(options_text(options, "peer"), &config->peer); /* It was checked. */
+    config->profile = profile->name;
+    config->node.own = start->own_keyspace;
+    config->partition_size = start->partition_size;
+    config->starts_over = profile->starts_over;
+    config->node.linger_ms = 0; /* Its clients were written for replicas that follow at once. */
+    if (profile->tune != NULL) {
+        profile->tune(&config->node);
+    }
+    return can_listen(profile->name, &door->listen, error, size) &&
+           can_listen("peer", &config->peer, error, size);
+}
+
+/* As long as it can be without making an election take longer. */
+static uint32_t lease_ms_for(uint32_t election_min_ms)
+{
+    return election_min_ms < RAFT_LEASE_MS_MAX ? election_min_ms : RAFT_LEASE_MS_MAX;
+}
+
+static void read_numbers(const struct options *options, struct node_options *node)
+{
+    node->linger_ms = (uint32_t)options_number(options, "linger-ms");
+    node->suspects = true;
+    node->background_rate = options_number(options, "background-rate");
+    node->heartbeat_ms = (uint32_t)options_number(options, "heartbeat-ms");
+    node->election_min_ms = (uint32_t)options_number(options, "election-min-ms");
+    node->election_max_ms = (uint32_t)options_number(options, "election-max-ms");
+    node->quiet_after_ms = (uint32_t)options_number(options, "quiet-after-ms");
+    node->lease_ms =
+        options_switch(options, "lease-reads") ? lease_ms_for(node->election_min_ms) : 0;
+    node->request_timeout_ms = (uint32_t)options_number(options, "request-timeout-ms");
+    node->shard_count = (uint32_t)options_number(options, "shards");
+    node->replication = (uint32_t)options_number(options, "replication");
+    node->value_size_max = options_number(options, "value-size-max");
+    node->log_keep_bytes = options_number(options, "log-keep-bytes");
+    node->wal_segment_size = options_number(options, "wal-segment-size");
+    node->checksum_every_ms = (uint32_t)options_number(options, "checksum-every-ms");
+    node->dead_after_ms = (uint32_t)options_number(options, "dead-after-ms");
+    node->replace_after_ms = (uint32_t)options_number(options, "replace-after-ms");
+    node->replaces_stopped = options_switch(options, "replace-stopped");
+    node->gives_up_lost = options_switch(options, "give-up-lost");
+    node->moves_max = (uint32_t)options_number(options, "moves-max");
+    node->prefer_after_ms = (uint32_t)options_number(options, "prefer-leader-ms");
+    node->reshard_pace = (uint32_t)options_number(options, "reshard-pace");
+    node->parked_max = options_number(options, "waiting-max");
+    node->rejoin = true;
+    node->boots_by_majority = strcmp(options_text(options, "bootstrap"), "majority") == 0;
+    node->resume_alone = options_switch(options, "resume-alone");
+    node->hint_bytes_max = options_number(options, "hint-bytes-max");
+}
+
+static bool check_times(const struct node_options *node, char *error, size_t error_size)
+{
+    if (node->election_min_ms < 2 * node->heartbeat_ms) {
+        (void)snprintf(error, error_size,
+                       "election-min-ms (%u) must be at least twice heartbeat-ms (%u): one lost "
+                       "heartbeat must not start an election",
+                       node->election_min_ms, node->heartbeat_ms);
+        return false;
+    }
+    if (node->election_max_ms <= node->election_min_ms) {
+        (void)snprintf(error, error_size,
+                       "election-max-ms (%u) must be above election-min-ms (%u): equal time-outs "
+                       "split every vote",
+                       node->election_max_ms, node->election_min_ms);
+        return false;
+    }
+    if (node->replace_after_ms > 0 && node->replace_after_ms < node->dead_after_ms) {
+        (void)snprintf(error, error_size,
+                       "replace-after-ms (%u) must not be below dead-after-ms (%u): a node is "
+                       "replaced only when it counts as dead; 0 switches it off",
+                       node->replace_after_ms, node->dead_after_ms);
+        return false;
+    }
+    return true;
+}
+
+bool config_from_options(struct options *options,
+                         struct config *out_config,
+                         char *error,
+                         size_t error_size)
+{
+    struct config config = {0};
+    const struct profile *profile = NULL;
+    struct profile_start start;
+    if (!profile_apply(options, &profile, &start, error, error_size)) {
+        return false;
+    }
+    read_numbers(options, &config.node);
+    if (!check_times(&config.node, error, error_size) ||
+        !read_cluster(options, &config.node, error, error_size) ||
+        !read_contacts(options, &config.node, error, error_size) ||
+        !read_listeners(options, &config, error, error_size) ||
+        !read_native_http(options, &config, error, error_size)) {
+        return false;
+    }
+    if (profile != NULL ? !read_profile_ports(options, profile, &start, &config, error, error_size)
+                        : !check_exposure(options, "peer", &config.peer, error, error_size)) {
+        return false;
+    }
+    if (!absolute_path(options_text(options, "data-dir"), config.data_directory,
+                       sizeof config.data_directory)) {
+        (void)snprintf(error, error_size, "data-dir: the path is too long");
+        return false;
+    }
+    config.connections_max = options_number(options, "clients-max");
+    config.table_memory = options_number(options, "table-memory");
+    config.client_memory_max = options_number(options, "client-memory-max");
+    config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
+    config.slow_log_us = options_number(options, "slow-log-us");
+    config.skips_auth = options_switch(options, "skip-auth");
+    config.drain_ms = (uint32_t)options_number(options, "drain-ms");
+    config.log_level = config_log_level(options_text(options, "log-level"));
+    config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
+    config.cell_count = options_number(options, "cells");
+    config.gives_up_cells = options_switch(options, "give-up-cells");
+    config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
+    if (!cell_config_check(&config, error, error_size)) {
+        return false;
+    }
+    *out_config = config;
+    return true;
+}

@@ -1,0 +1,76 @@
+/* What `quorate serve` runs with: its settings, checked against each other. */
+#ifndef Q_SERVER_CONFIG_CONFIG_H
+#define Q_SERVER_CONFIG_CONFIG_H
+
+#include "front/session.h"
+#include "net/address.h"
+#include "node/node.h"
+#include "server/config/listener_config.h"
+#include "server/config/options.h"
+
+/* Exit codes of every command (docs/reference/cli.md). */
+enum exit_code {
+    EXIT_OK = 0,
+    EXIT_ERROR = 1,
+    EXIT_USAGE = 2,
+    EXIT_LOCKED = 3,
+    EXIT_KEY_NOT_FOUND = 4,
+    EXIT_OUTCOME_UNKNOWN = 5,
+    EXIT_CONDITION_FAILED = 6
+};
+
+extern const struct option_table serve_options;
+
+/* The native interface and a profile's. */
+#define HTTP_DOORS_MAX 2
+
+/* Each is a node of the cluster, which has CLUSTER_NODES_MAX: eight such processes. */
+#define PROCESS_CELLS_MAX 16
+
+struct http_door_config {
+    const char *name; /* LISTENER_HTTP, or the profile's. */
+    enum session_kind kind;
+    const struct http_dialect *dialect; /* Of HTTP. */
+    struct address listen;
+    struct address advertise; /* Others are told, unless it is a wildcard. */
+};
+
+struct config {
+    const char *profile;                                  /* NULL = none. */
+    char data_directory[512];                             /* Absolute. */
+    struct listener_config listeners[RESP_LISTENERS_MAX]; /* The default one first. */
+    size_t listener_count;                                /* 0 = no Redis clients. */
+    struct http_door_config http[HTTP_DOORS_MAX];
+    size_t http_count;
+    struct address peer;
+    struct node_options node; /* All but the seed. */
+    uint8_t partition_size;   /* See struct front. */
+    bool starts_over;         /* See struct profile. */
+    size_t cell_count;
+    uint32_t cell_port_step;
+    size_t connections_max;
+    size_t table_memory;
+    size_t client_memory_max;
+    uint32_t idle_timeout_ms;
+    uint64_t slow_log_us;
+    bool skips_auth;
+    bool gives_up_cells;
+    uint32_t drain_ms;
+    int log_level; /* enum log_level. */
+    bool log_json;
+};
+
+/* `options` are loaded; a profile puts its own where nobody gave a value. False: `error` says which
+ * settings do not go together. */
+bool config_from_options(struct options *options,
+                         struct config *out_config,
+                         char *error,
+                         size_t error_size);
+
+/* Where data go when nobody says: /var/lib/quorate for root, else below the user's home. */
+void config_default_data_directory(char *out, size_t size);
+
+/* The level of a valid --log-level text. */
+int config_log_level(const char *text);
+
+#endif

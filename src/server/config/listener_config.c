@@ -1,0 +1,268 @@
+#include "server/config/listener_config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Where errors go, and the entry they are about. */
+struct reading {
+    const char *entry;
+    char *error;
+    size_t error_size;
+};
+
+static bool fail(const struct reading *reading, const char *why)
+{
+    (void)snprintf(reading->error, reading->error_size, "listener: '%.200s': %s", reading->entry,
+                   why);
+    return false;
+}
+
+static bool is_name(const char *text)
+{
+    const size_t size = strlen(text);
+    return size > 0 && size < LISTENER_NAME_SIZE &&
+           strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-") == size;
+}
+
+/* What is told to clients goes into lines that are split at blanks and commas. */
+static bool is_tellable(const char *host)
+{
+    for (const char *at = host; *at != '\0'; at++) {
+        if (*at <= ' ' || *at > '~' || *at == ',' || *at == '@') {
+            return false;
+        }
+    }
+    return host[0] != '\0';
+}
+
+static bool is_wildcard(const char *host)
+{
+    struct address address = {0};
+    struct sockaddr_storage where;
+    (void)snprintf(address.host, sizeof address.host, "%s", host);
+    /* Only numbers can be one, and they need no looking up. */
+    return strspn(host, "0123456789abcdefABCDEF.:") == strlen(host) &&
+           address_resolve(&address, &where) && address_is_wildcard(&where);
+}
+
+static bool read_moved(const char *text, enum moved_rule *out_moved)
+{
+    static const enum moved_rule rules[] = {MOVED_AUTO, MOVED_ALWAYS, MOVED_NEVER};
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+        if (strcmp(text, moved_rule_text(rules[i])) == 0) {
+            *out_moved = rules[i];
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What an entry says; empty = nothing. */
+struct entry {
+    char name[LISTENER_NAME_SIZE];
+    struct listener_config config;
+    bool has_listen;
+    bool has_advertise;
+    bool has_moved;
+    bool has_trailing;
+};
+
+static bool take_part(const struct reading *reading,
+                      const char *key,
+                      const char *value,
+                      struct entry *entry)
+{
+    struct listener_config *config = &entry->config;
+    if (strcmp(key, "name") == 0) {
+        if (entry->name[0] != '\0' || !is_name(value) || strcmp(value, LISTENER_HTTP) == 0 ||
+            strcmp(value, "peer") == 0) {
+            return fail(reading, "name: once, 1 to 31 of a-z 0-9 -, and not 'http' or 'peer'");
+        }
+        (void)snprintf(entry->name, sizeof entry->name, "%s", value);
+        return true;
+    }
+    if (strcmp(key, "listen") == 0) {
+        if (entry->has_listen || !address_parse(value, &config->listen)) {
+            return fail(reading, "listen: once, an address HOST:PORT");
+        }
+        entry->has_listen = true;
+        return true;
+    }
+    if (strcmp(key, "advertise") == 0) {
+        if (entry->has_advertise || !address_parse(value, &config->advertise) ||
+            config->advertise.port == 0 || !is_tellable(config->advertise.host) ||
+            is_wildcard(config->advertise.host)) {
+            return fail(reading, "advertise: once, the HOST:PORT by which clients reach it; not "
+                                 "0.0.0.0, not port 0");
+        }
+        entry->has_advertise = true;
+        return true;
+    }
+    if (strcmp(key, "moved") == 0) {
+        if (entry->has_moved || !read_moved(value, &config->moved)) {
+            return fail(reading, "moved: once, one of auto|always|never");
+        }
+        entry->has_moved = true;
+        return true;
+    }
+    if (strcmp(key, "trailing-options") == 0) {
+        config->ignores_trailing = strcmp(value, "off") == 0;
+        if (entry->has_trailing || !(config->ignores_trailing || strcmp(value, "on") == 0)) {
+            return fail(reading, "trailing-options: once, one of on|off");
+        }
+        entry->has_trailing = true;
+        return true;
+    }
+    return fail(reading, "its parts are name=, listen=, advertise=, moved= and trailing-options=, "
+                         "with commas between");
+}
+
+/* "key=value,key=value": `text` is cut in place. */
+static bool read_entry(const struct reading *reading, char *text, struct entry *entry)
+{
+    *entry = (struct entry){0};
+    for (char *at = text; at != NULL;) {
+        char *comma = strchr(at, ',');
+        if (comma != NULL) {
+            *comma = '\0';
+        }
+        char *equals = strchr(at, '=');
+        if (equals == NULL) {
+            return take_part(reading, "", "", entry);
+        }
+        *equals = '\0';
+        if (!take_part(reading, at, equals + 1, entry)) {
+            return false;
+        }
+        at = comma != NULL ? comma + 1 : NULL;
+    }
+    if (entry->name[0] == '\0') {
+        return fail(reading, "it needs a name=");
+    }
+    return true;
+}
+
+struct listener_list {
+    struct listener_config *items;
+    size_t count;
+    bool told[RESP_LISTENERS_MAX]; /* Has an advertise=. */
+    bool named_default;
+};
+
+static bool is_same_address(const struct address *a, const struct address *b)
+{
+    return a->port == b->port && a->port != 0 && strcmp(a->host, b->host) == 0;
+}
+
+static bool add_entry(const struct reading *reading,
+                      const struct entry *entry,
+                      struct listener_list *list)
+{
+    if (strcmp(entry->name, LISTENER_DEFAULT) == 0) {
+        if (list->named_default) {
+            return fail(reading, "two listeners have this name");
+        }
+        if (entry->has_listen) {
+            return fail(reading, "the listener 'client' is the one of --listen; give its address "
+                                 "there and leave listen= out here");
+        }
+        list->named_default = true;
+        list->items[0].moved = entry->config.moved;
+        list->items[0].ignores_trailing = entry->config.ignores_trailing;
+        list->items[0].advertise = entry->config.advertise;
+        list->told[0] = entry->has_advertise;
+        return true;
+    }
+    if (!entry->has_listen) {
+        return fail(reading, "it needs a listen=HOST:PORT");
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        if (strcmp(list->items[i].name, entry->name) == 0) {
+            return fail(reading, "two listeners have this name");
+        }
+        if (is_same_address(&list->items[i].listen, &entry->config.listen)) {
+            return fail(reading, "another listener has this address already");
+        }
+    }
+    if (list->count == RESP_LISTENERS_MAX) {
+        return fail(reading, "there can be 8 listeners, 'client' included");
+    }
+    struct listener_config *item = &list->items[list->count];
+    *item = entry->config;
+    (void)snprintf(item->name, sizeof item->name, "%s", entry->name);
+    list->told[list->count++] = entry->has_advertise;
+    return true;
+}
+
+static bool read_entries(const char *text,
+                         struct listener_list *list,
+                         char *error,
+                         size_t error_size)
+{
+    for (const char *at = text; *at != '\0';) {
+        const size_t size = strcspn(at, " ");
+        char whole[OPTION_VALUE_SIZE_MAX];
+        char cut[OPTION_VALUE_SIZE_MAX];
+        struct entry entry;
+        (void)snprintf(whole, sizeof whole, "%.*s", (int)size, at);
+        (void)snprintf(cut, sizeof cut, "%s", whole);
+        const struct reading reading = {whole, error, error_size};
+        if (size > 0 &&
+            (!read_entry(&reading, cut, &entry) || !add_entry(&reading, &entry, list))) {
+            return false;
+        }
+        at += size + (at[size] == ' ' ? 1 : 0);
+    }
+    return true;
+}
+
+/* True when others than this machine can use it. */
+static bool is_far_address(const char *host)
+{
+    struct address address = {0};
+    struct sockaddr_storage where;
+    (void)snprintf(address.host, sizeof address.host, "%s", host);
+    if (!address_resolve(&address, &where)) {
+        return true; /* A name that means something elsewhere. */
+    }
+    return !address_is_loopback(&where) && !address_is_wildcard(&where);
+}
+
+bool listeners_from_options(const struct options *options,
+                            const char *own,
+                            struct listener_config out[RESP_LISTENERS_MAX],
+                            size_t *out_count,
+                            char *error,
+                            size_t error_size)
+{
+    struct listener_list list = {.items = out, .count = 1};
+    out[0] = (struct listener_config){.name = LISTENER_DEFAULT};
+    if (!address_parse(options_text(options, "listen"), &out[0].listen)) {
+        (void)snprintf(error, error_size, "listen: not an address HOST:PORT");
+        return false;
+    }
+    if (!read_entries(options_text(options, "listener"), &list, error, error_size)) {
+        return false;
+    }
+    for (size_t i = 0; i < list.count; i++) {
+        struct listener_config *item = &out[i];
+        if (list.told[i]) {
+            continue;
+        }
+        item->advertise = item->listen;
+        if (!is_wildcard(item->listen.host)) {
+            continue;
+        }
+        if (!is_far_address(own)) {
+            (void)snprintf(error, error_size,
+                           "listener '%s' takes every interface (%s:%u): say by which address "
+                           "clients reach this node, with --listener name=%s%s,advertise=HOST:PORT",
+                           item->name, item->listen.host, (unsigned)item->listen.port, item->name,
+                           i == 0 ? "" : ",listen=...");
+            return false;
+        }
+        (void)snprintf(item->advertise.host, sizeof item->advertise.host, "%s", own);
+    }
+    *out_count = list.count;
+    return true;
+}

@@ -1,0 +1,125 @@
+/* Settings of a command: one table says what there is, and everything else is read off it.
+ *
+ * DESIGN
+ *
+ * A setting has one name everywhere: `--heartbeat-ms 50` on the command line,
+ * QUORATE_HEARTBEAT_MS=50 in the environment, `heartbeat-ms = 50` in the file. A flag wins over the
+ * environment, the environment over the file, the file over the default; --print-config shows each
+ * value and where it came from, so that nobody has to guess. Whatever is unknown, malformed or out
+ * of range is an error that names the setting and its place; nothing is ever ignored or clamped.
+ */
+#ifndef Q_SERVER_CONFIG_OPTIONS_H
+#define Q_SERVER_CONFIG_OPTIONS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+enum option_kind {
+    OPTION_TEXT,
+    OPTION_TEXTS,     /* May be given several times; options_texts tells them apart. */
+    OPTION_PATH,      /* Of a file or directory; not looked at. */
+    OPTION_ADDRESS,   /* host:port. */
+    OPTION_ADDRESSES, /* host:port,host:port... */
+    OPTION_LISTENERS, /* Entries key=value,key=value..., blanks between; the setting may be given
+                       * several times in one place (listener_config.h). */
+    OPTION_NUMBER,    /* Decimal, min..max. */
+    OPTION_SIZE,      /* As NUMBER, and may end in K, M or G (1024). */
+    OPTION_SWITCH,    /* true or false; the bare flag means true. */
+    OPTION_CHOICE     /* One of `choices`. */
+};
+
+struct option_spec {
+    const char *name; /* Of the flag and of the key in the file. */
+    enum option_kind kind;
+    bool not_in_file;     /* Makes sense on the command line (or in the environment) only. */
+    const char *fallback; /* The default, in the form a user would write it; empty = not set. */
+    const char *help;     /* One sentence without its period. */
+    uint64_t min;         /* NUMBER and SIZE. */
+    uint64_t max;
+    const char *choices; /* CHOICE: "a|b|c". */
+};
+
+struct option_table {
+    const char *command;  /* "serve" */
+    const char *purpose;  /* One sentence. */
+    const char *examples; /* Lines, each with its newline. */
+    const struct option_spec *specs;
+    size_t count;
+    bool flags_only;      /* No environment, no file. */
+    const char *operands; /* As the usage line has them: "N HOST:PORT", "[stop]"; NULL = none. */
+    size_t operands_min;
+    size_t operands_max; /* At most OPTION_OPERANDS_MAX. */
+    const char *rest;    /* What may follow "--", or NULL. */
+};
+
+#define OPTION_OPERANDS_MAX    128  /* A report of each node, for recover plan. */
+#define OPTION_VALUE_SIZE_MAX  4096 /* 128 IPv4 addresses with ports and commas fit. */
+#define OPTION_ORIGIN_SIZE_MAX 300
+
+struct option_value {
+    char text[OPTION_VALUE_SIZE_MAX];
+    char origin[OPTION_ORIGIN_SIZE_MAX]; /* "default", "flag", "QUORATE_X", "file.conf:12". */
+};
+
+struct options {
+    const struct option_table *table;
+    struct option_value *values;               /* Owned. One per spec. */
+    const char *operands[OPTION_OPERANDS_MAX]; /* Borrowed from argv; NULL from the last one on. */
+    size_t operand_count;
+    char *const *rest; /* Borrowed from argv: what follows "--". */
+    size_t rest_count;
+    char *const *environment; /* Borrowed: what options_load was given; NULL before. */
+    bool wants_help;
+    char warning[200]; /* Not empty: a QUORATE_ variable that is not a setting. */
+};
+
+/* Every setting at its default. */
+void options_init(struct options *options, const struct option_table *table);
+void options_deinit(struct options *options);
+
+/* Reads flags (argv without program and command), then environment (NULL-terminated), then the file
+ * that the setting "config" names. False: `error` says what is wrong and where. With --help,
+ * wants_help is set and nothing else is looked at. */
+bool options_load(struct options *options,
+                  int argc,
+                  char *const *argv,
+                  char *const *environment,
+                  char *error,
+                  size_t error_size);
+
+/* options_init and options_load, for a command that is run now. False: it is over, with *out_code,
+ * after its help or what is wrong was printed. The caller deinits in any case. */
+bool options_begin(struct options *options,
+                   const struct option_table *table,
+                   int argc,
+                   char *const *argv,
+                   char *const *environment,
+                   int *out_code);
+
+/* The setting must be in the table. Borrowed until the options change. */
+const char *options_text(const struct options *options, const char *name);
+const char *options_origin(const struct options *options, const char *name);
+/* Not empty: somebody gave it, or it has a default. Ask before options_number if it may have none.
+ */
+bool options_is_set(const struct options *options, const char *name);
+uint64_t options_number(const struct options *options, const char *name);
+/* The at-th text of an OPTION_TEXTS, without a terminator; false at the end. */
+bool options_texts(const struct options *options,
+                   const char *name,
+                   size_t at,
+                   const char **out_text,
+                   size_t *out_size);
+bool options_switch(const struct options *options, const char *name);
+/* Of the environment, whether it is a setting's or not; NULL when it is not there, or empty.
+ * Borrowed. */
+const char *options_variable(const struct options *options, const char *name);
+/* Replaces a default that is only known at run time. */
+void options_set_default(struct options *options, const char *name, const char *text);
+
+/* `name = value  # origin`, one a line: itself a valid file. */
+void options_print(const struct options *options, FILE *out);
+void options_print_help(const struct option_table *table, FILE *out);
+
+#endif

@@ -1,0 +1,270 @@
+#include "server/recover/recover.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "server/data_directory.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* A directory that is open, with its state. */
+struct open_directory {
+    char path[RECOVER_PATH_MAX]; /* Absolute. */
+    struct data_directory lock;
+    struct rescue_disk disk;
+};
+
+struct recover_case *recover_case_new(const struct cluster_client *client)
+{
+    struct recover_case *all = heap_alloc(sizeof *all);
+    all->client = client;
+    return all;
+}
+
+void recover_case_free(struct recover_case *all)
+{
+    rescue_plan_deinit(&all->plan);
+    for (size_t i = 0; i < all->count; i++) {
+        rescue_survey_deinit(&all->surveys[i]);
+    }
+    heap_free(all);
+}
+
+/* ---- directories ---- */
+
+static void close_directory(struct open_directory *directory)
+{
+    if (directory->disk.engine != NULL) {
+        directory->disk.engine->ops->close(directory->disk.engine);
+    }
+    os_files_free(directory->disk.files);
+    data_directory_close(&directory->lock);
+}
+
+static enum cli_exit exit_of(int err)
+{
+    return err == Q_ELOCKED ? CLI_LOCKED : CLI_ERROR;
+}
+
+/* To look, or to write as well. */
+static enum cli_exit open_directory(const struct cluster_client *client,
+                                    const char *path,
+                                    bool writes,
+                                    struct open_directory *out)
+{
+    char error[1024];
+    char state[RECOVER_PATH_MAX + 8];
+    char absolute[PATH_MAX];
+    *out = (struct open_directory){.lock = {.lock_fd = -1}};
+    if (realpath(path, absolute) == NULL || strlen(absolute) >= sizeof out->path) {
+        cluster_complain(client, "cannot open data directory %s: %s", path, strerror(errno));
+        return CLI_ERROR;
+    }
+    memcpy(out->path, absolute, strlen(absolute) + 1);
+    (void)snprintf(state, sizeof state, "%s/db", out->path);
+    int err = data_directory_look(out->path, &out->lock, error, sizeof error);
+    if (err == Q_OK && writes) {
+        data_directory_close(&out->lock); /* It is one of ours: now as its node would. */
+        err = data_directory_open(out->path, &out->lock, error, sizeof error);
+    }
+    if (err == Q_OK) {
+        err = writes ? rocks_open(state, &out->disk.engine, error, sizeof error)
+                     : rocks_open_to_read(state, &out->disk.engine, error, sizeof error);
+    }
+    if (err == Q_OK) {
+        out->disk.files = os_files_new(out->path);
+        return CLI_OK;
+    }
+    cluster_complain(client, "%s", error);
+    close_directory(out);
+    return exit_of(err);
+}
+
+/* Only a node that starts can install it: this one may not write. */
+static bool has_staged_snapshot(const char *directory)
+{
+    char path[RECOVER_PATH_MAX + 32];
+    (void)snprintf(path, sizeof path, "%s/snapshots/install", directory);
+    return access(path, F_OK) == 0;
+}
+
+static enum cli_exit add_survey(struct recover_case *all,
+                                const struct rescue_survey *survey,
+                                const char *directory)
+{
+    if (all->count == CLUSTER_NODES_MAX) {
+        cluster_complain(all->client, "more directories than a cluster has nodes (%d)",
+                         CLUSTER_NODES_MAX);
+        return CLI_USAGE;
+    }
+    struct recover_place *place = &all->places[all->count];
+    place->node = survey->self;
+    (void)snprintf(place->directory, sizeof place->directory, "%s", directory);
+    all->surveys[all->count++] = *survey;
+    return CLI_OK;
+}
+
+enum cli_exit recover_add_directory(struct recover_case *all, const char *path)
+{
+    struct open_directory directory;
+    const enum cli_exit opened = open_directory(all->client, path, false, &directory);
+    if (opened != CLI_OK) {
+        return opened;
+    }
+    struct rescue_survey survey;
+    char error[1024] = "";
+    enum cli_exit result = CLI_ERROR;
+    if (rescue_survey_take(&directory.disk, &survey, error, sizeof error) == Q_OK) {
+        result = add_survey(all, &survey, directory.path);
+        if (result != CLI_OK) {
+            rescue_survey_deinit(&survey);
+        }
+    } else if (has_staged_snapshot(directory.path)) {
+        cluster_complain(all->client,
+                         "%s: its node was about to install a snapshot. Start it once as usual, "
+                         "alone, which ends that, stop it, and try again",
+                         directory.path);
+    } else {
+        cluster_complain(all->client, "%s: %s", directory.path, error);
+    }
+    close_directory(&directory);
+    return result;
+}
+
+enum cli_exit recover_apply_to(const struct recover_case *all, const char *path)
+{
+    struct open_directory directory;
+    const enum cli_exit opened = open_directory(all->client, path, true, &directory);
+    if (opened != CLI_OK) {
+        return opened;
+    }
+    char error[1024] = "";
+    const int err = rescue_apply(&directory.disk, &all->plan, error, sizeof error);
+    if (err != Q_OK) {
+        cluster_complain(all->client, "%s: %s", directory.path, error);
+    } else {
+        char kept[64];
+        (void)snprintf(kept, sizeof kept, RESCUE_KEPT_FORMAT,
+                       (unsigned long long)all->plan.former_id);
+        (void)fprintf(all->client->out,
+                      "%s belongs to cluster %016llx now; its old identity and map are in %s/%s\n",
+                      directory.path, (unsigned long long)all->plan.map->cluster_id, directory.path,
+                      kept);
+    }
+    close_directory(&directory);
+    return err == Q_OK ? CLI_OK : CLI_ERROR;
+}
+
+/* ---- reports ---- */
+
+static int digit_of(char c)
+{
+    if (c >= '0' && c <= '9') {
+        return c - '0';
+    }
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+static bool read_hex(const char *text, struct buf *out)
+{
+    const size_t size = strlen(text) / 2;
+    uint8_t *bytes = buf_reserve(out, size);
+    for (size_t i = 0; i < size; i++) {
+        const int high = digit_of(text[2 * i]);
+        const int low = digit_of(text[2 * i + 1]);
+        if (high < 0 || low < 0) {
+            return false;
+        }
+        bytes[i] = (uint8_t)(high << 4 | low);
+    }
+    buf_added(out, size);
+    return text[2 * size] == '\0';
+}
+
+static enum cli_exit add_reported(struct recover_case *all,
+                                  const char *path,
+                                  const json_t *survivor)
+{
+    const char *text = json_string_value(json_object_get(survivor, "survey"));
+    const char *directory = json_string_value(json_object_get(survivor, "directory"));
+    struct buf bytes = {0};
+    struct rescue_survey survey;
+    enum cli_exit result = CLI_ERROR;
+    if (text != NULL && directory != NULL && read_hex(text, &bytes) &&
+        rescue_survey_read(buf_bytes(&bytes), &survey) == Q_OK) {
+        result = add_survey(all, &survey, directory);
+        if (result != CLI_OK) {
+            rescue_survey_deinit(&survey);
+        }
+    } else {
+        cluster_complain(all->client,
+                         "%s: a survey in it is damaged, or of another version of this program: "
+                         "make the report anew with this one",
+                         path);
+    }
+    buf_deinit(&bytes);
+    return result;
+}
+
+/* 16 digits. */
+static bool read_hash(const char *text, uint64_t *out_hash)
+{
+    uint64_t hash = 0;
+    size_t digits = 0;
+    while (text != NULL && text[digits] != '\0' && digits < 17) {
+        const int digit = digit_of(text[digits++]);
+        if (digit < 0) {
+            return false;
+        }
+        hash = hash << 4 | (uint64_t)digit;
+    }
+    *out_hash = hash;
+    return digits == 16;
+}
+
+enum cli_exit recover_add_report(struct recover_case *all, const char *path)
+{
+    json_error_t reason;
+    json_t *report = json_load_file(path, 0, &reason);
+    const json_t *survivors = json_object_get(report, "survivors");
+    enum cli_exit result = CLI_OK;
+    if (json_array_size(survivors) == 0 ||
+        !read_hash(json_string_value(json_object_get(report, "plan")), &all->named_plan)) {
+        cluster_complain(all->client, "%s is no report of quorate recover plan -o json%s%s", path,
+                         report == NULL ? ": " : "", report == NULL ? reason.text : "");
+        result = CLI_ERROR;
+    }
+    for (size_t i = 0; i < json_array_size(survivors) && result == CLI_OK; i++) {
+        result = add_reported(all, path, json_array_get(survivors, i));
+    }
+    json_decref(report);
+    return result;
+}
+
+/* ---- the plan ---- */
+
+enum cli_exit recover_decide(struct recover_case *all)
+{
+    char error[400];
+    Q_CHECK(all->count > 0);
+    if (rescue_plan_make(all->surveys, all->count, &all->plan, error, sizeof error) != Q_OK) {
+        cluster_complain(all->client, "%s", error);
+        return CLI_ERROR;
+    }
+    return CLI_OK;
+}
+
+bool recover_is_needless(const struct recover_case *all)
+{
+    for (size_t i = 0; i < all->plan.group_count; i++) {
+        if (all->plan.groups[i].fate != RESCUE_WHOLE) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,72 @@
+/* front/watch/feed_hub: a feed that waits is woken, also when its first look came too early. */
+#include "front/watch/feed.h"
+#include "harness/cluster_maps.h"
+#include "harness/test.h"
+#include "unit/front/fake_node.h"
+
+static void on_done(struct feed *feed, struct bytes error)
+{
+    REQUIRE(error.size == 0);
+    *(bool *)feed->owner = true;
+}
+
+/* Answers the open request of the hub (`is_poll`) or of the feed. False: there is none. */
+static bool answer(struct bench *bench, bool is_poll, uint64_t next, bool has_change)
+{
+    size_t at = 0;
+    while (at < bench->node.submitted &&
+           (bench->node.requests[at].request == NULL ||
+            (bench->node.requests[at].copy.b == CHANGES_WAIT) != is_poll)) {
+        at++;
+    }
+    if (at == bench->node.submitted) {
+        return false;
+    }
+    struct buf events = {0};
+    struct buf reply = {0};
+    if (has_change) {
+        const struct change_event event = {.key = bytes_of_text("k"), .name = bytes_of_text("set")};
+        change_event_print(&event, &events);
+    }
+    const struct change_page page = {
+        .next = next, .first = 1, .count = has_change ? 1 : 0, .events = buf_bytes(&events)};
+    change_page_print(&page, &reply);
+    fake_answer(&bench->node, at, &reply);
+    buf_deinit(&events);
+    buf_deinit(&reply);
+    return true;
+}
+
+TEST(a_feed_whose_replica_was_behind_the_hub_looks_again)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench->node.map = heap_alloc(sizeof *bench->node.map);
+    maps_init(bench->node.map, 3, 0, 1, 3);
+    bool is_done = false;
+    struct feed feed = {.front = &bench->front,
+                        .keyspace = bench->node.map->shards[0].keyspace,
+                        .count_max = 10,
+                        .wait_ms = 20000,
+                        .done = on_done,
+                        .owner = &is_done};
+    struct feed other = feed; /* Keeps the hub alive while the first one looks. */
+    EXPECT(feed_init(&other, bytes_of_text("other"), bytes_of_text("")));
+    feed_go(&other);
+    EXPECT(answer(bench, false, 5, false));
+    EXPECT(feed_init(&feed, bytes_of_text(""), bytes_of_text("")));
+    feed_go(&feed);
+    EXPECT(answer(bench, false, 5, false));
+    EXPECT(answer(bench, true, 6, true));   /* The hub hears of entry 5 from the leader. */
+    EXPECT(answer(bench, false, 5, false)); /* The replica here does not have it yet. */
+    EXPECT(!answer(bench, false, 5, false) && !is_done);
+    EXPECT(answer(bench, true, 0, false)); /* The next poll ends without news. */
+    EXPECT(answer(bench, false, 6, true));
+    EXPECT(is_done && feed.found_count == 1);
+    feed_deinit(&feed);
+    feed_deinit(&other);
+    EXPECT(answer(bench, true, 0, false)); /* With that the hub ends. */
+    EXPECT(!answer(bench, true, 0, false));
+    bench_free(bench);
+}
+
+TEST_MAIN(CASE(a_feed_whose_replica_was_behind_the_hub_looks_again))
