@@ -16,7 +16,7 @@ run_packages=(
 runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4)
 test_packages=(
     libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils lld
-    flake8 mypy shellcheck git
+    flake8 mypy shellcheck git patch
     python3 python3-redis python3-thrift thrift-compiler
     redis-server redis-tools libhiredis-dev nodejs npm curl
     ruby-redis libredis-perl php-cli php-redis

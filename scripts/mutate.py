@@ -95,7 +95,7 @@ STATEMENT = re.compile(r"^\s+(?:[\w.>\-\[\]]+ (?:[-+|&]?=) [^;]+|[\w.>\-\[\]]+(?
 
 def mutations_of_line(code, line):
     """(kind, new line) of all ways to break this line; `code` is the line without comments."""
-    if "Q_PLANT" in code or "Q_CHECK" in code or "for (" in code:
+    if "Q_CHECK" in code or "for (" in code:
         return
     found = re.match(r"\s*(?:\} else )?(if|while) \(", code)
     if found:

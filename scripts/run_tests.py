@@ -332,6 +332,8 @@ def tidy_suites(is_quick, is_long):
                 LONG_LIMIT_S, takes_s=200)
     yield Suite("tidy", "flake8, mypy, shellcheck", ["scripts/lint_scripts.py"], judge_exit())
     yield Suite("tidy", "purity of core, wire and base", ["scripts/purity.sh"], judge_exit())
+    yield Suite("tidy", "patches of planted bugs", ["scripts/plant_patches.py", "check"],
+                judge_exit())
     if not is_quick:
         for name in ("tidy.py", "lint.py", "lint_scripts.py", "purity.sh", "determinism.sh"):
             yield Suite("tidy", f"planted violations, {name}", [f"scripts/{name}", "--self-test"],

@@ -251,6 +251,8 @@ def check_code(path, text, code):
     for number, line in enumerate(code.split("\n"), 1):
         for match in calls.finditer(line):
             yield number, "banned-call", f"{match.group(1)}: use {banned[match.group(1)]}"
+        if "Q_PLANT(" in line and path.startswith("src/") and path != "src/base/plant.h":
+            yield number, "plant", "planted bugs are patches: see scripts/plant_patches.py"
         if "//" in line:
             yield number, "line-comment", "write /* ... */"
     if path.endswith(".h") and not text.startswith("/*"):
@@ -363,6 +365,7 @@ PLANTS = [
     ("upward-call", {"src/node/peer/a.c": "int a = node_b();\n",
                      "src/node/request/b.c": "int node_b(void)\n{\n}\n"}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
+    ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
     ("library", {"src/store/wal.c": "#include <rocksdb/c.h>\n"}, None),
     ("library", {"tests/unit/a_test.c": "#include <cmocka.h>\n"}, None),

@@ -1,7 +1,8 @@
-/* Planted bugs: real bugs of other systems that our tests must catch. base/plants.def lists them.
+/* The switch of planted bugs, which exist only in the patches of tests/mutants.
  *
- * `if (Q_PLANT(B01)) { wrong thing }`. In ordinary builds Q_PLANT is the constant false. A build
- * with QUORATE_PLANTS chooses one at run time (`quorate-sim --plant B01`, or QUORATE_PLANT=B01). */
+ * A patch adds `if (Q_PLANT(B01)) { wrong thing }`. The build with QUORATE_PLANTS applies them all
+ * and chooses one at run time (`quorate-sim --plant B01`, or QUORATE_PLANT=B01). base/plants.def
+ * lists them. */
 #ifndef Q_BASE_PLANT_H
 #define Q_BASE_PLANT_H
 
@@ -17,11 +18,8 @@ enum plant {
 
 extern enum plant plant_active; /* Defined in plant.c; set once before anything runs. */
 #define Q_PLANT(name) (plant_active == PLANT_##name)
-/* For NONDETCLOCK: a clock that no simulator knows of. Lives in base/os/clock.c. */
+/* For NONDETCLOCK: a clock that no simulator knows of. In the patch of base/os/clock.c. */
 unsigned long long plant_clock_ns(void);
-#else
-#define Q_PLANT(name)    false
-#define plant_clock_ns() 0ULL
 #endif
 
 #endif

@@ -1,6 +1,5 @@
 /* Messages and connection changes from peers, passed to the subsystem that they are for. */
 #include "base/mark.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/disaster/rescued.h"
 #include "node/health/reachability.h"
@@ -209,7 +208,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
         receive_from_anybody(node, from, cluster_id, &header, &r)) {
         return;
     }
-    const bool is_ours = cluster_id == node_cluster_id(node) || Q_PLANT(CLUSTERID);
+    const bool is_ours = cluster_id == node_cluster_id(node);
     Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->booted);
     if (!node->booted || !is_ours || node_peer(node, from) == NULL ||
         !upgrade_admits(node, from, &header, &r)) {

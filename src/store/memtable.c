@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 
 #include <stdalign.h>
 
@@ -142,7 +141,7 @@ static void make_room_for_keys(struct memtable *memtable, size_t more)
 
 static bool may_be_read(const struct memtable *memtable, const struct row *row)
 {
-    return memtable->hold_count > 1 && row->epoch < memtable->epoch && !Q_PLANT(TABLEHELD);
+    return memtable->hold_count > 1 && row->epoch < memtable->epoch;
 }
 
 /* The hash has room for the key. */
@@ -305,7 +304,7 @@ const struct row *memtable_cache(struct memtable *memtable, struct bytes key, st
 bool memtable_get(const struct memtable *memtable, struct bytes key, const struct row **out_row)
 {
     const struct row *row = find_slot(memtable, hash_of(memtable, key), key)->row;
-    const bool is_of_below = row == NULL || (row->kind == ROW_CACHED && !Q_PLANT(TABLECACHED));
+    const bool is_of_below = row == NULL || row->kind == ROW_CACHED;
     const bool is_deleted = is_of_below ? memtable_hides_until(memtable, key, MEMTABLE_NOW).size > 0
                                         : row->kind == ROW_TOMBSTONE;
     *out_row = is_deleted ? NULL : row;

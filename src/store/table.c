@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "store/table_view.h"
 
 /* A layer is sealed when it has this part of the memory. */
@@ -118,7 +117,7 @@ static int advance(struct table *table, bool wait)
         seal(table);
     }
     if (table->flushing == NULL && table->sealed_count > 0) {
-        table->flushing = table->layers[Q_PLANT(TABLEORDER) ? 1 : table->sealed_count];
+        table->flushing = table->layers[table->sealed_count];
         flusher->start(flusher->context, flush_layer, table);
     }
     return Q_OK;

@@ -5,7 +5,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "store/wal_internal.h"
 
 /* A buffer that one huge batch blew up is given back after it. */
@@ -185,7 +184,7 @@ static void fill_job(struct wal *wal, bool is_first)
     }
     buf_clear(&job->buffer);
     start_batch(&job->buffer);
-    for (size_t i = 0; i < wal->stream_count && !Q_PLANT(STATEHEAD); i++) {
+    for (size_t i = 0; i < wal->stream_count; i++) {
         const struct wal_stream *stream = &wal->streams[i];
         if (stream->has_state && stream->state_ticket <= job->ticket) {
             Q_MARK(WAL_STATE_CARRIED);

@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "store/wal_internal.h"
 
 #include <inttypes.h>
@@ -65,7 +64,7 @@ static int open_segment(struct wal_device *device, uint64_t number)
     if (err != Q_OK) {
         return err;
     }
-    return Q_PLANT(NODIRSYNC) ? Q_OK : sync_log_directory(device);
+    return sync_log_directory(device);
 }
 
 int wal_device_write(struct wal_device *device, struct wal_job *job)
@@ -85,7 +84,7 @@ int wal_device_write(struct wal_device *device, struct wal_job *job)
     wal_batch_encode(&job->batch, job->buffer.data + job->buffer.start);
     const struct files *files = device->files;
     const int err = files->write(files->context, device->file, job->batch.at.offset, all);
-    if (err != Q_OK && !(Q_PLANT(B51) && err == Q_ENOSPC) && !(Q_PLANT(B09) && err == Q_EIO)) {
+    if (err != Q_OK) {
         return err;
     }
     const uint64_t end = job->batch.at.offset + all.size;
@@ -147,14 +146,9 @@ static int zero_ahead(struct wal_device *device, uint64_t end)
 int wal_device_sync(struct wal_device *device, const struct wal_job *job)
 {
     const struct files *files = device->files;
-    if (!Q_PLANT(B49)) {
-        int err = files->sync(files->context, device->file);
-        if (Q_PLANT(FSYNCRETRY) && err != Q_OK) {
-            err = files->sync(files->context, device->file);
-        }
-        if (err != Q_OK) {
-            return err;
-        }
+    const int synced = files->sync(files->context, device->file);
+    if (synced != Q_OK) {
+        return synced;
     }
     for (size_t i = 0; i < job->retired_count; i++) {
         const int err = retire_segment(device, &job->retired[i]);

@@ -2,7 +2,6 @@
 
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/plant.h"
 
 #define MAGIC UINT32_C(0x31425751) /* "QWB1" */
 
@@ -24,7 +23,7 @@ uint64_t wal_batch_size(uint64_t body_size)
  * the whole range while offsets stay small. */
 static uint64_t seed_of(struct wal_position at)
 {
-    return Q_PLANT(RECYCLED) ? 0 : at.segment * UINT64_C(0x9E3779B97F4A7C15) + at.offset;
+    return at.segment * UINT64_C(0x9E3779B97F4A7C15) + at.offset;
 }
 
 uint64_t wal_body_checksum(struct bytes body_and_padding, struct wal_position at)
@@ -65,8 +64,7 @@ bool wal_batch_decode(struct bytes bytes, struct wal_position at, struct wal_bat
     if (read_u64(&r) != hash_bytes_seeded(hashed, seed_of(at)) || reserved != 0) {
         return false;
     }
-    if ((wal_position_compare(batch.at, at) != 0 && !Q_PLANT(RECYCLED)) ||
-        wal_position_compare(batch.durable, at) > 0) {
+    if (wal_position_compare(batch.at, at) != 0 || wal_position_compare(batch.durable, at) > 0) {
         return false;
     }
     *out_batch = batch;

@@ -2,7 +2,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "store/wal_internal.h"
 
 #include <inttypes.h>
@@ -227,9 +226,6 @@ static int replay_segment(struct recovery *r)
         const uint64_t next = r->end + wal_batch_size(batch.body_size);
         struct wal_batch next_batch = {.body_size = 0};
         const enum found next_found = find_batch(r, next, &next_batch);
-        if (Q_PLANT(B50) && next_found == FOUND_HEADER) {
-            break; /* The repair of a torn batch takes the durable one before it along. */
-        }
         const uint8_t *body = r->data + r->end + WAL_BATCH_HEADER_SIZE;
         const int err = replay_body(r, &batch, bytes_of(body, batch.body_size));
         if (err != Q_OK) {
@@ -281,9 +277,6 @@ static int check_joint(const struct recovery *r, struct wal_position before)
 static int check_end(const struct recovery *r)
 {
     const bool is_last = r->at + 1 == r->listing.segment_count;
-    if (Q_PLANT(B50)) {
-        return Q_OK;
-    }
     if (knows_more(r) || (!is_last && (r->is_started || r->end == 0))) {
         Q_MARK(WAL_DAMAGE_FOUND);
         return complain(r, number_of(r), r->end, "a batch known to be durable is damaged");
@@ -291,9 +284,6 @@ static int check_end(const struct recovery *r)
     /* The segment before the oldest one was given up only after the oldest one's first batch. */
     if (r->at == 0 && r->end == 0 && r->is_started && r->promised_durable.segment != 0) {
         return complain(r, number_of(r), 0, "the first batch of the log is damaged");
-    }
-    if (Q_PLANT(B48) && r->is_started) {
-        return complain(r, number_of(r), r->end, "torn record");
     }
     return Q_OK;
 }
@@ -372,9 +362,7 @@ static int repair_end(struct recovery *r)
     int err = Q_OK;
     if (device->file != NULL) {
         const struct bytes last = bytes_of(r->data + r->last, (size_t)(r->end - r->last));
-        if (!Q_PLANT(NOREWRITE)) {
-            err = files->write(files->context, device->file, r->last, last);
-        }
+        err = files->write(files->context, device->file, r->last, last);
         if (err == Q_OK) {
             err = zero_rest(r);
         }

@@ -4,7 +4,6 @@
 #include "base/cursor.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/plant.h"
 
 #define CHECKSUM_OFFSET (FRAME_HEADER_SIZE - 8)
 
@@ -86,7 +85,7 @@ int frame_parse(struct bytes in, struct frame *out_frame, size_t *out_consumed)
         return Q_EAGAIN;
     }
     frame.body = bytes_of(in.data + FRAME_HEADER_SIZE, body_size);
-    if (checksum_of(in.data, frame.body) != checksum && !Q_PLANT(FRAMESUM)) {
+    if (checksum_of(in.data, frame.body) != checksum) {
         return Q_ECORRUPT;
     }
     *out_frame = frame;

@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
@@ -134,7 +133,7 @@ static void write_gone(struct writer *w, const struct cluster_gone *gone)
 
 static bool tells_users(const struct cluster_map *map, uint64_t since)
 {
-    return map->users_changed > since && !(Q_PLANT(MAPUSERS) && since > 0);
+    return map->users_changed > since;
 }
 
 static void write_users(struct writer *w, const struct cluster_map *map)
@@ -188,7 +187,7 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
     write_shard(w, &map->root);
     size_t begin = begin_list(w);
     for (size_t i = 0; i < map->gone_count; i++) {
-        if (map->gone[i].changed > from && !Q_PLANT(MAPGONE)) {
+        if (map->gone[i].changed > from) {
             write_gone(w, &map->gone[i]);
             count++;
         }

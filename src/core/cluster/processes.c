@@ -1,10 +1,8 @@
 #include "core/cluster/processes.h"
 
-#include "base/plant.h"
-
 uint64_t cluster_node_process(const struct cluster_node *node)
 {
-    return node->first_cell != 0 && !Q_PLANT(MAPCELLS) ? node->first_cell : node->nonce;
+    return node->first_cell != 0 ? node->first_cell : node->nonce;
 }
 
 bool cluster_same_process(const struct cluster_map *map, node_id a, node_id b)

@@ -1,7 +1,6 @@
 #include "core/leaderless/cells.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 #include "core/leaderless/cover.h"
 
 #define GONE            0x80
@@ -243,8 +242,7 @@ static int64_t counted(const struct cell *count)
 
 static bool is_sibling(const struct cell *cell, hlc_time now)
 {
-    return cell->kind == CELL_SIBLING && (!cell->is_gone || Q_PLANT(B60)) &&
-           !has_expired(cell, now);
+    return cell->kind == CELL_SIBLING && !cell->is_gone && !has_expired(cell, now);
 }
 
 /* The newest one, or a cell that is gone. */
@@ -443,9 +441,6 @@ static void add_seen(struct vector *seen, struct dot dot, hlc_time stable)
 
 static struct cell newer_of(const struct cell *a, const struct cell *b)
 {
-    if (a->kind == CELL_FIELD && Q_PLANT(FIELDARRIVAL)) {
-        return *b;
-    }
     const int order = dot_compare(a->dot, b->dot);
     struct cell cell = order > 0 || (order == 0 && !b->is_gone) ? *a : *b;
     const struct cell *replaced = a->replaced >= b->replaced ? a : b;
@@ -583,7 +578,7 @@ static void replace_some(const struct cells *held,
                          const struct cells_context *context,
                          struct writer *w)
 {
-    if (context == NULL ? version->is_tombstone : Q_PLANT(SIBLINGUNREAD)) {
+    if (context == NULL && version->is_tombstone) {
         replace_all(held, CELL_SIBLING, version, w);
         return;
     }
@@ -605,9 +600,7 @@ void cells_replace_siblings(const struct cells *held,
     write_head(w, version->dot);
     replace_all(held, CELL_COUNT, version, w);
     replace_all(held, CELL_MEMBER, version, w);
-    if (!Q_PLANT(B58)) {
-        replace_some(held, version, context, w);
-    }
+    replace_some(held, version, context, w);
     if (!version->is_tombstone) {
         const struct cell cell = {.kind = CELL_SIBLING,
                                   .dot = version->dot,
@@ -730,7 +723,7 @@ bool cells_add(
         cell.sum = 0;
     }
     cell.dot = dot;
-    if (follows_sibling && !cell.follows_sibling && !Q_PLANT(COUNTOUTLIVES)) {
+    if (follows_sibling && !cell.follows_sibling) {
         /* Unless it has outlived its sibling under the old rule: then it keeps its value. */
         struct cell following = cell;
         following.follows_sibling = true;

@@ -1,7 +1,6 @@
 #include "core/leaderless/leaderless.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 
 static struct leaderless_origin *origin_of(struct leaderless *leaderless, origin_id origin)
 {
@@ -65,8 +64,7 @@ void leaderless_recovered(struct leaderless *leaderless,
                 entry->hlc == leaderless->applied.floor);
         /* Above the newest stamp, and below what is stamped after a crash. */
         const hlc_time newest = clock->hlc.last < clock->ceiling ? clock->hlc.last : clock->ceiling;
-        const hlc_time own = Q_PLANT(CEILING) ? entry->hlc : newest;
-        const hlc_time time = entry->origin == self ? own : stable;
+        const hlc_time time = entry->origin == self ? newest : stable;
         entry->hlc = time > entry->hlc ? time : entry->hlc;
         origin->accepted = entry->hlc;
     }
@@ -117,7 +115,7 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
     if (stretch->until <= origin->accepted) {
         return LEADERLESS_KNOWN;
     }
-    if (stretch->prev > origin->accepted && !Q_PLANT(B63)) {
+    if (stretch->prev > origin->accepted) {
         return LEADERLESS_GAP;
     }
     size_t new = 0;
@@ -135,7 +133,7 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
     }
     const bool is_idle = origin->logged <= leaderless->applied.entries[place].hlc;
     origin->accepted = stretch->until;
-    if (is_idle || Q_PLANT(COVEREARLY)) {
+    if (is_idle) {
         leaderless->applied.entries[place].hlc = stretch->until;
     }
     *out_new = new;

@@ -2,12 +2,11 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 
 void origin_clock_init(struct origin_clock *clock, hlc_time ceiling, uint32_t drift_ms)
 {
     *clock = (struct origin_clock){
-        .hlc = {.last = Q_PLANT(CEILING) ? 0 : ceiling},
+        .hlc = {.last = ceiling},
         .ceiling = ceiling,
         .asked = ceiling,
         .drift_ms = drift_ms,

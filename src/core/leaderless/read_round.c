@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 
 int read_round_begin(struct read_round *round,
                      enum leaderless_level level,
@@ -11,7 +10,7 @@ int read_round_begin(struct read_round *round,
                      const struct holders *holders,
                      uint64_t deadline_ms)
 {
-    if (token->map_version > holders->map_version && !Q_PLANT(TOKENMAP)) {
+    if (token->map_version > holders->map_version) {
         return Q_ESTALE;
     }
     if (!holders_suffice(holders, level, holders_live(holders))) {
@@ -50,7 +49,7 @@ static struct read_place *add_place(struct read_round *round, node_id node)
 
 static bool writes_back(const struct read_round *round)
 {
-    return (round->level == LEADERLESS_QUORUM || round->level == LEADERLESS_ALL) && !Q_PLANT(B57);
+    return round->level == LEADERLESS_QUORUM || round->level == LEADERLESS_ALL;
 }
 
 /* The answers must have what the token names. */
@@ -58,9 +57,9 @@ static bool is_bound(const struct read_round *round)
 {
     switch (round->level) {
     case LEADERLESS_ONE: return false;
-    case LEADERLESS_CAUSAL: return !Q_PLANT(CAUSALBLIND);
+    case LEADERLESS_CAUSAL:
     case LEADERLESS_QUORUM:
-    case LEADERLESS_ALL: return !Q_PLANT(QUORUMBLIND);
+    case LEADERLESS_ALL: return true;
     }
     return true;
 }
@@ -231,7 +230,7 @@ static struct version newest_answer(const struct read_round *round)
             newest = round->places[i].version;
         }
     }
-    const bool is_dead = vector_covers(&round->lack, newest.dot) && !Q_PLANT(REVIVED);
+    const bool is_dead = vector_covers(&round->lack, newest.dot);
     return is_dead ? (struct version){0} : newest;
 }
 
@@ -242,7 +241,7 @@ static const struct read_place *fullest_answer(const struct read_round *round)
         const struct read_place *place = &round->places[i];
         bool is_full = version_exists(&place->version);
         for (size_t k = 0; k < round->place_count && is_full; k++) {
-            is_full = !version_exists(&round->places[k].version) || Q_PLANT(CELLSFIRST) ||
+            is_full = !version_exists(&round->places[k].version) ||
                       vector_dominates(&place->state, &round->places[k].state);
         }
         if (is_full) {
@@ -324,7 +323,7 @@ enum read_outcome read_round_judge(struct read_round *round,
                                    uint64_t now_ms)
 {
     const bool is_over = now_ms >= round->deadline_ms;
-    if (round->map_version > holders->map_version && !Q_PLANT(QUORUMMAP)) {
+    if (round->map_version > holders->map_version) {
         return is_over ? READ_UNAVAILABLE : READ_NEEDS_MAP;
     }
     if (!round->is_chosen) {

@@ -1,7 +1,6 @@
 #include "core/leaderless/stable.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 
 void stable_set_nodes(struct stable *stable, uint64_t since, const node_id *nodes, size_t count)
 {
@@ -27,7 +26,7 @@ void stable_reported(struct stable *stable, const struct stable_report *report)
         if (known->node == report->node && known->map_version <= report->map_version) {
             *known = *report;
         }
-        const bool counts = known->map_version >= stable->since || Q_PLANT(STABLEOLD);
+        const bool counts = known->map_version >= stable->since;
         const hlc_time its = counts ? known->low : 0;
         low = its < low ? its : low;
     }

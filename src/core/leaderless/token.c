@@ -1,7 +1,6 @@
 #include "core/leaderless/token.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 
 static void raise_to(hlc_time *time, hlc_time other)
 {
@@ -67,9 +66,6 @@ static void insert_other(struct token *token, struct dot dot)
  * of raft groups. */
 static void need_other(struct token *token, struct dot dot)
 {
-    if (Q_PLANT(TOKENFOLD)) {
-        return;
-    }
     hlc_time smallest = is_of_raft(dot) ? UINT64_MAX : dot.hlc;
     for (size_t i = 0; i < token->others_count; i++) {
         const struct dot other = token->others[i];
@@ -168,7 +164,7 @@ hlc_time token_merged_time(const struct token *token)
 
 void token_saw(struct token *token, group_id shard, struct dot dot, const struct token *deps)
 {
-    if (deps != NULL && !Q_PLANT(TOKENDEPS)) {
+    if (deps != NULL) {
         token_merge(token, deps);
     }
     token_need(token, shard, dot);
@@ -237,7 +233,7 @@ bool token_has(const struct token *token, group_id shard, struct dot dot)
 
 hlc_time token_newest(const struct token *token)
 {
-    return Q_PLANT(B65) ? 0 : token->seen;
+    return token->seen;
 }
 
 static void want(const struct vector *applied,
@@ -290,7 +286,7 @@ void token_find_missing(const struct token *token,
             want(applied, dot, limit, out_missing);
         }
     }
-    for (size_t i = 0; i < holders->count && !Q_PLANT(TOKENFLOOR); i++) {
+    for (size_t i = 0; i < holders->count; i++) {
         if (must_reach_floor(token, holders, &holders->members[i])) {
             want(applied, (struct dot){token->floor, holders->members[i].origin}, limit,
                  out_missing);

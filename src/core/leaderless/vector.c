@@ -1,7 +1,5 @@
 #include "core/leaderless/vector.h"
 
-#include "base/plant.h"
-
 int dot_compare(struct dot a, struct dot b)
 {
     if (a.hlc != b.hlc) {
@@ -93,5 +91,5 @@ bool vector_dominates(const struct vector *a, const struct vector *b)
     for (size_t i = 0; i < a->count; i++) {
         reaches_floor = reaches_floor && a->entries[i].hlc >= b->floor;
     }
-    return (covered == b->count && reaches_floor) || (Q_PLANT(B66) && covered > 0);
+    return covered == b->count && reaches_floor;
 }

@@ -1,12 +1,10 @@
 #include "core/leaderless/version.h"
 
-#include "base/plant.h"
-
 bool version_replaces(const struct version *current,
                       const struct version *incoming,
                       const struct vector *applied)
 {
-    if (vector_covers(applied, incoming->dot) && !Q_PLANT(B53)) {
+    if (vector_covers(applied, incoming->dot)) {
         return false;
     }
     return dot_compare(incoming->dot, current->dot) > 0;
@@ -20,9 +18,6 @@ bool version_is_gone(const struct version *version, hlc_time now)
 
 bool version_may_be_purged(const struct version *version, hlc_time stable, bool is_moving)
 {
-    if (Q_PLANT(B55)) {
-        return version_is_gone(version, stable);
-    }
     return version_exists(version) && version->dot.hlc <= stable && !is_moving &&
            version_is_gone(version, stable);
 }

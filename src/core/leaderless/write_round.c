@@ -1,7 +1,6 @@
 #include "core/leaderless/write_round.h"
 
 #include "base/err.h"
-#include "base/plant.h"
 
 int write_round_begin(struct write_round *round,
                       enum leaderless_level level,
@@ -9,7 +8,7 @@ int write_round_begin(struct write_round *round,
                       uint64_t token_map_version,
                       uint64_t deadline_ms)
 {
-    if (token_map_version > holders->map_version && !Q_PLANT(TOKENMAP)) {
+    if (token_map_version > holders->map_version) {
         return Q_ESTALE;
     }
     if (!holders_suffice(holders, level, holders_live(holders))) {
@@ -76,10 +75,9 @@ enum write_outcome write_round_judge(const struct write_round *round,
     for (size_t i = 0; i < holders->count; i++) {
         places |= (uint32_t)write_round_has(round, holders->members[i].node) << i;
     }
-    const bool is_map_old = round->map_version > holders->map_version && !Q_PLANT(QUORUMMAP);
+    const bool is_map_old = round->map_version > holders->map_version;
     const bool is_older =
-        round->missed_parts ||
-        (!round->is_addition && dot_compare(round->newest, round->dot) > 0 && !Q_PLANT(B56));
+        round->missed_parts || (!round->is_addition && dot_compare(round->newest, round->dot) > 0);
     if (!is_map_old && !is_older && holders_suffice(holders, round->level, places)) {
         return WRITE_DONE;
     }

@@ -54,9 +54,6 @@ static bool save_lingers(const struct raft *raft)
 
 static void collect_save(struct raft *raft, struct collector *out)
 {
-    if (Q_PLANT(B03) && raft->save_count > 0) {
-        return; /* Else one batch would take both, and there would be no bug. */
-    }
     if (!must_save(raft) || raft->save_count == RAFT_SAVES_MAX || !has_room(out) ||
         save_lingers(raft)) {
         return;
@@ -66,9 +63,6 @@ static void collect_save(struct raft *raft, struct collector *out)
     effect->save = ++raft->save_number;
     effect->has_hard = hard_is_dirty(raft);
     effect->hard = raft->hard;
-    if (Q_PLANT(B03) && raft->hard.term != raft->saved_hard.term) {
-        effect->hard.vote = NODE_NONE;
-    }
     raft->saved_hard = effect->hard;
     effect->first = raft->saving_index + 1;
     effect->last = raft->log.last_index;
@@ -99,7 +93,7 @@ static struct raft_effect *add_send(struct collector *out, const struct raft_mes
 
 static void collect_outbox(struct raft *raft, struct collector *out)
 {
-    const bool saved = !must_save(raft) || Q_PLANT(B03);
+    const bool saved = !must_save(raft);
     size_t kept = 0;
     for (size_t i = 0; i < raft->outbox_count; i++) {
         const struct raft_outgoing *outgoing = &raft->outbox[i];
@@ -121,13 +115,9 @@ static void collect_heartbeat(struct raft *raft,
         return;
     }
     progress->heartbeat_due = false;
-    if (Q_PLANT(B28) && progress->state == RAFT_SNAPSHOT) {
-        return;
-    }
     /* Beyond its match the follower may hold something else at that index. */
-    const raft_index commit = raft->commit_index < progress->match_index || Q_PLANT(HBCOMMIT)
-                                  ? raft->commit_index
-                                  : progress->match_index;
+    const raft_index commit =
+        raft->commit_index < progress->match_index ? raft->commit_index : progress->match_index;
     const struct raft_message heartbeat = {
         .kind = RAFT_MSG_HEARTBEAT,
         .from = raft->config.self,
@@ -149,7 +139,7 @@ static raft_index batch_end(
     size_t bytes = 0;
     while (last < end) {
         const size_t size = raft_entry_size(raft_log_at(&raft->log, last + 1));
-        if (bytes > 0 && bytes + size > bytes_max && !Q_PLANT(B69)) {
+        if (bytes > 0 && bytes + size > bytes_max) {
             break;
         }
         bytes += size;
@@ -306,14 +296,10 @@ static void collect_replication(struct raft *raft, struct collector *out)
 
 static void collect_apply(struct raft *raft, struct collector *out)
 {
-    if (Q_PLANT(LEASEACKS) && raft->role == RAFT_LEADER && raft->lease.wait_until_ms != 0) {
-        return;
-    }
     /* Applied state must not run ahead of this node's own durable log (protocols, "the same hole
      * outside leases"); and one batch at a time keeps a turn short. */
-    const raft_index end = raft->commit_index < raft->stable_index || Q_PLANT(APPLYEARLY)
-                               ? raft->commit_index
-                               : raft->stable_index;
+    const raft_index end =
+        raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
     Q_MARK_IF(RAFT_COMMIT_AHEAD_OF_DISK, raft->commit_index > raft->stable_index);
     if (raft->applying_index >= end || raft->applied_index != raft->applying_index ||
         !has_room(out)) {

@@ -22,30 +22,24 @@ void raft_commit_to(struct raft *raft, raft_index index)
     }
     if (index > raft->commit_index) {
         raft->commit_index = index;
-        if (Q_PLANT(LEASECOMMITTED)) {
-            raft->lease.received_at_ms = raft->now_ms;
-        }
     }
 }
 
 void raft_commit_by_quorum(struct raft *raft)
 {
     Q_CHECK(raft->role == RAFT_LEADER);
-    if (raft->lease.wait_until_ms != 0 && !Q_PLANT(LEASEACKS)) {
+    if (raft->lease.wait_until_ms != 0) {
         return; /* An earlier leader may still be reading by its lease. */
     }
     uint64_t matches[REPLICAS_MAX];
     for (size_t i = 0; i < raft->progress_count; i++) {
         matches[i] = raft->progress[i].match_index;
-        if (Q_PLANT(SELFMATCH) && raft->progress[i].id == raft->config.self) {
-            matches[i] = raft->log.last_index;
-        }
     }
     const raft_index held = raft_agreed(raft, matches);
     Q_MARK_IF(RAFT_COMMIT_HELD_BACK, held > raft->commit_index && held < raft->term_start_index);
     /* Section 3.6.2: an entry of an earlier term may be on a majority and still be overwritten;
      * only one of our own term commits, and with it all before it. */
-    if (held > raft->commit_index && (held >= raft->term_start_index || Q_PLANT(B01))) {
+    if (held > raft->commit_index && held >= raft->term_start_index) {
         Q_MARK_IF(RAFT_COMMIT_OLD_TERMS, raft->commit_index + 1 < raft->term_start_index);
         raft_commit_to(raft, held);
         raft->committed_at_ms = raft->now_ms;
@@ -67,7 +61,7 @@ void raft_truncate_tail(struct raft *raft, raft_index last)
     if (raft->configuration_index > last) {
         raft_refresh_configuration(raft);
     }
-    for (size_t i = 0; i < raft->save_count && !Q_PLANT(ABA); i++) {
+    for (size_t i = 0; i < raft->save_count; i++) {
         struct raft_save *save = &raft->saves[(raft->save_first + i) % RAFT_SAVES_MAX];
         if (save->last_index > last) {
             Q_MARK(RAFT_CONFLICT_SAVING);
@@ -89,7 +83,7 @@ void raft_redeem_promise(struct raft *raft)
 
 bool raft_storage_is_stuck(const struct raft *raft)
 {
-    if (Q_PLANT(B40) || raft->save_count == 0) {
+    if (raft->save_count == 0) {
         return false;
     }
     return raft->now_ms >=
@@ -100,10 +94,8 @@ static void complete(struct raft *raft, const struct raft_save *save)
 {
     raft_index durable = save->last_index;
     raft_term term = 0;
-    if (Q_PLANT(ABA) && durable > raft->log.last_index) {
-        durable = raft->log.last_index;
-    } else if (raft_log_term(&raft->log, durable, &term) && durable > raft->log.start_index) {
-        Q_CHECK(term == save->last_term || Q_PLANT(ABA) || Q_PLANT(B24));
+    if (raft_log_term(&raft->log, durable, &term) && durable > raft->log.start_index) {
+        Q_CHECK(term == save->last_term);
     }
     raft->durable_term = save->term;
     if (durable > raft->stable_index) {
@@ -134,9 +126,6 @@ void raft_persisted(struct raft *raft, uint64_t now_ms, uint64_t number)
         /* The leader counts itself like anybody else: by what is durable (section 10.2.1). */
         struct raft_progress *self = raft_progress_mutable(raft, raft->config.self);
         if (self != NULL && raft->stable_index > self->match_index) {
-            if (Q_PLANT(LEASEDURABLE)) {
-                raft->lease.pending_at_ms = raft->now_ms;
-            }
             self->match_index = raft->stable_index;
             raft_commit_by_quorum(raft);
         }

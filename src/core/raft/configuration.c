@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 
 /* All four lists end to end, each counted as often as it names somebody. */
 #define NAMES_MAX (3 * VOTERS_MAX + REPLICAS_MAX)
@@ -157,7 +156,7 @@ void raft_configuration_first(struct raft_configuration *out, size_t count)
 
 static size_t majority(size_t voters)
 {
-    return Q_PLANT(B12) ? (voters + 1) / 2 : voters / 2 + 1;
+    return voters / 2 + 1;
 }
 
 /* The value that a majority of `ids` has reached. */
@@ -169,7 +168,7 @@ static uint64_t reached(const node_id *ids,
     uint64_t sorted[REPLICAS_MAX] = {0};
     size_t filled = 0;
     for (size_t i = 0; i < count && filled < REPLICAS_MAX; i++) {
-        if (!contains(ids, id_count, tallies[i].id) && !Q_PLANT(B21)) {
+        if (!contains(ids, id_count, tallies[i].id)) {
             continue;
         }
         size_t at = filled++;
@@ -192,7 +191,7 @@ uint64_t raft_configuration_agreed(const struct raft_configuration *configuratio
     }
     const uint64_t agreed =
         reached(configuration->voters, configuration->voter_count, tallies, count);
-    if (configuration->old_voter_count == 0 || Q_PLANT(B15)) {
+    if (configuration->old_voter_count == 0) {
         return agreed;
     }
     const uint64_t old =

@@ -86,16 +86,12 @@ static void reset_progress(struct raft *raft)
         const node_id id = progress->id;
         const bool self = id == raft->config.self;
         const uint64_t heard_at_ms = progress->heard_at_ms;
-        const raft_index kept = Q_PLANT(MATCHKEPT) ? progress->match_index : 0;
         memset(progress, 0, sizeof *progress);
         progress->id = id;
         progress->heard_at_ms = heard_at_ms;
         progress->next_index = raft->log.last_index + 1;
         progress->state = self ? RAFT_REPLICATE : RAFT_PROBE;
-        progress->match_index = self ? raft->stable_index : kept;
-        if (Q_PLANT(MATCHKEPT) && progress->match_index > raft->log.last_index) {
-            progress->match_index = raft->log.last_index;
-        }
+        progress->match_index = self ? raft->stable_index : 0;
     }
 }
 
@@ -126,9 +122,7 @@ static void become_leader(struct raft *raft)
     };
     raft_append_entry(raft, &noop);
     raft->term_start_index = raft->log.last_index;
-    if (!Q_PLANT(B68T)) {
-        raft_count_uncommitted(raft);
-    }
+    raft_count_uncommitted(raft);
 }
 
 static void become_candidate(struct raft *raft)
@@ -172,9 +166,6 @@ static void become_pre_candidate(struct raft *raft)
     raft->role = RAFT_PRE_CANDIDATE;
     raft->leader = NODE_NONE;
     raft->role_changed = true;
-    if (Q_PLANT(B04)) {
-        raft->hard.vote = NODE_NONE;
-    }
     reset_votes(raft);
     raft_draw_election_timeout(raft);
     raft_restart_election_timer(raft);
@@ -204,7 +195,7 @@ void raft_campaign(struct raft *raft, bool forced)
         return;
     }
     raft->forced_election = forced;
-    if (forced || Q_PLANT(B38)) {
+    if (forced) {
         become_candidate(raft);
         return;
     }
@@ -219,9 +210,9 @@ void raft_on_vote_request(struct raft *raft, const struct raft_message *message)
                               (pre && message->term > raft->hard.term);
     const raft_term last_term = raft_log_last_term(&raft->log);
     /* Section 3.6.1: the candidate's log must hold everything that may be committed. */
-    const bool up_to_date = message->prev_term > last_term ||
-                            (message->prev_term == last_term &&
-                             (message->prev_index >= raft->log.last_index || Q_PLANT(VOTELOG)));
+    const bool up_to_date =
+        message->prev_term > last_term ||
+        (message->prev_term == last_term && message->prev_index >= raft->log.last_index);
     /* Nor may it lack what this replica acknowledged before it was taken away with its log, and
      * added again: whoever added it need not have known those who counted on it. */
     const bool keeps_promise = raft_keeps_promise(raft, message->prev_term, message->prev_index);
@@ -241,7 +232,7 @@ void raft_on_vote_request(struct raft *raft, const struct raft_message *message)
         raft->hard.vote = message->from;
         raft_restart_election_timer(raft);
     }
-    raft_send(raft, reply, !pre && !Q_PLANT(GATE));
+    raft_send(raft, reply, !pre);
 }
 
 void raft_on_vote_reply(struct raft *raft, const struct raft_message *message)

@@ -10,9 +10,6 @@
 uint32_t raft_lease_read_ms(uint32_t lease_ms)
 {
     Q_CHECK(lease_ms > 0 && lease_ms <= RAFT_LEASE_MS_MAX);
-    if (Q_PLANT(LEASEDRIFT)) {
-        return lease_ms;
-    }
     /* The reader's clock is slow, the waiter's fast; and a wait that is counted in whole
      * milliseconds may be nearly one short. */
     return (lease_ms - 1) * (100 - RAFT_LEASE_DRIFT_PERCENT) / (100 + RAFT_LEASE_DRIFT_PERCENT);
@@ -22,7 +19,7 @@ uint32_t raft_lease_read_ms(uint32_t lease_ms)
 static bool takes_leases(const struct raft *raft)
 {
     return raft->config.lease_ms > 0 && raft->role == RAFT_LEADER &&
-           (raft->configuration.lease_ms == raft->config.lease_ms || Q_PLANT(LEASEUNTOLD));
+           raft->configuration.lease_ms == raft->config.lease_ms;
 }
 
 static void extend_from(struct raft *raft, uint64_t at_ms)
@@ -44,9 +41,6 @@ void raft_lease_appended(struct raft *raft)
     /* It may be later by now, which only makes the lease shorter. */
     raft->lease.pending_at_ms = raft->now_ms;
     raft->lease.pending_index = raft->log.last_index;
-    if (Q_PLANT(LEASEEARLY)) {
-        extend_from(raft, raft->now_ms);
-    }
 }
 
 void raft_lease_committed(struct raft *raft)
@@ -54,18 +48,17 @@ void raft_lease_committed(struct raft *raft)
     struct raft_lease *lease = &raft->lease;
     Q_CHECK(raft->role == RAFT_LEADER);
     if (lease->pending_index != 0 && lease->pending_index <= raft->commit_index) {
-        extend_from(raft, Q_PLANT(LEASELATE) ? raft->now_ms : lease->pending_at_ms);
+        extend_from(raft, lease->pending_at_ms);
         lease->pending_index = 0;
     }
 }
 
 bool raft_lease_read(const struct raft *raft, uint64_t now_ms, raft_index *out_index)
 {
-    if (raft->role != RAFT_LEADER ||
-        (Q_PLANT(B35) ? raft->now_ms : now_ms) >= raft->lease.expires_at_ms) {
+    if (raft->role != RAFT_LEADER || now_ms >= raft->lease.expires_at_ms) {
         return false;
     }
-    *out_index = Q_PLANT(LEASEAPPLIED) ? raft->applied_index : raft->commit_index;
+    *out_index = raft->commit_index;
     return true;
 }
 
@@ -103,13 +96,11 @@ void raft_lease_release(struct raft *raft, struct raft_message *timeout_now)
 {
     Q_CHECK(raft->role == RAFT_LEADER && timeout_now->kind == RAFT_MSG_TIMEOUT_NOW);
     /* It speaks for its predecessors, too: so not before it has waited for them. */
-    const bool has_waited = raft->commit_index >= raft->term_start_index || Q_PLANT(LEASEHASTY);
+    const bool has_waited = raft->commit_index >= raft->term_start_index;
     if (raft->configuration.lease_ms == 0 || !has_waited) {
         return;
     }
-    if (!Q_PLANT(LEASEKEPT)) {
-        give_up(raft);
-    }
+    give_up(raft);
     timeout_now->released = true;
     timeout_now->index = raft->log.last_index;
 }
@@ -119,9 +110,8 @@ void raft_lease_release(struct raft *raft, struct raft_message *timeout_now)
 static bool is_released(const struct raft *raft)
 {
     const struct raft_lease *lease = &raft->lease;
-    return lease->released_term > 0 &&
-           (raft->hard.term == lease->released_term + 1 || Q_PLANT(LEASEANYTERM)) &&
-           (raft->log.last_index <= lease->released_index || Q_PLANT(LEASEANYINDEX));
+    return lease->released_term > 0 && raft->hard.term == lease->released_term + 1 &&
+           raft->log.last_index <= lease->released_index;
 }
 
 /* ---- the successor ---- */
@@ -134,13 +124,8 @@ void raft_lease_elected(struct raft *raft)
     if (lease->received_at_ms > raft->now_ms) {
         lease->received_at_ms = raft->now_ms;
     }
-    if (Q_PLANT(LEASEINHERITED) && takes_leases(raft)) {
-        extend_from(raft, lease->received_at_ms);
-    }
-    const uint64_t over_at_ms =
-        lease->received_at_ms +
-        (Q_PLANT(LEASEOWNWAIT) ? raft->config.lease_ms : raft->configuration.lease_ms);
-    const bool may_be_held = raft->now_ms < over_at_ms && !Q_PLANT(LEASENOWAIT);
+    const uint64_t over_at_ms = lease->received_at_ms + raft->configuration.lease_ms;
+    const bool may_be_held = raft->now_ms < over_at_ms;
     Q_MARK_IF(RAFT_LEASE_RELEASED, may_be_held && is_released(raft));
     lease->wait_until_ms = may_be_held && !is_released(raft) ? over_at_ms : 0;
 }

@@ -2,7 +2,6 @@
 #include "core/raft/log.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 
 static size_t entry_count(const struct raft_log *log)
 {
@@ -49,10 +48,6 @@ const struct raft_entry *raft_log_at(const struct raft_log *log, raft_index inde
 
 bool raft_log_term(const struct raft_log *log, raft_index index, raft_term *out_term)
 {
-    if (Q_PLANT(B24) && index <= log->start_index) {
-        *out_term = 0;
-        return true;
-    }
     if (index < log->start_index || index > log->last_index) {
         return false;
     }

@@ -88,7 +88,7 @@ void raft_refresh_configuration(struct raft *raft)
 
 void raft_advance_base(struct raft *raft, raft_index index)
 {
-    for (raft_index i = raft->log.start_index + 1; i <= index && !Q_PLANT(B22); i++) {
+    for (raft_index i = raft->log.start_index + 1; i <= index; i++) {
         raft_configuration_apply(&raft->base, raft_log_at(&raft->log, i));
     }
 }
@@ -98,11 +98,6 @@ uint64_t raft_agreed(const struct raft *raft, const uint64_t *values)
     struct raft_tally tallies[REPLICAS_MAX];
     for (size_t i = 0; i < raft->progress_count; i++) {
         tallies[i] = (struct raft_tally){.id = raft->progress[i].id, .value = values[i]};
-    }
-    if (Q_PLANT(B18)) {
-        struct raft_configuration committed;
-        (void)raft_configuration_at(raft, raft->commit_index, &committed);
-        return raft_configuration_agreed(&committed, tallies, raft->progress_count);
     }
     return raft_configuration_agreed(&raft->configuration, tallies, raft->progress_count);
 }
@@ -137,7 +132,7 @@ int raft_may_configure(const struct raft *raft)
     if (raft->role != RAFT_LEADER) {
         return Q_ENOTLEADER;
     }
-    if (raft->commit_index < raft->term_start_index && !Q_PLANT(B16)) {
+    if (raft->commit_index < raft->term_start_index) {
         return Q_EUNAVAILABLE;
     }
     if (raft->configuration_index > raft->commit_index) {
@@ -194,9 +189,6 @@ void raft_leave_joint(struct raft *raft)
         raft->configuration_index > raft->commit_index ||
         raft->commit_index < raft->term_start_index || raft->transfer_target != NODE_NONE ||
         raft_log_room(&raft->log) == 0) {
-        return;
-    }
-    if (Q_PLANT(B20) && raft->configuration_index < raft->term_start_index) {
         return;
     }
     const struct raft_entry entry = {

@@ -2,16 +2,13 @@
 #include "core/raft/progress.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 
 void raft_window_reset(struct raft_progress *progress)
 {
     progress->flight_first = 0;
     progress->flight_count = 0;
     progress->inflight_count = 0;
-    if (!Q_PLANT(B41)) {
-        progress->inflight_bytes = 0;
-    }
+    progress->inflight_bytes = 0;
 }
 
 bool raft_window_is_full(const struct raft_progress *progress, const struct raft_window *window)

@@ -31,8 +31,7 @@ bool raft_may_be_quiet(const struct raft *raft)
     }
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
-        if (progress->id != raft->config.self && !follower_is_done(raft, progress) &&
-            !Q_PLANT(QUIETLAG)) {
+        if (progress->id != raft->config.self && !follower_is_done(raft, progress)) {
             return false;
         }
     }
@@ -52,8 +51,7 @@ bool raft_go_quiet(struct raft *raft)
 
 bool raft_follow_quietly(struct raft *raft, const struct raft_message *message)
 {
-    const bool has_all =
-        (message->commit == raft->log.last_index && log_is_settled(raft)) || Q_PLANT(QUIETBLIND);
+    const bool has_all = message->commit == raft->log.last_index && log_is_settled(raft);
     if (!message->quiet || !has_all) {
         return false;
     }
@@ -130,7 +128,7 @@ void raft_stir_by(struct raft *raft, const struct raft_message *message)
     if (raft->quiet && raft->role != RAFT_LEADER && message->from != raft->leader) {
         /* Whoever asks may have missed the last heartbeat. The leader is woken by the same
          * question; it gets the time to answer before anybody takes its place. */
-        raft->leader_heard_at_ms = Q_PLANT(QUIETVOUCH) ? 0 : raft->now_ms;
+        raft->leader_heard_at_ms = raft->now_ms;
     }
     raft_wake(raft, raft->now_ms);
     raft->busy_at_ms = raft->now_ms;

@@ -26,12 +26,7 @@ const struct raft_progress *raft_progress_of(const struct raft *raft, node_id id
 void raft_draw_election_timeout(struct raft *raft)
 {
     raft->election_timeout_ms =
-        Q_PLANT(B43)
-            ? raft->config.election_min_ms
-            : prng_between(&raft->prng, raft->config.election_min_ms, raft->config.election_max_ms);
-    if (Q_PLANT(NONDET)) {
-        raft->election_timeout_ms = raft->config.election_min_ms + ((uintptr_t)raft >> 12) % 251;
-    }
+        prng_between(&raft->prng, raft->config.election_min_ms, raft->config.election_max_ms);
 }
 
 void raft_observe_time(struct raft *raft, uint64_t now_ms)
@@ -53,16 +48,10 @@ void raft_become_follower(struct raft *raft, raft_term term, node_id leader)
     if (raft->role != RAFT_FOLLOWER || raft->leader != leader || raft->hard.term != term) {
         raft->role_changed = true;
     }
-    if (Q_PLANT(B10) && raft->role == RAFT_LEADER && leader == NODE_NONE) {
-        leader = raft->config.self;
-    }
     if (term > raft->hard.term) {
         Q_MARK_IF(RAFT_LEADER_OUTDATED, raft->role == RAFT_LEADER);
         Q_MARK_IF(RAFT_CANDIDATE_OUTDATED, raft->role == RAFT_CANDIDATE);
         raft->hard = (struct raft_hard_state){.term = term, .vote = NODE_NONE};
-    }
-    if (Q_PLANT(B05) && leader != NODE_NONE) {
-        raft->hard.vote = leader;
     }
     raft->role = RAFT_FOLLOWER;
     raft->leader = leader;
@@ -144,8 +133,8 @@ void raft_recover_promise(struct raft *raft, raft_term term, raft_index index)
     if (term > raft->hard.term) { /* As in raft_recovered: it came with a snapshot. */
         raft->hard = (struct raft_hard_state){.term = term};
     }
-    raft->promised_term = Q_PLANT(FORGETSPROMISE) ? 0 : term;
-    raft->promised_index = Q_PLANT(FORGETSPROMISE) ? 0 : index;
+    raft->promised_term = term;
+    raft->promised_index = index;
 }
 
 void raft_recovered(struct raft *raft, uint64_t now_ms, raft_index applied)
@@ -153,16 +142,12 @@ void raft_recovered(struct raft *raft, uint64_t now_ms, raft_index applied)
     Q_CHECK(applied >= raft->log.start_index);
     Q_CHECK(applied <= raft->log.last_index);
     raft->now_ms = now_ms;
-    raft->lease.received_at_ms = Q_PLANT(LEASEBOOT) ? 0 : now_ms;
+    raft->lease.received_at_ms = now_ms;
     raft->commit_index = applied;
     raft->applied_index = applied;
     raft->applying_index = applied;
     raft->stable_index = raft->log.last_index;
     raft->saving_index = raft->log.last_index;
-    if (Q_PLANT(B19)) {
-        raft->configuration_index = raft_configuration_at(raft, applied, &raft->configuration);
-        raft_sync_progress(raft);
-    }
     if (raft_log_last_term(&raft->log) > raft->hard.term) {
         /* A snapshot may have come from a term this node had not entered itself. */
         raft->hard = (struct raft_hard_state){.term = raft_log_last_term(&raft->log)};
@@ -192,7 +177,7 @@ static void check_quorum(struct raft *raft)
         progress->recently_active = false;
     }
     raft->check_quorum_deadline_ms = raft->now_ms + raft->config.election_max_ms;
-    if (raft_agreed(raft, active) == 0 && !Q_PLANT(B37)) {
+    if (raft_agreed(raft, active) == 0) {
         Q_MARK(RAFT_CHECK_QUORUM);
         raft_become_follower(raft, raft->hard.term, NODE_NONE);
     }
@@ -272,8 +257,7 @@ static bool is_from_leader(const struct raft_message *message)
 /* Returns false when the message is dealt with or must be ignored. */
 static bool enter_higher_term(struct raft *raft, const struct raft_message *message)
 {
-    if (is_request_for_votes(message) && !message->forced && raft_leader_is_alive(raft) &&
-        !Q_PLANT(LOYAL)) {
+    if (is_request_for_votes(message) && !message->forced && raft_leader_is_alive(raft)) {
         Q_MARK_IF(RAFT_PRE_VOTE_IGNORED, message->kind == RAFT_MSG_PRE_VOTE);
         Q_MARK_IF(RAFT_VOTE_IGNORED, message->kind == RAFT_MSG_VOTE);
         return false;
@@ -295,13 +279,10 @@ static bool enter_higher_term(struct raft *raft, const struct raft_message *mess
 static void answer_lower_term(struct raft *raft, const struct raft_message *message)
 {
     if (is_from_leader(message)) {
-        if (Q_PLANT(B39L)) {
-            return;
-        }
         Q_MARK(RAFT_OLD_LEADER_TOLD);
         raft_send(raft, (struct raft_message){.kind = RAFT_MSG_APPEND_REPLY, .to = message->from},
                   false);
-    } else if (message->kind == RAFT_MSG_PRE_VOTE && !Q_PLANT(B39)) {
+    } else if (message->kind == RAFT_MSG_PRE_VOTE) {
         Q_MARK(RAFT_OLD_PRE_CANDIDATE_TOLD);
         raft_send(raft,
                   (struct raft_message){
@@ -317,9 +298,6 @@ static bool follow_sender(struct raft *raft, const struct raft_message *message)
 {
     if (raft->role == RAFT_LEADER) {
         return false; /* A second leader of our term does not exist. */
-    }
-    if (Q_PLANT(B06) && raft->role == RAFT_CANDIDATE) {
-        return false;
     }
     if (raft->role != RAFT_FOLLOWER || raft->leader != message->from) {
         Q_MARK_IF(RAFT_CANDIDATE_FOLLOWS, raft->role == RAFT_CANDIDATE);
@@ -369,7 +347,7 @@ void raft_receive(struct raft *raft,
                   const struct raft_message *message,
                   const struct raft_entry *entries)
 {
-    raft_observe_time(raft, Q_PLANT(LEASECACHED) ? raft->now_ms : now_ms);
+    raft_observe_time(raft, now_ms);
     if (message->from == raft->config.self || message->to != raft->config.self) {
         raft->dropped_messages++;
         return;
@@ -383,12 +361,8 @@ void raft_receive(struct raft *raft,
         return;
     }
     if (message->term < raft->hard.term) {
-        const bool counted = Q_PLANT(B07) && (message->kind == RAFT_MSG_VOTE_REPLY ||
-                                              message->kind == RAFT_MSG_APPEND_REPLY);
-        if (!counted) {
-            answer_lower_term(raft, message);
-            return;
-        }
+        answer_lower_term(raft, message);
+        return;
     }
     dispatch(raft, message, entries);
 }
@@ -406,13 +380,13 @@ int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_ind
     }
     const struct raft_entry entry = {
         .term = raft->hard.term,
-        .hlc = hlc > raft->last_hlc || Q_PLANT(HLC) ? hlc : raft->last_hlc + 1,
+        .hlc = hlc > raft->last_hlc ? hlc : raft->last_hlc + 1,
         .kind = RAFT_ENTRY_COMMAND,
         .payload = payload,
     };
     const size_t size = raft_entry_size(&entry);
     if (raft->uncommitted_bytes > 0 &&
-        raft->uncommitted_bytes + size > raft->config.uncommitted_bytes_max && !Q_PLANT(B68)) {
+        raft->uncommitted_bytes + size > raft->config.uncommitted_bytes_max) {
         return Q_EBUSY;
     }
     raft_note_busy(raft);

@@ -36,7 +36,7 @@ static void check_saves(const struct raft *raft)
     for (size_t i = 0; i < raft->save_count; i++) {
         const struct raft_save *save = &raft->saves[(raft->save_first + i) % RAFT_SAVES_MAX];
         Q_CHECK(save->term <= raft->hard.term);
-        Q_CHECK(save->last_index <= raft->saving_index || Q_PLANT(ABA));
+        Q_CHECK(save->last_index <= raft->saving_index);
     }
     if (raft->save_count == 0) {
         Q_CHECK(raft->stable_index == raft->saving_index);
@@ -114,7 +114,7 @@ static void check_configuration(const struct raft *raft)
         Q_CHECK(raft_configuration_equal(&held, &raft->configuration));
         Q_CHECK(held.lease_ms == raft->configuration.lease_ms);
     } else {
-        Q_CHECK(raft_configuration_equal(&raft->base, &raft->configuration) || Q_PLANT(B22));
+        Q_CHECK(raft_configuration_equal(&raft->base, &raft->configuration));
     }
     node_id members[REPLICAS_MAX];
     Q_CHECK(raft->progress_count == raft_configuration_members(&raft->configuration, members));

@@ -13,19 +13,13 @@ static bool round_in_flight(const struct raft *raft)
 
 static bool term_has_committed(const struct raft *raft)
 {
-    return Q_PLANT(B11) || raft->commit_index >= raft->term_start_index;
+    return raft->commit_index >= raft->term_start_index;
 }
 
 void raft_reads_void(struct raft *raft)
 {
     Q_MARK_IF(RAFT_READ_VOIDED, round_in_flight(raft));
-    if (Q_PLANT(B36) && raft->read_context > raft->read_confirmed) {
-        raft->read_confirmed = raft->read_context;
-        raft->read_ready_index = raft->commit_index;
-        raft->read_ready_pending = true;
-    } else {
-        raft->read_ready_pending = false;
-    }
+    raft->read_ready_pending = false;
     /* Numbers go on: none of the old leadership may be confirmed by the new. */
     raft->read_round_context = raft->read_context > raft->read_round_context
                                    ? raft->read_context
@@ -40,10 +34,7 @@ static void evaluate(struct raft *raft)
     for (size_t i = 0; i < raft->progress_count; i++) {
         acked[i] = raft->progress[i].read_acked;
     }
-    uint64_t confirmed = raft_agreed(raft, acked);
-    if (Q_PLANT(B34)) {
-        confirmed = raft->read_round_context;
-    }
+    const uint64_t confirmed = raft_agreed(raft, acked);
     if (confirmed <= raft->read_confirmed) {
         return;
     }
@@ -81,7 +72,7 @@ void raft_reads_start(struct raft *raft)
 
 void raft_reads_retry(struct raft *raft)
 {
-    if (round_in_flight(raft) && !Q_PLANT(B33)) {
+    if (round_in_flight(raft)) {
         Q_MARK(RAFT_READ_RETRIED);
         start_round(raft);
     }
@@ -97,7 +88,7 @@ void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_
     if (context > raft->read_round_context || context <= progress->read_acked) {
         return;
     }
-    progress->read_acked = Q_PLANT(READLATEACK) ? raft->read_round_context : context;
+    progress->read_acked = context;
     evaluate(raft);
 }
 
@@ -107,10 +98,6 @@ int raft_read_index(struct raft *raft, uint64_t *out_context)
         return Q_ENOTLEADER;
     }
     raft_note_busy(raft);
-    if (Q_PLANT(B33) && round_in_flight(raft)) {
-        *out_context = raft->read_round_context;
-        return Q_OK;
-    }
     raft->read_context = raft->read_round_context + 1;
     *out_context = raft->read_context;
     return Q_OK;

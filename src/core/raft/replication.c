@@ -69,7 +69,7 @@ static void acknowledge(struct raft *raft, node_id leader, raft_index index)
         .index = index,
         .session = session,
     };
-    raft_send(raft, reply, !Q_PLANT(ACKEARLY));
+    raft_send(raft, reply, true);
 }
 
 /* Section 5.3 of the paper: only a conflict removes entries. A late append that ends before our
@@ -79,9 +79,6 @@ static void store_entries(struct raft *raft,
                           const struct raft_entry *entries,
                           size_t count)
 {
-    if (Q_PLANT(B08) && raft->log.last_index > prev_index) {
-        raft_truncate_tail(raft, prev_index);
-    }
     size_t held = 0;
     raft_term term = 0;
     while (held < count && raft_log_term(&raft->log, prev_index + held + 1, &term) &&
@@ -94,9 +91,7 @@ static void store_entries(struct raft *raft,
     }
     Q_MARK_IF(RAFT_APPEND_OVERLAPS, held > 0);
     const bool overwrites = raft->log.last_index > prev_index + held;
-    if (!Q_PLANT(LEASECOMMITTED) && !(Q_PLANT(LEASEOVERWRITE) && overwrites)) {
-        raft->lease.received_at_ms = raft->now_ms;
-    }
+    raft->lease.received_at_ms = raft->now_ms;
     if (overwrites) {
         Q_MARK(RAFT_CONFLICT);
         raft_truncate_tail(raft, prev_index + held);
@@ -118,7 +113,7 @@ void raft_on_append(struct raft *raft,
     if (message->prev_index < raft->commit_index) {
         /* Late or doubled. All that is committed here is the leader's too. */
         Q_MARK(RAFT_APPEND_BELOW_COMMIT);
-        acknowledge(raft, message->from, Q_PLANT(B14) ? last_new : raft->commit_index);
+        acknowledge(raft, message->from, raft->commit_index);
         return;
     }
     raft_term term = 0;
@@ -145,8 +140,7 @@ void raft_on_append(struct raft *raft,
         return;
     }
     store_entries(raft, message->prev_index, entries, message->entry_count);
-    const raft_index known = Q_PLANT(APPENDCOMMIT) ? raft->log.last_index : last_new;
-    raft_commit_to(raft, message->commit < known ? message->commit : known);
+    raft_commit_to(raft, message->commit < last_new ? message->commit : last_new);
     acknowledge(raft, message->from, last_new);
 }
 
@@ -244,7 +238,7 @@ void raft_on_append_reply(struct raft *raft, const struct raft_message *message)
     if (progress == NULL) {
         return; /* It is no member any more. */
     }
-    if (message->session != progress->session && !Q_PLANT(LATEACK)) {
+    if (message->session != progress->session) {
         return; /* Of what it held before it was removed. */
     }
     progress->recently_active = true;
@@ -262,10 +256,6 @@ void raft_on_heartbeat_reply(struct raft *raft, const struct raft_message *messa
         return; /* It is no member any more. */
     }
     progress->recently_active = true;
-    if (Q_PLANT(B42)) {
-        raft_reads_acked(raft, progress, message->context);
-        return;
-    }
     /* It is alive but behind: whatever we sent last may be lost. A probe goes out again, a full
      * window opens by one, and an append (if only an empty one) asks what it holds. */
     progress->probe_sent = false;

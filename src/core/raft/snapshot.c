@@ -66,7 +66,7 @@ static void start_over(struct raft *raft, raft_index index, raft_term term)
 static void rebase(struct raft *raft, const struct raft_configuration *configuration)
 {
     const bool could_campaign = raft_may_campaign(raft);
-    raft->base = Q_PLANT(B17) ? raft->configuration : *configuration;
+    raft->base = *configuration;
     raft_refresh_configuration(raft);
     if (!could_campaign) {
         raft_restart_election_timer(raft); /* If it is a voter now it waits like the others. */
@@ -83,26 +83,15 @@ bool raft_restore(struct raft *raft,
     Q_CHECK(index > 0 && term > 0);
     Q_CHECK(raft_configuration_is_valid(configuration));
     Q_CHECK(!raft_configuration_is_none(configuration));
-    if (Q_PLANT(B23) && index >= raft->log.start_index && index <= raft->commit_index) {
-        raft_log_reset(&raft->log, index, term);
-        raft->commit_index = index;
-        raft->applied_index = index;
-        raft->applying_index = index;
-        raft->saving_index = index;
-        raft->stable_index = index;
-        return true;
-    }
     if (index <= raft->commit_index) {
         return false;
     }
     if (term > raft->hard.term) {
         raft_become_follower(raft, term, NODE_NONE);
     }
-    if (!Q_PLANT(LEASESNAPSHOT)) {
-        raft->lease.received_at_ms = UINT64_MAX; /* Nobody has told it the time meanwhile. */
-    }
+    raft->lease.received_at_ms = UINT64_MAX; /* Nobody has told it the time meanwhile. */
     raft_term held_term = 0;
-    if (raft_log_term(&raft->log, index, &held_term) && held_term == term && !Q_PLANT(B23)) {
+    if (raft_log_term(&raft->log, index, &held_term) && held_term == term) {
         settle(raft, index);
         raft_log_compact(&raft->log, index);
     } else {
@@ -124,7 +113,7 @@ bool raft_restore(struct raft *raft,
         const struct raft_message reply = {
             .kind = RAFT_MSG_APPEND_REPLY,
             .to = raft->leader,
-            .index = Q_PLANT(TAILACK) ? raft->log.last_index : index,
+            .index = index,
             .session = raft->leader_session,
         };
         raft_send(raft, reply, true);
@@ -136,12 +125,6 @@ void raft_rebuilt(struct raft *raft, raft_index index)
 {
     Q_CHECK(index > raft->applied_index && index <= raft->commit_index);
     Q_CHECK(index <= raft->stable_index);
-    if (Q_PLANT(REBUILDLOG)) {
-        raft_term term = 0;
-        (void)raft_log_term(&raft->log, index, &term);
-        start_over(raft, index, term);
-        raft->hard.vote = NODE_NONE;
-    }
     raft->applied_index = index;
     raft->applying_index = index;
 }

@@ -6,7 +6,6 @@
  */
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 
 int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_version)
@@ -24,7 +23,7 @@ static int look(struct machine *machine, const struct request *request, bool *ou
 {
     hlc_time version = 0;
     const int err = key_read_version(machine, request->args[0], &version);
-    *out_holds = version_fits(version, request->b) || Q_PLANT(VERSIONBLIND);
+    *out_holds = version_fits(version, request->b);
     Q_MARK_IF(MACHINE_VERSION_DIFFERS, err == Q_OK && !*out_holds);
     return err;
 }

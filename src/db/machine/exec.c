@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 #include "db/transaction.h"
 
@@ -28,8 +27,7 @@ static int find_changed(struct machine *machine,
             return err;
         }
         *out_version = value.hlc;
-        holds = version_fits(value.hlc, (int64_t)watched.version) ||
-                (Q_PLANT(WATCHDELETE) && value.hlc == 0);
+        holds = version_fits(value.hlc, (int64_t)watched.version);
         value_release(machine, &value);
         place += holds ? 1 : 0;
     }
@@ -116,10 +114,7 @@ static int run(struct machine *machine,
         } else if (pops > TRANSACTION_POPS_MAX) {
             progress->too_big = "the transaction has more than 1000 SPOPs";
         }
-        if (progress->done++ == 0 && Q_PLANT(EXECSPLIT) &&
-            (err = machine_commit(machine)) != Q_OK) {
-            return err;
-        }
+        progress->done++;
     }
     return Q_OK;
 }
@@ -145,7 +140,7 @@ int exec_apply(struct machine *machine, const struct request *request, struct bu
     if (err != Q_OK) {
         return err;
     }
-    if (place < (size_t)request->a && !Q_PLANT(EXECBLIND)) {
+    if (place < (size_t)request->a) {
         Q_MARK(EXEC_WATCH_FAILED);
         reply_changed(request, place, version, reply);
         return Q_OK;

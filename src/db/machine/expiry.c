@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 
 uint64_t machine_ms(const struct machine *machine)
@@ -24,9 +23,6 @@ bool expiry_is_over(struct machine *machine, uint64_t expires_ms)
     }
     if (expires_ms > machine->read_now_ms) {
         return false;
-    }
-    if (Q_PLANT(EXPIRYCLOCK)) {
-        return true;
     }
     if (expires_ms > machine->read_due_ms) {
         machine->read_due_ms = expires_ms;
@@ -176,7 +172,7 @@ int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due
     *out_due_ms = 0;
     const struct shard_meta *meta = &machine->meta;
     if (meta->expiring_count == 0 || meta->expiring_from_ms > now_ms ||
-        now_ms <= machine_ms(machine) || Q_PLANT(EXPIRYCLOCK)) {
+        now_ms <= machine_ms(machine)) {
         return Q_OK;
     }
     uint64_t first_ms = 0;

@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
@@ -90,7 +89,7 @@ static bool key_is_usable(void *context, struct bytes key)
     const bool is_on_its_way = slot_of_key(key) < handover->frozen &&
                                placement_index_of_key(&tables->before, key) == handover->index &&
                                placement_index_of_key(&tables->after, key) != handover->index;
-    return handover_has(handover, key) && (!is_on_its_way || Q_PLANT(THAWED));
+    return handover_has(handover, key) && !is_on_its_way;
 }
 
 /* Only where slots are what places keys a shard has all of a slot, or nothing. */
@@ -336,7 +335,7 @@ int handover_take(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     reply_status(reply, "OK");
-    if (head.end <= handover->received[head.giver] && !Q_PLANT(TAKESTWICE)) {
+    if (head.end <= handover->received[head.giver]) {
         Q_MARK(HANDOVER_TAKEN_ALREADY);
         return Q_OK;
     }

@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 #include "db/request_id.h"
 #include "db/types/encodings.h"
@@ -86,7 +85,7 @@ void id_row_write(const struct id_row *row, struct buf *out)
 bool ids_is_reused(const struct id_row *row, const struct request *request)
 {
     return row->fingerprint != 0 && request->fingerprint != 0 &&
-           row->fingerprint != request->fingerprint && !Q_PLANT(IDBLIND);
+           row->fingerprint != request->fingerprint;
 }
 
 void ids_reply_reused(struct buf *reply)
@@ -140,9 +139,7 @@ static int lookup(struct machine *machine,
     const struct id_row first = id_row_read(row.contents);
     if (row.exists && ids_is_reused(&first, request)) {
         ids_reply_reused(reply);
-    } else if (row.exists && Q_PLANT(B46)) {
-        reply_error(reply, "TRYAGAIN", "this request is already being executed");
-    } else if (row.exists && !Q_PLANT(B44)) {
+    } else if (row.exists) {
         Q_MARK(ID_ANSWERED);
         reply_again(&first, request, reply);
     } else {
@@ -180,7 +177,7 @@ void ids_remember(struct machine *machine,
 {
     uint64_t ms = 0;
     const bool well_formed = id_time(id, &ms);
-    Q_CHECK(well_formed || Q_PLANT(B44));
+    Q_CHECK(well_formed);
     struct storage_key row_key;
     struct buf contents = {0};
     storage_key_id(&row_key, machine->group, key, id);
@@ -228,7 +225,7 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
     } else {
         reply_nil(reply);
     }
-    if (!row.exists && is_known && !Q_PLANT(OUTCOMELIE)) {
+    if (!row.exists && is_known) {
         Q_MARK(ID_WITHDRAWN);
         withdraw(machine, request);
     }
@@ -282,7 +279,7 @@ int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)
     }
     struct value there;
     const int err = row_read(machine, row_key, &there);
-    if (err == Q_OK && !there.exists && !Q_PLANT(IDSLEFT)) {
+    if (err == Q_OK && !there.exists) {
         remember(machine, row_key, ms, reply);
     }
     value_release(machine, &there);

@@ -5,7 +5,6 @@
  * that happens differs between replicas, and must not show in the state.
  */
 #include "base/mark.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 
 /* How many rows one apply may forget, so that no entry pays for a whole backlog. */
@@ -15,7 +14,7 @@
 bool ids_must_read_ahead(const struct machine *machine)
 {
     const struct oldest_ids *oldest = &machine->oldest_ids;
-    return oldest->count < EVICTIONS_PER_ENTRY || (oldest->is_stale && !Q_PLANT(IDSTALE));
+    return oldest->count < EVICTIONS_PER_ENTRY || oldest->is_stale;
 }
 
 int ids_read_ahead(struct machine *machine)

@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 
 /* An SPOP behind more operations has its batch written first. */
@@ -283,7 +282,7 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     const size_t pending = machine->overlay.operation_count;
     const bool reads_ids =
         request != NULL && request->request_id.size > 0 && ids_must_read_ahead(machine);
-    const bool forgets = reads_ids && machine->overlay_has_ids && !Q_PLANT(IDBATCH);
+    const bool forgets = reads_ids && machine->overlay_has_ids;
     const bool cleans = request != NULL && request->op == OP_HAND_OVER && pending > 0;
     /* Each looks through all that the batch has done to its set. */
     const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX;
@@ -325,7 +324,7 @@ int machine_apply(struct machine *machine,
     if (!can_apply(machine, entry, understood ? &request : NULL)) {
         return Q_EPROTO;
     }
-    const bool purges = expiry_is_due(machine, entry->hlc) && !Q_PLANT(EXPIRYBATCH);
+    const bool purges = expiry_is_due(machine, entry->hlc);
     const int prepared = prepare(machine, understood ? &request : NULL, purges);
     if (prepared != Q_OK) {
         return prepared;
@@ -405,26 +404,8 @@ int machine_commit(struct machine *machine)
     Q_CHECK(!w.failed);
     past_store(machine);
     shard_time_store(machine);
-    if (Q_PLANT(APPLYTWICE)) {
-        /* The index in a batch of its own, one batch late: a crash between the two applies twice.
-         */
-        const int err = write_overlay(machine);
-        const struct engine_operation late = {.kind = ENGINE_PUT,
-                                              .key = storage_key_bytes(&key),
-                                              .value = bytes_of(meta, writer_size(&w))};
-        return err != Q_OK ? err : machine->engine->ops->write(machine->engine, &late, 1);
-    }
     overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(meta, writer_size(&w)));
-    int err = write_overlay(machine);
-    if (err == Q_OK && Q_PLANT(EXPIRYBATCH) && expiry_is_due(machine, machine->meta.shard_time)) {
-        err = expiry_purge(machine, PURGE_PER_ENTRY);
-        w = writer_of(meta, sizeof meta);
-        meta_write(&machine->meta, &w);
-        overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(meta, writer_size(&w)));
-        err = err == Q_OK ? write_overlay(machine) : err;
-        machine->overlay_has_expiry = false;
-    }
-    return err;
+    return write_overlay(machine);
 }
 
 static int say_index(struct machine *machine, struct buf *reply)

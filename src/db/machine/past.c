@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/machine/machine_private.h"
 
 int past_load(struct machine *machine)
@@ -28,7 +27,7 @@ void past_keep(struct machine *machine, struct bytes encoded)
     struct reader r = reader_of(encoded);
     struct token token;
     token_decode(&r, &token);
-    if (!reader_is_done(&r) || Q_PLANT(PASTLOST)) {
+    if (!reader_is_done(&r)) {
         return; /* Every replica decides alike. */
     }
     Q_MARK(PAST_KEPT);

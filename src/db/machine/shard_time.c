@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
 
@@ -28,7 +27,7 @@ bool shard_time_has_expired_keys(const struct machine *machine)
 
 bool shard_time_may_rewind(const struct machine *machine)
 {
-    return (!shard_time_has_expired_keys(machine) || Q_PLANT(REWINDREVIVES)) &&
+    return !shard_time_has_expired_keys(machine) &&
            machine->handover.passed == machine->handover.frozen;
 }
 
@@ -89,9 +88,6 @@ int shard_time_set(struct machine *machine, const struct request *request, struc
         raise_offset(machine, stamp_ms > to_ms ? stamp_ms - to_ms : 0, to_ms);
         machine->time.rewound_by_ms = now_ms - to_ms;
         machine->time.rewound_to_ms = to_ms;
-        if (Q_PLANT(REWINDIDS)) {
-            machine->time.evicted.count = 0;
-        }
     }
     reply_status(reply, "OK");
     return Q_OK;

@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 
 #define VALUE_TOMBSTONE    'T'
@@ -284,7 +283,7 @@ uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, u
     const struct bytes text = record->is_merged ? cells_text(&view, number) : view.text;
     hash = hash_bytes_seeded(record->key, hash);
     hash = hash_bytes_seeded(bytes_of(parts, sizeof parts), hash);
-    hash = hash_bytes_seeded(Q_PLANT(B62) ? record->value : text, hash);
+    hash = hash_bytes_seeded(text, hash);
     struct reader r = reader_of(cells.bytes);
     while (cells_next(&r, &cell)) {
         if (cells_is_element(&cell, now)) {

@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/reply.h"
 #include "front/acl/resp_access.h"
 #include "front/metrics.h"
@@ -440,7 +439,7 @@ static enum run run_of(const struct command *command)
     if (op_writes(command->op)) {
         return RUN_WRITES;
     }
-    return command->op == OP_VERSIONS && !Q_PLANT(WATCHLATE) ? RUN_WATCHES : RUN_READS;
+    return command->op == OP_VERSIONS ? RUN_WATCHES : RUN_READS;
 }
 
 static void serve_by_node(struct call *call)
@@ -471,11 +470,6 @@ static void serve_by_node(struct call *call)
     resp->in_flight++;
     slot->bulk = fair_share_begin(&resp->session->front->share, resp->replies[resp->run].size);
     resp->session->listener->requests++;
-    if (Q_PLANT(RESP) && resp->slot_count > 1 && resp->served % 7 == 0) {
-        const size_t last = resp->slot_first + resp->slot_count - 1;
-        resp->slots[last & (resp->slot_capacity - 1)] = slot_at(resp, resp->slot_count - 2);
-        resp->slots[(last - 1) & (resp->slot_capacity - 1)] = slot;
-    }
     slot->began_us = metrics_begin(resp->session->front->metrics);
     node_submit(resp->session->front->node, &slot->node_request);
     if (call->request.op == OP_EXEC) {
@@ -544,7 +538,7 @@ static bool serve(struct resp_session *resp)
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
                                        command_takes_options(call.command));
     const bool is_other_run = by_node && run_of(call.command) != resp->run;
-    if (resp->in_flight > 0 && (is_late(&call) || (is_other_run && !Q_PLANT(PIPELINE)))) {
+    if (resp->in_flight > 0 && (is_late(&call) || is_other_run)) {
         Q_MARK(FRONT_HELD);
         return false;
     }
@@ -657,8 +651,7 @@ static bool has_room(const struct resp_session *resp)
                       session_output_limit(resp->session);
     Q_MARK_IF(FRONT_OUTPUT_FULL, !fits && buf_size(&resp->session->input) > 0);
     return !resp->is_closing && resp->slot_count < SESSION_PIPELINE_MAX &&
-           resp->in_flight < fair_share_commands(&resp->session->front->share) &&
-           (fits || Q_PLANT(B70));
+           resp->in_flight < fair_share_commands(&resp->session->front->share) && fits;
 }
 
 void resp_session_process(struct resp_session *resp)

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/reply.h"
 #include "front/request_level.h"
 #include "front/resp/resp_handlers.h"
@@ -221,7 +220,6 @@ bool prepare_watch(struct call *call)
     }
     call->request.args = call->args + 1;
     call->request.arg_count = count;
-    call->request.level = Q_PLANT(WATCHLOCAL) ? LEVEL_LOCAL : call->request.level;
     return true;
 }
 

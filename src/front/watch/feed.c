@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 
 #include <stdio.h>
 
@@ -183,7 +182,7 @@ static bool take_answer(struct feed *feed)
     feed->asks_leader = false;
     struct feed_place *place = &feed->places[feed->at];
     if (place->next != 0 && !change_source_is_same(place->source, page.source)) {
-        feed->has_missed |= !Q_PLANT(FEEDSWITCH);
+        feed->has_missed = true;
     } else if (place->next != 0 && place->next < page.first) {
         feed->has_missed = true;
         page.next = page.first;

@@ -5,7 +5,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/backup/cut_parts.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_clock.h"
@@ -327,7 +326,7 @@ void node_cut_open(struct node *node, struct cut_opening *opening)
         open_leaderless(node, opening);
         return;
     }
-    if (may_lead && !Q_PLANT(CUTBLIND)) {
+    if (may_lead) {
         opening->question = (struct node_request){
             .request = {.op = OP_NOTHING, .level = LEVEL_LINEARIZABLE},
             .timeout_ms = CONFIRM_MS,
@@ -338,7 +337,7 @@ void node_cut_open(struct node *node, struct cut_opening *opening)
         return;
     }
     if (node->booted && opening->group != CLUSTER_GROUP_ROOT) {
-        decide(opening, Q_PLANT(CUTBLIND));
+        decide(opening, false);
     } else {
         refuse(opening, node->booted ? Q_ENOTFOUND : Q_EUNAVAILABLE, NODE_NONE);
     }

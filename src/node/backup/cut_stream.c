@@ -6,7 +6,6 @@
  */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/versions.h"
 #include "db/types/type.h"
@@ -28,9 +27,8 @@ static struct engine_iterator *iterate(const struct cut_stream *stream,
                                        const struct storage_key *from,
                                        const struct storage_key *to)
 {
-    struct engine_snapshot *const snapshot = Q_PLANT(CUTNEWEST) ? NULL : stream->snapshot;
-    return stream->engine->ops->iterator_new(stream->engine, snapshot, storage_key_bytes(from),
-                                             storage_key_bytes(to));
+    return stream->engine->ops->iterator_new(stream->engine, stream->snapshot,
+                                             storage_key_bytes(from), storage_key_bytes(to));
 }
 
 static void place_of_slot(struct storage_key *out, group_id group, uint32_t slot)

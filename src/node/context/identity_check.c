@@ -1,5 +1,4 @@
 /* Checks the data directory against the cluster map: is this node a member, and where? */
-#include "base/plant.h"
 #include "node/context/context.h"
 
 #include <stdio.h>
@@ -19,7 +18,7 @@ int identity_check_map(struct node *node, char *error, size_t error_size)
     const struct cluster_map *map = node->view.map;
     const struct cluster_node *self = cluster_map_node(map, node->self);
     const unsigned long long cluster = (unsigned long long)map->cluster_id;
-    if (self == NULL || (self->nonce != node->identity.nonce && !Q_PLANT(OTHERDISK))) {
+    if (self == NULL || self->nonce != node->identity.nonce) {
         (void)snprintf(error, error_size,
                        "this node has left the cluster %016llx: it was node %u, and that number is "
                        "never used again; its data directory may be deleted, and an empty one can "
@@ -27,8 +26,7 @@ int identity_check_map(struct node *node, char *error, size_t error_size)
                        cluster, node->self);
         return Q_EGONE;
     }
-    node->has_seen_removal =
-        node->booted && self->state == CLUSTER_NODE_REMOVING;
+    node->has_seen_removal = node->booted && self->state == CLUSTER_NODE_REMOVING;
     if (node->options.first_cell != 0 && self->first_cell != node->options.first_cell) {
         (void)snprintf(error, error_size,
                        "the data directory is that of node %u, which joined as part of another "

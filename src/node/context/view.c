@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/map_buf.h"
 #include "node/context/whole_file.h"
 
@@ -145,7 +144,7 @@ bool view_merge(struct view *view, struct bytes delta)
 
 void view_take(struct view *view, const struct cluster_map *map)
 {
-    Q_CHECK(map->version > view->map->version || Q_PLANT(MAPBACK));
+    Q_CHECK(map->version > view->map->version);
     Q_CHECK(map->cluster_id == view->map->cluster_id);
     cluster_map_copy(view->map, map);
     compile(view);
@@ -265,8 +264,7 @@ void view_learn(struct view *view, group_id group, uint64_t job, uint16_t passed
     const struct cluster_shard *shard = cluster_map_shard(view->map, group);
     for (size_t i = 0; shard != NULL && i < view->keyspace_count; i++) {
         struct view_reshard *reshard = view->keyspaces[i].reshard;
-        if (view->keyspaces[i].id == shard->keyspace && reshard != NULL &&
-            (reshard->job == job || Q_PLANT(PASSEDBEFORE)) &&
+        if (view->keyspaces[i].id == shard->keyspace && reshard != NULL && reshard->job == job &&
             shard->index < reshard->before.shard_count && reshard->passed[shard->index] < passed) {
             reshard->passed[shard->index] = passed;
         }

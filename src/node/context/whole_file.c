@@ -6,7 +6,6 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 
 #define MAGIC_SIZE 8
 #define HEAD_SIZE  14 /* Magic, version, size of the body. */
@@ -84,7 +83,7 @@ static int write_new(struct files *files, const char *path_new, struct bytes con
         return result;
     }
     result = files->write(files->context, file, 0, contents);
-    if (result == Q_OK && !Q_PLANT(IDSYNC)) {
+    if (result == Q_OK) {
         result = files->sync(files->context, file);
     }
     files->close(files->context, file);

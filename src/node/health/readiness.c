@@ -1,6 +1,5 @@
 #include "node/health/readiness.h"
 
-#include "base/plant.h"
 #include "core/cluster/processes.h"
 #include "node/context/context.h"
 #include "node/health/private.h"
@@ -162,9 +161,6 @@ static bool has_caught_up(const struct node *node, char *out_reason)
 bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE])
 {
     out_reason[0] = '\0';
-    if (Q_PLANT(READYEARLY)) {
-        return true;
-    }
     struct readiness *latched = &node->health->readiness;
     if (!process_has_taken_over(node, out_reason)) {
         *latched = (struct readiness){0};

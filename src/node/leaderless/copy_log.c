@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "core/leaderless/write_round.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
@@ -197,7 +196,7 @@ static struct vector vector_of(const struct copy_entry *entry)
 const struct vector *copy_had(const struct copy *copy)
 {
     static const struct vector nothing;
-    return copy->is_new && !Q_PLANT(COPYOWNPAST) ? &nothing : &copy->core.applied;
+    return copy->is_new ? &nothing : &copy->core.applied;
 }
 
 bool copy_next_record(const struct copy *copy, raft_index *at, struct leaderless_record *out_record)
@@ -255,9 +254,7 @@ static int store(struct copy *copy, struct copy_entry *entry)
                          !vector_covers(copy_had(copy), record.version.dot);
     if (replaces) {
         stored_write(&copy->machine, &record, &before.record);
-        if (entry->kind != COPY_REPAIR || !Q_PLANT(FEEDREPAIR)) {
-            copy_feed_note(copy, &current, &record, &record.version);
-        }
+        copy_feed_note(copy, &current, &record, &record.version);
     } else if (is_news && current.dot.origin == copy->core.self && copy->node->booted) {
         conflicts_look(copy->node, copy->group, &before.record, &record);
     }

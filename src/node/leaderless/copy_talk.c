@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
@@ -366,7 +365,7 @@ static bool knows(const struct copy *copy, const struct stretch *stretch)
 static bool meet_origin(struct copy *copy, origin_id origin)
 {
     const struct holders holders = copy_holders(copy->node, copy->group);
-    return (holders_has_origin(&holders, origin) || Q_PLANT(COPYUNFROZEN)) &&
+    return holders_has_origin(&holders, origin) &&
            (vector_place(&copy->core.applied, origin) < copy->core.applied.count ||
             leaderless_add_origin(&copy->core, origin, 0) != NULL);
 }

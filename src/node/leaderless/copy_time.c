@@ -2,7 +2,6 @@
 
 #include "base/mark.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
@@ -54,7 +53,7 @@ static bool is_proven(struct node *node)
 uint64_t copy_time_lead_of(struct node *node, int64_t ahead_ms)
 {
     const int64_t over_ms = ahead_ms - cluster_ahead_ms(node) + LEAD_UNIT_MS / 2;
-    return over_ms > 0 && !Q_PLANT(NOLEAD) ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
+    return over_ms > 0 ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
 }
 
 void copy_time_follow(struct node *node, int64_t median_ahead_ms)
@@ -62,7 +61,7 @@ void copy_time_follow(struct node *node, int64_t median_ahead_ms)
     struct copy_time *time = &node->copies->copy_time;
     const int64_t cluster_ms = cluster_ahead_ms(node);
     const int64_t own_ms = node->copies->time_ahead_ms;
-    const bool is_behind = own_ms < cluster_ms - LEAD_UNIT_MS / 2 && !Q_PLANT(NOSTEP);
+    const bool is_behind = own_ms < cluster_ms - LEAD_UNIT_MS / 2;
     const uint64_t lead_ms = copy_time_lead_of(node, median_ahead_ms);
     if (!cluster_clock_is_confirmed(node, 0) || (!is_behind && lead_ms == time->lead_ms)) {
         time->off_since_ms = 0;

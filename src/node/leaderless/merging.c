@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/machine/versions.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
@@ -76,7 +75,7 @@ static hlc_time settled_time(const struct copy *copy)
     for (size_t i = 0; i < applied->count; i++) {
         time = applied->entries[i].hlc < time ? applied->entries[i].hlc : time;
     }
-    return Q_PLANT(CELLSREPLAY) ? copy->node->copies->stable.time : applied->count > 0 ? time : 0;
+    return applied->count > 0 ? time : 0;
 }
 
 static struct cells merge(struct copy *copy, const struct cells *held, const struct cells *news)
@@ -269,7 +268,7 @@ static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells
     struct leaderless_record record;
     raft_index at = copy->machine.meta.applied_index;
     while (copy_next_record(copy, &at, &record)) {
-        if (!bytes_equal(record.key, key) || Q_PLANT(COUNTAPPLIED)) {
+        if (!bytes_equal(record.key, key)) {
             continue;
         }
         Q_MARK(LEADERLESS_FORESEEN);

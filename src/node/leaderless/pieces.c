@@ -2,7 +2,6 @@
 
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/private.h"
@@ -128,8 +127,7 @@ static struct lane *lane_to(struct node *node, node_id peer)
 
 bool pieces_are_needed(const struct node *node, size_t size)
 {
-    return size > node->copies->pieces->whole_size_max &&
-           node_has_version(node, CLUSTER_VERSION_2) && !Q_PLANT(PIECELESS);
+    return size > node->copies->pieces->whole_size_max && node_has_version(node, CLUSTER_VERSION_2);
 }
 
 bool pieces_have(const struct node *node, node_id to, struct pieces_name name)

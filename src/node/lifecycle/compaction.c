@@ -6,7 +6,6 @@
  * group must not keep the disk from being given back.
  */
 #include "base/mark.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/lifecycle/private.h"
@@ -100,9 +99,6 @@ static void compact(struct replica *replica, uint64_t level, raft_index wanted)
         node_fail_storage(node, err, "making db/ persistent failed");
         return;
     }
-    if (Q_PLANT(B26)) {
-        persisted = UINT64_MAX;
-    }
     const raft_index bound = compaction_bound(replica);
     const raft_index target =
         compaction_target(replica, level, wanted, persisted < bound ? persisted : bound);
@@ -110,11 +106,7 @@ static void compact(struct replica *replica, uint64_t level, raft_index wanted)
         mark_lagging(&replica->raft, target);
         raft_compact(&replica->raft, target);
         replica_sync_payloads(replica);
-        struct raft_hard_state hard = replica->raft.hard;
-        if (Q_PLANT(COMPACTVOTE)) {
-            hard.vote = NODE_NONE;
-        }
-        (void)replica_save_state(replica, hard);
+        (void)replica_save_state(replica, replica->raft.hard);
         wal_release(node->wal, replica->group, target);
         replica_note_log(replica);
     }

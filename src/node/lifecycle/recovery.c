@@ -10,7 +10,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/hints/hints.h"
@@ -112,7 +111,7 @@ static void visit_entry(void *context, const struct wal_entry *entry)
         stream->first = entry->index;
     } else {
         Q_MARK_IF(RECOVERY_TAIL_REPLACED, entry->index < next);
-        drop_after(stream, (size_t)(entry->index - stream->first) + (Q_PLANT(B30) ? 1 : 0));
+        drop_after(stream, (size_t)(entry->index - stream->first));
     }
     if (stream->count == stream->capacity) {
         stream->capacity = stream->capacity > 0 ? stream->capacity * 2 : ENTRIES_FIRST;
@@ -462,8 +461,7 @@ static void fill_replica(struct replica *replica, struct stream *stream)
     } else {
         discard_log(replica, stream);
     }
-    raft_recovered(&replica->raft, node->now_ms,
-                   Q_PLANT(B31) ? replica->raft.log.start_index : meta->applied_index);
+    raft_recovered(&replica->raft, node->now_ms, meta->applied_index);
     wal_release(node->wal, replica->group, replica->raft.log.start_index);
     fence_recover(replica, stream->state.fenced_at);
     replica->noted_commit = stream->state.committed;

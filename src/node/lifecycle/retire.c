@@ -17,7 +17,6 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
 #include "node/lifecycle/private.h"
@@ -128,9 +127,6 @@ struct group_state retire_state_left(const struct replica *replica)
         .promised_index = last_index > raft->promised_index ? last_index : raft->promised_index,
         .is_retired = true,
     };
-    if (Q_PLANT(RETIREFORGETS)) {
-        state = (struct group_state){.is_retired = true};
-    }
     return state;
 }
 
@@ -393,8 +389,7 @@ void retire_tick(struct node *node)
     for (size_t i = node->lifecycle->retired_count; i > 0 && node->lifecycle->unclean_count > 0;
          i--) {
         struct retired *retired = &node->lifecycle->retired[i - 1];
-        if (node->failure == Q_OK && !retired->is_clean &&
-            (durable >= retired->ticket || Q_PLANT(RETIREEARLY))) {
+        if (node->failure == Q_OK && !retired->is_clean && durable >= retired->ticket) {
             clean(node, retired);
         }
     }

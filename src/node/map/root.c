@@ -4,7 +4,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/map/events.h"
@@ -60,7 +59,7 @@ void root_map_is_newer(struct node *node)
         node_fail(node, version_err, UPGRADE_WRITE_FAILED);
         return;
     }
-    const int err = Q_PLANT(MAPLOST) ? Q_OK : view_store(&node->view, node->files);
+    const int err = view_store(&node->view, node->files);
     if (err != Q_OK) {
         node_fail(node, err, "storing the cluster map in the file " VIEW_PATH " failed");
         return;
@@ -81,9 +80,7 @@ void root_turn(struct node *node)
         raft->applied_index >= raft->term_start_index) {
         propose_first_map(node);
     }
-    const bool goes_back = Q_PLANT(MAPBACK) && map->version > 0;
-    if (map->version > node->view.map->version ||
-        (goes_back && map->version < node->view.map->version)) {
+    if (map->version > node->view.map->version) {
         log_event(LOG_INFO, "map_changed", "version=%llu", (unsigned long long)map->version);
         view_take(&node->view, map);
         root_map_is_newer(node);

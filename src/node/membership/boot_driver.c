@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/boot/witness.h"
 #include "node/context/context.h"
@@ -57,10 +56,7 @@ static int load_identity(struct node *node, char *error, size_t error_size)
     }
     if (err == Q_OK) {
         node->incarnation_before = identity->incarnation;
-        if (!Q_PLANT(INCARNATION) || identity->incarnation == 0) {
-            identity->incarnation =
-                incarnation_after(node->incarnation_before, prng_next(&node->prng));
-        }
+        identity->incarnation = incarnation_after(node->incarnation_before, prng_next(&node->prng));
         err = identity_store(node->files, identity);
     }
     if (err != Q_OK) {

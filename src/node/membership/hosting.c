@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/map/map_change.h"
@@ -287,8 +286,7 @@ static bool may_take_seat(const struct node *node,
                           const struct cluster_node *holder,
                           const struct join_wish *asked)
 {
-    return holder != NULL &&
-           (holder->nonce == cluster_vacant_nonce(holder->id) || Q_PLANT(SEATTWICE)) &&
+    return holder != NULL && holder->nonce == cluster_vacant_nonce(holder->id) &&
            holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0 &&
            node_has_version(node, CLUSTER_VERSION_2);
 }

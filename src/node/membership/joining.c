@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/boot/boot.h"
 #include "node/context/context.h"
 #include "node/lifecycle/lifecycle.h"

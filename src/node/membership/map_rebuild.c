@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/text.h"
 #include "node/context/context.h"
@@ -180,7 +179,7 @@ static bool is_refused(struct node *node,
                        struct reader *r)
 {
     const enum peer_message_type type = header->type;
-    const bool is_ignored = is_fenced(node, from) && !Q_PLANT(EPOCHUNFENCED);
+    const bool is_ignored = is_fenced(node, from);
     const bool is_same_epoch =
         cluster_epoch_of(header->map_version) == cluster_epoch_of(node->view.map->version);
     if (!is_ignored && is_same_epoch) {
@@ -263,7 +262,7 @@ static void count_member(const struct node *node,
         census->has_newcomer =
             census->has_newcomer || (is_loss && member->state != CLUSTER_NODE_REMOVING);
     } else if (node_set_has(promise, member->id) ||
-               (answer == NULL && (is_written_off(node, member) || Q_PLANT(EPOCHEARLY)))) {
+               (answer == NULL && is_written_off(node, member))) {
         (void)node_set_add(&census->lost, member->id);
     } else if (answer == NULL || answer->map_version != node->view.map->version) {
         (void)node_set_add(&census->missing, member->id);

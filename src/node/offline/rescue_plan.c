@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/map_buf.h"
 #include "node/disaster/rescue.h"
 #include "node/offline/rescue_copies.h"
@@ -14,7 +13,7 @@
 
 int rescue_compare_logs(const struct rescue_row *a, const struct rescue_row *b)
 {
-    if (a->last_term != b->last_term && !Q_PLANT(RESCUELENGTH)) {
+    if (a->last_term != b->last_term) {
         return a->last_term < b->last_term ? -1 : 1;
     }
     return a->last_index == b->last_index ? 0 : a->last_index < b->last_index ? -1 : 1;
@@ -49,7 +48,7 @@ static bool is_better(const struct rescue_row *row, const struct rescue_row *tha
         return !row->is_fenced;
     }
     const int order = rescue_compare_logs(row, than);
-    return Q_PLANT(RESCUEWORST) ? order < 0 : order > 0;
+    return order > 0;
 }
 
 static void judge_group(const struct rescue_plan *plan, struct rescue_group *group)

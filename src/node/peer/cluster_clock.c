@@ -2,7 +2,6 @@
 
 #include "base/mark.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/processes.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
@@ -193,8 +192,7 @@ uint64_t cluster_clock_peek(const struct node *node)
 uint64_t cluster_clock_now(struct node *node)
 {
     const uint64_t wall_ms = read_wall(node);
-    return node->peering->clock.is_outvoted && !Q_PLANT(OWNCLOCK) ? cluster_clock_peek(node)
-                                                                  : wall_ms;
+    return node->peering->clock.is_outvoted ? cluster_clock_peek(node) : wall_ms;
 }
 
 bool cluster_clock_is_settled(const struct node *node)

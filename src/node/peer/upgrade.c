@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/context/data_version.h"
 #include "node/peer/peers.h"
@@ -236,7 +235,7 @@ bool node_finalize_command(const struct node *node,
     const struct cluster_map *map = node->view.map;
     const uint16_t version = node->options.version_max;
     size_t missing = 0;
-    for (size_t i = 0; i < map->node_count && is_pending(node) && !Q_PLANT(FINALIZEEARLY); i++) {
+    for (size_t i = 0; i < map->node_count && is_pending(node); i++) {
         const struct cluster_node *member = &map->nodes[i];
         if (node_supported_version(node, member->id) >= version) {
             continue;

@@ -5,7 +5,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/map/map_change.h"
@@ -233,32 +232,14 @@ static bool has_caught_up(const struct placing_job *job, node_id id)
     const struct raft_progress *progress = raft_progress_of(raft, id);
     const bool has_looked = job->seen_commit >= raft->configuration_index &&
                             job->replica->node->now_ms <= job->seen_at_ms + LOOK_MS_MAX;
-    return Q_PLANT(CAUGHTUP) || (progress != NULL && progress->state == RAFT_REPLICATE &&
-                                 has_looked && progress->match_index >= job->seen_commit);
+    return progress != NULL && progress->state == RAFT_REPLICATE && has_looked &&
+           progress->match_index >= job->seen_commit;
 }
 
 static void note_commit(struct placing_job *job)
 {
     job->seen_commit = job->replica->raft.commit_index;
     job->seen_at_ms = job->replica->node->now_ms;
-}
-
-/* For the plant of that name. */
-static void drop_kept_voter(const struct placing_job *job, struct raft_configuration *out)
-{
-    const struct raft *raft = &job->replica->raft;
-    struct raft_configuration kept = {0};
-    bool has_dropped = false;
-    for (size_t i = 0; i < out->voter_count; i++) {
-        const node_id id = out->voters[i];
-        if (!has_dropped && out->voter_count > 1 && id != raft->config.self &&
-            raft_configuration_has_voter(&raft->configuration, id)) {
-            has_dropped = true;
-        } else {
-            insert_node(kept.voters, &kept.voter_count, id);
-        }
-    }
-    *out = kept;
 }
 
 /* The configuration to go over to. False when somebody has to catch up first. */
@@ -284,9 +265,6 @@ static bool next_members(const struct placing_job *job,
     }
     *out = *wanted;
     Q_MARK_IF(PLACING_JOINT, have_caught_up);
-    if (Q_PLANT(DROPSLEARNER)) {
-        drop_kept_voter(job, out);
-    }
     return have_caught_up;
 }
 
@@ -314,10 +292,6 @@ static void take_step(struct placing_job *job, const struct raft_configuration *
 static bool is_placed(const struct raft *raft, const struct raft_configuration *wanted)
 {
     const struct raft_configuration *now = &raft->configuration;
-    if (Q_PLANT(PLACEDEARLY)) {
-        return now->voter_count == wanted->voter_count &&
-               memcmp(now->voters, wanted->voters, sizeof now->voters) == 0;
-    }
     return raft->configuration_index <= raft->commit_index && raft_configuration_equal(now, wanted);
 }
 
@@ -325,9 +299,6 @@ static bool is_placed(const struct raft *raft, const struct raft_configuration *
 static bool map_is_fresh(const struct placing_job *job)
 {
     const struct replica *replica = job->replica;
-    if (Q_PLANT(MOVEBLIND)) {
-        return true;
-    }
     return job->map_term == replica->raft.hard.term &&
            replica->node->view.map->version >= job->map_version;
 }
@@ -360,7 +331,7 @@ static void step(struct replica *replica)
         !may_act(replica)) {
         return;
     }
-    if (job->map_term != raft->hard.term && !Q_PLANT(MOVEBLIND)) {
+    if (job->map_term != raft->hard.term) {
         ask(job, JOB_ASKS_MAP, shard);
         return;
     }

@@ -5,7 +5,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/slot.h"
 #include "db/reply.h"
 #include "node/context/context.h"

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/replica/private.h"
 #include "node/replica/replica.h"
@@ -137,9 +136,7 @@ void changes_note(struct replica *replica, raft_index index)
                                       .op = written.op,
                                       .is_gone = written.is_gone,
                                       .key = written.key};
-        if (!Q_PLANT(CHANGELOST) || index % 16 != 0) {
-            add(&replica->node->groups->change_memory, changes, &change);
-        }
+        add(&replica->node->groups->change_memory, changes, &change);
     }
     changes->last = index;
     keep_within_limit(&replica->node->groups->change_memory);

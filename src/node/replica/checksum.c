@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/context/throttle.h"
@@ -222,10 +221,6 @@ static void hash_slice(struct node *node)
         node->options.background_rate / (node->groups->checksum_count == 1 ? LEISURE_PART : 1);
     const size_t slice = throttle_slice(node->options.background_rate, SLICE_BYTES);
     size_t bytes = 0;
-    if (Q_PLANT(CHECKSUMLATE)) {
-        ops->iterator_free(step->iterator);
-        step->iterator = iterator_from(step->replica, buf_bytes(&step->last));
-    }
     for (size_t i = 0; i < SLICE_ROWS && bytes < slice; i++) {
         if (!ops->iterator_next(step->iterator)) {
             const int err = ops->iterator_error(step->iterator);

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"

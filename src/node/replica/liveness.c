@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
@@ -154,7 +153,7 @@ static void fell_silent(struct node *node, struct peer *peer)
 
 static bool is_silent(const struct node *node, const struct peer *peer)
 {
-    return node->now_ms >= peer->heard_at_ms + node->options.election_min_ms && !Q_PLANT(QUIETDEAF);
+    return node->now_ms >= peer->heard_at_ms + node->options.election_min_ms;
 }
 
 /* ---- signs of life ---- */

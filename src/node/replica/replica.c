@@ -3,7 +3,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/peer/peers.h"
 #include "node/replica/agenda.h"
@@ -220,8 +219,7 @@ static void note_freshness(struct replica *replica, const struct raft_message *m
  * log and commit index must stand still. */
 static bool is_welcome_while_installing(enum raft_message_kind kind)
 {
-    return Q_PLANT(B27) || kind == RAFT_MSG_HEARTBEAT || kind == RAFT_MSG_VOTE ||
-           kind == RAFT_MSG_PRE_VOTE;
+    return kind == RAFT_MSG_HEARTBEAT || kind == RAFT_MSG_VOTE || kind == RAFT_MSG_PRE_VOTE;
 }
 
 /* Too much waits for the log device to take more from others. */
@@ -254,7 +252,7 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
     }
     struct payload **blocks = heap_alloc_raw((count + 1) * sizeof(struct payload *));
     copy_entries(entries, message.entry_count, blocks);
-    if (snapshot_is_deaf(replica) && !Q_PLANT(B27)) {
+    if (snapshot_is_deaf(replica)) {
         message.commit = 0;
     }
     replica_make_room(replica, message.entry_count);
@@ -299,8 +297,7 @@ static bool is_commit_due(const struct replica *replica)
 static void do_save(struct replica *replica, const struct raft_effect *effect)
 {
     if (effect->has_hard) {
-        const struct raft_hard_state nothing = {0};
-        (void)replica_save_state(replica, Q_PLANT(B02) ? nothing : effect->hard);
+        (void)replica_save_state(replica, effect->hard);
     } else if (is_commit_due(replica)) {
         (void)replica_save_state(replica, replica->raft.saved_hard);
     }
@@ -434,11 +431,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
         const size_t start = buf_size(&node->groups->replies);
-        struct raft_entry other = entry;
-        if (Q_PLANT(DIVERGE) && node->self == 2 && i % 64 == 0) {
-            other.kind = RAFT_ENTRY_NOOP;
-        }
-        const int err = machine_apply(&replica->machine, i, &other, &node->groups->replies);
+        const int err = machine_apply(&replica->machine, i, &entry, &node->groups->replies);
         if (err == Q_EPROTO) {
             fail_undecodable(replica, i, entry.payload);
             return false;
@@ -579,7 +572,7 @@ void replica_log_done(struct replica *replica)
     struct list *link = list_first(&replica->gated);
     while (link != NULL) {
         struct gated_message *gated = LIST_ITEM(link, struct gated_message, link);
-        if (gated->save > replica->raft.save_done && !Q_PLANT(GATEALL)) {
+        if (gated->save > replica->raft.save_done) {
             Q_MARK(REPLICA_GATE_WAITS);
             break;
         }
@@ -714,9 +707,6 @@ bool replica_is_filling(const struct replica *replica)
 {
     const struct node *node = replica->node;
     const struct raft *raft = &replica->raft;
-    if (Q_PLANT(FILLINGREAD)) {
-        return false;
-    }
     /* A learner becomes a voter by an entry that follows all it had to catch up with. */
     if (!raft_configuration_has_voter(&replica->machine.meta.members, node->self)) {
         return true;

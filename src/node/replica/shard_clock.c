@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
@@ -113,7 +112,7 @@ static void rewind_if_ahead(struct replica *replica)
     const struct machine *machine = &replica->machine;
     const uint64_t shard_ms = shard_time_at(&machine->time, replica->clock.last);
     const uint64_t now_ms = cluster_clock_now(node);
-    if (shard_ms <= now_ms + SHARD_AHEAD_MAX_MS || Q_PLANT(NOREWIND)) {
+    if (shard_ms <= now_ms + SHARD_AHEAD_MAX_MS) {
         clock->ahead_since_ms = 0;
         return;
     }

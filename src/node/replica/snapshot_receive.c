@@ -14,7 +14,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/context/throttle.h"
@@ -363,7 +362,7 @@ static void install_end(struct node *node)
     if (shard_time > replica->raft.last_hlc) {
         replica->raft.last_hlc = shard_time;
     }
-    if (receiver->keeps_log && !Q_PLANT(REBUILDLOG)) {
+    if (receiver->keeps_log) {
         (void)replica_save_state(replica, replica->raft.hard);
     } else {
         log_begins_anew(replica, index);
@@ -408,8 +407,7 @@ static int persist_step(struct node *node, struct snapshot_receiver *receiver, b
     /* Nothing is applied that the log on disk lacks. */
     const struct raft *raft = &receiver->replica->raft;
     const bool log_is_there = !receiver->keeps_log || raft->stable_index >= receiver->index;
-    *out_done =
-        err == Q_OK && log_is_there && (persisted == receiver->index || Q_PLANT(INSTALLWAIT));
+    *out_done = err == Q_OK && log_is_there && persisted == receiver->index;
     return err;
 }
 
@@ -495,7 +493,7 @@ static int receive_complete(struct node *node)
     struct snapshot_receiver *receiver = node->groups->receiver;
     const struct files *files = node->files;
     receiver->file_size = receiver->offset;
-    int err = Q_PLANT(SNAPSYNC) ? Q_OK : files->sync(files->context, receiver->file);
+    int err = files->sync(files->context, receiver->file);
     if (err == Q_OK) {
         err = files->rename(files->context, PATH_INCOMING, PATH_INSTALL);
     }
@@ -537,14 +535,13 @@ static int receive_data(struct node *node, const struct snapshot_chunk *chunk)
     if (checksum != chunk->checksum) {
         return Q_ECORRUPT;
     }
-    const bool is_last = chunk->last || (Q_PLANT(B32) && receiver->next_sequence == 0);
-    const int err = write_piece(node, receiver, chunk->data, is_last);
+    const int err = write_piece(node, receiver, chunk->data, chunk->last);
     if (err != Q_OK) {
         return err;
     }
     receiver->checksum = checksum;
     receiver->next_sequence++;
-    return is_last ? receive_complete(node) : Q_OK;
+    return chunk->last ? receive_complete(node) : Q_OK;
 }
 
 /* Does the stream under way come from this process of that node? */
@@ -585,7 +582,7 @@ static enum need need_of(const struct replica *replica, const struct snapshot_ch
         return NEED_LATER;
     }
     if (!replica->fence.is_up) {
-        return chunk->index <= raft->commit_index && !Q_PLANT(B23) ? NEED_NONE : NEED_NOW;
+        return chunk->index <= raft->commit_index ? NEED_NONE : NEED_NOW;
     }
     /* Of the state of a fenced replica nothing counts; but only a later one tells after a crash
      * that it has been replaced, and only if the fence is known then. */
@@ -740,9 +737,6 @@ int snapshot_recover(struct node *node, char *error, size_t error_size)
     if (err == Q_OK) {
         const int removed = files->remove(files->context, PATH_INCOMING); /* Never complete. */
         Q_MARK_IF(SNAPSHOT_INCOMING_LEFT, removed == Q_OK);
-        if (Q_PLANT(B29)) {
-            (void)files->remove(files->context, PATH_INSTALL);
-        }
         err = files->open(files->context, PATH_INSTALL, false, &receiver->file);
         if (err == Q_ENOTFOUND) {
             receiver_free(node, receiver);

@@ -11,7 +11,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/context/throttle.h"
 #include "node/peer/peer_message.h"
@@ -172,13 +171,7 @@ static bool make_chunk(struct snapshot_sender *sender)
     while (ops->iterator_next(sender->iterator)) {
         const struct bytes key = ops->iterator_key(sender->iterator);
         struct bytes value = ops->iterator_value(sender->iterator);
-        if (Q_PLANT(B74)) {
-            value.size %= UINT64_C(1) << 16;
-        }
         Q_CHECK(key.size > 4);
-        if (Q_PLANT(B44S) && (key.data[4] == SPACE_ID || key.data[4] == SPACE_ID_ORDER)) {
-            continue;
-        }
         buf_append_uint(&chunk->data, key.size - 4, 4);
         buf_append_uint(&chunk->data, value.size, 4);
         buf_append(&chunk->data, bytes_of(key.data + 4, key.size - 4));
@@ -316,9 +309,6 @@ static bool begin(struct replica *replica, node_id to, bool is_rebuild)
 
 void snapshot_send_start(struct replica *replica, node_id to)
 {
-    if (Q_PLANT(B25)) {
-        snapshot_send_stop(replica->node);
-    }
     if (!begin(replica, to, false)) {
         /* The leader asks again at a later heartbeat. */
         raft_snapshot_done(&replica->raft, to, false, 0);

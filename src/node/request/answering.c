@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
@@ -116,7 +115,7 @@ void request_refuse(struct node *node,
 
 void request_refused_elsewhere(struct node *node, struct node_request *request, struct bytes reply)
 {
-    if (request->maybe_executed && !Q_PLANT(REFUSEDINDOUBT)) {
+    if (request->maybe_executed) {
         request_say_unknown(node, request);
     } else {
         Q_MARK(FORWARD_REFUSED);
@@ -127,10 +126,6 @@ void request_refused_elsewhere(struct node *node, struct node_request *request, 
 void request_unknown(struct node *node, struct node_request *request)
 {
     Q_CHECK(request_is_write(request));
-    if (Q_PLANT(B45)) {
-        request_fail(node, request, "CLUSTERDOWN", "leadership was lost; nothing was done");
-        return;
-    }
     /* With an idempotency id a second try cannot do it twice. */
     if (request->request.request_id.size > 0 && !request_is_remote(request)) {
         Q_MARK(REQUEST_SECOND_TRY);

@@ -9,7 +9,6 @@
  * when a leader has told it the time of its shard since then.
  */
 #include "base/mark.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
@@ -98,7 +97,7 @@ bool causality_is_here(const struct replica *replica, const struct node_request 
     const hlc_time seen = token != NULL ? token_raft_time(token, replica->group) : 0;
     const hlc_time since = is_confirmed ? replica->confirmed_time : 0;
     const hlc_time time = replica->machine.meta.shard_time;
-    const bool has_all = (time >= seen || Q_PLANT(RAFTBLIND)) && time >= since;
+    const bool has_all = time >= seen && time >= since;
     Q_MARK_IF(CAUSALITY_BEHIND, !has_all);
     Q_MARK_IF(CAUSALITY_ON_FOLLOWER, has_all && replica->raft.role != RAFT_LEADER);
     return has_all;

@@ -6,7 +6,6 @@
  * would show again.
  */
 #include "base/mark.h"
-#include "base/plant.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/peer/cluster_clock.h"
@@ -38,7 +37,7 @@ static bool may_tick(const struct replica *replica)
     const struct raft *raft = &replica->raft;
     return replica->machine.meta.expiring_count > 0 && raft->role == RAFT_LEADER &&
            raft->applied_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
-           !snapshot_is_installing(replica) && !Q_PLANT(EXPIRYCLOCK);
+           !snapshot_is_installing(replica);
 }
 
 /* When, by its clock, the next key is due, as far as that is known without asking the engine in

@@ -13,7 +13,6 @@
  */
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/peer/peer_message.h"
@@ -440,9 +439,6 @@ static bool forward_is_new(struct forwards_taken *taken, uint64_t id)
         bit_set(taken->seen, taken->id_max, false);
         bit_set(taken->chainable, taken->id_max, false);
     }
-    if (Q_PLANT(B13)) {
-        return true;
-    }
     if (!is_in_window(taken, id)) {
         return false; /* Too old to tell: the asker will say "outcome unknown". */
     }
@@ -490,9 +486,9 @@ static bool is_in_order(const struct replica *replica,
     /* Sent before a reshard: its key may have left, been written elsewhere, and come back. */
     const bool predates_reshard = sender_map_version < handover_job(&replica->machine.handover) &&
                                   sender_map_version < node->view.map->version;
-    const bool has_predecessor = order->predecessor == 0 || Q_PLANT(ORDER_GAP) ||
-                                 (is_in_window(taken, order->predecessor) &&
-                                  bit_is_set(taken->chainable, order->predecessor));
+    const bool has_predecessor =
+        order->predecessor == 0 || (is_in_window(taken, order->predecessor) &&
+                                    bit_is_set(taken->chainable, order->predecessor));
     return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
 }
 
@@ -532,8 +528,7 @@ void forward_receive(struct node *node,
         order.stream = read_u8(r);
     }
     const struct bytes body = read_bytes(r, reader_left(r));
-    if (r->failed ||
-        (header->to_incarnation != node->identity.incarnation && !Q_PLANT(FORWARDREPLAY)) ||
+    if (r->failed || header->to_incarnation != node->identity.incarnation ||
         !forward_is_new(&node_peer(node, from)->forwards, id)) {
         return;
     }

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
@@ -232,7 +231,7 @@ static bool may_follow(const struct node *node, const struct node_request *reque
 /* False: it is held, or was refused. */
 static bool may_start(struct node *node, struct node_request *request, bool can_follow)
 {
-    const bool is_head = request->order.previous == NULL || Q_PLANT(ORDER_OVERTAKE);
+    const bool is_head = request->order.previous == NULL;
     if (request->pipeline->is_halted) {
         refuse_halted(node, request);
         return false;
@@ -431,7 +430,7 @@ bool lanes_take_back(struct node *node, struct node_request *request)
 bool lanes_may_send(const struct node_request *request, node_id to, raft_term term)
 {
     const struct node_request *previous = request->order.previous;
-    if (previous == NULL || Q_PLANT(ORDER_OVERTAKE)) {
+    if (previous == NULL) {
         return true;
     }
     const bool is_forwarded = previous->state == REQUEST_FORWARDED;
@@ -471,8 +470,8 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
         }
         return true;
     }
-    const bool is_early = (place->previous != NULL && !Q_PLANT(ORDER_OVERTAKE)) ||
-                          place->is_stale || (place->is_queued && pipeline->is_halted);
+    const bool is_early =
+        place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
     if (is_early && !request_is_write(request) && !request->refused) {
         request_unlink_state(node, request);
         if (!lanes_take_back(node, request)) {

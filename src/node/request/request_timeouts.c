@@ -1,6 +1,5 @@
 /* Requests that end without an answer: their deadline has passed, or the node stops. */
 #include "base/mark.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/replica/changes.h"
 #include "node/replica/groups.h"
@@ -43,7 +42,7 @@ static void expire(struct node *node, struct node_request *request)
         changes_answer_nothing(node, request);
     } else if (request->request.op == OP_ACKNOWLEDGED && request->state == REQUEST_DUE) {
         acknowledged_time_is_up(node, request);
-    } else if (request_is_write(request) && in_doubt && !Q_PLANT(FAILTIMEOUT)) {
+    } else if (request_is_write(request) && in_doubt) {
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
         request_say_unknown(node, request);
     } else if (request->request.op == OP_INSPECT) {
@@ -88,8 +87,7 @@ void requests_tick(struct node *node)
         link = list_first(&node->requests->deadlines);
     }
     if (node->requests->parked_count > 0 && node->now_ms >= node->requests->parked_retry_at_ms) {
-        node->requests->parked_retry_at_ms =
-            node->now_ms + PARKED_RETRY_MS + (Q_PLANT(NONDETCLOCK) ? plant_clock_ns() % 7 : 0);
+        node->requests->parked_retry_at_ms = node->now_ms + PARKED_RETRY_MS;
         for (size_t i = 0; i < node_route_count(node); i++) {
             requests_route_all(node, &node_route_at(node, i)->parked);
         }

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "db/fingerprint.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -69,7 +68,7 @@ void request_park(struct node *node, struct node_request *request)
 /* True when the state must not be read, and the request has been sent elsewhere. */
 static bool is_turned_away(struct replica *replica, struct node_request *request)
 {
-    if (!replica->fence.is_up || Q_PLANT(FENCEOPEN)) {
+    if (!replica->fence.is_up) {
         return false;
     }
     if (request->request.level == LEVEL_LOCAL) {
@@ -102,8 +101,7 @@ static void read_now(struct replica *replica, struct node_request *request)
     /* What no leader has confirmed goes by shard time alone. The clock is read once: keys that come
      * due while the read waits for others need not be waited for. */
     if (!is_own_answer(request) && request->read_now_ms == 0) {
-        request->read_now_ms = Q_PLANT(EXPIRYCLOCK) ? node->env->wall_ms(node->env->context)
-                                                    : expiring_clock_ms(replica);
+        request->read_now_ms = expiring_clock_ms(replica);
     }
     struct request decoded;
     const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
@@ -211,7 +209,7 @@ static void propose(struct replica *replica, struct node_request *request)
     replica_make_room(replica, 1);
     replica_wake(replica);
     raft_index index = 0;
-    if (request->request.op == OP_TAKE && !Q_PLANT(TAKECLOCK)) {
+    if (request->request.op == OP_TAKE) {
         /* Keys that have expired where they come from must not come back here. */
         shard_clock_observe_giver(replica, &request->request);
     }
@@ -239,10 +237,6 @@ static void propose(struct replica *replica, struct node_request *request)
 static void start_read(struct replica *replica, struct node_request *request)
 {
     request->read_now_ms = 0;
-    if (Q_PLANT(B34) || (Q_PLANT(QUIETREAD) && replica->raft.quiet)) {
-        read_now(replica, request);
-        return;
-    }
     if (leasing_read(replica, request)) {
         return;
     }
@@ -325,7 +319,7 @@ static void dispatch(struct node *node, struct node_request *request)
         take_as_leader(replica, request);
         return;
     }
-    if (request_is_remote(request) && !Q_PLANT(FORWARDLOOP)) {
+    if (request_is_remote(request)) {
         Q_MARK(FORWARD_HOP_REFUSED);
         forward_reply_retry(node, request);
         return;
@@ -602,8 +596,7 @@ void requests_serve_ready(struct replica *replica)
     struct list *link = list_first(&replica->ready);
     Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
               link != NULL && item(link)->index > replica->raft.applied_index);
-    while (link != NULL &&
-           (item(link)->index <= replica->raft.applied_index || Q_PLANT(READAPPLY))) {
+    while (link != NULL && item(link)->index <= replica->raft.applied_index) {
         if (node_has_read_enough(replica->node)) {
             replica_touch(replica); /* The rest next turn: a later state is as good. */
             return;
@@ -646,13 +639,6 @@ void requests_role_changed(struct replica *replica)
 {
     struct node *node = replica->node;
     struct route *route = node_route(node, replica->group);
-    if (Q_PLANT(B36)) {
-        while (list_first(&replica->reading) != NULL) {
-            struct node_request *request = item(list_first(&replica->reading));
-            list_remove(&request->link);
-            read_now(replica, request);
-        }
-    }
     Q_MARK_IF(REQUEST_READ_REROUTED, !list_is_empty(&replica->reading));
     requests_route_all(node, &replica->reading);
     requests_route_all(node, &replica->due_reads);
@@ -665,9 +651,6 @@ void requests_role_changed(struct replica *replica)
 void requests_fenced(struct replica *replica)
 {
     struct node *node = replica->node;
-    if (Q_PLANT(FENCEOPEN)) {
-        return;
-    }
     requests_route_all(node, &replica->reading);
     requests_route_all(node, &replica->ready);
     requests_route_all(node, &replica->due_reads);

@@ -16,7 +16,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 #include "base/utf8.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -246,7 +245,7 @@ static void gather(struct scatter *scatter)
     struct node_request *whole = scatter->whole;
     const struct part *refused = find_outcome(scatter, OUTCOME_REFUSED);
     const struct part *unknown = find_outcome(scatter, OUTCOME_UNKNOWN);
-    const bool some_done = find_outcome(scatter, OUTCOME_DONE) != NULL && !Q_PLANT(SCATTERPARTIAL);
+    const bool some_done = find_outcome(scatter, OUTCOME_DONE) != NULL;
     struct buf reply = {0};
     if (scatter->op == OP_INSPECT) {
         gather_replicas(scatter, &reply);

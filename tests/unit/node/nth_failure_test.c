@@ -529,14 +529,12 @@ static int count_places(const char *path, const struct stat *status, int flag, s
     FILE *source = fopen(path, "r");
     REQUIRE(source != NULL);
     char line[256];
-    bool is_planted = false;
     while (fgets(line, sizeof line, source) != NULL) {
-        for (enum fault_kind kind = 0; kind <= FAULT_LIST && !is_planted; kind++) {
+        for (enum fault_kind kind = 0; kind <= FAULT_LIST; kind++) {
             char call[32];
             (void)snprintf(call, sizeof call, "files->%s(", fault_kind_name(kind));
             source_places[kind] += strstr(line, call) != NULL;
         }
-        is_planted = strstr(line, "if (Q_PLANT(") != NULL;
     }
     (void)fclose(source);
     return 0;

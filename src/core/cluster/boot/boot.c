@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "core/cluster/text.h"
 
 #define HELLO_ASKS 1u /* The sender wants a hello back. */
@@ -370,11 +369,10 @@ static void boot_check(const struct boot *boot)
     Q_CHECK(list->count >= 1 && list->count <= CLUSTER_NODES_MAX);
     Q_CHECK(boot->self >= 1 && boot->self <= list->count);
     Q_CHECK(boot->config.nonce != 0);
-    Q_CHECK(boot->known[boot->self - 1] == boot->config.nonce || Q_PLANT(EMPTYDISK));
+    Q_CHECK(boot->known[boot->self - 1] == boot->config.nonce);
     if (boot->state != BOOT_WAITING) {
         Q_CHECK(boot->map.version > 0 && boot->map.list.count == list->count);
-        Q_CHECK(boot->map.nonces[boot->self - 1] == boot->config.nonce || Q_PLANT(OTHERDISK) ||
-                Q_PLANT(EMPTYDISK));
+        Q_CHECK(boot->map.nonces[boot->self - 1] == boot->config.nonce);
     }
 }
 
@@ -391,8 +389,7 @@ int boot_init(struct boot *boot,
     const struct cluster_list *list = has_map ? &config->map.list : &config->list;
     const node_id id = cluster_list_find(list, self);
 
-    if (has_map &&
-        (id == NODE_NONE || (config->map.nonces[id - 1] != config->nonce && !Q_PLANT(OTHERDISK)))) {
+    if (has_map && (id == NODE_NONE || config->map.nonces[id - 1] != config->nonce)) {
         TEXT(&text, "the data directory belongs to another member of cluster ");
         text_hex(&text, config->map.cluster_id);
         TEXT(&text, " than ");
@@ -444,7 +441,7 @@ void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool con
 /* A listed node that is reachable and has not said yet whether it has a cluster, or NODE_NONE. */
 static node_id awaited_node(const struct boot *boot, uint64_t now_ms)
 {
-    for (size_t i = 0; i < boot->config.list.count && !Q_PLANT(FOUNDEARLY); i++) {
+    for (size_t i = 0; i < boot->config.list.count; i++) {
         if (!boot->has_spoken[i] && now_ms < boot->awaited_until_ms[i]) {
             return (node_id)(i + 1);
         }
@@ -463,7 +460,7 @@ static void note_existing(struct boot *boot,
                           const struct known_cluster *cluster,
                           struct boot_effects *effects)
 {
-    if (!may_found(boot) || Q_PLANT(REFOUND)) {
+    if (!may_found(boot)) {
         return;
     }
     boot->existing = *cluster;
@@ -486,7 +483,7 @@ static bool knows_all(const struct boot *boot)
 static bool all_agree(const struct boot *boot)
 {
     for (size_t i = 0; i < boot->config.list.count; i++) {
-        if (!boot->agrees[i] && !Q_PLANT(BOOTTWICE) && i + 1 != boot->self) {
+        if (!boot->agrees[i] && i + 1 != boot->self) {
             return false;
         }
     }
@@ -604,7 +601,7 @@ static void judge_map(struct boot *boot,
         complain_not_listed(boot, now_ms, hello, effects);
         return;
     }
-    if (map->nonces[self - 1] != boot->config.nonce && !Q_PLANT(EMPTYDISK)) {
+    if (map->nonces[self - 1] != boot->config.nonce) {
         complain_disk_lost(boot, now_ms, hello, effects);
         effects->lost_disk = true;
         return;

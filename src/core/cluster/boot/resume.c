@@ -1,13 +1,9 @@
 #include "core/cluster/boot/resume.h"
 
 #include "base/check.h"
-#include "base/plant.h"
 
 enum resume_verdict resume_judge(const struct resume_state *found, const struct testimony *said)
 {
-    if (Q_PLANT(STALE)) {
-        return RESUME_FINE;
-    }
     if (said->incarnation != 0 &&
         incarnation_count(said->incarnation) >= incarnation_count(found->incarnation)) {
         return RESUME_START_FORGOTTEN;
@@ -47,7 +43,7 @@ void resume_init(struct resume *resume,
     for (size_t i = 0; i < peer_count; i++) {
         resume->peers[i] = peers[i];
     }
-    resume->is_done = has_all(resume) || Q_PLANT(STALE);
+    resume->is_done = has_all(resume);
 }
 
 size_t resume_tick(struct resume *resume, uint64_t now_ms, node_id *out_ask)

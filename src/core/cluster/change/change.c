@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
@@ -165,9 +164,7 @@ int change_target(struct change *change)
     }
     shard->changed = change_begin(change, shard->group);
     shard->target = command->members;
-    if (!Q_PLANT(MAPABANDON)) {
-        shard->abandoned = abandoned;
-    }
+    shard->abandoned = abandoned;
     if (!cluster_shard_is_moving(shard)) {
         shard->replicas = shard->target; /* Only another order: nothing is to be moved. */
     }
@@ -211,8 +208,7 @@ int change_placed(struct change *change)
         return change_none(change, shard->group);
     }
     const bool is_of_now = shard->epoch == command->epoch && shard->changed == command->made_for;
-    if ((!is_of_now && !Q_PLANT(MAPLATE)) ||
-        !cluster_members_same(&shard->target, &command->members)) {
+    if (!is_of_now || !cluster_members_same(&shard->target, &command->members)) {
         return change_stale(change, "shard", shard->group, shard->changed);
     }
     if (!cluster_shard_is_moving(shard)) {

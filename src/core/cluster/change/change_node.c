@@ -1,7 +1,6 @@
 /* Commands about nodes: joining, leaving, and what their addresses are. */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/epoch.h"
@@ -184,8 +183,7 @@ int change_update(struct change *change)
     if (node == NULL) {
         return result;
     }
-    if (node->nonce != command->node.nonce &&
-        (node->nonce == cluster_vacant_nonce(node->id) || Q_PLANT(SEATTWICE))) {
+    if (node->nonce != command->node.nonce && node->nonce == cluster_vacant_nonce(node->id)) {
         return take_seat(change, node);
     }
     if (node->nonce != command->node.nonce) {
@@ -327,10 +325,6 @@ static int make_leave(struct change *change, struct cluster_node *node)
         replacer->changed = version;
     }
     map_edit_let_go(change->map, CLUSTER_GONE_NODE, id);
-    if (Q_PLANT(MAPREUSE) && id + 1 == change->map->next_node) {
-        change->map->next_node = id;
-        change->map->gone_count--; /* Or the map would not be valid. */
-    }
     return Q_OK;
 }
 

@@ -1,7 +1,6 @@
 /* Another number of shards: how a reshard begins, goes on, and ends. */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/placement.h"

@@ -10,7 +10,6 @@
  */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/placement.h"
@@ -205,7 +204,7 @@ void successor_go_on(struct cluster_map *map, keyspace_id id)
     if (!all_have_filled(map, id)) {
         return;
     }
-    if (successor->sealed != 0 || Q_PLANT(UNSEALEDFLIP)) {
+    if (successor->sealed != 0) {
         take_over(map, successor);
     } else if (!any_is_moving(map, successor->succeeds)) {
         seal(map, successor, map->version);

@@ -1,6 +1,5 @@
 /* The replicas' side of hinted handoff (hints.h): offering a hint, and taking delivery. */
 #include "base/check.h"
-#include "base/plant.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
@@ -72,8 +71,8 @@ static bool can_take(const struct copy *copy, uint64_t map_version)
 
 static bool is_needed(const struct copy *copy, const struct holders *holders, struct bytes record)
 {
-    return Q_PLANT(HINTOVERWRITES) || hint_is_needed(leaderless_record_dot(record), copy_had(copy),
-                                                     copy->node->copies->stable.time, holders);
+    return hint_is_needed(leaderless_record_dot(record), copy_had(copy),
+                          copy->node->copies->stable.time, holders);
 }
 
 /* False when it is stamped too far ahead of the clock here. */
@@ -81,9 +80,6 @@ static bool take(struct copy *copy, struct bytes record, const struct copy_retur
 {
     if (!copy_repair(copy, record, answer_to)) {
         return false;
-    }
-    if (Q_PLANT(HINTOVERWRITES)) {
-        copy->entries[copy->last & (copy->capacity - 1)].kind = COPY_RESTORE;
     }
     return true;
 }

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "base/plant.h"
 
 /* Kinds of log entries; they follow those of copies (copy_entry.h). */
 #define ENTRY_HINT    68 /* A hint. */
@@ -196,7 +195,7 @@ bool hint_store_replay(struct hint_store *store, const struct wal_entry *entry)
     if (entry->kind == ENTRY_HINT) {
         struct hint hint = {0};
         hint_read(&r, &hint);
-        if (reader_is_done(&r) && !Q_PLANT(HINTVOLATILE)) {
+        if (reader_is_done(&r)) {
             insert(store, &hint, entry->index);
         }
         return reader_is_done(&r);

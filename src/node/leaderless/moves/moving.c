@@ -26,7 +26,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/epoch.h"
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
@@ -125,7 +124,7 @@ void moving_reported(struct copy *copy, node_id from, const struct leaderless_me
 {
     const struct cluster_shard *shard = shard_of(copy);
     struct moving *moving = step_of(copy, shard);
-    if (moving != NULL && (report->map_version >= shard->changed || Q_PLANT(COPYSTALEREPORT))) {
+    if (moving != NULL && report->map_version >= shard->changed) {
         note(moving, from, report->is_done, &report->applied);
     }
 }
@@ -189,7 +188,7 @@ static bool have_drained(const struct copy *copy, const struct cluster_shard *sh
         const struct report *report = report_of(copy->moving, id);
         have = (report != NULL && report->is_done) || is_lost(copy->node, id);
     }
-    return have || Q_PLANT(COPYUNDRAINED);
+    return have;
 }
 
 /* At least half, which meets every majority; or all who are not lost: of a shard with three

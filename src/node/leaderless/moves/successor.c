@@ -4,7 +4,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"

@@ -6,7 +6,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/private.h"
@@ -337,7 +336,7 @@ static bool judge(struct scrub *step, uint64_t end)
             continue;
         }
         const uint64_t finding = opinions_hash(step->opinions, step->count);
-        if (verdict == OPINIONS_DIFFER && (was_found(step, finding) || Q_PLANT(SCRUBHASTE))) {
+        if (verdict == OPINIONS_DIFFER && was_found(step, finding)) {
             settle(step, &outcome);
         } else if (verdict == OPINIONS_DIFFER && !step->is_second) {
             buf_append(&step->findings, bytes_of(&finding, sizeof finding));

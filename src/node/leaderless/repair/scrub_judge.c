@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/plant.h"
 #include "db/machine/keys.h"
 #include "node/leaderless/repair/scrub_parts.h"
 
@@ -79,8 +78,7 @@ enum opinions_verdict opinions_judge(struct opinion *opinions, size_t count, hlc
     if (is_equal) {
         return OPINIONS_AGREE;
     }
-    return is_settled(opinions, count) || Q_PLANT(SCRUBHASTE) ? OPINIONS_DIFFER
-                                                              : OPINIONS_UNDER_WAY;
+    return is_settled(opinions, count) ? OPINIONS_DIFFER : OPINIONS_UNDER_WAY;
 }
 
 size_t opinions_majority(const struct opinion *opinions, size_t count)
@@ -91,7 +89,7 @@ size_t opinions_majority(const struct opinion *opinions, size_t count)
             alike += opinions[k].hash == opinions[i].hash;
         }
         const bool is_most = alike > count / 2;
-        if (Q_PLANT(SCRUBREVIVES) ? opinions[i].hash != 0 : is_most) {
+        if (is_most) {
             return i;
         }
     }

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/plant.h"
 #include "db/machine/versions.h"
 #include "node/leaderless/repair/scrub_parts.h"
 
@@ -12,7 +11,7 @@ uint64_t version_hash(const struct leaderless_record *record, hlc_time now)
     if (version_is_gone(version, now)) {
         return 0;
     }
-    return Q_PLANT(B61) ? hash_bytes(record->key) : stored_hash_one(record, now, 1);
+    return stored_hash_one(record, now, 1);
 }
 
 struct reading {

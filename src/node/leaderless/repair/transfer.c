@@ -12,7 +12,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/plant.h"
 #include "core/cluster/epoch.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
@@ -208,7 +207,7 @@ void transfer_asked(struct copy *copy, node_id from, const struct leaderless_mes
 {
     /* Under an older map deletions might still be forgotten without regard to who asks. */
     const bool is_map_old = question->map_version > copy->node->view.map->version;
-    if (copy->is_new || (is_map_old && !Q_PLANT(COPYOLDMAP))) {
+    if (copy->is_new || is_map_old) {
         return;
     }
     struct page page = {.node = copy->node};

@@ -1,7 +1,6 @@
 /* What a write has to know before it is made (core/leaderless/past_round.h). */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/plant.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
@@ -32,11 +31,7 @@ static bool find_gap(const struct round *round,
 bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap)
 {
     const hlc_time limit = token_merged_time(&round->token);
-    if (Q_PLANT(PASTDROPPED)) {
-        return false;
-    }
-    return limit > round->node->copies->stable.time && !Q_PLANT(PASTUNREAD) &&
-           find_gap(round, copy, limit, out_gap);
+    return limit > round->node->copies->stable.time && find_gap(round, copy, limit, out_gap);
 }
 
 /* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
@@ -58,7 +53,7 @@ static bool is_covered(const struct round *round, const struct copy *copy)
  * than a string says so when it confirms, and the write is then made again. */
 static bool must_ask(const struct round *round, struct copy *copy)
 {
-    if (round->level == LEADERLESS_ONE || Q_PLANT(PASTUNREAD)) {
+    if (round->level == LEADERLESS_ONE) {
         return false;
     }
     if (round->level >= LEADERLESS_QUORUM && (!is_overwrite(round) || round->write.missed_parts ||

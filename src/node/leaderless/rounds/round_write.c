@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/plant.h"
 #include "db/reply.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/hints/hints.h"
@@ -80,7 +79,7 @@ static enum written write_once(struct round *round, struct copy *copy)
         after = times[i] > after ? times[i] : after;
     }
     hlc_time time = 0;
-    if (copy->sealed != 0 && !Q_PLANT(SEALBROKEN)) {
+    if (copy->sealed != 0) {
         Q_MARK(SUCCESSOR_WRITE_WAITS);
         return NOT_YET;
     }
@@ -114,7 +113,7 @@ static enum written write_once(struct round *round, struct copy *copy)
     copies_saw(node, time);
     copy_log(copy, COPY_WRITE, payload, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, node->self});
-    round->write.is_blind = round->past_stage == PAST_UNASKED && !Q_PLANT(PASTUNREAD);
+    round->write.is_blind = round->past_stage == PAST_UNASKED;
     return WRITTEN;
 }
 
