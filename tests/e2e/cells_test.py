@@ -136,6 +136,7 @@ def three_processes():
         shutil.rmtree(cluster.data_directory(1) / "cell-2")
         shutil.move(cluster.data_directory(2) / "cell-2", cluster.data_directory(1))
         contains(cluster.refusal(1), "part of another process")
+        cluster.processes[3].kill()  # Or it may tell the next one to stop before that serves.
         cluster.start(2)  # What its second cell held is on two other processes.
         wait_until(lambda: "event=serving cell=2" in cluster.processes[2].stderr(), LIMIT_S,
                    "an empty cell starts")
