@@ -79,6 +79,11 @@ def unknown():
     equal((status, told.get("Quorate-Ignored"), body), (200, None, b"41"))
 
 
+@case("a scrape may send format=prometheus, as 0.1.0 allowed")
+def scrape():
+    equal(http_get(server.http(1), "/metrics?format=prometheus")[0], 200)
+
+
 @case("a batch past a limit is told the limit, and one that is no JSON the place")
 def batches():
     many = [{"op": "get", "key": "k"}] * 70000

@@ -296,7 +296,7 @@ int cut_read_page(const struct cut_client *cuts,
                    "/v1/cluster/cuts/%" PRIu64 "/%s?page=%" PRIu64 "&from=%u&to=%u&alive=%" PRIu64
                    "%s",
                    cut->id, run->content, page, run->from, run->to, run->alive_ms,
-                   cut->format == RECORD_FORMAT_2 ? "&format=2" : "");
+                   cut->format == RECORD_FORMAT_2 ? "&record_format=2" : "");
     const int status = cut->address[0] != '\0' ? ask(cuts, cut->address, "GET", path, &body) : 404;
     if (status == 200) {
         buf_append(out, buf_bytes(&body));

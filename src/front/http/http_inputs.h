@@ -37,7 +37,7 @@
     X(CUT_FROM, false, "from", "cut-from")                                                         \
     X(CUT_TO, false, "to", "cut-to")                                                               \
     X(CUT_ALIVE, false, "alive", "cut-alive")                                                      \
-    X(CUT_FORMAT, false, "format", "cut-format")                                                   \
+    X(CUT_FORMAT, false, "record_format", "cut-format")                                            \
     X(TOKEN, true, "Quorate-Token", "Quorate-Token")                                               \
     X(ID, true, "Idempotency-Key", "Idempotency-Key")                                              \
     X(IF_MATCH, true, "If-Match", "If-Match")                                                      \

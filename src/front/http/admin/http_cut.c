@@ -216,7 +216,7 @@ void http_cut_read(struct http_session *http, struct bytes id, bool records)
         !take_number(http, "from", CUT_SLOT_END, &from) ||
         !take_number(http, "to", CUT_SLOT_END, &to) ||
         !take_number(http, "alive", INT64_MAX, &alive_ms) ||
-        !take_number(http, "format", RECORD_FORMAT_2, &format)) {
+        !take_number(http, "record_format", RECORD_FORMAT_2, &format)) {
         return;
     }
     if (from >= to) {
