@@ -183,18 +183,6 @@ class Partitioned(Nodes):
         wait_until(is_replicated, SETTLE_S, "the replicas of each partition hold the same")
 
 
-class RaftKeys(Nodes):
-    def arguments(self, node):
-        peers = [self.address(other, 10000) for other in self.first if other != node]
-        return ["--profile", "raft-keys", str(self.port), self.address(node, 10000), *peers]
-
-    def post(self, node, key, value):
-        return self.ask(node, "POST", f"/keys/{key}", json.dumps({"type": "PUT", "value": [value]}))
-
-    def put(self, node, key, value):
-        return self.post(node, key, value)[0] == 204
-
-
 # --- Empty restarts -----------------------------------------------------------------------------
 
 
