@@ -28,7 +28,7 @@
 
 const struct op_info op_infos[OP_LIMIT] = {
 #define OP(id, number, flags, least, most, keys, function, event)                                  \
-    [number] = {#id, flags, least, most, {UNWRAP keys}, event},
+    [number] = {#id, flags, {UNWRAP keys}, least, most, event},
 #include "db/ops.def"
 };
 

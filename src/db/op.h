@@ -64,9 +64,9 @@ union op_numbers {
 struct op_info {
     const char *name; /* Upper case; NULL = no operation has this number. */
     unsigned flags;
+    struct key_spec keys;
     size_t args_min;
     size_t args_max;
-    struct key_spec keys;
     const char *event; /* What change feeds call its writes; NULL = nothing of its own. */
 };
 

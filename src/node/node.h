@@ -53,14 +53,13 @@ struct node_options {
     uint32_t lease_ms;
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
     uint32_t linger_ms;          /* Wait of what is replicated for company; 0 = none. */
-    bool suspects;               /* A leader whose connection is lost: raft_suspect. */
+    uint32_t purge_max;          /* For tests: as struct machine's; the same on all nodes. */
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
     uint64_t log_keep_bytes;
     uint64_t wal_segment_size;
     size_t append_size_max;   /* Of one AppendEntries message; 0 = APPEND_SIZE_MAX. */
     size_t apply_size_max;    /* Applied in one go; 0 = APPLY_BYTES_MAX. */
-    uint32_t purge_max;       /* For tests: as struct machine's; the same on all nodes. */
     size_t inflight_max;      /* Appends under way to one follower; 0 = INFLIGHT_MESSAGES_MAX. */
     size_t parked_max;        /* Requests waiting for anything; past it BUSY. */
     size_t changes_bytes_max; /* Of changes remembered for watchers; 0 = CHANGES_BYTES_MAX. */
@@ -112,11 +111,12 @@ struct node_options {
      * leaderless shards are taken only when it has been back for so long. For clients that rely on
      * a replica that was cut off being behind for a while. Needs watch_ms below that silence. */
     uint32_t resume_delay_ms;
+    /* Of the hints that it keeps for other nodes (leaderless/hints.h); 0 = no hinted handoff. */
+    size_t hint_bytes_max;
     /* After a restart it serves what needs no Raft majority though too few others have said what
      * they remember of it. It still asks, and stops when its directory is an old copy. */
     bool resume_alone;
-    /* Of the hints that it keeps for other nodes (leaderless/hints.h); 0 = no hinted handoff. */
-    size_t hint_bytes_max;
+    bool suspects; /* A leader whose connection is lost: raft_suspect. */
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
      * node/offline/rescue_alone.h. */
     bool goes_on_alone;
