@@ -247,16 +247,13 @@ static void want(const struct vector *applied,
     }
 }
 
-/* V of an origin reaches the floor by its beats. Only live replicas in force beat, and a restart
- * forgets beats, so V of any other may never get there. Nor need it when the floor is a stable
- * time: every write below it is on every replica. */
+/* V of an origin reaches the floor by its beats. Only live replicas in force beat, idle ones do
+ * not, and a restart forgets beats, so V may never get there. Nor need it when the floor is a
+ * stable time: every write below it is on every replica. */
 static bool must_reach_floor(const struct token *token,
                              const struct holders *holders,
                              const struct holder *holder)
 {
-    if (holder->is_now && holder->is_live) {
-        return true;
-    }
     /* A restart also forgets the latest stable time. But a floor that is not one comes from an
      * overflow of `others`, and the larger entries stay there until a stable time has passed them.
      */

@@ -82,6 +82,19 @@ TEST(a_floor_from_the_stable_time_does_not_wait_for_a_dead_origin)
     EXPECT(token_is_covered(&token, 5, &holders, &applied, &missing));
 }
 
+/* All replicas have restarted and forgotten each other's last beats, and are idle again. */
+TEST(a_floor_below_the_stable_time_does_not_wait_for_idle_origins)
+{
+    struct holders holders = three_holders();
+    const struct vector applied = three_times(19, 19, 500);
+    struct dot missing;
+    struct token token = {0};
+    token_settle(&token, 20);
+    EXPECT(!token_is_covered(&token, 5, &holders, &applied, &missing));
+    holders.stable = 20;
+    EXPECT(token_is_covered(&token, 5, &holders, &applied, &missing));
+}
+
 TEST(one_entry_too_many_is_asked_for_in_every_shard)
 {
     struct token token = {0};
@@ -306,6 +319,7 @@ TEST(what_was_seen_of_raft_shards_stays_and_is_no_time_of_the_others)
 TEST_MAIN(CASE(a_replica_is_asked_for_what_was_seen_of_its_shard),
           CASE(entries_that_are_stable_go_and_leave_a_floor),
           CASE(a_floor_from_the_stable_time_does_not_wait_for_a_dead_origin),
+          CASE(a_floor_below_the_stable_time_does_not_wait_for_idle_origins),
           CASE(one_entry_too_many_is_asked_for_in_every_shard),
           CASE(what_is_stable_takes_no_room),
           CASE(a_merged_token_has_the_larger_of_everything),
