@@ -7,7 +7,7 @@
 
 static struct bytes slice(struct bytes text, size_t begin, size_t end)
 {
-    return bytes_of(begin < end ? text.data + begin : NULL, end - begin);
+    return begin < end ? bytes_of(text.data + begin, end - begin) : bytes_of_text("");
 }
 
 /* The place of `c` from `at` on; the size of the text when there is none. */
