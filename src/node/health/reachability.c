@@ -48,7 +48,7 @@ struct reachability {
 
 static struct member *find(const struct reachability *watch, node_id id)
 {
-    for (size_t i = 0; watch != NULL && i < watch->member_count; i++) {
+    for (size_t i = 0; watch != NULL && watch->members != NULL && i < watch->member_count; i++) {
         if (watch->members[i].id == id) {
             return &watch->members[i];
         }

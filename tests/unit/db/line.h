@@ -40,7 +40,7 @@ static inline bool line_parse(struct bench *bench, const char *text, struct line
 /* Leaves the reply in bench->reply, and returns its adapter. bench->ms is also the random seed. */
 static inline reply_adapter_fn line_run(struct bench *bench, const char *text)
 {
-    struct line line;
+    struct line line = {0};
     if (line_parse(bench, text, &line)) {
         (void)(op_writes(line.request.op) ? write_one : read_one)(bench, line.request);
     }

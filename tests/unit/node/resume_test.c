@@ -244,7 +244,7 @@ TEST(a_refusal_does_not_stand_for_an_answer)
     world_run_for(&scene.world, 10);
     node_peer_refused(scene.world.places[scene.victim].node, scene.other);
     node_peer_refused(scene.world.places[scene.victim].node, scene.leader);
-    world_run_for(&scene.world, 2 * RESUME_GRACE_MS);
+    world_run_for(&scene.world, (uint64_t)2 * RESUME_GRACE_MS);
     EXPECT(!node_takes_part(victim_of(&scene)));
     scene_close(&scene);
 }

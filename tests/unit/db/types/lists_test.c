@@ -77,10 +77,9 @@ TEST(a_long_list_is_searched_as_an_array_would_be)
         REQUIRE(reply_read(&r, &head));
         for (int i = 0; i < length && (count == 0 || found < count); i++) {
             const int index = is_backwards ? LONG_COUNT - 1 - i : i;
-            if (args[1 + index].size == 1 && ++matches >= rank) {
-                EXPECT(reply_read(&r, &item) && item.integer == index);
-                found++;
-            }
+            const bool is_wanted = args[1 + index].size == 1 && ++matches >= rank;
+            EXPECT(!is_wanted || (reply_read(&r, &item) && item.integer == index));
+            found += is_wanted;
         }
         EXPECT(head.kind == REPLY_ARRAY && head.integer == found && reader_is_done(&r));
     }

@@ -194,10 +194,12 @@ TEST(those_that_remain_of_any_graph_are_linked_and_nobody_is_left_out_without_a_
         size_t left = 0;
         for (size_t a = 0; a < graph.count; a++) {
             bool has_reason = false;
+            bool is_linked = true;
             for (size_t b = 0; b < graph.count; b++) {
-                EXPECT(is_excluded[a] || is_excluded[b] || !link_graph_is_broken(&graph, a, b));
+                is_linked &= is_excluded[b] || !link_graph_is_broken(&graph, a, b);
                 has_reason |= graph.faults[a][b] != 0 || graph.faults[b][a] != 0;
             }
+            EXPECT(is_linked || is_excluded[a]);
             EXPECT(has_reason || !is_excluded[a]);
             left += !is_excluded[a];
         }

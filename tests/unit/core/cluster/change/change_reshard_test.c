@@ -262,7 +262,7 @@ TEST(any_rendezvous_shard_goes_and_comes_and_only_its_keys_move)
         const keyspace_id id = add_rendezvous(shards);
         uint8_t labels[64];
         struct writer w = writer_of(labels, sizeof labels);
-        for (uint8_t label = 0; label < shards; label++) {
+        for (uint8_t label = 0; label < (uint8_t)shards; label++) {
             REQUIRE(label == gone || cluster_command_add_split(&w, bytes_of(&label, 1)));
         }
         sample_labels(id, before);
