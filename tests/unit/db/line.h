@@ -56,8 +56,9 @@ static inline bool reply_prints(struct bench *bench,
     struct buf printed = {0};
     struct buf flat = {0};
     resp_print_reply(&printed, protocol, adapt, buf_bytes(&bench->reply));
-    for (size_t i = 0; i + 2 < buf_size(&printed); i++) {
-        const uint8_t c = buf_bytes(&printed).data[i];
+    const struct bytes all = buf_bytes(&printed);
+    for (size_t i = 0; i + 2 < all.size; i++) {
+        const uint8_t c = all.data[i];
         if (c != '\r') {
             buf_append_uint(&flat, c == '\n' ? ' ' : c, 1);
         }
