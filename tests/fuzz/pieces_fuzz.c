@@ -42,6 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct delivered delivered[PEERS] = {{0}};
     struct reader r = reader_of(bytes_of(data, size));
     node->identity.incarnation = 1;
+    node->peering = heap_alloc(sizeof *node->peering);
     node->copies = heap_alloc(sizeof *node->copies);
     node->copies->pieces = pieces_new();
     while (reader_left(&r) > 0 && !r.failed) {
@@ -56,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     pieces_free(node->copies->pieces);
     heap_free(node->copies);
+    heap_free(node->peering);
     heap_free(node);
     return 0;
 }

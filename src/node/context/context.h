@@ -41,7 +41,7 @@ struct node {
     bool has_joined;  /* It has joined its cluster since its start. */
     /* `ready` is under way. */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
-    int failure;      /* Q_OK, or why the node must stop. */
+    int failure;           /* Q_OK, or why the node must stop. */
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
