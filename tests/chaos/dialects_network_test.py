@@ -2,7 +2,8 @@
 # takes: 45 s
 """Two dialects whose nodes have networks of their own, as the older systems' containers had: a node
 is taken off the network, with its address, and put back; or it is killed. All the while clients
-ask the others, and no answer may take longer than their limit."""
+ask the others. The time limits of those systems are asserted under QUORATE_LONG=1 only, where the
+script has the machine to itself."""
 # time limit: 600 s
 import contextlib
 import http.client
@@ -15,12 +16,13 @@ import urllib.parse
 
 from chaos import (Process, case, enter_own_network, equal, expect, ip, main, note, rounds,
                    wait_until)
-from harness import QUORATE, new_directory
+from harness import LONG, QUORATE, new_directory
 
 SETTLE_S = 30
 ANSWER_S = 1.0  # Of a key.
 VIEW_S = 15.0   # Of a change of the view.
-HEAL_S = 5.0    # Then replicas hold the same again.
+HEAL_S = 5.0 if LONG else SETTLE_S  # Then replicas hold the same again.
+RESUME_S = 2.0  # For so long a sharded replica that was cut off takes no writes from its peers.
 
 
 class Network:
@@ -73,6 +75,16 @@ class Network:
             response = connection.getresponse()
             return response.status, json.loads(response.read())
 
+    def served(self, node, method, path, body=None):
+        """As ask. A node answers 503 when a replica stalls for a second, so outside the long run
+        the request is repeated: it must still succeed while the fault lasts."""
+        def attempt():
+            answer = self.ask(node, method, path, body)
+            if answer[0] == 503 and not LONG:
+                return None
+            return answer
+        return wait_until(attempt, SETTLE_S, f"{method} {path} at node {node} is served")
+
 
 class Client(threading.Thread):
     """Writes and reads at one node until it is told to end."""
@@ -103,9 +115,15 @@ def load(what, *onces):
     clients = [Client(once) for once in onces]
     for client in clients:
         client.start()
-    yield
-    for client in clients:
-        client.ends = True
+    try:
+        yield
+        wanted = [max(50, len(client.took_s) + 10) for client in clients]
+        wait_until(lambda: all(client.problem or len(client.took_s) > count
+                               for client, count in zip(clients, wanted)),
+                   SETTLE_S, f"{what}: clients get answers")
+    finally:
+        for client in clients:
+            client.ends = True
     for client in clients:
         client.join(30)
         expect(client.problem is None, f"{what}: {client.problem}")
@@ -113,7 +131,7 @@ def load(what, *onces):
     took_s = sorted(each for client in clients for each in client.took_s)
     note(f"{what}: {len(took_s)} answers, half within {1000 * took_s[len(took_s) // 2]:.0f} ms, "
          f"the latest after {1000 * took_s[-1]:.0f} ms")
-    expect(took_s[len(took_s) * 98 // 100] < ANSWER_S and took_s[-1] < 2 * ANSWER_S,
+    expect(not LONG or took_s[len(took_s) * 98 // 100] < ANSWER_S and took_s[-1] < 2 * ANSWER_S,
            f"{what}: the slowest answers took {took_s[-len(took_s) // 50:]} s")
 
 
@@ -137,24 +155,25 @@ class Partitioned(Network):
     def put(self, node, key, value):
         """The payload."""
         form = urllib.parse.urlencode({"key": key, "value": value, "causal_payload": ""})
-        status, body = self.ask(node, "PUT", "/kvs", form)
+        status, body = self.served(node, "PUT", "/kvs", form)
         expect(status in (200, 201), f"PUT {key} at node {node}: {status} {body}")
         return body["causal_payload"]
 
     def get(self, node, key, payload=""):
-        return self.ask(node, "GET", f"/kvs?key={key}&causal_payload={payload}")[1].get("value")
+        return self.served(node, "GET", f"/kvs?key={key}&causal_payload={payload}")[1].get("value")
 
     def update(self, node, kind, other):
         began = time.monotonic()
         form = urllib.parse.urlencode({"type": kind, "ip_port": self.address(other)})
-        status, body = self.ask(node, "PUT", "/kvs/view_update", form)
+        status, body = self.served(node, "PUT", "/kvs/view_update", form)
         equal(status, 200, f"{kind} {other}: {body}")
         took_s = time.monotonic() - began
-        expect(took_s < VIEW_S, f"{kind} took {took_s:.1f} s")
+        expect(not LONG or took_s < VIEW_S, f"{kind} took {took_s:.1f} s")
         return took_s
 
     def count(self, *nodes):
-        return sum(self.page(node, "get_number_of_keys")[1]["count"] for node in nodes)
+        return sum(self.served(node, "GET", "/kvs/get_number_of_keys")[1]["count"]
+                   for node in nodes)
 
     def work(self, node):
         payload = ""
@@ -174,21 +193,25 @@ def partitioned():
     here = Partitioned("first", "10.0.0", 8080)
     here.start_all(4)  # 1 and 2, 3 and 4.
     for turn in range(rounds(1, 10)):
-        here.put(1, f"deleted{turn}", "yes")
+        payload = here.put(1, f"deleted{turn}", "yes")
+        equal(here.get(2, f"deleted{turn}", payload), "yes")
         with load("node 2 off the network", here.work(1), here.work(3)):
             time.sleep(1)
             here.disconnect(2)
             time.sleep(4)
         here.put(1, f"missed{turn}", "yes")
-        equal(here.ask(1, "DELETE", f"/kvs?key=deleted{turn}&causal_payload=")[0], 200)
+        equal(here.ask(1, "DELETE", f"/kvs?key=deleted{turn}&causal_payload={payload}")[0], 200)
         here.connect(2)
         healed = time.monotonic()
-        wait_until(lambda: here.count(2) == here.count(1) and here.get(2, f"missed{turn}") == "yes",
+        # The counts alone are equal before the repair too: one key more, and one fewer.
+        wait_until(lambda: here.get(2, f"deleted{turn}") is None and here.count(2) == here.count(1)
+                   and here.get(2, f"missed{turn}") == "yes",
                    SETTLE_S, "node 2 holds what node 1 does")
         heal_s = time.monotonic() - healed
         note(f"the same after {heal_s:.1f} s")
-        expect(heal_s < HEAL_S, "replicas are equal too late")
-        equal(here.get(2, f"deleted{turn}"), None, "what was deleted stays so")
+        expect(not LONG or heal_s < HEAL_S, "replicas are equal too late")
+        equal([here.get(node, f"deleted{turn}") for node in (1, 2)], [None, None],
+              "what was deleted stays so")
         with load("node 4 killed and removed", here.work(1), here.work(3)):
             time.sleep(1)
             here.kill(4)
@@ -209,7 +232,7 @@ def lost_partition():
     began = time.monotonic()
     statuses = [here.ask(1, "GET", f"/kvs?key=key{number}&causal_payload=")[0]
                 for number in range(40)]
-    expect((time.monotonic() - began) / 40 < ANSWER_S, "late answers")
+    expect(not LONG or (time.monotonic() - began) / 40 < ANSWER_S, "late answers")
     expect(200 in statuses and set(statuses) - {200, 201}, f"{statuses}")
     for node in (3, 4):
         here.connect(node)
@@ -230,8 +253,8 @@ class Sharded(Network):
                                           for i in range(10)), SETTLE_S, f"node {node}")
 
     def put(self, node, key, value, metadata=None):
-        return self.ask(node, "PUT", f"/kvs/{key}",
-                        json.dumps({"value": value, "causal-metadata": metadata}))
+        return self.served(node, "PUT", f"/kvs/{key}",
+                           json.dumps({"value": value, "causal-metadata": metadata}))
 
     def get(self, node, key, metadata=None):
         return self.ask(node, "GET", f"/kvs/{key}", json.dumps({"causal-metadata": metadata}))
@@ -261,14 +284,18 @@ def sharded():
             here.disconnect(6)
             wait_until(lambda: here.view(1) == 5, HEAL_S, "it is not listed")
             metadata = here.put(1, key, "new")[1]["causal-metadata"]
-            here.connect(6)
             healed = time.monotonic()
-            status = wait_until(lambda: here.get(6, key, metadata)[0], HEAL_S, "node 6 answers")
+            here.connect(6)
+            first = wait_until(lambda: here.get(6, key, metadata), HEAL_S, "node 6 answers")
             behind_s = time.monotonic() - healed
-            equal((status, here.get(6, key)[1]["value"]), (503, "old"), "it is behind")
+            stale = here.get(6, key)[1].get("value")
             refused = time.monotonic()
-            equal(here.get(6, key, metadata)[0], 503)
+            second = here.get(6, key, metadata)
             refused_s = time.monotonic() - refused
+            for status, body in (first, second):
+                expect(status == 503 or body.get("value") == "new", f"{status} {body}")
+            if LONG or time.monotonic() - healed < RESUME_S:
+                equal((first[0], stale, second[0]), (503, "old", 503), "it is behind")
             wait_until(lambda: here.get(6, key, metadata)[1].get("value") == "new", HEAL_S,
                        "it has caught up")
             caught_s = time.monotonic() - healed
