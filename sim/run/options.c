@@ -331,7 +331,6 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("hot path"), seed));
-    out->eager = 1;
     if (prng_chance(&prng, 1, 2)) {
         out->linger_ms = (uint32_t)prng_between(&prng, 1, 5);
         out->table_memory = (uint32_t)draw_log_uniform(&prng, 16384, 262144);

@@ -160,7 +160,7 @@ void host_env_init(struct host *host)
                              .peer_begin = env_peer_begin,
                              .peer_end = env_peer_end,
                              .log_start = env_log_start,
-                             .flush = host->world->options.eager != 0 ? env_flush : NULL};
+                             .flush = env_flush};
 }
 
 /* ---- turns ---- */

@@ -61,7 +61,6 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .heartbeat_ms = options->heartbeat_ms,
                                  .election_min_ms = options->election_min_ms,
                                  .election_max_ms = options->election_max_ms,
-                                 .suspects = options->eager != 0,
                                  .linger_ms = options->linger_ms,
                                  .background_rate = options->background_rate,
                                  .quiet_after_ms = options->quiet_after_ms,

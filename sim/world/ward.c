@@ -92,6 +92,12 @@ static void peer_end(void *context, node_id to)
     list_append(&place->ward->mail, &letter->link);
 }
 
+/* Messages are never held back here. */
+static void flush(void *context)
+{
+    (void)context;
+}
+
 static void log_start(void *context)
 {
     ((struct ward_place *)context)->has_job = true;
@@ -163,7 +169,8 @@ int ward_start(struct ward *ward,
                               .wall_ms = wall_ms,
                               .peer_begin = peer_begin,
                               .peer_end = peer_end,
-                              .log_start = log_start};
+                              .log_start = log_start,
+                              .flush = flush};
     return node_start(&options, &place->env, &place->node, error, error_size);
 }
 

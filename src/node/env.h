@@ -28,7 +28,7 @@ struct env {
     /* wal_job_begin succeeded: have the job written and synced, then call node_log_done. */
     void (*log_start)(void *context);
     /* Messages and a job that would wait for the end of the turn leave now. It may call
-     * node_peer_changed. NULL: they cannot, so the node does not make them early. */
+     * node_peer_changed. */
     void (*flush)(void *context);
 };
 

@@ -116,7 +116,6 @@ struct node_options {
     /* After a restart it serves what needs no Raft majority though too few others have said what
      * they remember of it. It still asks, and stops when its directory is an old copy. */
     bool resume_alone;
-    bool suspects; /* A leader whose connection is lost: raft_suspect. */
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
      * node/offline/rescue_alone.h. */
     bool goes_on_alone;

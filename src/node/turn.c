@@ -172,7 +172,7 @@ void node_turn(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     requests_begin_turn(node);
-    if (node->env->flush != NULL && schedule_has_work(node) && !map_rebuild_holds_raft(node)) {
+    if (schedule_has_work(node) && !map_rebuild_holds_raft(node)) {
         give_head_start(node);
     }
     if (node->failure != Q_OK) {

@@ -69,6 +69,12 @@ static void peer_end(void *context, node_id to)
     crowd->last = &message->next;
 }
 
+/* Messages are never held back here. */
+static void flush(void *context)
+{
+    (void)context;
+}
+
 static void log_start(void *context)
 {
     ((struct crowd_place *)context)->job = true;
@@ -126,7 +132,8 @@ static void start(struct crowd_place *place, uint32_t quiet_after_ms)
                               .wall_ms = wall,
                               .peer_begin = peer_begin,
                               .peer_end = peer_end,
-                              .log_start = log_start};
+                              .log_start = log_start,
+                              .flush = flush};
     char error[512] = "";
     const int err = node_start(&options, &place->env, &place->node, error, sizeof error);
     if (err != Q_OK) {

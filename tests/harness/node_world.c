@@ -117,6 +117,12 @@ static void world_peer_end(void *context, node_id id)
     heap_free(message);
 }
 
+/* Messages are never held back here. */
+static void world_flush(void *context)
+{
+    (void)context;
+}
+
 static void world_log_start(void *context)
 {
     ((struct world_place *)context)->job = true;
@@ -163,7 +169,8 @@ int world_try_start(struct world *world, node_id id, char *error, size_t error_s
                               .wall_ms = world_wall,
                               .peer_begin = world_peer_begin,
                               .peer_end = world_peer_end,
-                              .log_start = world_log_start};
+                              .log_start = world_log_start,
+                              .flush = world_flush};
     place->job = false;
     if (world->tweak != NULL) {
         world->tweak(place, &options);

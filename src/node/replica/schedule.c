@@ -68,7 +68,7 @@ void schedule_peer_changed(struct node *node, node_id id, bool connected)
 {
     for (size_t i = 0; i < node->groups->replica_count; i++) {
         raft_peer_unreachable(&node->groups->replicas[i]->raft, id);
-        if (!connected && node->options.suspects) {
+        if (!connected) {
             raft_suspect(&node->groups->replicas[i]->raft, node->now_ms, id);
         }
         replica_touch(node->groups->replicas[i]);

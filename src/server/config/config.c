@@ -433,7 +433,6 @@ static uint32_t lease_ms_for(uint32_t election_min_ms)
 static void read_numbers(const struct options *options, struct node_options *node)
 {
     node->linger_ms = (uint32_t)options_number(options, "linger-ms");
-    node->suspects = true;
     node->background_rate = options_number(options, "background-rate");
     node->heartbeat_ms = (uint32_t)options_number(options, "heartbeat-ms");
     node->election_min_ms = (uint32_t)options_number(options, "election-min-ms");

@@ -42,6 +42,12 @@ static void no_peer_end(void *context, node_id to)
     (void)to;
 }
 
+/* Messages are never held back here. */
+static void flush(void *context)
+{
+    (void)context;
+}
+
 static void log_start(void *context)
 {
     ((struct world *)context)->job = true;
@@ -83,7 +89,8 @@ static void world_start(struct world *world)
                               .wall_ms = wall_of,
                               .peer_begin = no_peer,
                               .peer_end = no_peer_end,
-                              .log_start = log_start};
+                              .log_start = log_start,
+                              .flush = flush};
     char error[512] = "";
     const int err = node_start(&options, &world->env, &world->node, error, sizeof error);
     if (err != Q_OK) {

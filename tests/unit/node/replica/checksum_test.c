@@ -208,7 +208,7 @@ TEST(sound_replicas_are_never_accused_on_a_bad_network_under_load)
     world.twice_percent = 20;
     world.delay_max_ms = 20;
     struct answer answers[4] = {0};
-    for (int i = 0; i < 6000; i++) {
+    for (int i = 0; i < 9000; i++) {
         struct answer *answer = &answers[i % 4];
         if (i % 5 == 0 && (i < 20 || answer->count == 1)) {
             char key[16];
