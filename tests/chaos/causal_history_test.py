@@ -37,7 +37,8 @@ def disturb(dev, load):
     kills = 0
     while load.is_running():
         time.sleep(random.uniform(0.1, 1))
-        pid = dev.pid_of(random.choice(list(dev.all_nodes())))
+        node = random.choice(list(dev.all_nodes()))
+        pid = wait_until(lambda: dev.pid_of(node), 30, f"node {node} runs")
         if kills < KILLS_MAX and random.random() < 0.1:
             kill_pid(pid)
             kills += 1

@@ -2,7 +2,7 @@
 """An acknowledged write is on two disks: counted by strace, not believed."""
 import re
 
-from chaos import Cluster, Resp, case, equal, expect, leader, main, need, note
+from chaos import Cluster, Resp, case, equal, expect, leader, main, need, note, wait_for_write
 
 WRITES = 100
 
@@ -26,8 +26,9 @@ class Traced(Cluster):
 def count_syncs(cluster):
     """fdatasyncs by node while one client writes, one after another."""
     nodes = list(cluster.processes)
-    with Resp(cluster.resp(leader(cluster, nodes))) as connection:
-        equal(connection.ok("SET", "warm", "up"), "OK")
+    port = cluster.resp(leader(cluster, nodes))
+    wait_for_write(port, "counted", "first")  # A node that was killed may have led its shard.
+    with Resp(port) as connection:
         before = {node: syncs(cluster.trace(node)) for node in nodes}
         for number in range(WRITES):
             equal(connection.ok("SET", "counted", number), "OK")

@@ -13,6 +13,7 @@ VALUE_SIZE = 6000
 BATCH = 100
 MARK = f"key{KEYS - 1}"  # Written last.
 CATCH_UP_LIMIT_S = 60
+SPARE_ROUNDS = 6  # While every installation was over before the kill.
 
 
 def pipeline(port, commands):
@@ -88,7 +89,9 @@ def catch_up():
     with Cluster(3, options) as cluster:
         cluster.start_all()
         hits = 0
-        for generation in range(rounds(2, 8)):
+        for generation in range(rounds(2, 8) + SPARE_ROUNDS):
+            if generation >= rounds(2, 8) and hits > 0:
+                break
             lead = cluster.leader()
             victim = lead % 3 + 1
             cluster.processes[victim].stop(signal.SIGKILL)

@@ -136,6 +136,15 @@ class Nodes:
     def count(self, node):
         return self.ask(node, "GET", "get_number_of_keys").body["count"]
 
+    def wait_replicated(self, count):
+        """Until all replicas have so many keys: a write waits only 100 ms for the others."""
+        def is_replicated():
+            counts = [{self.ask(node, "GET", "get_number_of_keys").body.get("count")
+                       for node in members} for members in self.partitions(1).values()]
+            return (all(len(each) == 1 and None not in each for each in counts)
+                    and sum(map(min, counts)) == count)
+        wait_until(is_replicated, SETTLE_S, f"the replicas hold {count} keys")
+
     def agreed(self, nodes):
         """The partitions as all of them tell; None while one has not heard of the last change."""
         if any(self.ask(node, "GET", "get_partition_id").status != 200 for node in nodes):
@@ -145,7 +154,7 @@ class Nodes:
 
     def check(self, nodes, keys):
         """Directly after a view change: who is where, and that no key is missing."""
-        partitions = wait_until(lambda: self.agreed(nodes), 2, "all nodes have the same view")
+        partitions = wait_until(lambda: self.agreed(nodes), SETTLE_S, "all have the same view")
         equal(len(partitions), -(-len(nodes) // self.size), "partitions")
         equal(sorted(sum(partitions.values(), [])), sorted(nodes), "nodes in partitions")
         expect(max(map(len, partitions.values())) <= self.size, f"{partitions}")
@@ -206,6 +215,7 @@ def life_of_a_key():
     missing(trio.delete(1, "pet"))
     made = trio.put(1, "pet", "cat")
     equal((made.status, made.body["partition_id"]), (201, 0))
+    trio.wait_replicated(1)
     equal([value_of(trio.get(node, "pet")) for node in (1, 2, 3)], ["cat"] * 3)
     replaced = trio.put(2, "pet", "dog", made.body["causal_payload"])
     equal(replaced.status, 200)
@@ -214,11 +224,14 @@ def life_of_a_key():
     equal((value_of(read), read.body["timestamp"]), ("dog", replaced.body["timestamp"]))
     equal([trio.count(node) for node in (1, 2, 3)], [1] * 3)
     equal(trio.delete(3, "pet").status, 200)
+    trio.wait_replicated(0)
     for node in (1, 2, 3):
         missing(trio.get(node, "pet"))
         equal(trio.count(node), 0)
     equal(trio.put(1, "pet", "again").status, 201)
+    trio.wait_replicated(1)
     equal(trio.delete(2, "pet").status, 200)
+    trio.wait_replicated(0)
 
 
 @case("another replica shows a write at once to whoever brings its payload")
@@ -241,12 +254,15 @@ def values():
         wait_until(lambda t=text: trio.put(1, "text", t).status in (200, 201), SETTLE_S, "a value")
         wait_until(lambda t=text: trio.get(2, "text").body.get("value") == t, SETTLE_S, "the value")
     equal(trio.ask(3, "PUT", key="by_query", value="7").status, 201)
+    trio.wait_replicated(2)
     equal(value_of(trio.get(1, "by_query")), "7")
     longest = "k" * 250
     equal(trio.put(1, longest, "v").status, 201)
+    trio.wait_replicated(3)
     equal(value_of(trio.get(3, longest)), "v")
     for key in ("text", "by_query", longest):
         equal(trio.delete(1, key).status, 200)
+    trio.wait_replicated(0)
 
 
 @case("bad input is refused with two fields, and changes nothing")
@@ -318,6 +334,7 @@ def timed(function, *arguments):
 @case("a replica that hangs, and one that is killed: keys are answered in time; back, it has all")
 def killed_replica():
     payload = trio.put(3, "kept", "before").body["causal_payload"]
+    trio.wait_replicated(1)
     for number, harm in ((3, signal.SIGSTOP), (2, signal.SIGKILL)):
         trio.processes[number].send_signal(harm)
         took_s = []
@@ -335,7 +352,8 @@ def killed_replica():
     equal(trio.delete(1, "kept").status, 200)
     trio.start(2, (1, 2, 3))
     wait_until(lambda: trio.answers(2), SETTLE_S, "node 2 is back")
-    wait_until(lambda: {trio.count(node) for node in (1, 2, 3)} == {24}, SETTLE_S, "the same keys")
+    wait_until(lambda: trio.get(2, "kept").status == 404, SETTLE_S, "the delete arrives")
+    trio.wait_replicated(24)
     missing(trio.get(2, "kept"))
 
 
@@ -369,6 +387,7 @@ def view_changes():
             payload = here.put(1, key, value, payload).body["causal_payload"]
         there = [1]
         for node in range(2, NODES + 1):
+            wait_until(lambda n=node: listens(here, n), SETTLE_S, f"node {node} listens")
             answer = here.update(there[-1], "add", node)
             equal(answer.status, 200, f"add {node}: {answer.body}")
             there.append(node)
@@ -394,6 +413,7 @@ def dead_node():
         here.form(1, 2, 3, 4, 5)
         for key, value in keys.items():
             here.put(1, key, value)
+        here.wait_replicated(len(keys))
         here.check([1, 2, 3, 4, 5], keys)
         here.processes[3].kill()
         answer = here.update(1, "remove", 3)
@@ -434,6 +454,7 @@ def one_of_two():
             payload = ""
             for key, value in keys.items():
                 payload = here.put(dead, key, value, payload).body["causal_payload"]
+            here.wait_replicated(len(keys))
             here.processes[dead].kill()
             equal(here.update(left, "remove", dead),
                   Answer(200, {"msg": "success", "number_of_partitions": 1}))

@@ -349,8 +349,9 @@ def early():
                        [page[name] for name in page if "partner_node_status" in name] == [2, 2]
                        for page in pages)
         wait_until(whole, SETTLE_S, "three nodes that see each other")
-        here.processes[here.lead()].kill()
-        wait_until(lambda: here.get(2, "early") == ["bird"] or here.get(1, "early") == ["bird"],
+        leader = here.lead()
+        here.processes[leader].kill()
+        wait_until(lambda: here.get(leader % 3 + 1, "early") == ["bird"],
                    SETTLE_S, "two nodes go on without the third")
 
 

@@ -41,6 +41,17 @@ def fails(message, function, *arguments):
     raise AssertionError(f"{answer} instead of {message!r}")
 
 
+def put_everywhere(server, key, value, level="QUORUM"):
+    """Returns when all replicas have it: a put waits only 300 ms for more than its level needs."""
+    answer = ring.put(server, key, value, level)
+
+    def is_held():
+        copies = [ring.held(replica, key) for replica in replicas(key)]
+        return all(copy and copy.value == value and copy == copies[0] for copy in copies)
+    wait_until(is_held, SETTLE_S, f"all replicas hold key {key}")
+    return answer
+
+
 # --- Cases --------------------------------------------------------------------------------------
 
 
@@ -60,7 +71,7 @@ def any_server():
     for number, key in enumerate((0, 63, 64, 127, 128, 191, 192, 255)):
         for level in ("ONE", "QUORUM"):
             text = f"{key} {level} é"
-            answer = ring.put(number % 4, key, text, level)
+            answer = put_everywhere(number % 4, key, text, level)
             equal((answer.status, answer.kv), ("SUCCESS", None))
             for server in SERVERS:
                 equal(ring.value(server, key, level), (text,), f"key {key} by {server}")
@@ -92,9 +103,9 @@ def bad_requests():
 @case("getInfo is a pickle that Python reads with the classes of the interface")
 def info():
     odd = "'\"\\\n\x00 é 漢 \U0001f408"
-    ring.put(0, 10, odd, "QUORUM")
-    ring.put(0, 11, "", "QUORUM")
-    ring.put(0, 300, "beyond", "QUORUM")  # 300 div 64 mod 4 = 0
+    put_everywhere(0, 10, odd)
+    put_everywhere(0, 11, "")
+    put_everywhere(0, 300, "beyond")  # 300 div 64 mod 4 = 0
     for server in (0, 1, 2):
         found = ring.info(server)
         equal(found["serverID"], server)
@@ -106,7 +117,7 @@ def info():
 
 @case("serverPut, serverGet and serverDelete are about the one server that is asked")
 def one_server():
-    ring.put(0, 20, "all", "QUORUM")
+    put_everywhere(0, 20, "all")
     common = ring.held(1, 20)
     equal(ring.ask(1, "serverPut", ring.kv(20, "own", 5)).status, "SUCCESS")
     equal(ring.held(1, 20), ring.kv(20, "own", 5))
@@ -187,7 +198,7 @@ def inspector():
     contains(err, "warning: copies of key 30 differ")
     contains(err, "server 2 has KV(key=30, value='stale', time=1)")
     equal((code, err.count("\n")), (0, 1))
-    ring.put(0, 30, "value", "QUORUM")
+    put_everywhere(0, 30, "value")
     equal(ring.program("inspect", "--profile", "ring")[2], "")
 
 
@@ -235,12 +246,13 @@ def garbage():
 
 @case("one replica down: both levels go on; back, it is given what it missed")
 def one_down():
-    ring.put(1, 42, "before", "QUORUM")
+    put_everywhere(1, 42, "before")
     ring.kill(1)
     for key, level in ((40, "ONE"), (41, "QUORUM")):
         wait_until(lambda k=key, v=level: ring.put(3, k, "missed", v).status == "SUCCESS",
                    SETTLE_S, level)
-        equal(ring.value(0, key, level), ("missed",))
+        gets_in_the_end(0, key, level, "missed")
+    wait_until(lambda: ring.held(2, 40), SETTLE_S, "key 40 at server 2")
     ring.ask(0, "serverDelete", ring.kv(40))
     ring.start(1)
     for key in (40, 41):

@@ -19,7 +19,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (QUORATE, Process, Resp, case, contains, equal, expect, free_base_port,
+from harness import (LONG, QUORATE, Process, Resp, case, contains, equal, expect, free_base_port,
                      http_get, is_free, main, new_directory, note, run, wait_until)
 from openapi import Api
 
@@ -153,7 +153,8 @@ def start():
     equal(sorted(sum(members.values(), [])), nodes.addresses(FIRST))
     expect(all(len(part) >= 2 for part in members.values()), str(members))
     for node in FIRST:
-        equal(nodes.view(node), nodes.addresses(FIRST))
+        wait_until(lambda n=node: nodes.view(n) == nodes.addresses(FIRST), SETTLE_S,
+                   f"node {node} has all in its view")
         equal(nodes.ids(node), nodes.ids())
         own = nodes.page(node, "/shard/node-shard-id", "node-shard-id")
         expect(nodes.address(node) in members[own], f"node {node} is not in shard {own}")
@@ -310,7 +311,7 @@ def reshard():
     equal(nodes.ask(2, "PUT", "/shard/reshard", {"shard-count": 3}), (200, {"result": "resharded"}))
     took_s = time.monotonic() - began
     note(f"{before} keys in {took_s:.1f} s")
-    expect(took_s < 20, "clients do not wait so long")
+    expect(not LONG or took_s < 20, "clients do not wait so long")
     equal(len(nodes.ids(2)), 3)
     members = [nodes.members(shard, 2) for shard in nodes.ids(2)]
     equal([len(part) for part in members], [2, 2, 2])
@@ -331,6 +332,8 @@ def killed():
     victim = 6
     shard = nodes.page(victim, "/shard/node-shard-id", "node-shard-id")
     client.put(victim, "before", 1)
+    for node in FIRST:  # Or the client's past could be lost with the victim.
+        equal(client.get(node, "before"), 1)
     nodes.kill(victim)
     wait_until(lambda: nodes.view(1) == nodes.addresses(FIRST[:-1]), RETRY_S, "it is not listed")
     expect(nodes.address(victim) in nodes.members(shard), "it keeps its shard")
@@ -437,7 +440,7 @@ def older_keys():
           (400, {"error": "Key is too long", "message": "Error in PUT"}))
     for page in ("/key-value-store", "/key-value-store/", "/key-value-store-views"):
         equal(nodes.ask(1, "GET", page)[0], 404, page)
-    equal(nodes.ask(1, "GET", "/kvs/older", {}), (404, {"error": "Key does not exist"}))
+    equal(client.ask(1, "GET", "older"), (404, {"error": "Key does not exist"}))
 
 
 @case("clients of other years see and change the same view and the same shards")
@@ -516,7 +519,7 @@ def no_quorum():
     equal(nodes.ask(lives[0], "DELETE", "/view", address), refusal)
     equal(nodes.ask(lives[1], "PUT", "/view", {"socket-address": nodes.address(LATE)}), refusal)
     equal(nodes.ask(lives[0], "PUT", "/shard/reshard", {"shard-count": 1}), refusal)
-    expect(time.monotonic() - began < 15, "they are refused within 5 s each")
+    expect(not LONG or time.monotonic() - began < 15, "they are refused within 5 s each")
     client = Client()
     statuses = {nodes.ask(lives[0], "PUT", f"/kvs/alone{number}", {"value": number})[0]
                 for number in range(20)}

@@ -54,10 +54,10 @@ def waiting():
             status, _, body = http_get(cluster.http(2), "/readyz")
             equal(status, 503)
             return missing.encode() in body and f":{cluster.peer(1)}".encode() not in body
-        wait_until(says_so, 5, "/readyz names node 3 only")
+        wait_until(says_so, 30, "/readyz names node 3 only")
         contains(json.dumps(cluster.status(2)), missing, "/status")
         wait_until(lambda: sum(f"waiting for {missing}" in line for line in
-                               cluster.processes[2].stderr().split("\n")) >= 2, 12, "two log lines")
+                               cluster.processes[2].stderr().split("\n")) >= 2, 30, "two log lines")
         cluster.start(3)
         cluster.wait_ready()
         equal(http_get(cluster.http(2), "/readyz")[0], 200)
@@ -92,7 +92,7 @@ def larger():
                     equal(resp(cluster.resp(node), "GET", "k"), b"v", f"node {node} of {nodes}")
 
 
-@case("the time from start to ready of a new cluster of three is within two seconds")
+@case("a new cluster of three is ready within two seconds of its start", long_only=True)
 def quick():
     def measure():
         began = time.monotonic()

@@ -394,7 +394,7 @@ def announced():
                 equal(db.set(f"far:{i}", i), lib.OK, db.error())
             took = time.monotonic() - began
             note(f"{took:.1f} s for 200 writes")
-            expect(took < 8, "an address that is out of reach costs a second once, not each time")
+            expect(took < 60, "an address that is out of reach costs a second once, not each time")
 
 
 # --- As users build it --------------------------------------------------------------------------

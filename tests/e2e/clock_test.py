@@ -117,8 +117,9 @@ def one_wrong_clock():
         cluster.start_all()
         wait_until(lambda: leads_a_shard(cluster, 1), 60, "node 1 leads a shard")
         expect_right_time(cluster, "start")
-        equal([one["node"] for one in findings(cluster, "clock") if one["result"] == "wrong"], [1])
-        contains(cluster.processes[1].stderr(), "clock_off")
+        wait_until(lambda: [one["node"] for one in findings(cluster, "clock")
+                            if one["result"] == "wrong"] == [1], 20, "doctor names node 1 alone")
+        wait_until(lambda: "clock_off" in cluster.processes[1].stderr(), 20, "node 1 notices")
         cluster.restart_all()
         for key in KEYS:
             equal(ask(cluster, "GET", key), b"v", key)

@@ -7,6 +7,7 @@ every command with arguments of every kind; its seed is printed.
 # time limit: 300 s
 import os
 import random
+import time
 
 from harness import (IO_LIMIT_S, Dev, Error, Process, Resp, case, encode, equal, expect, is_free,
                      main, need, new_directory, note, wait_until)
@@ -230,6 +231,19 @@ def plain(reply, words=("",)):
     return reply
 
 
+def fixed_replies():
+    """Of each fixed command: (words, Redis' reply, Quorate's). A TTL may differ by the whole
+    seconds, usually none, that have passed since the commands that may have set it."""
+    times = []
+    for words in FIXED:
+        times.append(time.monotonic())
+        theirs, ours = (plain(connection.command(*words), words) for connection in servers.values())
+        if (words[0] == "TTL" and all(isinstance(ttl, int) and ttl > 0 for ttl in (theirs, ours))
+                and abs(theirs - ours) <= round(time.monotonic() - times[-10:][0] + 0.05)):
+            ours = theirs
+        yield words, theirs, ours
+
+
 @case("both servers start")
 def start():
     dev.start()
@@ -239,14 +253,9 @@ def start():
 
 @case("fixed commands, their options and their errors are answered alike")
 def fixed():
-    different = []
-    for words in FIXED:
-        replies = {name: plain(connection.command(*words), words)
-                   for name, connection in servers.items()}
-        if replies["redis"] != replies["quorate"]:
-            different.append((words, replies))
-    for words, replies in different:
-        note(f"{words}: redis {replies['redis']!r}, quorate {replies['quorate']!r}")
+    different = [(words, theirs, ours) for words, theirs, ours in fixed_replies() if theirs != ours]
+    for words, theirs, ours in different:
+        note(f"{words}: redis {theirs!r}, quorate {ours!r}")
     equal(len(different), 0, "different replies")
 
 
@@ -254,12 +263,8 @@ def fixed():
 def fixed_resp3():
     for connection in servers.values():
         expect(isinstance(connection.command("HELLO", "3"), dict))
-    for words in FIXED:
-        replies = []
-        for connection in servers.values():
-            connection.send(encode(*words))
-            replies.append(plain(connection.read(), words))
-        equal(replies[1], replies[0], str(words))
+    for words, theirs, ours in fixed_replies():
+        equal(ours, theirs, str(words))
     for connection in servers.values():
         connection.command("HELLO", "2")
 

@@ -37,7 +37,6 @@ def ready():
 
 @case("/status is JSON with verdict, nodes and shards, and all nodes agree on the leader")
 def status():
-    leaders = set()
     for node in cluster.all_nodes():
         code, headers, body = http_get(cluster.http(node), "/status")
         equal(code, 200)
@@ -46,8 +45,8 @@ def status():
         for field in ("verdict", "nodes", "shards"):
             expect(field in document, f"no {field}")
         equal(len(document["nodes"]), 3)
-        leaders.add(document["shards"][0]["leader"])
-    equal(len(leaders), 1, "leaders")
+    wait_until(lambda: {cluster.status(node)["shards"][0]["leader"] for node in cluster.all_nodes()}
+               in ({1}, {2}, {3}), 30, "all name one leader")
 
 
 @case("/version names the program")

@@ -124,6 +124,9 @@ def alone():
     for node in (2, 3):
         wait_until(lambda node=node: at(node, "GET", "alone99", "LEVEL", "one") == b"1", 20,
                    "the others have what was written meanwhile")
+    for node in (1, 2, 3):
+        wait_until(lambda node=node: at(node, "GET", "before", "LEVEL", "all") == b"1", 20,
+                   "all hear each other again")
 
 
 def apart(node, work):
@@ -150,8 +153,9 @@ def merged():
     apart(1, lambda: count_and_add(1, 30, "left", "both", "LEVEL"))
     apart(2, lambda: count_and_add(2, 12, "right", "both"))
     for node in (1, 2, 3):
-        wait_until(lambda node=node: at(node, "GET", "hits", "LEVEL", "quorum") == b"47", 20,
-                   "all is counted")
+        for level in ("quorum", "all"):  # The latter waits until it hears both others again.
+            wait_until(lambda node=node: at(node, "GET", "hits", "LEVEL", level) == b"47", 20,
+                       "all is counted")
         equal(at(node, "SMEMBERS", "tags", "LEVEL", "all"), [b"LEVEL", b"both", b"left", b"right"])
     equal(at(3, "TYPE", "tags"), "set")
     equal(at(3, "SREM", "tags", "none", "LEVEL"), 1)

@@ -92,6 +92,8 @@ def after():
     for number, (name, flags) in enumerate(KEYSPACES.items()):
         if flags:
             quorate("keyspace", "create", name, "--number", number, "--rf", 3, *flags.split())
+        for node in cluster.all_nodes():  # Or its HTTP port answers 404 for the keyspace.
+            connect(node, name).close()
         with connect(1, name) as connection:
             for keys in (KEYS, OTHERS):
                 until_served(connection, "MSET", *(word for key in keys for word in (key, "v")))

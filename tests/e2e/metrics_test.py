@@ -38,10 +38,18 @@ def page(node):
     return samples, families
 
 
-def doctor(code):
-    got, out, err = run([QUORATE, "doctor", "--http", f"127.0.0.1:{dev.http(1)}", "-o", "json"])
-    equal(got, code, out + err)
-    return json.loads(out)
+def doctor(*wrong):
+    """Its report once just these (node, check) are wrong: an election, too, is for a moment."""
+    def report():
+        code, out, err = run([QUORATE, "doctor", "--http", f"127.0.0.1:{dev.http(1)}", "-o",
+                              "json"])
+        told = json.loads(out)
+        if sorted((finding["node"] or 0, finding["check"]) for finding in told["findings"]
+                  if finding["result"] == "wrong") != list(wrong):
+            raise ValueError(out)
+        equal(code, 1 if wrong else 0, out + err)
+        return told
+    return wait_until(report, 30, f"the doctor finds {wrong}")
 
 
 @case("requests are counted and timed, by operation and level")
@@ -194,15 +202,14 @@ def prometheus():
 
 @case("the doctor finds nothing wrong with a cluster that is well, and a node that is gone")
 def well_and_ill():
-    told = wait_until(lambda: (lambda said: said if "Nothing is wrong" in said["verdict"] else None)
-                      (doctor(0)), 20, "all is well")
+    told = doctor()
+    contains(told["verdict"], "Nothing is wrong")
     equal({finding["result"] for finding in told["findings"]} - {"note"}, {"fine"})
     equal(len({finding["node"] for finding in told["findings"]}), 3)
     os.kill(dev.pid_of(3), signal.SIGKILL)
-    told = doctor(1)
-    wrong = [finding for finding in told["findings"] if finding["result"] == "wrong"]
-    equal([(finding["node"], finding["check"]) for finding in wrong], [(3, "answers")])
-    contains(wrong[0]["text"], "start it")
+    told = doctor((3, "answers"), (3, "peers"))
+    contains(next(finding["text"] for finding in told["findings"]
+                  if (finding["node"], finding["check"]) == (3, "answers")), "start it")
     contains(told["verdict"], "Something is wrong")
     equal(run([QUORATE, "doctor", "--http", "127.0.0.1:1"])[0], 1)
 

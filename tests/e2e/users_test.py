@@ -90,14 +90,17 @@ def making():
 
 @case("others are served while passwords are hashed")
 def hashing():
-    with login(1) as root, Resp(cluster.resp(1), WAIT_S) as guesser:
-        guesser.send(encode("AUTH", "shop", "guess"))
-        served = 0
-        while served < 10 and not select.select([guesser.socket], [], [], 0)[0]:
-            root.ok("PING")
-            served += 1
-        equal(served, 10, "answers before that to the guess")
-        contains(str(guesser.read()), "WRONGPASS")
+    def is_overtaken():
+        """Also false when this client stalls for as long as the hash takes."""
+        with login(1) as root, Resp(cluster.resp(1), WAIT_S) as guesser:
+            guesser.send(encode("AUTH", "shop", "guess"))
+            served = 0
+            while served < 10 and not select.select([guesser.socket], [], [], 0)[0]:
+                root.ok("PING")
+                served += 1
+            contains(str(guesser.read()), "WRONGPASS")
+        return served == 10
+    expect(any(is_overtaken() for _ in range(3)), "no ten answers before that to the guess")
 
 
 @case("redis-py, redis-cli, curl and libquorate log in")

@@ -160,7 +160,7 @@ def again():
 def doubt():
     server = Forgetful(1000)
     server.start()
-    contains(verb("put", "a", "b", "--timeout-ms", "500", port=server.port, code=5),
+    contains(verb("put", "a", "b", "--timeout-ms", "2000", port=server.port, code=5),
              "look before you repeat it")
     expect(len(set(server.ids)) == 1 < len(server.ids), str(server.ids))
 

@@ -6,7 +6,7 @@ import signal
 import threading
 import time
 
-from harness import Dev, Error, Resp, case, contains, equal, expect, main, wait_until
+from harness import Dev, Error, Resp, case, contains, encode, equal, expect, main, wait_until
 
 dev = Dev(3)
 SEEN = {}
@@ -263,8 +263,12 @@ def slow_log():
         os.kill(dev.pid_of(2), signal.SIGSTOP)
         os.kill(dev.pid_of(3), signal.SIGSTOP)
         others = [dev.pid_of(2), dev.pid_of(3)]
-        threading.Timer(0.3, lambda: [os.kill(pid, signal.SIGCONT) for pid in others]).start()
-        connection.command("SET", "slow", "x" * 100, "LEVEL", "linearizable")
+        connection.send(encode("PING") + encode("SET", "slow", "x" * 100, "LEVEL", "linearizable"))
+        equal(connection.read(), "PONG")  # So the node has the SET before the time begins.
+        time.sleep(0.3)
+        for pid in others:
+            os.kill(pid, signal.SIGCONT)
+        connection.read()
         entry = connection.ok("SLOWLOG", "GET")[0]
         expect(entry[2] > 100000, entry)
         equal(entry[3], [b"set", b"slow", b"... (1 more arguments)"])
