@@ -564,6 +564,8 @@ def main(arguments):
     deadline = os.environ.get("QUORATE_TEST_DEADLINE")
     runner = Runner(float(deadline) if deadline else None)
     print(f"QUORATE_TEST_SEED={ENVIRONMENT['QUORATE_TEST_SEED']}", flush=True)
+    # Suites run in sessions of their own, so they must be stopped from here.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     began = time.monotonic()
     try:
         run_all(runner, suites)
