@@ -166,3 +166,16 @@ bool atlas_is_in_core(const struct world *world, node_id id)
     const struct host *host = &world->hosts[id];
     return !host->is_outside && !host->is_condemned && !host->is_absent;
 }
+
+node_id atlas_choose_host(const struct world *world, struct prng *prng)
+{
+    node_id up[SIM_NODES_MAX];
+    size_t count = 0;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const bool is_fit = world->phase == PHASE_FIRE || atlas_is_in_core(world, id);
+        if (world->hosts[id].node != NULL && is_fit) {
+            up[count++] = id;
+        }
+    }
+    return count == 0 ? NODE_NONE : up[prng_below(prng, count)];
+}

@@ -27,6 +27,7 @@
 #include <stddef.h>
 
 struct host;
+struct prng;
 struct world;
 
 /* True when what this machine has on its disk may be damaged now; it may be one that is damaged
@@ -44,5 +45,7 @@ bool atlas_may_stay_broken(const struct world *world, const struct host *host);
 /* True for each node that has to be well after the faults: not those that stay broken, nor those
  * that have rightly refused to start. */
 bool atlas_is_in_core(const struct world *world, node_id id);
+/* A running node for a client to connect to, after the faults one of the core; or NODE_NONE. */
+node_id atlas_choose_host(const struct world *world, struct prng *prng);
 
 #endif

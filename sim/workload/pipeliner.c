@@ -101,20 +101,6 @@ void pipeliners_disconnect(struct world *world, uint32_t host)
     }
 }
 
-static node_id choose_host(struct pipeliner *pipeliner)
-{
-    const struct world *world = pipeliner->world;
-    node_id up[SIM_NODES_MAX];
-    size_t count = 0;
-    for (node_id id = 1; id <= world->options.node_count; id++) {
-        const bool is_fit = world->phase == PHASE_FIRE || atlas_is_in_core(world, id);
-        if (world->hosts[id].node != NULL && is_fit) {
-            up[count++] = id;
-        }
-    }
-    return count == 0 ? NODE_NONE : up[prng_below(&pipeliner->prng, count)];
-}
-
 /* Where siblings are kept, a later write does not replace an earlier one. */
 static bool has_leaderless_keyspace(const struct world *world)
 {
@@ -128,7 +114,7 @@ static void reconnect(struct pipeliner *pipeliner)
 {
     const struct world *world = pipeliner->world;
     disconnect(pipeliner);
-    pipeliner->host = choose_host(pipeliner);
+    pipeliner->host = atlas_choose_host(pipeliner->world, &pipeliner->prng);
     if (pipeliner->host == NODE_NONE) {
         return;
     }

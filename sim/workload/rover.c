@@ -428,20 +428,6 @@ static void take_turn(struct rover *rover)
 
 /* ---- the connection ---- */
 
-static node_id choose_host(struct rover *rover)
-{
-    const struct world *world = rover->world;
-    node_id up[SIM_NODES_MAX];
-    size_t count = 0;
-    for (node_id id = 1; id <= world->options.node_count; id++) {
-        const bool is_fit = world->phase == PHASE_FIRE || atlas_is_in_core(world, id);
-        if (world->hosts[id].node != NULL && is_fit) {
-            up[count++] = id;
-        }
-    }
-    return count == 0 ? NODE_NONE : up[prng_below(&rover->prng, count)];
-}
-
 static size_t count_in_core(const struct world *world, const struct cluster_members *members)
 {
     size_t count = 0;
@@ -531,7 +517,7 @@ void rover_wake(struct rover *rover, const struct event *event)
     if (rover->host == NODE_NONE || closes || rover->erasing.goes_on ||
         prng_chance(&rover->prng, 1, 3)) {
         rover_disconnect(rover);
-        rover->host = choose_host(rover);
+        rover->host = atlas_choose_host(rover->world, &rover->prng);
     }
     if (rover->host == NODE_NONE) {
         rover_wake_after(rover, 100 * MILLISECOND);
