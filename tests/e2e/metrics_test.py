@@ -39,15 +39,18 @@ def page(node):
 
 
 def doctor(*wrong):
-    """Its report once just these (node, check) are wrong: an election, too, is for a moment."""
+    """Its report once just these (node, check) are wrong, as an election is for a moment. A slow
+    disk may be wrong besides: that is a fact about the machine."""
     def report():
         code, out, err = run([QUORATE, "doctor", "--http", f"127.0.0.1:{dev.http(1)}", "-o",
                               "json"])
         told = json.loads(out)
-        if sorted((finding["node"] or 0, finding["check"]) for finding in told["findings"]
-                  if finding["result"] == "wrong") != list(wrong):
+        found = sorted((finding["node"] or 0, finding["check"]) for finding in told["findings"]
+                       if finding["result"] == "wrong")
+        if [each for each in found if each[1] != "disk"] != list(wrong):
             raise ValueError(out)
-        equal(code, 1 if wrong else 0, out + err)
+        equal(code, 1 if found else 0, out + err)
+        contains(told["verdict"], "Something is wrong" if found else "Nothing is wrong")
         return told
     return wait_until(report, 30, f"the doctor finds {wrong}")
 
@@ -203,14 +206,13 @@ def prometheus():
 @case("the doctor finds nothing wrong with a cluster that is well, and a node that is gone")
 def well_and_ill():
     told = doctor()
-    contains(told["verdict"], "Nothing is wrong")
-    equal({finding["result"] for finding in told["findings"]} - {"note"}, {"fine"})
+    equal({finding["result"] for finding in told["findings"] if finding["check"] != "disk"}
+          - {"note"}, {"fine"})
     equal(len({finding["node"] for finding in told["findings"]}), 3)
     os.kill(dev.pid_of(3), signal.SIGKILL)
     told = doctor((3, "answers"), (3, "peers"))
     contains(next(finding["text"] for finding in told["findings"]
                   if (finding["node"], finding["check"]) == (3, "answers")), "start it")
-    contains(told["verdict"], "Something is wrong")
     equal(run([QUORATE, "doctor", "--http", "127.0.0.1:1"])[0], 1)
 
 
