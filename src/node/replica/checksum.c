@@ -367,9 +367,21 @@ static void link_due(struct replica *replica, uint64_t wait_ms)
     list_append(before, &checks->due_link);
 }
 
+/* The backoff between repeats of a round delays neither new writes nor the next leadership. */
+static void cancel_backoff(struct replica *replica)
+{
+    const struct node *node = replica->node;
+    struct checks *checks = &replica->checks;
+    if (checks->due_ms > node->now_ms + node->options.checksum_every_ms &&
+        (replica->raft.role != RAFT_LEADER || checks->written_index > checks->round_index)) {
+        list_remove(&checks->due_link);
+    }
+}
+
 void checksum_schedule(struct replica *replica)
 {
     const struct checks *checks = &replica->checks;
+    cancel_backoff(replica);
     if (replica->node->options.checksum_every_ms > 0 && may_propose(replica) &&
         list_is_empty(&checks->due_link) && wish_of(replica) != WISH_NOTHING) {
         link_due(replica, replica->node->options.checksum_every_ms);

@@ -280,6 +280,53 @@ static enum world_verdict drop_type(struct world *world, const struct world_mess
     return world_message_type(message) == *type ? WORLD_DROP : WORLD_PASS;
 }
 
+/* Leaves the leader in a long backoff for a follower that stays away; returns that follower. */
+static node_id back_off(struct world *world, node_id leader)
+{
+    const node_id away = world_other(world, leader, leader);
+    world_crash(world, away, 0);
+    write_keys(world, leader);
+    const struct checks *checks = &replica_at(world, leader)->checks;
+    for (int i = 0; i < 1000 && checks->repeats < 7; i++) {
+        world_run_for(world, EVERY_MS);
+    }
+    REQUIRE(checks->due_ms > world->places[leader].node->now_ms + 100 * EVERY_MS);
+    return away;
+}
+
+TEST(a_write_is_compared_without_waiting_for_the_backoff)
+{
+    struct world world;
+    open_comparing(&world, 3, 0);
+    const node_id leader = world_settle(&world);
+    (void)back_off(&world, leader);
+    write_key(&world, leader, "k1", "another value");
+    const raft_index written = last_index(&world);
+    world_run_for(&world, 10 * EVERY_MS);
+    EXPECT(replica_at(&world, leader)->checks.round_index > written);
+    world_close(&world);
+}
+
+TEST(a_node_that_leads_again_compares_without_waiting_for_its_old_backoff)
+{
+    struct world world;
+    open_comparing(&world, 3, 0);
+    const node_id leader = world_settle(&world);
+    const node_id away = back_off(&world, leader);
+    const node_id other = world_other(&world, leader, away);
+    world.places[other].node->options.checksum_every_ms = 0;
+    node_transfer(world.places[leader].node, GROUP_FIRST, other);
+    world_start(&world, away);
+    world_run_for(&world, 20 * EVERY_MS);
+    REQUIRE(world_leader(&world) == other);
+    const raft_index before = last_index(&world);
+    node_transfer(world.places[other].node, GROUP_FIRST, leader);
+    world_run_for(&world, 10 * EVERY_MS);
+    REQUIRE(world_leader(&world) == leader);
+    EXPECT(replica_at(&world, leader)->checks.round_index > before);
+    world_close(&world);
+}
+
 TEST(a_result_without_an_answer_is_sent_again_and_given_up)
 {
     struct world world;
@@ -340,5 +387,7 @@ TEST_MAIN(CASE(an_idle_cluster_proposes_nothing),
           CASE(sound_replicas_are_never_accused_on_a_bad_network_under_load),
           CASE(a_new_leader_goes_on_where_the_last_one_was),
           CASE(the_round_is_made_again_for_a_follower_that_was_away),
+          CASE(a_write_is_compared_without_waiting_for_the_backoff),
+          CASE(a_node_that_leads_again_compares_without_waiting_for_its_old_backoff),
           CASE(a_result_without_an_answer_is_sent_again_and_given_up),
           CASE(reports_of_other_entries_change_nothing))
