@@ -15,6 +15,8 @@
 /* Questions about writes that are on their way; whoever is forgotten asks again. */
 #define HELD_MAX 4096
 #define HELD_MS  1000
+/* So many of the newest entries are searched for a repair that is sent again. */
+#define REPEAT_SEARCH_MAX 256
 
 struct held {
     struct list link;
@@ -105,12 +107,46 @@ void copy_asked(struct copy *copy, node_id from, const struct leaderless_message
     copy_answer(copy, &answer_to, question->key, question->asks);
 }
 
+/* A round repeats its repair until it is answered. When the first one still waits for the disk,
+ * that entry answers the latest question instead. */
+static bool join_pending_repair(struct copy *copy,
+                                struct bytes record,
+                                const struct copy_return *answer_to)
+{
+    if (answer_to == NULL || answer_to->number == COPY_RETURN_HINTS) {
+        return false;
+    }
+    for (raft_index i = copy->last;
+         i > copy->machine.meta.applied_index && copy->last - i < REPEAT_SEARCH_MAX; i--) {
+        struct copy_entry *entry = copy_entry_at(copy, i);
+        struct copy_return *waiting = &entry->answer_to;
+        if (entry->kind == COPY_REPAIR && waiting->node == answer_to->node &&
+            waiting->request == answer_to->request && waiting->number != COPY_RETURN_HINTS &&
+            (waiting->number == 0) == (answer_to->number == 0) &&
+            bytes_equal(payload_bytes(entry->payload), record)) {
+            waiting->number = answer_to->number;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool log_is_behind(const struct node *node)
+{
+    const size_t max = node->options.log_pending_max;
+    return wal_appended(node->wal) - wal_durable(node->wal) > (max > 0 ? max : LOG_PENDING_MAX);
+}
+
 bool copy_repair(struct copy *copy, struct bytes record, const struct copy_return *answer_to)
 {
     struct node *node = copy->node;
     const hlc_time time = leaderless_record_dot(record).hlc;
-    if (!origin_clock_take(&node->copies->clock, copies_wall_ms(node), time)) {
+    if (log_is_behind(node) ||
+        !origin_clock_take(&node->copies->clock, copies_wall_ms(node), time)) {
         return false;
+    }
+    if (join_pending_repair(copy, record, answer_to)) {
+        return true;
     }
     Q_MARK(LEADERLESS_REPAIR);
     struct payload *payload = payload_new(record.size);

@@ -2,6 +2,7 @@
 #ifndef Q_NODE_LEADERLESS_PRIVATE_H
 #define Q_NODE_LEADERLESS_PRIVATE_H
 
+#include "base/check.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_time.h"
 
@@ -51,5 +52,12 @@ struct copies {
     struct copy_time copy_time;
     struct conflicts *conflicts; /* Owned; NULL = there was none. */
 };
+
+/* An entry that the copy's log holds. Borrowed until the next one is logged. */
+static inline struct copy_entry *copy_entry_at(const struct copy *copy, raft_index index)
+{
+    Q_CHECK(index >= copy->first && index <= copy->last);
+    return &copy->entries[index & (copy->capacity - 1)];
+}
 
 #endif

@@ -54,12 +54,10 @@ static void ask(struct copy *copy)
     (void)copy_send(copy->node, transfer->from, copy->group, &message, 0);
 }
 
-void transfer_start(struct copy *copy, node_id from)
+static void begin(struct copy *copy, node_id from)
 {
     struct node *node = copy->node;
-    if (copy->transfer != NULL) {
-        return;
-    }
+    Q_CHECK(copy->transfer == NULL);
     log_event(LOG_INFO, "transfer_begins", "shard=%u from=%u new=%d", copy->group, from,
               copy->is_new);
     copy->transfer = heap_alloc(sizeof *copy->transfer);
@@ -73,6 +71,25 @@ void transfer_start(struct copy *copy, node_id from)
         copy->progress = (struct transfer_progress){.moved_at_ms = node->now_ms};
     }
     ask(copy);
+}
+
+/* The end of a transfer still waits for the disk. Until it is applied V is as before, and the same
+ * state would be fetched and logged again and again. */
+static bool is_end_pending(const struct copy *copy)
+{
+    for (raft_index i = copy->last; i > copy->machine.meta.applied_index; i--) {
+        if (copy_entry_at(copy, i)->kind == COPY_JUMP) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void transfer_start(struct copy *copy, node_id from)
+{
+    if (copy->transfer == NULL && !is_end_pending(copy)) {
+        begin(copy, from);
+    }
 }
 
 void transfer_stop(struct copy *copy)
@@ -136,7 +153,7 @@ static void give_up(struct copy *copy)
     const node_id other = choose_source(copy, copy->transfer->from);
     transfer_stop(copy);
     if (other != NODE_NONE) {
-        transfer_start(copy, other);
+        begin(copy, other);
     }
 }
 
@@ -196,7 +213,7 @@ void transfer_turn(struct copy *copy)
     } else if (transfer == NULL && copy->is_apart && !copy->is_new) {
         const node_id other = choose_other_part(copy);
         if (other != NODE_NONE) {
-            transfer_start(copy, other);
+            begin(copy, other);
         }
     }
 }
