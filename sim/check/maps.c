@@ -20,6 +20,10 @@ void map_book_init(struct map_book *book, struct violation *violation)
 
 void map_book_deinit(struct map_book *book)
 {
+    for (size_t i = 0; i < book->pending_count; i++) {
+        buf_deinit(&book->pending[i].payload);
+    }
+    heap_free(book->pending);
     heap_free(book->map);
     heap_free(book->scratch);
     heap_free(book->args);
@@ -96,6 +100,68 @@ static void apply(struct map_book *book, const struct raft_entry *entry)
     }
 }
 
+static const struct map_entry *find_pending(const struct map_book *book,
+                                            raft_index index,
+                                            raft_term term)
+{
+    for (size_t i = 0; i < book->pending_count; i++) {
+        if (book->pending[i].index == index && book->pending[i].term == term) {
+            return &book->pending[i];
+        }
+    }
+    return NULL;
+}
+
+/* The entry after `applied` that the log has compacted; NULL when it was never seen. By log
+ * matching, the terms that lead back from the log's start identify it. */
+static const struct map_entry *next_compacted(const struct map_book *book,
+                                              const struct raft_log *log)
+{
+    const struct map_entry *entry = find_pending(book, log->start_index, log->start_term);
+    while (entry != NULL && entry->index > book->applied + 1) {
+        entry = find_pending(book, entry->index - 1, entry->previous_term);
+    }
+    return entry;
+}
+
+static void apply_compacted(struct map_book *book, const struct raft_log *log)
+{
+    while (book->applied < log->start_index) {
+        const struct map_entry *entry = next_compacted(book, log);
+        if (entry == NULL) {
+            return;
+        }
+        book->applied++;
+        apply(book,
+              &(struct raft_entry){.kind = entry->kind, .payload = buf_bytes(&entry->payload)});
+    }
+}
+
+static void update_pending(struct map_book *book, const struct raft_log *log)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < book->pending_count; i++) {
+        if (book->pending[i].index > book->applied) {
+            book->pending[kept++] = book->pending[i];
+        } else {
+            buf_deinit(&book->pending[i].payload);
+        }
+    }
+    book->pending_count = kept;
+    for (raft_index i = log->last_index; i > log->start_index && i > book->applied; i--) {
+        const struct raft_entry *entry = raft_log_at(log, i);
+        if (find_pending(book, i, entry->term) != NULL) {
+            return; /* And so are those before it. */
+        }
+        book->pending =
+            heap_realloc(book->pending, (book->pending_count + 1) * sizeof *book->pending);
+        struct map_entry *added = &book->pending[book->pending_count++];
+        *added = (struct map_entry){.index = i, .term = entry->term, .kind = entry->kind};
+        (void)raft_log_term(log, i - 1, &added->previous_term); /* It is within the log. */
+        buf_append(&added->payload, entry->payload);
+    }
+}
+
 void map_book_follow(struct map_book *book,
                      const struct raft *raft,
                      const struct cluster_map *alone)
@@ -105,10 +171,12 @@ void map_book_follow(struct map_book *book,
         book->applied = raft->applied_index;
         note_committed(book);
     }
+    apply_compacted(book, &raft->log);
     while (book->applied < raft->commit_index && book->applied >= raft->log.start_index &&
            book->applied < raft->log.last_index) {
         apply(book, raft_log_at(&raft->log, ++book->applied));
     }
+    update_pending(book, &raft->log);
 }
 
 void check_map(struct map_book *book,

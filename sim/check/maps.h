@@ -7,6 +7,7 @@
 #ifndef Q_SIM_CHECK_MAPS_H
 #define Q_SIM_CHECK_MAPS_H
 
+#include "base/os/buf.h"
 #include "core/cluster/map.h"
 #include "core/raft/raft.h"
 #include "sim/check/violation.h"
@@ -20,6 +21,15 @@ struct map_version {
     bool has_owners;
 };
 
+/* An entry of group 0 that some log has held, and that is not in the book's map yet. */
+struct map_entry {
+    raft_index index;
+    raft_term term;
+    raft_term previous_term;
+    enum raft_entry_kind kind;
+    struct buf payload; /* Owned. */
+};
+
 struct map_book {
     struct violation *violation; /* Borrowed. */
     /* Owned. */
@@ -28,6 +38,9 @@ struct map_book {
     struct bytes *args;
     struct map_version *versions; /* By version. */
     size_t version_capacity;
+    /* Every replica may commit and compact an entry in a turn that ends with its death. */
+    struct map_entry *pending;
+    size_t pending_count;
     raft_index applied; /* Entries of group 0 that are in `map`. */
 };
 

@@ -14,6 +14,8 @@ struct fixture {
     struct raft_entry slots[SLOTS];
     uint8_t *payloads[SLOTS]; /* Owned. */
     size_t payload_count;
+    raft_term term;            /* Of the next entry, less 1. */
+    bool lacks_quorum;         /* Entries stay uncommitted. */
     struct cluster_map *first; /* Owned. */
 };
 
@@ -49,9 +51,11 @@ static void commit(struct fixture *fixture, enum op op, struct bytes argument)
     struct writer w = writer_of(payload, size);
     request_encode(&request, &w);
     const struct raft_entry entry = {
-        .term = 1, .kind = RAFT_ENTRY_COMMAND, .payload = bytes_of(payload, size)};
+        .term = fixture->term + 1, .kind = RAFT_ENTRY_COMMAND, .payload = bytes_of(payload, size)};
     raft_log_append(&fixture->raft.log, &entry);
-    fixture->raft.commit_index = fixture->raft.log.last_index;
+    if (!fixture->lacks_quorum) {
+        fixture->raft.commit_index = fixture->raft.log.last_index;
+    }
     map_book_follow(&fixture->book, &fixture->raft, NULL);
 }
 
@@ -155,7 +159,36 @@ TEST(two_owners_of_a_key_by_one_version_are_found)
     teardown(&fixture);
 }
 
-TEST_MAIN(CASE(maps_that_group_0_made_are_right_before_and_after_it_is_known),
+TEST(entries_that_were_committed_and_compacted_unseen_are_applied)
+{
+    struct fixture fixture;
+    setup(&fixture);
+    fixture.first->keyspaces[0].replication = 2;
+    commit_first(&fixture);
+    fixture.lacks_quorum = true;
+    const struct cluster_command replaced = drain_of(fixture.first, 2);
+    commit_command(&fixture, &replaced);
+    raft_log_truncate_after(&fixture.raft.log, 1);
+    fixture.term++;
+    const struct cluster_command command = drain_of(fixture.first, 3);
+    commit_command(&fixture, &command);
+    commit_command(&fixture, &command); /* Refused: it is outdated by then. */
+    EXPECT(fixture.book.map->version == 1);
+
+    raft_log_compact(&fixture.raft.log, 3);
+    map_book_follow(&fixture.book, &fixture.raft, NULL);
+    EXPECT(fixture.book.applied == 3 && fixture.book.pending_count == 0);
+    struct cluster_map *second = drained(&fixture, 3);
+    uint64_t least = 0;
+    check_map(&fixture.book, 1, second, 5, &least);
+    check_maps_committed(&fixture.book);
+    EXPECT(!fixture.violation.found && fixture.book.map->version == 2);
+    heap_free(second);
+    teardown(&fixture);
+}
+
+TEST_MAIN(CASE(entries_that_were_committed_and_compacted_unseen_are_applied),
+          CASE(maps_that_group_0_made_are_right_before_and_after_it_is_known),
           CASE(a_map_that_differs_from_what_group_0_made_is_found),
           CASE(a_map_that_goes_back_is_found),
           CASE(two_owners_of_a_key_by_one_version_are_found))
