@@ -57,9 +57,6 @@ static void check_linked(struct world *world, const struct link_map *links, node
 
 void health_check(struct world *world, const struct link_map *links)
 {
-    if (world->hosts[1].node == NULL) {
-        return; /* A unit test's world, which has no processes. */
-    }
     const node_id count = world->options.node_count;
     bool are_all_informed = true;
     uint32_t faultless = 0;

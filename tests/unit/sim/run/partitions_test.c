@@ -221,13 +221,14 @@ TEST(a_wanted_leader_that_never_leads_is_reported)
     struct world *world = new_world(true);
     world->partition_watch.cut_at_us = 0;
     partitions_end(world);
+    EXPECT(world->partition_watch.healed_at_us == world->now_us);
     EXPECT(is_violated(world));
 }
 
 TEST(all_must_be_whole_ten_election_timeouts_after_the_cut)
 {
     struct world *world = new_world(false);
-    partitions_end(world);
+    world->partition_watch.healed_at_us = world->now_us; /* partitions_end needs running nodes. */
     world->now_us += 6 * SECOND;
     partitions_step_healed(world); /* No node runs: not whole. */
     EXPECT(!world->violation.found);
