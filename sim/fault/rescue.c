@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/leaderless/origin_clock.h"
 #include "sim/fault/silent.h"
 #include "sim/world/draw.h"
 #include "sim/world/ward.h"
@@ -333,9 +334,29 @@ static void report_unsettled(const struct rest *rest, group_id group)
     buf_deinit(&text);
 }
 
+/* How far the leaderless time of one survivor is ahead of another's. It stands still until the
+ * others have caught up, and they take its writes only then (seed 94004806). */
+static uint64_t times_apart_ms(const struct rest *rest)
+{
+    uint64_t first_ms = UINT64_MAX;
+    uint64_t last_ms = 0;
+    for (size_t i = 0; i < rest->count; i++) {
+        struct node_clock_status clock;
+        node_clock_status(rest->ward.places[rest->places[i]].node, &clock);
+        if (clock.has_leaderless) {
+            const uint64_t ms =
+                clock.now_ms + (uint64_t)clock.leaderless_ahead_ms + clock.leaderless_lead_ms;
+            first_ms = ms < first_ms ? ms : first_ms;
+            last_ms = ms > last_ms ? ms : last_ms;
+        }
+    }
+    return last_ms > first_ms ? last_ms - first_ms : 0;
+}
+
 static void run(struct rest *rest)
 {
-    const uint64_t until_ms = rest->ward.now_ms + RECOVERS_MS;
+    uint64_t until_ms = rest->ward.now_ms + RECOVERS_MS;
+    bool is_extended = false;
     size_t settled = 0;
     while (settled < rest->plan.group_count && !rest->violation->found) {
         for (int i = 0; i < 100; i++) {
@@ -353,8 +374,16 @@ static void run(struct rest *rest)
                has_settled(rest, rest->plan.groups[settled].group)) {
             settled++;
         }
-        if (settled < rest->plan.group_count && rest->ward.now_ms >= until_ms) {
-            report_unsettled(rest, rest->plan.groups[settled].group);
+        if (settled == rest->plan.group_count || rest->ward.now_ms < until_ms) {
+            continue;
+        }
+        const group_id group = rest->plan.groups[settled].group;
+        const uint64_t apart_ms = times_apart_ms(rest);
+        if (!is_extended && is_leaderless(rest, group) && apart_ms > ORIGIN_CLOCK_DRIFT_MS) {
+            is_extended = true;
+            until_ms += apart_ms + RECOVERS_MS / 2;
+        } else {
+            report_unsettled(rest, group);
         }
     }
 }

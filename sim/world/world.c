@@ -304,6 +304,7 @@ static void step_fire(struct world *world)
     }
     damage_clear_away(world);
     faults_heal(world);
+    world->faults_ended_us = world->now_us;
     enter(world, PHASE_CONVERGE, LIVENESS_US);
     wake_clients(world);
 }
@@ -345,6 +346,28 @@ static void allow_for_work(struct world *world)
     world->work_done = made;
 }
 
+/* A sync that a slow disk began before the faults ended lasts up to 8 s, and a leader that waits
+ * for it rightly hands over (seed 94001256). The quiet phase begins after both. */
+static bool is_fault_lingering(const struct world *world)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        if (!atlas_is_in_core(world, id)) {
+            continue;
+        }
+        if (host->log_is_busy && host->log_started_us <= world->faults_ended_us) {
+            return true;
+        }
+        for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+            const struct raft *raft = host_raft(host, group);
+            if (raft != NULL && raft->role == RAFT_LEADER && raft->transfer_target != NODE_NONE) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void step_phase(struct world *world)
 {
     const bool late = world->now_us >= world->phase_until_us;
@@ -369,7 +392,8 @@ static void step_phase(struct world *world)
     case PHASE_CLOSING:
         hand_over_again(world);
         allow_for_work(world);
-        if (is_closed(world) && tally_is_done(world) && judge_has_converged(world)) {
+        if (is_closed(world) && tally_is_done(world) && judge_has_converged(world) &&
+            !is_fault_lingering(world)) {
             if (world->now_us > world->network.replays_until_us) {
                 enter_quiet(world);
             } else {

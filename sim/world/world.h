@@ -94,6 +94,7 @@ struct world {
     uint64_t cluster_id; /* Of the nodes; 0 = none has told it. */
     group_id group_end;  /* Ids of the groups are below it. */
     uint64_t phase_until_us;
+    uint64_t faults_ended_us;
     uint64_t work_done;                   /* When the phase was last looked at: see world.c. */
     node_id founder_count;                /* They begin; the others join later, or never. */
     struct host hosts[SIM_NODES_MAX + 1]; /* By id, from 1. */
