@@ -208,7 +208,8 @@ TEST(sound_replicas_are_never_accused_on_a_bad_network_under_load)
     world.twice_percent = 20;
     world.delay_max_ms = 20;
     struct answer answers[4] = {0};
-    for (int i = 0; i < 9000; i++) {
+    /* A lost request stops its writer until the time-out, so the time that this takes varies. */
+    for (int i = 0; i < 9000 || (i < 60000 && sums(&world).checksums <= 20); i++) {
         struct answer *answer = &answers[i % 4];
         if (i % 5 == 0 && (i < 20 || answer->count == 1)) {
             char key[16];
