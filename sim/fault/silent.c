@@ -6,6 +6,8 @@
 #include "db/machine/versions.h"
 #include "db/reply.h"
 #include "node/leaderless/copy_status.h"
+#include "node/replica/groups.h"
+#include "node/replica/replica.h"
 #include "sim/fault/atlas.h"
 #include "sim/fault/fault_kinds.h"
 #include "sim/world/draw.h"
@@ -341,6 +343,11 @@ void silent_check_fence(struct host *host, group_id group)
     if (!node_is_fenced(host->node, group)) {
         of->fenced_since_us = FOREVER;
         return;
+    }
+    if (replica_is_filling(node_replica(host->node, group))) {
+        of->refuses_since_us = FOREVER;
+    } else if (of->fenced_since_us == FOREVER || of->refuses_since_us == FOREVER) {
+        of->refuses_since_us = world->now_us;
     }
     if (of->fenced_since_us != FOREVER) {
         return;

@@ -473,8 +473,9 @@ static void check_no_fence(const struct client *client,
         return;
     }
     const group_id group = host_group_of_key(host, bytes_of_text(slot->operation.key));
-    if (host_raft(host, group) != NULL &&
-        slot->asked_at_us >= host->groups[group].fenced_since_us) {
+    const struct host_group *of = &host->groups[group];
+    if (host_raft(host, group) != NULL && of->fenced_since_us != FOREVER &&
+        slot->asked_at_us >= of->refuses_since_us) {
         violation_report(&client->world->violation, "fence",
                          "node %u answers a local read of %s though it is fenced", host->id,
                          slot->operation.key);

@@ -60,8 +60,10 @@ struct host_group {
     struct raft_hard_state hard;
     raft_index hashed_at; /* Applied index of the last state hash. */
     uint64_t leader_since_us;
-    uint64_t expiring_keys;                 /* In its state after the last turn. */
-    uint64_t fenced_since_us;               /* FOREVER = it is not. */
+    uint64_t expiring_keys;   /* In its state after the last turn. */
+    uint64_t fenced_since_us; /* FOREVER = it is not. */
+    /* While fenced. FOREVER = it is filling, and forwards local reads to the leader instead. */
+    uint64_t refuses_since_us;
     bool was_wrong;                         /* Its state was once: sim/fault/silent. */
     bool is_quiet;                          /* As of the last turn ... */
     uint64_t quiet_since_us;                /* ... and since when. */
