@@ -16,10 +16,12 @@ import time
 
 from harness import (QUORATE, Error, Resp, Serve, Skip, answers_ping, case, contains, encode,
                      equal, expect, fastest, http_get, main, new_directory, note, raw_exchange,
-                     resp, run, wait_until)
+                     resp, run, settled, wait_until)
 
 
-server = Serve(3)  # Node 1 is maltreated; alone it would open no peer port.
+# Node 1 is maltreated; alone it would open no peer port. Leaders are to stay: on a busy machine the
+# largest values outlast the default election time-out, and writes then end in doubt.
+server = Serve(3, ["--election-min-ms", 2000, "--election-max-ms", 2500, "--prefer-leader-ms", 0])
 
 
 def start():
@@ -189,8 +191,9 @@ def bad_reqid():
             reply = connection.command("SET", "reqid", "1", "REQID", reqid)
             expect(isinstance(reply, Error), f"{reqid}: {reply!r}")
         for shift_ms in (-11 * 60 * 1000, 120 * 1000):
-            reply = connection.command("SET", "reqid", "1", "REQID",
-                                       f"{int(time.time() * 1000) + shift_ms}-a")
+            # An id that is refused after a change of leader is OUTCOMEUNKNOWN.
+            reply = settled(server.resp(1), "SET", "reqid", "1", "REQID",
+                            f"{int(time.time() * 1000) + shift_ms}-a")
             contains(str(reply), "REQIDEXPIRED")
         equal(connection.command("EXISTS", "reqid"), 0)
 
