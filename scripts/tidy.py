@@ -61,7 +61,8 @@ LIBRARIES = {
     r"editline/.*": r"src/cli/shell/shell_line\.c$",
     r"curl/.*": r"src/cli/http_client\.c$",
     r"openssl/.*": r"src/server/password_worker\.c$",
-    r"xxhash\.h": r"src/base/hash\.c$",
+    r"jemalloc/.*": r"src/server/allocator\.c$",
+    r"xxhash\.h": r"src/base/hash\w*\.c$",
     r"cmocka\.h": r"tests/harness/test\.h$",
     r"hiredis/.*": r"tests/",
 }

@@ -68,6 +68,11 @@ int wal_open(struct files *files,
              struct wal **out_wal,
              char *error,
              size_t error_size);
+/* Returns false to stop. The entry is borrowed during the call. */
+typedef bool (*wal_entry_fn)(void *context, const struct wal_entry *entry);
+/* Reads the entries that wal_open visited once more, in the same order. Only before the first job.
+ * Q_OK, also when `visit` stopped it, or the error of the files with a text in `error`. */
+int wal_replay(struct wal *wal, wal_entry_fn visit, void *context, char *error, size_t error_size);
 /* Must not be called while a job is being executed. NULL is fine. */
 void wal_close(struct wal *wal);
 

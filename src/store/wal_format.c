@@ -31,6 +31,11 @@ uint64_t wal_body_checksum(struct bytes body_and_padding, struct wal_position at
     return hash_bytes_seeded(body_and_padding, seed_of(at));
 }
 
+uint64_t wal_body_checksum_parts(hash_part_fn next, void *context, struct wal_position at)
+{
+    return hash_parts_seeded(next, context, seed_of(at));
+}
+
 void wal_batch_encode(const struct wal_batch *batch, uint8_t *out)
 {
     struct writer w = writer_of(out, WAL_BATCH_HEADER_SIZE);
@@ -83,6 +88,12 @@ void wal_record_encode(const struct wal_record *record, uint8_t *out)
     write_u64(&w, entry->index);
     write_u64(&w, entry->term);
     write_u64(&w, entry->hlc);
+}
+
+uint64_t wal_record_size(struct bytes header)
+{
+    struct reader r = reader_of(header);
+    return WAL_RECORD_HEADER_SIZE + (uint64_t)read_u32(&r);
 }
 
 int wal_record_decode(struct reader *reader, struct wal_record *out_record)

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/cursor.h"
+#include "base/hash.h"
 #include "store/wal.h"
 
 /* Batches start at multiples of this, so that no two batches share a sector of the disk and a
@@ -54,6 +55,8 @@ uint64_t wal_batch_size(uint64_t body_size);
 
 /* The checksum of body and padding at a position. */
 uint64_t wal_body_checksum(struct bytes body_and_padding, struct wal_position at);
+/* The same for a body that comes in parts. */
+uint64_t wal_body_checksum_parts(hash_part_fn next, void *context, struct wal_position at);
 
 void wal_batch_encode(const struct wal_batch *batch, uint8_t *out);
 
@@ -63,6 +66,9 @@ bool wal_batch_decode(struct bytes bytes, struct wal_position at, struct wal_bat
 
 /* Writes WAL_RECORD_HEADER_SIZE bytes; the payload follows them. */
 void wal_record_encode(const struct wal_record *record, uint8_t *out);
+
+/* Of the record that begins with these bytes, header included. */
+uint64_t wal_record_size(struct bytes header);
 
 /* Takes the next record from a body. Q_ECORRUPT when it is not well formed. The payload is
  * borrowed from the reader's bytes. */

@@ -32,8 +32,9 @@ struct wal_stream {
 /* What the owner knows of a segment. */
 struct wal_segment {
     uint64_t number;
-    uint64_t size;    /* Of the file. */
-    uint64_t *newest; /* Owned. By stream slot: highest live index, 0 = none. */
+    uint64_t size;          /* Of the file. */
+    uint64_t recovered_end; /* Of its valid batches when the log was opened. */
+    uint64_t *newest;       /* Owned. By stream slot: highest live index, 0 = none. */
     size_t newest_count;
 };
 

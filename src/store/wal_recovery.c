@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "store/wal_internal.h"
+#include "store/wal_reader.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -31,9 +32,8 @@ struct recovery {
     size_t error_size;
 
     /* The segment being read. */
-    size_t at;       /* Its place in the listing. */
-    uint8_t *data;   /* Owned. The whole file. */
-    size_t size;     /* Of the file. */
+    size_t at; /* Its place in the listing. */
+    struct wal_reader reader;
     uint64_t last;   /* Offset of its last valid batch, when `end` > 0. */
     uint64_t end;    /* One past its last valid batch. */
     bool is_started; /* There is a valid header at `end`, but not the batch it promises. */
@@ -110,12 +110,15 @@ static struct wal_position position(const struct recovery *r, uint64_t offset)
     return (struct wal_position){.segment = number_of(r), .offset = offset};
 }
 
-static struct bytes rest_from(const struct recovery *r, uint64_t offset)
+/* A failed read explains whatever seemed to be wrong or missing after it. */
+static int check_reads(const struct recovery *r, int err)
 {
-    return bytes_of(r->data + offset, r->size - (size_t)offset);
+    char path[WAL_PATH_SIZE];
+    wal_segment_path(r->reader.segment, path);
+    return r->reader.failure == Q_OK ? err : complain_io(r, path, "read all of", r->reader.failure);
 }
 
-/* Opens and reads segment r->at; the file stays open as the device's. */
+/* Opens segment r->at; the file stays open as the device's. */
 static int load(struct recovery *r)
 {
     struct wal_device *device = &r->wal->device;
@@ -137,15 +140,8 @@ static int load(struct recovery *r)
     if (device->file_size > SEGMENT_FILE_MAX) {
         return complain(r, number_of(r), 0, "no segment is that long");
     }
-    heap_free(r->data);
-    r->data = heap_alloc_raw((size_t)device->file_size);
-    err =
-        files->read(files->context, device->file, 0, r->data, (size_t)device->file_size, &r->size);
-    if (err != Q_OK) {
-        return complain_io(r, path, "read", err);
-    }
-    /* Taken for its end, a short read would cut off what was promised. */
-    return r->size == device->file_size ? Q_OK : complain_io(r, path, "read all of", Q_EIO);
+    wal_reader_start(&r->reader, files, device->file, number_of(r), device->file_size);
+    return Q_OK;
 }
 
 static int replay_record(struct recovery *r, const struct wal_record *record)
@@ -178,41 +174,21 @@ static int replay_record(struct recovery *r, const struct wal_record *record)
 }
 
 /* A body whose checksum is right but which does not parse was written by other software. */
-static int replay_body(struct recovery *r, const struct wal_batch *batch, struct bytes body)
+static int replay_body(struct recovery *r, const struct wal_batch *batch)
 {
-    struct reader reader = reader_of(body);
+    uint64_t offset = r->end + WAL_BATCH_HEADER_SIZE;
+    const uint64_t end = offset + batch->body_size;
     for (uint32_t i = 0; i < batch->record_count; i++) {
         struct wal_record record;
-        if (wal_record_decode(&reader, &record) != Q_OK || replay_record(r, &record) != Q_OK) {
+        if (!wal_reader_record(&r->reader, &offset, end, &record) ||
+            replay_record(r, &record) != Q_OK) {
             return complain(r, number_of(r), r->end, "a record of an unknown form");
         }
     }
-    if (!reader_is_done(&reader)) {
+    if (offset != end) {
         return complain(r, number_of(r), r->end, "bytes behind the last record of a batch");
     }
     return Q_OK;
-}
-
-/* What lies at an offset of the loaded segment. */
-enum found { FOUND_NOTHING, FOUND_HEADER, FOUND_BATCH };
-
-static enum found find_batch(const struct recovery *r, uint64_t offset, struct wal_batch *out_batch)
-{
-    if (offset >= r->size) {
-        return FOUND_NOTHING;
-    }
-    const struct bytes rest = rest_from(r, offset);
-    if (!wal_batch_decode(rest, position(r, offset), out_batch)) {
-        return FOUND_NOTHING;
-    }
-    const uint64_t size = wal_batch_size(out_batch->body_size);
-    if (size > rest.size) {
-        return FOUND_HEADER;
-    }
-    const struct bytes body =
-        bytes_of(rest.data + WAL_BATCH_HEADER_SIZE, (size_t)size - WAL_BATCH_HEADER_SIZE);
-    return wal_body_checksum(body, out_batch->at) == out_batch->checksum ? FOUND_BATCH
-                                                                         : FOUND_HEADER;
 }
 
 /* Replays the valid batches of the loaded segment and finds its end. */
@@ -221,22 +197,19 @@ static int replay_segment(struct recovery *r)
     r->end = 0;
     r->last = 0;
     struct wal_batch batch = {.body_size = 0};
-    enum found found = find_batch(r, 0, &batch);
-    while (found == FOUND_BATCH) {
+    enum wal_found found = wal_reader_batch(&r->reader, 0, &batch);
+    while (found == WAL_FOUND_BATCH) {
         const uint64_t next = r->end + wal_batch_size(batch.body_size);
-        struct wal_batch next_batch = {.body_size = 0};
-        const enum found next_found = find_batch(r, next, &next_batch);
-        const uint8_t *body = r->data + r->end + WAL_BATCH_HEADER_SIZE;
-        const int err = replay_body(r, &batch, bytes_of(body, batch.body_size));
+        const int err = replay_body(r, &batch);
         if (err != Q_OK) {
             return err;
         }
         r->last = r->end;
         r->end = next;
-        batch = next_batch;
-        found = next_found;
+        batch = (struct wal_batch){.body_size = 0};
+        found = wal_reader_batch(&r->reader, next, &batch);
     }
-    r->is_started = found == FOUND_HEADER;
+    r->is_started = found == WAL_FOUND_HEADER;
     Q_MARK_IF(WAL_TORN_BATCH, r->is_started);
     r->promised_durable = batch.durable;
     return Q_OK;
@@ -244,12 +217,12 @@ static int replay_segment(struct recovery *r)
 
 /* Is there, behind the end, a batch that was written when more than that was durable? Its header
  * is proof enough: it was written only after the sync of what it calls durable. */
-static bool knows_more(const struct recovery *r)
+static bool knows_more(struct recovery *r)
 {
     const struct wal_position end = position(r, r->end);
-    for (uint64_t offset = r->end + WAL_ALIGN; offset < r->size; offset += WAL_ALIGN) {
+    for (uint64_t offset = r->end + WAL_ALIGN; offset < r->reader.size; offset += WAL_ALIGN) {
         struct wal_batch batch;
-        if (wal_batch_decode(rest_from(r, offset), position(r, offset), &batch) &&
+        if (wal_reader_header(&r->reader, offset, &batch) &&
             wal_position_compare(batch.durable, end) > 0) {
             return true;
         }
@@ -258,10 +231,10 @@ static bool knows_more(const struct recovery *r)
 }
 
 /* Does the segment before really end where the loaded one says? `before` is its end. */
-static int check_joint(const struct recovery *r, struct wal_position before)
+static int check_joint(struct recovery *r, struct wal_position before)
 {
     struct wal_batch batch;
-    if (!wal_batch_decode(rest_from(r, 0), position(r, 0), &batch)) {
+    if (!wal_reader_header(&r->reader, 0, &batch)) {
         return Q_OK; /* Nothing to say; run_segments looks at what that means. */
     }
     if (batch.durable.segment == before.segment && batch.durable.offset == before.offset) {
@@ -274,7 +247,7 @@ static int check_joint(const struct recovery *r, struct wal_position before)
 }
 
 /* Is what lies at the end of the loaded segment damage, and not just the end? */
-static int check_end(const struct recovery *r)
+static int check_end(struct recovery *r)
 {
     const bool is_last = r->at + 1 == r->listing.segment_count;
     if (knows_more(r) || (!is_last && (r->is_started || r->end == 0))) {
@@ -303,14 +276,17 @@ static int replay_all(struct recovery *r)
         if (err != Q_OK) {
             return err;
         }
-        wal_segment_add(wal, number)->size = r->size;
+        struct wal_segment *segment = wal_segment_add(wal, number);
+        segment->size = r->reader.size;
         err = replay_segment(r);
         if (err == Q_OK) {
             err = check_end(r);
         }
+        err = check_reads(r, err);
         if (err != Q_OK) {
             return err;
         }
+        segment->recovered_end = r->end;
         wal_index_settle(wal);
         if (r->end > 0) {
             wal->durable_at = position(r, r->end);
@@ -336,9 +312,8 @@ static int zero_rest(struct recovery *r)
 {
     static const uint8_t zeros[REPAIR_CHUNK];
     const struct wal_device *device = &r->wal->device;
-    for (uint64_t offset = r->end; offset < r->size; offset += REPAIR_CHUNK) {
-        struct bytes chunk = rest_from(r, offset);
-        chunk.size = chunk.size < REPAIR_CHUNK ? chunk.size : REPAIR_CHUNK;
+    for (uint64_t offset = r->end; offset < r->reader.size; offset += REPAIR_CHUNK) {
+        const struct bytes chunk = wal_reader_bytes(&r->reader, offset, REPAIR_CHUNK);
         if (is_zero(chunk)) {
             continue;
         }
@@ -349,7 +324,24 @@ static int zero_rest(struct recovery *r)
             return err;
         }
     }
-    return Q_OK;
+    return r->reader.failure;
+}
+
+static int rewrite_last(struct recovery *r)
+{
+    const struct wal_device *device = &r->wal->device;
+    uint64_t offset = r->last;
+    int err = Q_OK;
+    do {
+        const size_t size =
+            r->end - offset < WAL_WINDOW_SIZE ? (size_t)(r->end - offset) : WAL_WINDOW_SIZE;
+        const struct bytes part = wal_reader_bytes(&r->reader, offset, size);
+        err = r->reader.failure != Q_OK
+                  ? r->reader.failure
+                  : device->files->write(device->files->context, device->file, offset, part);
+        offset += size;
+    } while (offset < r->end && err == Q_OK);
+    return err;
 }
 
 /* Makes what was read true: the last batch may be in the page cache only, and after a failed sync
@@ -361,8 +353,7 @@ static int repair_end(struct recovery *r)
     const struct files *files = device->files;
     int err = Q_OK;
     if (device->file != NULL) {
-        const struct bytes last = bytes_of(r->data + r->last, (size_t)(r->end - r->last));
-        err = files->write(files->context, device->file, r->last, last);
+        err = rewrite_last(r);
         if (err == Q_OK) {
             err = zero_rest(r);
         }
@@ -427,7 +418,7 @@ int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error,
     if (err == Q_OK) {
         err = adopt_spares(&r);
     }
-    heap_free(r.data);
+    wal_reader_deinit(&r.reader);
     heap_free(r.listing.segments);
     heap_free(r.listing.spares);
     return err;
