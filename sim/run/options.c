@@ -338,6 +338,16 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
     }
 }
 
+/* A memory budget, so small that recovery compacts the log while it reads it. */
+static void draw_budget(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("budget"), seed));
+    if (prng_chance(&prng, 1, 6)) {
+        out->log_memory_max = draw_log_uniform(&prng, 16384, 131072);
+    }
+}
+
 /* Who is where changes, too. */
 static void draw_steward(struct sim_options *out, uint64_t seed)
 {
@@ -546,6 +556,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_replication(out, seed);
     draw_quiet(out, seed);
     draw_hot_path(out, seed);
+    draw_budget(out, seed);
     draw_steward(out, seed);
     draw_copier(out, seed);
     draw_onlooker(out, seed);

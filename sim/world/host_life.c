@@ -43,6 +43,12 @@ static uint32_t lease_ms_of(const struct host *host)
     return (uint32_t)(options->lease_ms * halves / 2);
 }
 
+/* Every other start is under a smaller budget than the log was written with. */
+static uint64_t log_memory_max_of(const struct host *host)
+{
+    return host->world->options.log_memory_max << ((host->id + host->incarnation) % 2 * 4);
+}
+
 /* An operator names members of the moment: founders may have left (seed 4221315). */
 static void set_contacts(const struct host *host, struct node_options *out)
 {
@@ -69,6 +75,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .log_keep_bytes = options->log_keep_bytes << keep_shift(host),
                                  .hint_bytes_max = options->hints ? LOG_KEEP_BYTES : 0,
+                                 .log_memory_max = log_memory_max_of(host),
                                  .wal_segment_size = options->wal_segment_size,
                                  .append_size_max = options->append_size_max,
                                  .apply_size_max = options->apply_size_max,

@@ -57,6 +57,8 @@ struct node_options {
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
     uint64_t log_keep_bytes;
+    uint64_t
+        log_memory_max; /* Hard limit, also in recovery (node/context/log_memory.h); 0 = none. */
     uint64_t wal_segment_size;
     size_t append_size_max;   /* Of one AppendEntries message; 0 = APPEND_SIZE_MAX. */
     size_t apply_size_max;    /* Applied in one go; 0 = APPLY_BYTES_MAX. */

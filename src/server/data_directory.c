@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +28,15 @@ static int error_of_errno(int number)
 static int fail(const char *what, const char *path, char *error, size_t size)
 {
     const int number = errno;
-    (void)snprintf(error, size, "cannot %s %s: %s", what, path, strerror(number));
+    char advice[200] = "";
+    if (number == EACCES || number == EPERM) {
+        const unsigned user = (unsigned)geteuid();
+        (void)snprintf(advice, sizeof advice,
+                       "; this process runs as user %u: give it the directory or volume (chown "
+                       "%u), or run it as the owner",
+                       user, user);
+    }
+    (void)snprintf(error, size, "cannot %s %s: %s%s", what, path, strerror(number), advice);
     return error_of_errno(number);
 }
 
@@ -65,13 +74,26 @@ static int make_directories(const char *path, char *error, size_t size)
     return Q_OK;
 }
 
+/* A process id means something only in its own container: there it is 1, or one that this process
+ * has too, or one that nobody has here. */
+static bool is_in_container(const char *holder)
+{
+    int64_t pid = 0;
+    return bytes_to_int64(bytes_of_text(holder), &pid) && pid > 0 && pid <= INT_MAX &&
+           (pid == 1 || pid == getpid() || (kill((pid_t)pid, 0) != 0 && errno == ESRCH));
+}
+
 static void name_holder(int fd, const char *path, char *error, size_t size)
 {
     char holder[32] = "";
     const ssize_t length = pread(fd, holder, sizeof holder - 1, 0);
     holder[length > 0 ? strcspn(holder, "\n") : 0] = '\0';
-    (void)snprintf(error, size, "data directory %s is in use by process %s; a node needs its own",
-                   path, holder[0] != '\0' ? holder : "(unknown)");
+    (void)snprintf(
+        error, size, "data directory %s is in use by process %s%s; a node needs its own", path,
+        holder[0] != '\0' ? holder : "(unknown)",
+        is_in_container(holder)
+            ? " of a container that mounts the same volume (docker ps --filter volume=NAME)"
+            : "");
 }
 
 static int take_lock(int directory_fd, const char *path, int *out_fd, char *error, size_t size)

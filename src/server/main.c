@@ -1,5 +1,6 @@
 /* The program: looks its command up and runs it. */
 #include "server/commands/command_table.h"
+#include "server/commands/commands.h"
 #include "server/config/config.h"
 
 #include <stdio.h>
@@ -22,6 +23,22 @@ static void print_usage(FILE *out)
                        "  quorate status -o json\n");
 }
 
+/* Arguments of `docker run IMAGE` replace the image's `serve`, so its flags may come first. */
+static bool is_flag_of_serve(const char *word)
+{
+    if (strncmp(word, "--", 2) != 0) {
+        return false;
+    }
+    const size_t length = strcspn(word + 2, "=");
+    for (size_t i = 0; i < serve_options.count; i++) {
+        const char *name = serve_options.specs[i].name;
+        if (strlen(name) == length && strncmp(word + 2, name, length) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int main(int argc, char **argv)
 {
     if (argc < 2) {
@@ -29,6 +46,9 @@ int main(int argc, char **argv)
         return EXIT_USAGE;
     }
     const char *name = argv[1];
+    if (is_flag_of_serve(name)) {
+        return serve_main(argc - 1, argv + 1, environ);
+    }
     const bool asks_help =
         strcmp(name, "help") == 0 || strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0;
     const bool is_about = asks_help && argc > 2;

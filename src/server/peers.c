@@ -147,6 +147,7 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
 {
     struct peer_link_options options = {
         .peer = wanted->id,
+        .queue_size_max = server->config.memory.peer_queue,
         .context = server,
         .self = self,
         .cluster_id = cluster_id,

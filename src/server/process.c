@@ -6,7 +6,9 @@
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "node/context/identity.h"
+#include "server/allocator.h"
 #include "server/config/cell_config.h"
+#include "server/probe.h"
 #include "server/server_private.h"
 
 #include <jansson.h>
@@ -251,7 +253,15 @@ void process_run(struct process *process, const struct server_hooks *hooks)
             Q_CHECK(pthread_create(&threads[thread_count++], NULL, run_cell, server) == 0);
         }
     }
-    (void)run_cell(process->cells[0]);
+    struct server *first = process->cells[0];
+    struct probe *probe = probe_new(first->loop, process->config.probe_socket);
+    struct allocator_trimmer *trimmer =
+        allocator_trimmer_new(first->loop, process->config.memory.size);
+    log_as(&process->config, 0);
+    server_run(first);
+    allocator_trimmer_free(trimmer);
+    probe_free(probe);
+    server_free(first);
     process->cells[0] = NULL;
     for (size_t i = 0; i < thread_count; i++) {
         Q_CHECK(pthread_join(threads[i], NULL) == 0);

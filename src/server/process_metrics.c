@@ -1,5 +1,7 @@
 /* Metrics of the process, under the names that all exporters use. */
 #include "front/metrics.h"
+#include "node/context/log_memory.h"
+#include "server/allocator.h"
 #include "server/server_private.h"
 
 #include <dirent.h>
@@ -7,20 +9,6 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-/* 0 when the kernel does not tell. */
-static double resident_bytes(void)
-{
-    unsigned long long all = 0;
-    unsigned long long resident = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file == NULL) {
-        return 0;
-    }
-    const int found = fscanf(file, "%llu %llu", &all, &resident);
-    (void)fclose(file);
-    return found == 2 ? (double)resident * (double)sysconf(_SC_PAGESIZE) : 0;
-}
 
 static double open_files(void)
 {
@@ -77,8 +65,26 @@ static void print_table(const struct server *server, struct buf *out)
                    (double)stats.stalls);
 }
 
+static void print_memory(const struct server *server, struct buf *out)
+{
+    const struct memory_budget *budget = &server->config.memory;
+    const struct log_memory_stats log = log_memory_stats(server->node);
+    metrics_number(out, "quorate_log_memory_bytes", "gauge", "Memory of the logs of all shards.",
+                   (double)log.size);
+    metrics_number(out, "quorate_log_memory_max_bytes", "gauge",
+                   "Their share of the memory budget; 0 without a budget.", (double)budget->log);
+    metrics_number(out, "quorate_log_memory_stalls_total", "counter",
+                   "Times that the node waited for a flush to keep them within it.",
+                   (double)log.stalls);
+    if (server->place.cell == 0) {
+        metrics_number(out, "quorate_memory_budget_bytes", "gauge",
+                       "Memory budget of the process; 0 if it has none.", (double)budget->size);
+    }
+}
+
 void server_print_process(void *context, struct buf *out)
 {
+    print_memory(context, out);
     print_table(context, out);
     print_closed(context, out);
     const struct server *server = context;
@@ -93,7 +99,7 @@ void server_print_process(void *context, struct buf *out)
                    (double)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
                        (double)(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6);
     metrics_number(out, "process_resident_memory_bytes", "gauge", "Memory that it has.",
-                   resident_bytes());
+                   (double)allocator_resident_size());
     metrics_number(out, "process_open_fds", "gauge", "Files and connections that it has open.",
                    open_files());
     metrics_number(out, "process_max_fds", "gauge", "How many it may have.",

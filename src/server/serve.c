@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "compat/common/server/profile.h"
+#include "server/allocator.h"
 #include "server/commands/commands.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
@@ -132,10 +133,36 @@ static void warn_of_profile(const struct config *config)
                   (unsigned)config->peer.port);
 }
 
+static void log_memory(const struct config *config)
+{
+    const struct memory_budget *memory = &config->memory;
+    if (memory->size == 0) {
+        return;
+    }
+    log_event(LOG_INFO, "memory_budget",
+              "bytes=%llu source=%s table=%zu block_cache=%zu log=%zu log_keep=%llu clients=%zu "
+              "requests=%zu log_pending=%zu peer_queue=%zu changes=%zu value_size_max=%llu "
+              "clients_max=%zu",
+              (unsigned long long)memory->size, memory->source, config->table_memory,
+              memory->block_cache, memory->log, (unsigned long long)config->node.log_keep_bytes,
+              config->client_memory_max, memory->requests, memory->log_pending, memory->peer_queue,
+              memory->changes, (unsigned long long)config->node.value_size_max,
+              config->connections_max);
+    const uint64_t parts = (uint64_t)config->table_memory + memory->block_cache + memory->log +
+                           config->client_memory_max + memory->requests + memory->log_pending;
+    if (parts > memory->size) {
+        log_event(LOG_WARN, "memory_overcommitted", "bytes=%llu parts=%llu reason=\"%s\"",
+                  (unsigned long long)memory->size, (unsigned long long)parts,
+                  "table-memory, log-keep-bytes or client-memory-max is too large for the budget");
+    }
+}
+
 static int run(struct invocation *invocation, const struct config *config)
 {
     invocation->data_directory = config->data_directory;
     log_configure((enum log_level)config->log_level, config->log_json);
+    log_memory(config);
+    allocator_configure(config->memory.size);
     struct process *process = NULL;
     char error[1024];
     const int result = open_process(config, &process, error, sizeof error);

@@ -204,8 +204,9 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
 {
     char path[sizeof server->config.data_directory + 8];
     (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
-    const int result = rocks_open_below_table(path, &server->flush_thread.is_urgent, &server->rocks,
-                                              error, error_size);
+    const int result =
+        rocks_open_below_table(path, server->config.memory.block_cache,
+                               &server->flush_thread.is_urgent, &server->rocks, error, error_size);
     if (result == Q_OK) {
         const struct table_options options = {.memory_max = server->config.table_memory,
                                               .hash_seed = hash_seed,
@@ -225,6 +226,10 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     }
     struct node_options *options = &server->config.node;
     options->seed = seeds[0];
+    options->log_memory_max = server->config.memory.log;
+    options->waiting_bytes_max = server->config.memory.requests;
+    options->log_pending_max = server->config.memory.log_pending;
+    options->changes_bytes_max = server->config.memory.changes;
     int result = open_engines(server, seeds[1], error, error_size);
     if (result != Q_OK) {
         return result;

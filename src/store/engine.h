@@ -73,6 +73,8 @@ struct engine {
     const struct engine_ops *ops;
 };
 
+#define ROCKS_CACHE_SIZE_DEFAULT ((size_t)64 * 1024 * 1024)
+
 /* RocksDB in `directory` (absolute). On failure `error` says what and where. */
 int rocks_open(const char *directory, struct engine **out_engine, char *error, size_t error_size);
 /* As rocks_open, for reading alone: writes and flushes fail, and no file below it changes. */
@@ -82,8 +84,10 @@ int rocks_open_to_read(const char *directory,
                        size_t error_size);
 /* As rocks_open, for few and large batches: disjoint range deletions first, then each key once,
  * both ascending; not empty. A batch is persistent when its write returns, and that takes its time
- * unless `*is_urgent` (borrowed). */
+ * unless `*is_urgent` (borrowed). It uses no write buffers, so its memory is `cache_size` bytes of
+ * blocks, indexes and filters, and what one compaction needs. */
 int rocks_open_below_table(const char *directory,
+                           size_t cache_size,
                            const atomic_bool *is_urgent,
                            struct engine **out_engine,
                            char *error,

@@ -370,6 +370,11 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine)
     return err;
 }
 
+bool memtable_is_shared(const struct memtable *memtable)
+{
+    return memtable->hold_count > 1;
+}
+
 bool memtable_is_dirty(const struct memtable *memtable)
 {
     return memtable->written.count + memtable->ranges.count > 0;

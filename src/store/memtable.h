@@ -24,6 +24,9 @@ uint64_t memtable_hold(struct memtable *memtable);
 /* The last one frees it. */
 void memtable_release(struct memtable *memtable);
 
+/* Somebody holds it besides the caller. */
+bool memtable_is_shared(const struct memtable *memtable);
+
 /* Copies keys and values. Cannot fail. */
 void memtable_write(struct memtable *memtable,
                     const struct engine_operation *operations,

@@ -12,7 +12,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#define BLOCK_CACHE_SIZE   ((size_t)64 * 1024 * 1024)
 #define WRITE_BUFFER_SIZE  ((size_t)64 * 1024 * 1024)
 #define WRITE_BUFFER_COUNT 3
 #define OPEN_FILES_MAX     512
@@ -307,7 +306,7 @@ static void rocks_close(struct engine *engine)
     heap_free(rocks);
 }
 
-static rocksdb_options_t *make_options(void)
+static rocksdb_options_t *make_options(size_t cache_size)
 {
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(options, 1);
@@ -327,7 +326,7 @@ static rocksdb_options_t *make_options(void)
     rocksdb_options_set_stats_dump_period_sec(options, 0);
 
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
-    rocksdb_cache_t *cache = rocksdb_cache_create_lru(BLOCK_CACHE_SIZE);
+    rocksdb_cache_t *cache = rocksdb_cache_create_lru(cache_size);
     rocksdb_block_based_options_set_block_cache(table, cache);
     rocksdb_cache_destroy(cache); /* The table options hold a reference. */
     rocksdb_block_based_options_set_filter_policy(
@@ -345,9 +344,14 @@ static rocksdb_options_t *make_options(void)
     return options;
 }
 
+struct open_mode {
+    size_t cache_size;
+    bool to_read;
+    const atomic_bool *is_urgent; /* Not NULL: below the table. */
+};
+
 static int open_in(const char *directory,
-                   bool to_read,
-                   const atomic_bool *is_urgent,
+                   struct open_mode mode,
                    struct engine **out_engine,
                    char *error,
                    size_t error_size)
@@ -371,9 +375,9 @@ static int open_in(const char *directory,
     };
     struct rocks *rocks = heap_alloc(sizeof *rocks);
     rocks->engine.ops = &ops;
-    rocks->options = make_options();
-    if (is_urgent != NULL) {
-        rocks->loader = rocks_loader_new(directory, rocks->options, is_urgent);
+    rocks->options = make_options(mode.cache_size);
+    if (mode.is_urgent != NULL) {
+        rocks->loader = rocks_loader_new(directory, rocks->options, mode.is_urgent);
     }
     rocks->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(rocks->read, 1); /* As above. */
@@ -383,9 +387,9 @@ static int open_in(const char *directory,
     rocks->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(rocks->write, 1);
     char *text = NULL;
-    rocks->db = to_read ? rocksdb_open_for_read_only(rocks->options, directory, 0, &text)
-                        : rocksdb_open(rocks->options, directory, &text);
-    if (text != NULL && !to_read) {
+    rocks->db = mode.to_read ? rocksdb_open_for_read_only(rocks->options, directory, 0, &text)
+                             : rocksdb_open(rocks->options, directory, &text);
+    if (text != NULL && !mode.to_read) {
         rocks->db = rocks_open_after_failed_load(directory, rocks->options, &text);
     }
     if (text != NULL) {
@@ -404,7 +408,8 @@ static int open_in(const char *directory,
 
 int rocks_open(const char *directory, struct engine **out_engine, char *error, size_t error_size)
 {
-    return open_in(directory, false, NULL, out_engine, error, error_size);
+    const struct open_mode mode = {.cache_size = ROCKS_CACHE_SIZE_DEFAULT};
+    return open_in(directory, mode, out_engine, error, error_size);
 }
 
 int rocks_open_to_read(const char *directory,
@@ -412,14 +417,17 @@ int rocks_open_to_read(const char *directory,
                        char *error,
                        size_t error_size)
 {
-    return open_in(directory, true, NULL, out_engine, error, error_size);
+    const struct open_mode mode = {.cache_size = ROCKS_CACHE_SIZE_DEFAULT, .to_read = true};
+    return open_in(directory, mode, out_engine, error, error_size);
 }
 
 int rocks_open_below_table(const char *directory,
+                           size_t cache_size,
                            const atomic_bool *is_urgent,
                            struct engine **out_engine,
                            char *error,
                            size_t error_size)
 {
-    return open_in(directory, false, is_urgent, out_engine, error, error_size);
+    const struct open_mode mode = {.cache_size = cache_size, .is_urgent = is_urgent};
+    return open_in(directory, mode, out_engine, error, error_size);
 }

@@ -23,7 +23,10 @@ struct table {
     size_t layer_count;
     size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
     struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
-    bool wants_flush;          /* Of the active one, as soon as the flusher is free. */
+    struct memtable **pinned;  /* Owned array, each held: evicted, but a snapshot still reads it. */
+    size_t pinned_count;
+    size_t pinned_size; /* Their bytes. */
+    bool wants_flush;   /* Of the active one, as soon as the flusher is free. */
     int failure;
     struct table_stats stats;
 };
@@ -35,9 +38,12 @@ static struct table *table_of(struct engine *engine)
 
 /* ---- layers ---- */
 
+/* What snapshots keep alive makes the other layers smaller, down to a quarter. */
 static size_t share_of(const struct table *table)
 {
-    const size_t share = table->options.memory_max / SHARES;
+    const size_t max = table->options.memory_max;
+    const size_t left = table->pinned_size < max - max / 4 ? max - table->pinned_size : max / 4;
+    const size_t share = left / SHARES;
     return share > SHARE_MIN ? share : SHARE_MIN;
 }
 
@@ -50,14 +56,43 @@ static size_t memory_of(const struct table *table)
     return size;
 }
 
+static void drop_layer(struct table *table, struct memtable *layer)
+{
+    if (!memtable_is_shared(layer)) {
+        memtable_release(layer);
+        return;
+    }
+    table->pinned =
+        heap_realloc(table->pinned, (table->pinned_count + 1) * sizeof(struct memtable *));
+    table->pinned[table->pinned_count++] = layer;
+    table->pinned_size += memtable_size(layer);
+}
+
+/* Frees the evicted layers that nobody reads any more. */
+static void sweep_pinned(struct table *table)
+{
+    for (size_t i = table->pinned_count; i > 0; i--) {
+        struct memtable *layer = table->pinned[i - 1];
+        if (!memtable_is_shared(layer)) {
+            table->pinned[i - 1] = table->pinned[--table->pinned_count];
+            table->pinned_size -= memtable_size(layer);
+            memtable_release(layer);
+        }
+    }
+}
+
+/* A full layer is a little over its share, which is not worth a whole one. */
+static size_t kept_max(const struct table *table)
+{
+    return (SHARES - 1) * share_of(table) + share_of(table) / 8;
+}
+
 /* Drops flushed layers until another one has room. */
 static void evict(struct table *table)
 {
-    /* A full layer is a little over its share, which is not worth a whole one. */
-    const size_t kept_max = (SHARES - 1) * share_of(table) + share_of(table) / 8;
     while (table->layer_count > 1 + table->sealed_count &&
-           (table->layer_count == TABLE_LAYERS_MAX || memory_of(table) > kept_max)) {
-        memtable_release(table->layers[--table->layer_count]);
+           (table->layer_count == TABLE_LAYERS_MAX || memory_of(table) > kept_max(table))) {
+        drop_layer(table, table->layers[--table->layer_count]);
     }
 }
 
@@ -113,6 +148,7 @@ static int advance(struct table *table, bool wait)
     if (table->failure != Q_OK) {
         return table->failure;
     }
+    sweep_pinned(table);
     if ((is_full(table) && may_seal(table)) || (table->wants_flush && table->sealed_count == 0)) {
         seal(table);
     }
@@ -258,6 +294,10 @@ static void table_close(struct engine *engine)
     for (size_t i = 0; i < table->layer_count; i++) {
         memtable_release(table->layers[i]);
     }
+    for (size_t i = 0; i < table->pinned_count; i++) {
+        memtable_release(table->pinned[i]);
+    }
+    heap_free(table->pinned);
     heap_free(table);
 }
 
@@ -294,5 +334,8 @@ struct table_stats table_stats(const struct engine *engine)
     const struct table *table = (const void *)engine;
     struct table_stats stats = table->stats;
     stats.memory = memory_of(table);
+    for (size_t i = 0; i < table->pinned_count; i++) {
+        stats.memory += memtable_is_shared(table->pinned[i]) ? memtable_size(table->pinned[i]) : 0;
+    }
     return stats;
 }

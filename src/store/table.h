@@ -34,8 +34,9 @@ struct flusher {
 };
 
 struct table_options {
-    /* Bytes of all layers. Each may exceed its quarter by one batch, and an open snapshot or
-     * iterator keeps those alive that were not flushed when it was made. */
+    /* Bytes of all layers. Each may exceed its quarter by one batch. An open snapshot or
+     * iterator keeps those alive that were not flushed when it was made; up to three quarters of
+     * the memory, the other layers shrink by as much. */
     size_t memory_max;
     uint64_t hash_seed; /* Secret, so that no client can choose keys that collide. */
     struct flusher flusher;

@@ -17,7 +17,7 @@ struct origin_operation *origin_stream_grow(struct origin_stream *stream,
                                             struct origin_operation *slots,
                                             size_t capacity)
 {
-    Q_CHECK(capacity > stream->capacity && (capacity & (capacity - 1)) == 0);
+    Q_CHECK(capacity > stream->count && (capacity & (capacity - 1)) == 0);
     for (size_t i = 0; i < stream->count; i++) {
         slots[i] = *origin_stream_at(stream, i);
     }

@@ -61,7 +61,7 @@ struct stretch {
 };
 
 size_t origin_stream_room(const struct origin_stream *stream);
-/* Moves to a larger ring; returns the old one for the caller to free. */
+/* Moves to another ring with room for more; returns the old one for the caller to free. */
 struct origin_operation *origin_stream_grow(struct origin_stream *stream,
                                             struct origin_operation *slots,
                                             size_t capacity);

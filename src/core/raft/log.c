@@ -29,7 +29,8 @@ size_t raft_log_room(const struct raft_log *log)
 struct raft_entry *raft_log_grow(struct raft_log *log, struct raft_entry *slots, size_t capacity)
 {
     Q_CHECK(slots != NULL && slots != log->slots);
-    Q_CHECK(capacity >= log->capacity && (capacity & (capacity - 1)) == 0);
+    Q_CHECK(capacity >= entry_count(log));
+    Q_CHECK(capacity >= 2 && (capacity & (capacity - 1)) == 0);
     struct raft_entry *old = log->slots;
     for (raft_index index = log->start_index + 1; index <= log->last_index; index++) {
         slots[index & (capacity - 1)] = *slot_of(log, index);

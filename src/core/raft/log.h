@@ -54,7 +54,7 @@ void raft_log_init(struct raft_log *log, struct raft_entry *slots, size_t capaci
 /* How many entries fit before the ring must grow. One slot is kept back for the no-op of a new
  * leader, which is appended without asking: grow as soon as this is 0, not only before feeding. */
 size_t raft_log_room(const struct raft_log *log);
-/* Moves to a larger ring; returns the old one for the caller to free. */
+/* Moves to another ring that holds its entries; returns the old one for the caller to free. */
 struct raft_entry *raft_log_grow(struct raft_log *log, struct raft_entry *slots, size_t capacity);
 /* The entry at an index held, start_index < index <= last_index. Borrowed until the next change. */
 const struct raft_entry *raft_log_at(const struct raft_log *log, raft_index index);

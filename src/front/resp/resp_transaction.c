@@ -111,7 +111,11 @@ static bool take_room(struct transaction *transaction, struct call *call, size_t
                                 REQUEST_SIZE_MAX);
         return false;
     }
-    if (front->queued_bytes + size > WAITING_BYTES_MAX && front->queued_bytes > 0) {
+    const struct budget *clients = front->share.memory;
+    const size_t size_max = clients != NULL && clients->limit / 2 < WAITING_BYTES_MAX
+                                ? clients->limit / 2
+                                : WAITING_BYTES_MAX;
+    if (front->queued_bytes + size > size_max && front->queued_bytes > transaction->bytes) {
         resp_print_error_format(call->out, "BUSY",
                                 "too many transactions are open on this node; nothing was done");
         return false;

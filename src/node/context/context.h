@@ -22,7 +22,8 @@ struct node_counters {
     uint64_t checksums_proposed;
     uint64_t fences_total;
     uint64_t divergences; /* Found as a leader; of any replica. */
-    uint64_t splits;      /* Comparisons in which nobody could tell who is wrong. */
+    uint64_t log_memory_stalls;
+    uint64_t splits; /* Comparisons in which nobody could tell who is wrong. */
 };
 
 struct node {
@@ -45,6 +46,7 @@ struct node {
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
+    uint64_t log_memory; /* Of the logs of replicas and copies (log_memory.h). */
     struct apply_timer apply_timer;
     struct node_counters counters;
 

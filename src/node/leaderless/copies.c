@@ -262,21 +262,14 @@ static int judge(const struct copy *copy,
     return what != NULL ? Q_ECORRUPT : Q_OK;
 }
 
-/* Takes the entries behind `first`, and gives back the others. Returns the index of the first one
- * taken; the next one when there is none. */
+/* Returns the index of the first entry; the next one when there is none. */
 static raft_index take_entries(struct copy *copy, const struct copy_log_found *found)
 {
-    raft_index first = 0;
     for (size_t i = 0; i < found->count; i++) {
         const struct raft_entry *entry = &found->entries[i];
-        if (found->first + i < copy->first) {
-            payload_unref(payload_of(entry->payload));
-            continue;
-        }
-        first = first == 0 ? found->first + i : first;
         copy_log_again(copy, (enum copy_entry_kind)entry->kind, payload_of(entry->payload));
     }
-    return first != 0 ? first : copy->first;
+    return found->count > 0 ? found->first : copy->first;
 }
 
 static void add_origins(struct copy *copy)
@@ -372,6 +365,16 @@ static bool is_of_successor(const struct copy *copy)
     return shard != NULL && cluster_map_keyspace(map, shard->keyspace)->succeeds != KEYSPACE_NONE;
 }
 
+static void take_state(struct copy *copy, const struct copy_state *state)
+{
+    copy->first = state->released + 1;
+    copy->last = state->released;
+    copy->gone = state->gone;
+    copy->is_new = state->is_new;
+    copy->is_apart = state->is_apart;
+    copy->filled = state->filled;
+}
+
 int copy_start(struct node *node,
                group_id group,
                const struct copy_log_found *found,
@@ -380,16 +383,11 @@ int copy_start(struct node *node,
 {
     struct copy *copy = copy_new(node, group);
     if (found->state != NULL) {
-        copy->first = found->state->released + 1;
-        copy->gone = found->state->gone;
-        copy->is_new = found->state->is_new;
-        copy->is_apart = found->state->is_apart;
-        copy->filled = found->state->filled;
+        take_state(copy, found->state);
     } else {
         /* A replica that comes later is one of the shard's only when it has everything. */
         copy->is_new = !copy_is_member(copy) || is_of_successor(copy) || is_seated_late(copy);
     }
-    copy->last = copy->first - 1;
     const raft_index log_first = take_entries(copy, found);
     int err = machine_init_with(&copy->machine, node->engine, group, &node->shared);
     if (err != Q_OK) {
@@ -423,6 +421,18 @@ int copy_start(struct node *node,
     return Q_OK;
 }
 
+struct copy *copy_new_shadow(struct node *node, group_id group, const struct copy_state *state)
+{
+    struct copy *copy = copy_new(node, group);
+    take_state(copy, state);
+    if (machine_init_with(&copy->machine, node->engine, group, &node->shared) != Q_OK) {
+        copy_free(copy);
+        return NULL;
+    }
+    add_origins(copy);
+    return copy;
+}
+
 void copy_free(struct copy *copy)
 {
     struct node *node = copy->node;
@@ -441,13 +451,10 @@ void copy_free(struct copy *copy)
     list_remove(&copy->link);
     list_remove(&copy->log_link);
     list_remove(&copy->news_link);
-    for (raft_index i = copy->first; i <= copy->last; i++) {
-        payload_unref(copy->entries[i & (copy->capacity - 1)].payload);
-    }
+    copy_free_entries(copy);
     for (size_t i = 0; i < copy->core.applied.count; i++) {
         heap_free(copy->core.origins[i].stream.slots);
     }
-    heap_free(copy->entries);
     machine_deinit(&copy->machine);
     heap_free(copy);
 }

@@ -40,14 +40,6 @@
 struct node;
 struct copy_state;
 
-/* What the log holds of a copy at start. */
-struct copy_log_found {
-    const struct copy_state *state; /* NULL: it knows none. */
-    const struct raft_entry *entries;
-    size_t count;
-    raft_index first; /* Index of entries[0]. */
-};
-
 struct transfer;
 struct moving;
 struct filling;
@@ -136,6 +128,8 @@ int copy_start(struct node *node,
                const struct copy_log_found *found,
                char *error,
                size_t error_size);
+/* For recovery: one that only takes copy_replay and never runs. NULL when db/ cannot be read. */
+struct copy *copy_new_shadow(struct node *node, group_id group, const struct copy_state *state);
 void copy_free(struct copy *copy);
 /* Peers, and whom stable time is about, as the map has them now. */
 void copies_follow_map(struct node *node);
@@ -169,6 +163,7 @@ struct copy_state {
 void copy_state_write(struct writer *w, const struct copy_state *state);
 /* False when the bytes are none, as those of Raft groups are. */
 bool copy_state_read(struct bytes in, struct copy_state *out_state);
+struct copy_state copy_state_of(const struct copy *copy);
 /* Writes it to the log. */
 void copy_save_state(struct copy *copy);
 /* See copy->is_apart. */
@@ -188,6 +183,9 @@ void copy_log_again(struct copy *copy, enum copy_entry_kind kind, struct payload
 void copies_log_done(struct node *node);
 /* The same at start. Q_OK, or why the state cannot be used. */
 int copy_apply_recovered(struct copy *copy);
+/* Takes the next entry of the log, applies it unless the state has it, and drops it. */
+int copy_replay(struct copy *shadow, enum copy_entry_kind kind, struct bytes bytes);
+void copy_free_entries(struct copy *copy);
 /* The next record behind entry *at, which is not applied yet; false at the end of the log. */
 bool copy_next_record(const struct copy *copy,
                       raft_index *at,
@@ -197,8 +195,10 @@ bool copy_is_writing(const struct copy *copy, struct bytes key);
 /* V, as far as others may go by it, and versions are held against it: a new copy has had nothing,
  * not even what its node wrote as an earlier replica. */
 const struct vector *copy_had(const struct copy *copy);
-/* Lets go of what nobody needs, and of more when there is too much. */
-void copy_trim(struct copy *copy);
+/* Lets go of what nobody needs, and of more above its part of the node's `keep_bytes`. */
+void copy_trim(struct copy *copy, uint64_t keep_bytes);
+/* The same for all copies. */
+void copies_trim(struct node *node, uint64_t keep_bytes);
 /* The log wants the segment back in which entries up to `index` are. */
 void copy_let_go(struct copy *copy, raft_index index);
 /* Room for that many more operations of an origin. */

@@ -36,4 +36,15 @@ struct copy_entry {
     bool has_replaced; /* A value that was there. */
 };
 
+struct copy_state;
+struct raft_entry;
+
+/* What the log holds of a copy at start. */
+struct copy_log_found {
+    const struct copy_state *state; /* NULL: it knows none. */
+    const struct raft_entry *entries;
+    size_t count;
+    uint64_t first; /* Index of entries[0]. */
+};
+
 #endif

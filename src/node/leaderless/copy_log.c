@@ -6,6 +6,7 @@
 #include "core/leaderless/write_round.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/merging.h"
@@ -36,15 +37,20 @@ void copy_state_write(struct writer *w, const struct copy_state *state)
     }
 }
 
-void copy_save_state(struct copy *copy)
+struct copy_state copy_state_of(const struct copy *copy)
 {
-    const struct copy_state state = {
+    return (struct copy_state){
         .released = copy->first - 1,
         .gone = copy->gone,
         .is_new = copy->is_new,
         .is_apart = copy->is_apart,
         .filled = copy->filled,
     };
+}
+
+void copy_save_state(struct copy *copy)
+{
+    const struct copy_state state = copy_state_of(copy);
     uint8_t bytes[COPY_STATE_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
     copy_state_write(&w, &state);
@@ -97,13 +103,8 @@ static struct copy_entry *entry_at(const struct copy *copy, raft_index index)
     return &copy->entries[index & (copy->capacity - 1)];
 }
 
-static void make_room(struct copy *copy)
+static void resize_ring(struct copy *copy, size_t capacity)
 {
-    const size_t held = (size_t)(copy->last + 1 - copy->first);
-    if (held < copy->capacity) {
-        return;
-    }
-    const size_t capacity = copy->capacity > 0 ? copy->capacity * 2 : RING_FIRST;
     struct copy_entry *entries = heap_alloc_raw(capacity * sizeof *entries);
     for (raft_index i = copy->first; i <= copy->last; i++) {
         entries[i & (capacity - 1)] = *entry_at(copy, i);
@@ -117,9 +118,12 @@ static struct copy_entry *add_entry(struct copy *copy,
                                     enum copy_entry_kind kind,
                                     struct payload *payload)
 {
-    make_room(copy);
+    if (copy->last + 1 - copy->first == copy->capacity) {
+        resize_ring(copy, copy->capacity > 0 ? copy->capacity * 2 : RING_FIRST);
+    }
     copy->last++;
     copy->bytes += payload->size + ENTRY_OVERHEAD;
+    copy->node->log_memory += payload->size + LOG_ENTRY_MEMORY;
     struct copy_entry *entry = entry_at(copy, copy->last);
     *entry = (struct copy_entry){.payload = payload, .kind = kind};
     if (kind != COPY_JUMP) {
@@ -299,6 +303,7 @@ int copy_apply_recovered(struct copy *copy)
 {
     const raft_index applied = copy->machine.meta.applied_index;
     int err = Q_OK;
+    machine_borrow(&copy->machine, &copy->node->machine_scratch);
     for (raft_index i = copy->first; i <= copy->last && err == Q_OK; i++) {
         err = i > applied ? apply_entry(copy, i) : Q_OK;
         if (err == Q_OK) {
@@ -308,8 +313,13 @@ int copy_apply_recovered(struct copy *copy)
             err = machine_commit(&copy->machine);
         }
     }
-    return err == Q_OK && copy->machine.overlay.operation_count > 0 ? machine_commit(&copy->machine)
-                                                                    : err;
+    if (err == Q_OK && copy->machine.overlay.operation_count > 0) {
+        err = machine_commit(&copy->machine);
+    }
+    if (err == Q_OK) {
+        machine_give_back(&copy->machine, &copy->node->machine_scratch);
+    }
+    return err;
 }
 
 static bool is_durable(const struct copy *copy, raft_index index)
@@ -449,8 +459,62 @@ static void drop_first(struct copy *copy)
         vector_compact(&copy->gone);
     }
     copy->bytes -= entry->payload->size + ENTRY_OVERHEAD;
+    copy->node->log_memory -= entry->payload->size + LOG_ENTRY_MEMORY;
     payload_unref(entry->payload);
     copy->first++;
+}
+
+/* As drop_first, even if a peer has yet to get it from a stream. */
+static void force_first(struct copy *copy)
+{
+    const struct copy_entry *entry = entry_at(copy, copy->first);
+    if (!is_free(copy, entry)) {
+        Q_MARK(LEADERLESS_STREAM_CUT);
+        origin_stream_trim(leaderless_stream(&copy->core, entry->dot.origin), entry->dot.hlc);
+    }
+    drop_first(copy);
+}
+
+int copy_replay(struct copy *shadow, enum copy_entry_kind kind, struct bytes bytes)
+{
+    Q_CHECK(bytes.size > 0 && shadow->first > shadow->last);
+    struct payload *payload = payload_new(bytes.size);
+    memcpy(payload->data, bytes.data, bytes.size);
+    const struct copy_entry *entry = add_entry(shadow, kind, payload);
+    const bool is_applied = shadow->last <= shadow->machine.meta.applied_index;
+    const int err = is_applied ? Q_OK : apply_entry(shadow, shadow->last);
+    if (err == Q_OK) {
+        recover_entry(shadow, entry);
+        force_first(shadow);
+    }
+    return err;
+}
+
+void copy_free_entries(struct copy *copy)
+{
+    for (raft_index i = copy->first; i <= copy->last; i++) {
+        struct payload *payload = entry_at(copy, i)->payload;
+        copy->node->log_memory -= payload->size + LOG_ENTRY_MEMORY;
+        payload_unref(payload);
+    }
+    heap_free(copy->entries);
+}
+
+static void shrink_rings(struct copy *copy)
+{
+    const size_t capacity = log_ring_shrunk(copy->capacity, (size_t)(copy->last + 1 - copy->first));
+    if (capacity == copy->capacity) {
+        return;
+    }
+    resize_ring(copy, capacity);
+    for (size_t i = 0; i < copy->core.applied.count; i++) {
+        struct origin_stream *stream = &copy->core.origins[i].stream;
+        const size_t count = log_ring_shrunk(stream->capacity, stream->count);
+        if (count < stream->capacity) {
+            heap_free(
+                origin_stream_grow(stream, heap_alloc_raw(count * sizeof *stream->slots), count));
+        }
+    }
 }
 
 static void flush(struct node *node)
@@ -484,11 +548,7 @@ static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
         if (!is_free(copy, entry) && !must_go) {
             return;
         }
-        if (!is_free(copy, entry)) {
-            Q_MARK(LEADERLESS_STREAM_CUT);
-            origin_stream_trim(leaderless_stream(&copy->core, entry->dot.origin), entry->dot.hlc);
-        }
-        drop_first(copy);
+        force_first(copy);
     }
     if (copy->first <= copy->last && (copy->bytes > keep || copy->first <= wanted)) {
         flush(copy->node);
@@ -502,13 +562,22 @@ static void release(struct copy *copy)
     copy->release_at_ms = copy->node->now_ms + RELEASE_MS;
 }
 
-void copy_trim(struct copy *copy)
+void copy_trim(struct copy *copy, uint64_t keep_bytes)
 {
     const struct node *node = copy->node;
     leaderless_trim(&copy->core, node->copies->stable.time, SIZE_MAX);
-    drop_entries(copy, node->options.log_keep_bytes / node->copies->count, 0);
+    drop_entries(copy, keep_bytes / node->copies->count, 0);
+    shrink_rings(copy);
     if (copy->released < copy->first - 1 && node->now_ms >= copy->release_at_ms) {
         release(copy);
+    }
+}
+
+void copies_trim(struct node *node, uint64_t keep_bytes)
+{
+    const struct list *all = &node->copies->all;
+    for (struct list *link = all->next; link != all && node->failure == Q_OK; link = link->next) {
+        copy_trim(LIST_ITEM(link, struct copy, link), keep_bytes);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moves/moving.h"
@@ -330,7 +331,7 @@ void copies_report(struct node *node)
         if (due_ms != 0 && (copies->clean_at_ms == 0 || due_ms < copies->clean_at_ms)) {
             copies->clean_at_ms = due_ms;
         }
-        copy_trim(copy);
+        copy_trim(copy, node->options.log_keep_bytes);
     }
     stable_reported(&copies->stable, &report);
     copies->low = report.low;
@@ -395,10 +396,9 @@ static void take_stretch(struct copy *copy,
                          struct origin_operation *operations)
 {
     struct node *node = copy->node;
-    const bool log_is_behind =
-        wal_appended(node->wal) - wal_durable(node->wal) > LOG_PENDING_MAX && stretch->count > 0;
+    const bool has_no_room = log_is_behind(node) && stretch->count > 0;
     /* A new copy first gets what there is: streams do not say what was deleted before. */
-    if (copy->is_new || knows(copy, stretch) || log_is_behind || is_held_back(node, from) ||
+    if (copy->is_new || knows(copy, stretch) || has_no_room || is_held_back(node, from) ||
         !meet_origin(copy, stretch->origin)) {
         return;
     }

@@ -157,7 +157,11 @@ struct buf *pieces_begin(struct node *node,
     for (size_t i = 0; i < lane->count; i++) {
         queued += buf_size(&lane->queue[i].message);
     }
-    if (lane->count == QUEUE_COUNT_MAX || (lane->count > 0 && queued > QUEUE_SIZE_MAX)) {
+    const size_t size_max =
+        node->options.log_memory_max > 0 && node->options.log_memory_max < QUEUE_SIZE_MAX
+            ? node->options.log_memory_max
+            : QUEUE_SIZE_MAX;
+    if (lane->count == QUEUE_COUNT_MAX || (lane->count > 0 && queued > size_max)) {
         return NULL;
     }
     if (lane->count == 0) {

@@ -4,9 +4,13 @@
  * to in segments of the log. Past the first, all groups give what they have above a common level;
  * past the second, those that hold the oldest segments, however small their own logs are: one idle
  * group must not keep the disk from being given back.
+ *
+ * Both give way to a slow flush and to a follower that needs a snapshot. log_memory_max does not:
+ * past it the node waits for the flush, and then gives up what the follower would need.
  */
 #include "base/mark.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/lifecycle/private.h"
 #include "node/replica/groups.h"
@@ -84,8 +88,8 @@ static void mark_lagging(const struct raft *raft, raft_index target)
     }
 }
 
-/* Cuts the log of one group to about `level` bytes, and up to `wanted`. */
-static void compact(struct replica *replica, uint64_t level, raft_index wanted)
+/* Cuts the log of one group to about `level` bytes, and up to `wanted`, but not beyond `bound`. */
+static void compact(struct replica *replica, uint64_t level, raft_index wanted, raft_index bound)
 {
     struct node *node = replica->node;
     const struct raft_log *log = &replica->raft.log;
@@ -99,13 +103,13 @@ static void compact(struct replica *replica, uint64_t level, raft_index wanted)
         node_fail_storage(node, err, "making db/ persistent failed");
         return;
     }
-    const raft_index bound = compaction_bound(replica);
     const raft_index target =
         compaction_target(replica, level, wanted, persisted < bound ? persisted : bound);
     if (target > log->start_index) {
         mark_lagging(&replica->raft, target);
         raft_compact(&replica->raft, target);
         replica_sync_payloads(replica);
+        replica_shrink_ring(replica);
         (void)replica_save_state(replica, replica->raft.hard);
         wal_release(node->wal, replica->group, target);
         replica_note_log(replica);
@@ -152,6 +156,49 @@ static size_t segments_over(const struct node *node)
     return stats.disk_bytes > most ? (stats.disk_bytes - most) / segment_size + 1 : 0;
 }
 
+/* Cuts the logs of the replicas to half of log_keep_bytes in sum. */
+static void compact_all(struct node *node, bool spares_snapshots)
+{
+    if (node_replica_count(node) == 0) {
+        return;
+    }
+    const uint64_t level = find_level(node, node->options.log_keep_bytes / 2);
+    for (size_t i = 0; i < node_replica_count(node) && node->failure == Q_OK; i++) {
+        struct replica *replica = node_replica_at(node, i);
+        if (replica->raft.log.bytes > level) {
+            compact(replica, level, 0,
+                    spares_snapshots ? compaction_bound(replica) : replica->raft.applied_index);
+        }
+    }
+}
+
+/* Of replicas and copies alike. True when that was enough, or the node has failed. */
+static bool free_log_memory(struct node *node, bool spares_snapshots)
+{
+    compact_all(node, spares_snapshots);
+    copies_trim(node, node->options.log_keep_bytes / 2);
+    return node->failure != Q_OK || node->log_memory <= node->options.log_memory_max / 8 * 7;
+}
+
+static void enforce_memory_max(struct node *node)
+{
+    if (!log_is_over_memory(node)) {
+        node->lifecycle->log_memory_retry = 0;
+        return;
+    }
+    if (node->log_memory < node->lifecycle->log_memory_retry || free_log_memory(node, true)) {
+        return;
+    }
+    node->counters.log_memory_stalls++;
+    const int err = node->engine->ops->flush(node->engine, true);
+    if (err != Q_OK) {
+        node_fail_storage(node, err, "flushing db/ failed");
+    } else if (!free_log_memory(node, true) && !free_log_memory(node, false)) {
+        /* What is left is not applied yet; another flush in every turn would not help. */
+        node->lifecycle->log_memory_retry = node->log_memory + node->options.log_memory_max / 8;
+    }
+}
+
 uint64_t compaction_deadline(const struct node *node)
 {
     return memory_is_over(node) ? node->lifecycle->compact_at_ms : UINT64_MAX;
@@ -159,17 +206,16 @@ uint64_t compaction_deadline(const struct node *node)
 
 void compaction_tick(struct node *node)
 {
-    if (node->now_ms < node->lifecycle->compact_at_ms || !node->booted) {
+    if (!node->booted) {
+        return;
+    }
+    enforce_memory_max(node);
+    if (node->now_ms < node->lifecycle->compact_at_ms || node->failure != Q_OK) {
         return;
     }
     node->lifecycle->compact_at_ms = node->now_ms + COMPACT_EVERY_MS;
-    if (memory_is_over(node) && node_replica_count(node) > 0) {
-        const uint64_t level = find_level(node, node->options.log_keep_bytes / 2);
-        for (size_t i = 0; i < node_replica_count(node) && node->failure == Q_OK; i++) {
-            if (node_replica_at(node, i)->raft.log.bytes > level) {
-                compact(node_replica_at(node, i), level, 0);
-            }
-        }
+    if (memory_is_over(node)) {
+        compact_all(node, true);
     }
     const size_t over = segments_over(node);
     if (node->failure != Q_OK || over == 0) {
@@ -188,7 +234,7 @@ void compaction_tick(struct node *node)
         }
         if (replica != NULL) {
             Q_MARK(COMPACT_OLDEST_SEGMENT);
-            compact(replica, UINT64_MAX / 2, holders[i].index);
+            compact(replica, UINT64_MAX / 2, holders[i].index, compaction_bound(replica));
         }
     }
 }

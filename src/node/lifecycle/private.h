@@ -5,9 +5,10 @@
 #include "node/lifecycle/lifecycle.h"
 
 struct lifecycle {
-    uint64_t compact_at_ms;  /* Next look at them. */
-    size_t leaving_count;    /* Replicas that are to be retired. */
-    struct retired *retired; /* Owned array: groups that had a replica here, or rows of one. */
+    uint64_t compact_at_ms;    /* Next look at them. */
+    uint64_t log_memory_retry; /* Below this size of the logs, freeing some is not tried again. */
+    size_t leaving_count;      /* Replicas that are to be retired. */
+    struct retired *retired;   /* Owned array: groups that had a replica here, or rows of one. */
     size_t retired_count;
     size_t unclean_count;  /* Of those, whose rows are still there. */
     uint64_t retire_at_ms; /* No look at them before. */

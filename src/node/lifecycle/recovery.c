@@ -1,20 +1,18 @@
 /* What the log and the engine hold at start, and how they fit together.
  *
- * One pass over the log feeds all groups. For each it gives entries and the group's STATE (term,
- * vote, start of the log); the engine gives the applied index. Normally start <= applied <= last.
+ * For each group the log gives entries and a STATE (term, vote, start of the log), as
+ * recovery_log.h describes; the engine gives the applied index. Normally start <= applied <= last.
  * Applied beyond the log, or an entry there with another term, means that the state came from an
  * installed snapshot whose reset of the log was not durable yet: the log is discarded and begins
  * anew after applied.
  */
 #include "base/check.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
-#include "node/leaderless/copy_clock.h"
-#include "node/leaderless/hints/hints.h"
 #include "node/lifecycle/lifecycle.h"
 #include "node/lifecycle/private.h"
+#include "node/lifecycle/recovery_log.h"
 #include "node/rebalance/placing.h"
 #include "node/replica/groups.h"
 #include "node/replica/resume_driver.h"
@@ -24,178 +22,6 @@
 #define ADVICE                                                                                     \
     "leave this node stopped and let the others go on; started on an empty data directory it "     \
     "comes back as a new member"
-
-#define ENTRIES_FIRST 16
-
-/* What the log said of one group. */
-struct stream {
-    group_id group;
-    struct group_state state;
-    bool has_state;
-    struct copy_state copy; /* Instead, of a leaderless shard. */
-    bool has_copy;
-    struct raft_entry *entries; /* Owned, and so are their payloads. */
-    size_t count;
-    size_t capacity;
-    raft_index first; /* Index of entries[0]. */
-};
-
-struct recovery {
-    struct stream **streams; /* Owned, sorted by group. */
-    size_t stream_count;
-    struct stream *last; /* The last one asked for: entries of a group come in a row. */
-    struct node *node;   /* Borrowed: its clock is in the log, too. */
-    bool malformed;
-};
-
-/* The place of the group, or where it would be. */
-static size_t stream_place(const struct recovery *recovery, group_id group)
-{
-    size_t low = 0;
-    size_t high = recovery->stream_count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (recovery->streams[middle]->group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
-
-/* Made when there is none. */
-static struct stream *stream_of(struct recovery *recovery, group_id group)
-{
-    if (recovery->last != NULL && recovery->last->group == group) {
-        return recovery->last;
-    }
-    const size_t place = stream_place(recovery, group);
-    if (place == recovery->stream_count || recovery->streams[place]->group != group) {
-        recovery->streams =
-            heap_realloc(recovery->streams, (recovery->stream_count + 1) * sizeof(struct stream *));
-        memmove(recovery->streams + place + 1, recovery->streams + place,
-                (recovery->stream_count - place) * sizeof(struct stream *));
-        recovery->stream_count++;
-        recovery->streams[place] = heap_alloc(sizeof(struct stream));
-        recovery->streams[place]->group = group;
-    }
-    recovery->last = recovery->streams[place];
-    return recovery->last;
-}
-
-static void drop_after(struct stream *stream, size_t count)
-{
-    while (stream->count > count) {
-        stream->count--;
-        const struct bytes payload = stream->entries[stream->count].payload;
-        if (payload.size > 0) {
-            payload_unref(payload_of(payload));
-        }
-    }
-}
-
-static void visit_entry(void *context, const struct wal_entry *entry)
-{
-    if (entry->stream == GROUP_HINTS) {
-        struct recovery *all = context;
-        struct hint_store *hints = hints_store(all->node);
-        all->malformed = !hint_store_replay(hints, entry) || all->malformed;
-        return;
-    }
-    struct stream *stream = stream_of(context, entry->stream);
-    const raft_index next = stream->first + stream->count;
-    if (stream->count == 0 || entry->index > next || entry->index < stream->first) {
-        /* The first, or a log that began anew further on. */
-        drop_after(stream, 0);
-        stream->first = entry->index;
-    } else {
-        Q_MARK_IF(RECOVERY_TAIL_REPLACED, entry->index < next);
-        drop_after(stream, (size_t)(entry->index - stream->first));
-    }
-    if (stream->count == stream->capacity) {
-        stream->capacity = stream->capacity > 0 ? stream->capacity * 2 : ENTRIES_FIRST;
-        stream->entries = heap_realloc(stream->entries, stream->capacity * sizeof *stream->entries);
-    }
-    struct raft_entry *out = &stream->entries[stream->count++];
-    *out = (struct raft_entry){
-        .term = entry->term, .hlc = entry->hlc, .kind = (enum raft_entry_kind)entry->kind};
-    if (entry->payload.size > 0) {
-        struct payload *payload = payload_new(entry->payload.size);
-        memcpy(payload->data, entry->payload.data, payload->size);
-        out->payload = payload_bytes(payload);
-    }
-    if (!raft_entry_is_valid(out) && !copy_entry_is_known((unsigned)out->kind)) {
-        ((struct recovery *)context)->malformed = true;
-    }
-}
-
-static void visit_state(void *context, group_id group, struct bytes state)
-{
-    struct recovery *all = context;
-    if (group == GROUP_CLOCK) {
-        all->malformed = !copies_recover_clock(all->node, state) || all->malformed;
-        return;
-    }
-    struct stream *known = stream_of(all, group);
-    if (copy_state_read(state, &known->copy)) {
-        known->has_copy = true;
-        return;
-    }
-    all->malformed = !group_state_read(state, &known->state) || all->malformed;
-    known->has_state = true;
-    if (known->state.is_retired) {
-        drop_after(known, 0);
-    }
-}
-
-static void visit_reset(void *context, group_id group)
-{
-    if (group == GROUP_HINTS) {
-        hint_store_clear(hints_store(((struct recovery *)context)->node));
-        return;
-    }
-    Q_MARK(RECOVERY_RESET);
-    drop_after(stream_of(context, group), 0);
-}
-
-static void visit_forget(void *context, group_id group)
-{
-    struct stream *stream = stream_of(context, group);
-    drop_after(stream, 0);
-    stream->state = (struct group_state){.start_index = 0};
-    stream->has_state = false;
-    stream->has_copy = false;
-}
-
-int recovery_open_log(struct node *node, struct recovery **out, char *error, size_t error_size)
-{
-    struct recovery *recovery = heap_alloc(sizeof *recovery);
-    recovery->node = node;
-    const struct wal_visitor visitor = {
-        .context = recovery,
-        .entry = visit_entry,
-        .state = visit_state,
-        .reset = visit_reset,
-        .forget = visit_forget,
-    };
-    const struct wal_options options = {
-        .segment_size = node->options.wal_segment_size,
-        .spare_max = 2,
-        .seed = prng_next(&node->prng),
-    };
-    int err = wal_open(node->files, &options, &visitor, &node->wal, error, error_size);
-    if (err == Q_OK && recovery->malformed) {
-        (void)snprintf(error, error_size, "the log holds records this version does not know");
-        err = Q_ECORRUPT;
-    }
-    if (err != Q_OK) {
-        recovery_free(recovery);
-        return err;
-    }
-    *out = recovery;
-    return Q_OK;
-}
 
 int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size)
 {
@@ -208,23 +34,14 @@ int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t
     return Q_ECORRUPT;
 }
 
-/* NULL when the log says nothing of the group. */
-static struct stream *find_stream(const struct recovery *recovery, group_id group)
-{
-    const size_t place = stream_place(recovery, group);
-    const bool is_there =
-        place < recovery->stream_count && recovery->streams[place]->group == group;
-    return is_there ? recovery->streams[place] : NULL;
-}
-
 static bool is_forgotten(const struct stream *stream)
 {
-    return !stream->has_state && !stream->has_copy && stream->count == 0;
+    return !stream->has_state && !stream->has_copy && stream->disk_count == 0;
 }
 
 bool recovery_has_replica(const struct recovery *recovery, group_id group)
 {
-    const struct stream *stream = find_stream(recovery, group);
+    const struct stream *stream = recovery_find(recovery, group);
     return stream != NULL && !is_forgotten(stream) && !stream->state.is_retired &&
            !stream->copy.is_retired;
 }
@@ -258,44 +75,6 @@ int recovery_expect_known(struct node *node,
         }
     }
     return Q_OK;
-}
-
-struct recovery *recovery_empty(void)
-{
-    return heap_alloc(sizeof(struct recovery));
-}
-
-void recovery_free(struct recovery *recovery)
-{
-    if (recovery == NULL) {
-        return;
-    }
-    for (size_t i = 0; i < recovery->stream_count; i++) {
-        drop_after(recovery->streams[i], 0);
-        heap_free(recovery->streams[i]->entries);
-        heap_free(recovery->streams[i]);
-    }
-    heap_free(recovery->streams);
-    heap_free(recovery);
-}
-
-static void drop_before(struct stream *stream, raft_index first)
-{
-    size_t dropped = 0;
-    while (dropped < stream->count && stream->first + dropped < first) {
-        const struct bytes payload = stream->entries[dropped].payload;
-        if (payload.size > 0) {
-            payload_unref(payload_of(payload));
-        }
-        dropped++;
-    }
-    if (dropped > 0) {
-        Q_MARK(RECOVERY_BEFORE_START);
-        memmove(stream->entries, stream->entries + dropped,
-                (stream->count - dropped) * sizeof *stream->entries);
-        stream->count -= dropped;
-        stream->first += dropped;
-    }
 }
 
 /* Whether the log, from its start on, agrees with the applied state. */
@@ -485,7 +264,6 @@ static int start(struct node *node,
                        "the state of group %u in db/ cannot be read: %s (%s); " ADVICE, group,
                        err_text(err), node->engine->ops->error_text(node->engine));
     } else {
-        drop_before(stream, stream->state.start_index + 1);
         err = judge(stream, &replica->machine.meta, error, error_size);
     }
     if (err != Q_OK) {
@@ -494,8 +272,8 @@ static int start(struct node *node,
         return err;
     }
     fill_replica(replica, stream);
-    if (stream->state
-            .is_retired) { /* Else its entries would be taken for those of its last life. */
+    /* Else its entries would be taken for those of its last life, or released ones be missed. */
+    if (stream->state.is_retired || stream->is_compacted) {
         (void)replica_save_state(replica, replica->raft.hard);
     }
     groups_add(node, replica);
@@ -507,7 +285,7 @@ int recovery_start_replica(
     struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size)
 {
     struct stream nothing = {.group = group};
-    struct stream *found = find_stream(recovery, group);
+    struct stream *found = recovery_find(recovery, group);
     struct replica *replica = NULL;
     const int err = start(node, found != NULL ? found : &nothing, &replica, error, error_size);
     if (err == Q_OK) {
@@ -519,7 +297,7 @@ int recovery_start_replica(
 int recovery_start_copy(
     struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size)
 {
-    struct stream *stream = find_stream(recovery, group);
+    struct stream *stream = recovery_find(recovery, group);
     struct copy_log_found found = {.state = NULL};
     if (stream != NULL && stream->has_copy && stream->copy.is_retired) {
         retire_remember_copy(node, group); /* It is started anew when its rows are gone. */

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/peer/peers.h"
 #include "node/replica/agenda.h"
 #include "node/replica/groups.h"
@@ -17,6 +18,9 @@
 #define COLLECT_MS_MAX     20                  /* Of one turn; far below an election timeout. */
 #define GROUP_STATE_FORMAT 5 /* 1 had no members, 2 no fence, 3 no promise, 4 no commit index. */
 #define NOTE_COMMIT_MS     1000
+/* ... or after so much of its log: recovery must keep in memory what is not known to be committed.
+ */
+#define NOTE_COMMIT_SIZE ((uint64_t)1024 * 1024)
 /* The last entry of an idle group keeps so much alive, and no limit counts it. */
 #define SHARED_BLOCK_MAX ((size_t)16 * 1024 - sizeof(struct payload))
 
@@ -67,6 +71,7 @@ wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state ha
     replica->noted_commit =
         raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
     replica->noted_at_ms = replica->node->now_ms;
+    replica->logged_since_noted = 0;
     const struct group_state state = {
         .hard = hard,
         .start_index = replica->raft.log.start_index,
@@ -91,6 +96,20 @@ static struct payload **payload_slot(struct replica *replica, raft_index index)
     return &replica->payloads[index & (replica->capacity - 1)];
 }
 
+static void resize_ring(struct replica *replica, size_t capacity)
+{
+    struct raft_entry *slots = heap_alloc(capacity * sizeof *slots);
+    heap_free(raft_log_grow(&replica->raft.log, slots, capacity));
+    replica->slots = slots;
+    struct payload **payloads = heap_alloc(capacity * sizeof *payloads);
+    for (raft_index i = replica->payload_first; i <= replica->payload_last; i++) {
+        payloads[i & (capacity - 1)] = *payload_slot(replica, i);
+    }
+    heap_free(replica->payloads);
+    replica->payloads = payloads;
+    replica->capacity = capacity;
+}
+
 void replica_make_room(struct replica *replica, size_t count)
 {
     if (raft_log_room(&replica->raft.log) >= count + RING_ROOM_SPARE) {
@@ -102,16 +121,16 @@ void replica_make_room(struct replica *replica, size_t count)
     while (capacity - held < count + RING_ROOM_SPARE + 1) {
         capacity *= 2;
     }
-    struct raft_entry *slots = heap_alloc(capacity * sizeof *slots);
-    heap_free(raft_log_grow(&replica->raft.log, slots, capacity));
-    replica->slots = slots;
-    struct payload **payloads = heap_alloc(capacity * sizeof *payloads);
-    for (raft_index i = replica->payload_first; i <= replica->payload_last; i++) {
-        payloads[i & (capacity - 1)] = *payload_slot(replica, i);
+    resize_ring(replica, capacity);
+}
+
+void replica_shrink_ring(struct replica *replica)
+{
+    const size_t held = (size_t)(replica->raft.log.last_index - replica->raft.log.start_index);
+    const size_t capacity = log_ring_shrunk(replica->capacity, held);
+    if (capacity < replica->capacity) {
+        resize_ring(replica, capacity);
     }
-    heap_free(replica->payloads);
-    replica->payloads = payloads;
-    replica->capacity = capacity;
 }
 
 void replica_sync_payloads(struct replica *replica)
@@ -222,11 +241,13 @@ static bool is_welcome_while_installing(enum raft_message_kind kind)
     return kind == RAFT_MSG_HEARTBEAT || kind == RAFT_MSG_VOTE || kind == RAFT_MSG_PRE_VOTE;
 }
 
-/* Too much waits for the log device to take more from others. */
-static bool log_is_behind(const struct node *node)
+/* A follower that applies more slowly than it receives must not collect the difference in memory.
+ * Applying needs no further entries, so this ends by itself. */
+static bool is_applying_backlog(const struct replica *replica)
 {
-    const size_t max = node->options.log_pending_max;
-    return wal_appended(node->wal) - wal_durable(node->wal) > (max > 0 ? max : LOG_PENDING_MAX);
+    const struct raft *raft = &replica->raft;
+    return log_is_over_memory(replica->node) && raft->applied_index < raft->commit_index &&
+           !replica->fence.is_up;
 }
 
 void replica_receive(struct replica *replica, node_id from, struct bytes body)
@@ -240,7 +261,8 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
     if (wanted) {
         resume_driver_note(replica, from, &message);
     }
-    if (wanted && message.entry_count > 0 && log_is_behind(node)) {
+    if (wanted && message.entry_count > 0 &&
+        (log_is_behind(node) || is_applying_backlog(replica))) {
         heap_free(entries);
         return;
     }
@@ -283,6 +305,7 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
             .payload = entry->payload,
         };
         (void)wal_append_entry(replica->node->wal, &record);
+        replica->logged_since_noted += entry->payload.size + LOG_ENTRY_MEMORY;
     }
 }
 
@@ -291,7 +314,8 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
 static bool is_commit_due(const struct replica *replica)
 {
     return replica->raft.commit_index > replica->noted_commit &&
-           replica->node->now_ms >= replica->noted_at_ms + NOTE_COMMIT_MS;
+           (replica->node->now_ms >= replica->noted_at_ms + NOTE_COMMIT_MS ||
+            replica->logged_since_noted >= NOTE_COMMIT_SIZE);
 }
 
 static void do_save(struct replica *replica, const struct raft_effect *effect)
@@ -588,6 +612,11 @@ void replica_note_log(struct replica *replica)
     node->groups->log_bytes += replica->raft.log.bytes;
     node->groups->log_bytes -= replica->log_bytes_noted;
     replica->log_bytes_noted = replica->raft.log.bytes;
+    const uint64_t held = replica->raft.log.last_index - replica->raft.log.start_index;
+    node->log_memory -= replica->log_memory_noted;
+    replica->log_memory_noted =
+        replica->raft.log.bytes + held * (LOG_ENTRY_MEMORY - RAFT_ENTRY_OVERHEAD);
+    node->log_memory += replica->log_memory_noted;
 }
 
 void replica_touch(struct replica *replica)
@@ -695,6 +724,7 @@ void replica_free(struct replica *replica)
     list_remove(&replica->dirty_link);
     list_remove(&replica->saving_link);
     node->groups->log_bytes -= replica->log_bytes_noted;
+    node->log_memory -= replica->log_memory_noted;
     changes_clear(replica->node, &replica->changes);
     machine_deinit(&replica->machine);
     heap_free(replica->witnesses);

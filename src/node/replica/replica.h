@@ -69,6 +69,9 @@ struct replica {
     raft_index noted_commit; /* That it says is committed, ... */
     uint64_t noted_at_ms;    /* ... and when it was written. */
 
+    uint64_t logged_since_noted; /* Memory that the entries since then would take in recovery. */
+    uint64_t log_memory_noted;   /* Its part of node->log_memory. */
+
     struct resume resume; /* Until it is done the replica neither hears nor says anything. */
     struct group_witness *witnesses; /* Owned; of those peers that have said something. */
     size_t witness_count;
@@ -124,6 +127,8 @@ struct replica *replica_new(struct node *node, group_id group);
 void replica_free(struct replica *replica);
 /* Makes room in the ring for `count` more entries and what raft may add by itself. */
 void replica_make_room(struct replica *replica, size_t count);
+/* Gives back most of a ring that is nearly empty. */
+void replica_shrink_ring(struct replica *replica);
 /* Payloads follow the log: drops those of entries that went, NULL for those raft added. */
 void replica_sync_payloads(struct replica *replica);
 void replica_set_payload(struct replica *replica, raft_index index, struct payload *payload);

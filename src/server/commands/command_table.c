@@ -22,6 +22,7 @@ static const struct program_command commands[] = {
     {"top", "watch a cluster at work", top_main, &top_options, NULL},
     {"doctor", "say what is wrong with a cluster, and what to do", doctor_main, &doctor_options,
      NULL},
+    {"probe", "check that the node in this container responds", probe_main, &probe_options, NULL},
     {"get", "print the value of a key", get_main, &get_options, NULL},
     {"put", "set a key", put_main, &put_options, NULL},
     {"append", "append to the value of a key", append_main, &append_options, NULL},

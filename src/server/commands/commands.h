@@ -9,6 +9,7 @@
 int serve_main(int argc, char *const *argv, char *const *environment);
 int dev_main(int argc, char *const *argv, char *const *environment);
 int status_main(int argc, char *const *argv, char *const *environment);
+int probe_main(int argc, char *const *argv, char *const *environment);
 int top_main(int argc, char *const *argv, char *const *environment);
 int member_main(int argc, char *const *argv, char *const *environment);
 int keyspace_main(int argc, char *const *argv, char *const *environment);
@@ -41,6 +42,7 @@ int bench_load_main(const struct load_protocol *protocol,
 /* Their settings; those of serve are in server/config/config.h. */
 extern const struct option_table dev_options;
 extern const struct option_table status_options;
+extern const struct option_table probe_options;
 extern const struct option_table top_options;
 extern const struct option_table doctor_options;
 extern const struct option_table backup_options;

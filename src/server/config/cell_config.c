@@ -68,6 +68,7 @@ static void divide_budgets(struct config *config)
 {
     const size_t count = config->cell_count;
     config->connections_max = larger(config->connections_max / count, 1);
+    memory_budget_divide(&config->memory, count);
     config->client_memory_max /= count;
     config->table_memory = larger(config->table_memory / count, BUDGET_MIN);
     config->node.log_keep_bytes = larger(config->node.log_keep_bytes / count, BUDGET_MIN);

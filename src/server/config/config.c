@@ -6,7 +6,9 @@
 #include "compat/common/server/profile.h"
 #include "compat/replicas/front/replicas.h"
 #include "core/cluster/map.h"
+#include "server/cgroup.h"
 #include "server/config/cell_config.h"
+#include "server/probe.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -135,6 +137,13 @@ static const struct option_spec specs[] = {
      "bytes a second at which each snapshot is sent, and checksums are made at most: more heals "
      "sooner, less disturbs clients less",
      (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
+    {"memory", OPTION_SIZE, false, OPTION_AUTO,
+     "memory budget that sizes all caches and buffers not set by themselves, 80M at least; auto: "
+     "the cgroup's limit if that is below 4G; 0: none",
+     0, (uint64_t)1 << 40, NULL},
+    {"memory-split", OPTION_NUMBER, false, "1",
+     "node processes that share this budget evenly; quorate dev and the profile replicas set it", 1,
+     CLUSTER_NODES_MAX, NULL},
     {"table-memory", OPTION_SIZE, false, "128M",
      "memory for the keys that were written or read last; all others are read from the disk",
      UINT64_C(65536), (uint64_t)1 << 30, NULL},
@@ -148,6 +157,9 @@ static const struct option_spec specs[] = {
      "requests that take so long are kept for SLOWLOG; 0: none", 0, 60000000, NULL},
     {"drain-ms", OPTION_NUMBER, false, "2000", "how long a stopping node finishes what it began", 0,
      60000, NULL},
+    {"probe-socket", OPTION_TEXT, false, "",
+     "name of a local socket that answers `quorate probe`; the container image sets it", 0, 0,
+     NULL},
     {"log-level", OPTION_CHOICE, false, "info", "how much is logged", 0, 0,
      "debug|info|warn|error|off"},
     {"log-format", OPTION_CHOICE, false, "logfmt", "how it is logged", 0, 0, "logfmt|json"},
@@ -498,8 +510,12 @@ bool config_from_options(struct options *options,
     if (!profile_apply(options, &profile, &start, error, error_size)) {
         return false;
     }
+    if (!memory_budget_plan(options, cgroup_memory_limit(""), &config.memory, error, error_size)) {
+        return false;
+    }
     read_numbers(options, &config.node);
     if (!check_times(&config.node, error, error_size) ||
+        !probe_name_check(options_text(options, "probe-socket"), error, error_size) ||
         !read_cluster(options, &config.node, error, error_size) ||
         !read_contacts(options, &config.node, error, error_size) ||
         !read_listeners(options, &config, error, error_size) ||
@@ -521,6 +537,8 @@ bool config_from_options(struct options *options,
     config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
     config.slow_log_us = options_number(options, "slow-log-us");
     config.skips_auth = options_switch(options, "skip-auth");
+    (void)snprintf(config.probe_socket, sizeof config.probe_socket, "%s",
+                   options_text(options, "probe-socket"));
     config.drain_ms = (uint32_t)options_number(options, "drain-ms");
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;

@@ -6,6 +6,7 @@
 #include "net/address.h"
 #include "node/node.h"
 #include "server/config/listener_config.h"
+#include "server/config/memory_budget.h"
 #include "server/config/options.h"
 
 /* Exit codes of every command (docs/reference/cli.md). */
@@ -46,9 +47,11 @@ struct config {
     struct node_options node; /* All but the seed. */
     uint8_t partition_size;   /* See struct front. */
     bool starts_over;         /* See struct profile. */
+    char probe_socket[64];    /* Empty = none. */
     size_t cell_count;
     uint32_t cell_port_step;
     size_t connections_max;
+    struct memory_budget memory;
     size_t table_memory;
     size_t client_memory_max;
     uint32_t idle_timeout_ms;

@@ -125,6 +125,11 @@ static void name_place(const struct option_spec *spec, const char *origin, char 
     }
 }
 
+static bool is_auto(const struct option_spec *spec, const char *text)
+{
+    return strcmp(spec->fallback, OPTION_AUTO) == 0 && strcmp(text, OPTION_AUTO) == 0;
+}
+
 /* NULL, or what the value should have been. */
 static const char *expectation(const struct option_spec *spec, const char *text)
 {
@@ -140,8 +145,9 @@ static const char *expectation(const struct option_spec *spec, const char *text)
         return text[0] == '\0' || are_addresses(text) ? NULL : "a list HOST:PORT,HOST:PORT...";
     case OPTION_NUMBER: return parse_number(spec->kind, text, &number) ? NULL : "a number";
     case OPTION_SIZE:
-        return parse_number(spec->kind, text, &number) ? NULL
-                                                       : "a size such as 1048576, 1024K or 1M";
+        return is_auto(spec, text) || parse_number(spec->kind, text, &number)
+                   ? NULL
+                   : "a size such as 1048576, 1024K or 1M";
     case OPTION_SWITCH: return is_choice("true|false", text) ? NULL : "true or false";
     case OPTION_CHOICE: return is_choice(spec->choices, text) ? NULL : spec->choices;
     }
@@ -168,7 +174,7 @@ bool options_set(struct options *options,
         return false;
     }
     uint64_t number = 0;
-    if ((spec->kind == OPTION_NUMBER || spec->kind == OPTION_SIZE) &&
+    if ((spec->kind == OPTION_NUMBER || spec->kind == OPTION_SIZE) && !is_auto(spec, text) &&
         (!parse_number(spec->kind, text, &number) || number < spec->min || number > spec->max)) {
         (void)snprintf(error.text, error.size, "%s: %s is not within %llu..%llu", place, text,
                        (unsigned long long)spec->min, (unsigned long long)spec->max);

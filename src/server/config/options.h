@@ -30,6 +30,9 @@ enum option_kind {
     OPTION_CHOICE     /* One of `choices`. */
 };
 
+/* As the default of a SIZE: the program finds the value, and this word may be given for it. */
+#define OPTION_AUTO "auto"
+
 struct option_spec {
     const char *name; /* Of the flag and of the key in the file. */
     enum option_kind kind;

@@ -246,6 +246,7 @@ static bool plan(struct dev *dev, const struct options *options)
     dev->program[length > 0 ? length : 0] = '\0';
     dev->launch = (struct dev_launch){.program = dev->program,
                                       .cluster = dev->cluster,
+                                      .memory_split = dev->count,
                                       .cell_count = options_number(options, "cells"),
                                       .profile = dev->launch.profile,
                                       .flags = options->rest,

@@ -151,6 +151,11 @@ bool dev_child_start(struct dev_child *child,
         (void)snprintf(cells, sizeof cells, "--cells=%zu", launch->cell_count);
         words[count++] = cells;
     }
+    char split[48];
+    if (launch->memory_split > 1) {
+        (void)snprintf(split, sizeof split, "--memory-split=%zu", launch->memory_split);
+        words[count++] = split;
+    }
     if (launch->flag_count + count + 1 > FLAGS_MAX) {
         (void)snprintf(error, error_size, "too many flags after --");
         return false;

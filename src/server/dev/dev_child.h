@@ -31,6 +31,7 @@ struct dev_launch {
     const char *profile; /* NULL = none. */
     char *const *flags;  /* Passed on to serve. */
     size_t flag_count;
+    size_t memory_split; /* Nodes that share the memory budget; 0 = `flags` say it. */
     size_t cell_count;
 };
 

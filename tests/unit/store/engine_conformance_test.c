@@ -36,8 +36,9 @@ static void subject_open(struct subject *subject, size_t which)
     }
     const struct table_options options = {.memory_max = (size_t)1 << 20,
                                           .flusher = flush_thread_init(&subject->thread)};
-    REQUIRE(rocks_open_below_table(subject->directory.path, &subject->thread.is_urgent,
-                                   &subject->below, error, sizeof error) == Q_OK);
+    REQUIRE(rocks_open_below_table(subject->directory.path, ROCKS_CACHE_SIZE_DEFAULT,
+                                   &subject->thread.is_urgent, &subject->below, error,
+                                   sizeof error) == Q_OK);
     subject->engine = table_new(subject->below, &options);
 }
 

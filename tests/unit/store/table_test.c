@@ -184,8 +184,9 @@ static void real_open(struct real *real)
     char error[256];
     const struct table_options options = {.memory_max = MEMORY,
                                           .flusher = flush_thread_init(&real->thread)};
-    REQUIRE(rocks_open_below_table(real->directory.path, &real->thread.is_urgent, &real->rocks,
-                                   error, sizeof error) == Q_OK);
+    REQUIRE(rocks_open_below_table(real->directory.path, ROCKS_CACHE_SIZE_DEFAULT,
+                                   &real->thread.is_urgent, &real->rocks, error,
+                                   sizeof error) == Q_OK);
     real->table = table_new(real->rocks, &options);
 }
 
@@ -254,6 +255,29 @@ TEST(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded)
     bench_close(&bench);
 }
 
+TEST(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller)
+{
+    enum { SNAPSHOTS = 4 };
+    struct bench bench;
+    bench_open(&bench);
+    struct engine *table = bench.table;
+    struct engine_snapshot *snapshots[SNAPSHOTS];
+    size_t most = 0;
+    for (uint64_t i = 0; i < (uint64_t)(SNAPSHOTS + 1) * 2000; i++) {
+        REQUIRE(put(table, i, 1) == Q_OK);
+        if (i % 2000 == 1999 && i / 2000 < SNAPSHOTS) {
+            snapshots[i / 2000] = table->ops->snapshot_new(table);
+        }
+        most = table_stats(table).memory > most ? table_stats(table).memory : most;
+    }
+    EXPECT(most > MEMORY && most < 5 * MEMORY / 2);
+    for (size_t i = 0; i < SNAPSHOTS; i++) {
+        table->ops->snapshot_free(table, snapshots[i]);
+    }
+    EXPECT(table_stats(table).memory < MEMORY / 2);
+    bench_close(&bench);
+}
+
 TEST(a_key_that_is_written_again_takes_no_more_memory)
 {
     struct bench bench;
@@ -301,6 +325,7 @@ TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flus
           CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
           CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
           CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
+          CASE(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller),
           CASE(a_key_that_is_written_again_takes_no_more_memory),
           CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),
           CASE(a_failed_flush_is_final_and_loses_nothing_that_can_be_read))

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
@@ -223,10 +224,9 @@ static bool is_due(const struct copy *copy, const struct source *source)
 static void ask_what_is_due(struct copy *copy)
 {
     struct filling *filling = copy->filling;
-    const struct wal *wal = copy->node->wal;
     const uint64_t now_ms = copy->node->now_ms;
     size_t open = 0;
-    if (wal_appended(wal) - wal_durable(wal) > LOG_PENDING_MAX) {
+    if (log_is_behind(copy->node)) {
         return; /* What comes would only wait in memory. */
     }
     for (size_t i = 0; i < filling->count; i++) {

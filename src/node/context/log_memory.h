@@ -1,0 +1,31 @@
+/* The memory that the logs of a node take, Raft's and the leaderless ones together.
+ *
+ * node->log_memory is the sum; lifecycle/compaction.c keeps it below options.log_memory_max.
+ */
+#ifndef Q_NODE_CONTEXT_LOG_MEMORY_H
+#define Q_NODE_CONTEXT_LOG_MEMORY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct node;
+
+/* What an entry takes besides its payload: the headers of its allocation, and its slots in rings
+ * that are partly empty. */
+#define LOG_ENTRY_MEMORY ((uint64_t)160)
+
+struct log_memory_stats {
+    uint64_t size;   /* Bytes. */
+    uint64_t stalls; /* Times that the node waited for a flush to get below the limit. */
+};
+
+struct log_memory_stats log_memory_stats(const struct node *node);
+bool log_is_over_memory(const struct node *node);
+/* Too much waits for the log device to take more from others. */
+bool log_is_behind(const struct node *node);
+/* The capacity that a ring with `count` entries should shrink to; `capacity` when it should not.
+ * Else every shard that was busy once would keep a ring for the whole node's log. */
+size_t log_ring_shrunk(size_t capacity, size_t count);
+
+#endif

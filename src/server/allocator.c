@@ -1,0 +1,94 @@
+#include "server/allocator.h"
+
+#include "base/os/heap.h"
+
+#include <jemalloc/jemalloc.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+/* Null in builds with a sanitizer, which brings its own allocator. */
+#pragma weak mallctl
+
+/* Free pages go back to the kernel within this time; jemalloc's default is 10 s. */
+#define DECAY_MS      1000
+#define LOOK_EVERY_MS 50
+
+struct allocator_trimmer {
+    uv_check_t check; /* Runs in every turn, and wakes no idle loop. */
+    uint64_t trim_above;
+    uint64_t look_at_ms;
+};
+
+/* All settings are advice: the node runs without them. */
+static void control(const char *name, ssize_t *value)
+{
+    if (mallctl != NULL) {
+        (void)mallctl(name, NULL, NULL, value, value != NULL ? sizeof *value : 0);
+    }
+}
+
+static void look(uv_check_t *check)
+{
+    struct allocator_trimmer *trimmer = check->data;
+    const uint64_t now_ms = uv_now(check->loop);
+    if (now_ms < trimmer->look_at_ms) {
+        return;
+    }
+    trimmer->look_at_ms = now_ms + LOOK_EVERY_MS;
+    if (allocator_resident_size() > trimmer->trim_above) {
+        char name[32];
+        (void)snprintf(name, sizeof name, "arena.%d.purge", MALLCTL_ARENAS_ALL);
+        control(name, NULL);
+    }
+}
+
+static void closed(uv_handle_t *handle)
+{
+    heap_free(handle->data);
+}
+
+void allocator_configure(uint64_t budget)
+{
+    if (budget == 0) {
+        return;
+    }
+    ssize_t decay_ms = DECAY_MS;
+    control("arena.0.dirty_decay_ms", &decay_ms);
+    control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */
+    /* Transparent huge pages would fill the holes that trimming makes. */
+    (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
+}
+
+struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget)
+{
+    if (budget == 0) {
+        return NULL;
+    }
+    struct allocator_trimmer *trimmer = heap_alloc(sizeof *trimmer);
+    trimmer->trim_above = budget / 4 * 3;
+    (void)uv_check_init(loop_uv(loop), &trimmer->check); /* Neither can fail. */
+    trimmer->check.data = trimmer;
+    (void)uv_check_start(&trimmer->check, look);
+    return trimmer;
+}
+
+void allocator_trimmer_free(struct allocator_trimmer *trimmer)
+{
+    if (trimmer != NULL) {
+        uv_close((uv_handle_t *)&trimmer->check, closed);
+    }
+}
+
+uint64_t allocator_resident_size(void)
+{
+    unsigned long long all = 0;
+    unsigned long long resident = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file == NULL) {
+        return 0;
+    }
+    const int found = fscanf(file, "%llu %llu", &all, &resident);
+    (void)fclose(file);
+    return found == 2 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}

@@ -1,0 +1,25 @@
+/* Keeps what malloc holds close to what is in use, in a process that has a memory budget.
+ *
+ * By default jemalloc keeps freed pages for 10 s, and those of an idle thread's arena until that
+ * thread allocates again. Meanwhile they count against the cgroup's limit.
+ */
+#ifndef Q_SERVER_ALLOCATOR_H
+#define Q_SERVER_ALLOCATOR_H
+
+#include "net/loop.h"
+
+struct allocator_trimmer;
+
+/* Before the first thread starts. Does nothing when `budget` is 0. */
+void allocator_configure(uint64_t budget);
+
+/* While the loop is busy and the process is near its budget, returns free pages to the kernel. NULL
+ * when `budget` is 0. The caller owns it. */
+struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget);
+/* Before loop_free. NULL is fine. */
+void allocator_trimmer_free(struct allocator_trimmer *trimmer);
+
+/* Bytes of the process that are in memory; 0 when the kernel does not tell. */
+uint64_t allocator_resident_size(void);
+
+#endif

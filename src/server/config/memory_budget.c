@@ -1,0 +1,165 @@
+#include "server/config/memory_budget.h"
+
+#include "base/limits.h"
+#include "net/peer_link.h"
+#include "node/replica/changes.h"
+#include "server/config/options_private.h"
+#include "store/engine.h"
+
+#include <inttypes.h>
+
+#define KIB ((uint64_t)1024)
+#define MIB (1024 * KIB)
+#define GIB (1024 * MIB)
+
+/* What a busy cell takes whatever its budget: the program, cluster maps, buffers for single values.
+ */
+#define CELL_RESERVE (32 * MIB)
+/* Shares are 64ths of the rest. What they leave over is for RocksDB's compactions, copies of large
+ * values on their way, and the allocator. */
+#define SHARES            64
+#define SHARE_TABLE       12
+#define SHARE_LOG         12
+#define SHARE_CLIENTS     8
+#define SHARE_BLOCK_CACHE 4
+#define SHARE_REQUESTS    4
+#define SHARE_LOG_PENDING 4
+#define SHARE_PEER_QUEUE  2
+#define SHARE_CHANGES     1
+/* Of the whole budget, for the largest value: it is copied about ten times between the client's
+ * socket and a compaction. */
+#define VALUE_PART 32
+/* The hard limit of the log, in multiples of log-keep-bytes: as far as it grows for a snapshot. */
+#define LOG_PER_KEPT 4
+/* Of the budget, for each connection and each request in flight that is allowed: a
+ * leaderless request takes more than 4 KiB besides its arguments. */
+#define BYTES_PER_CLIENT  (48 * KIB)
+#define BYTES_PER_REQUEST (24 * KIB)
+
+struct setting_share {
+    const char *name;
+    uint64_t value;
+    uint64_t max; /* To which an explicit budget may raise it; 0 = not above its default. */
+};
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static bool is_explicit(const struct options *options)
+{
+    return strcmp(options_text(options, "memory"), OPTION_AUTO) != 0;
+}
+
+/* Of this process; 0 = none. */
+static uint64_t budget_size(const struct options *options, uint64_t cgroup_limit)
+{
+    const uint64_t split = options_number(options, "memory-split");
+    if (is_explicit(options)) {
+        return (options_number(options, "memory") + split - 1) / split;
+    }
+    return cgroup_limit / split < MEMORY_AMPLE ? (cgroup_limit + split - 1) / split : 0;
+}
+
+static bool offer(struct options *options, struct setting_share share, struct option_error error)
+{
+    if (!options_is_default(options, options_find(options->table, share.name))) {
+        return true;
+    }
+    const uint64_t usual = options_number(options, share.name);
+    const uint64_t value =
+        lower(share.value, is_explicit(options) && share.max > 0 ? share.max : usual);
+    char text[32];
+    if (value % MIB == 0) {
+        (void)snprintf(text, sizeof text, "%" PRIu64 "M", value / MIB);
+    } else {
+        (void)snprintf(text, sizeof text, "%" PRIu64, value);
+    }
+    return value == usual || options_offer(options, share.name, text, "memory budget", error);
+}
+
+bool memory_budget_check(const struct options *options,
+                         uint64_t cgroup_limit,
+                         char *error,
+                         size_t error_size)
+{
+    const uint64_t size = budget_size(options, cgroup_limit);
+    const uint64_t cells = options_number(options, "cells");
+    const uint64_t split = options_number(options, "memory-split");
+    const uint64_t least = MEMORY_MIN + (cells - 1) * MEMORY_CELL_MIN;
+    if (size == 0 || size >= least) {
+        return true;
+    }
+    char whom[80] = "a node";
+    if (cells > 1 || split > 1) {
+        (void)snprintf(whom, sizeof whom, "%" PRIu64 " node%s of %" PRIu64 " cell%s", split,
+                       split > 1 ? "s" : "", cells, cells > 1 ? "s" : "");
+    }
+    if (is_explicit(options)) {
+        (void)snprintf(error, error_size,
+                       "memory: %.40s is below the minimum of %" PRIu64 "M for %s",
+                       options_text(options, "memory"), least * split / MIB, whom);
+    } else {
+        (void)snprintf(error, error_size,
+                       "memory: the cgroup's limit of %" PRIu64 "M is below the minimum of %" PRIu64
+                       "M for %s; raise the limit, or ignore it with --memory 0",
+                       cgroup_limit / MIB, least * split / MIB, whom);
+    }
+    return false;
+}
+
+bool memory_budget_plan(struct options *options,
+                        uint64_t cgroup_limit,
+                        struct memory_budget *out_budget,
+                        char *error,
+                        size_t error_size)
+{
+    const uint64_t size = budget_size(options, cgroup_limit);
+    const uint64_t cells = options_number(options, "cells");
+    if (size == 0) {
+        *out_budget = (struct memory_budget){.source = "none",
+                                             .block_cache = cells * ROCKS_CACHE_SIZE_DEFAULT};
+        return true;
+    }
+    if (!memory_budget_check(options, cgroup_limit, error, error_size)) {
+        return false;
+    }
+    const uint64_t unit = (size - cells * CELL_RESERVE) / SHARES / KIB * KIB;
+    const struct setting_share settings[] = {
+        {"table-memory", SHARE_TABLE * unit, GIB},
+        {"log-keep-bytes", SHARE_LOG * unit / LOG_PER_KEPT, GIB},
+        {"client-memory-max", SHARE_CLIENTS * unit, 0},
+        {"value-size-max", size / VALUE_PART, 0},
+        {"clients-max", size / BYTES_PER_CLIENT, 0},
+        {"waiting-max", size / BYTES_PER_REQUEST, 0},
+    };
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        if (!offer(options, settings[i], (struct option_error){error, error_size})) {
+            return false;
+        }
+    }
+    const uint64_t for_kept = LOG_PER_KEPT * options_number(options, "log-keep-bytes");
+    *out_budget = (struct memory_budget){
+        .size = size,
+        .source = is_explicit(options) ? "setting" : "cgroup",
+        .block_cache = lower(SHARE_BLOCK_CACHE * unit,
+                             is_explicit(options) ? size : cells * ROCKS_CACHE_SIZE_DEFAULT),
+        .log = for_kept > SHARE_LOG * unit ? for_kept : SHARE_LOG * unit,
+        .requests = lower(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
+        .log_pending = lower(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),
+        .changes = lower(SHARE_CHANGES * unit, cells * CHANGES_BYTES_MAX),
+        .peer_queue = lower(SHARE_PEER_QUEUE * unit, cells * PEER_QUEUE_SIZE_MAX),
+    };
+    return true;
+}
+
+void memory_budget_divide(struct memory_budget *budget, size_t cell_count)
+{
+    budget->block_cache /= cell_count;
+    budget->log /= cell_count;
+    budget->requests /= cell_count;
+    budget->log_pending /= cell_count;
+    budget->changes /= cell_count;
+    budget->peer_queue /= cell_count;
+}

@@ -1,0 +1,45 @@
+/* One memory budget for a process, and the sizes of the caches and buffers that follow from it.
+ *
+ * The budget is --memory, or else the cgroup's limit. Each part gets a fixed share
+ * (docs/decisions/0054-one-memory-budget.md). A part that has a setting of its own gets its share
+ * as that setting's default, so an explicit value wins and --print-config shows the result.
+ */
+#ifndef Q_SERVER_CONFIG_MEMORY_BUDGET_H
+#define Q_SERVER_CONFIG_MEMORY_BUDGET_H
+
+#include "server/config/options.h"
+
+/* The least for a process with one cell, and for each further cell. */
+#define MEMORY_MIN      ((uint64_t)80 * 1024 * 1024)
+#define MEMORY_CELL_MIN ((uint64_t)48 * 1024 * 1024)
+/* A cgroup's limit from here on leaves every default as it is, and is no budget. */
+#define MEMORY_AMPLE ((uint64_t)4 * 1024 * 1024 * 1024)
+
+/* The parts that have no setting, in bytes; 0 = the part's own default. */
+struct memory_budget {
+    uint64_t size;      /* Of the whole process; 0 = there is no budget. */
+    const char *source; /* "setting", "cgroup" or "none". */
+    size_t block_cache; /* Never 0. */
+    size_t log;         /* Hard limit of the logs in memory. */
+    size_t requests;    /* In flight. */
+    size_t log_pending;
+    size_t changes;
+    size_t peer_queue; /* Of each link. */
+};
+
+/* Finds the budget and offers its shares to `options`. False: it is below the minimum, and `error`
+ * says so. */
+bool memory_budget_plan(struct options *options,
+                        uint64_t cgroup_limit,
+                        struct memory_budget *out_budget,
+                        char *error,
+                        size_t error_size);
+/* The minimum alone, for a process that starts the nodes and is none itself. */
+bool memory_budget_check(const struct options *options,
+                         uint64_t cgroup_limit,
+                         char *error,
+                         size_t error_size);
+/* Leaves the parts of one of so many cells. */
+void memory_budget_divide(struct memory_budget *budget, size_t cell_count);
+
+#endif

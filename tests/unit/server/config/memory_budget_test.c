@@ -1,0 +1,162 @@
+/* server/memory_budget and server/cgroup: where the budget comes from, and how it is shared out. */
+#include "harness/temporary_directory.h"
+#include "harness/test.h"
+#include "server/cgroup.h"
+#include "server/config/config.h"
+#include "server/config/options_private.h"
+
+#include <sys/stat.h>
+
+#define MIB ((uint64_t)1024 * 1024)
+
+#define V1_MOUNT "40 36 0:36 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n"
+#define V2_MOUNT "46 36 0:42 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw\n"
+
+static struct temporary_directory root;
+
+static void put(const char *name, const char *text)
+{
+    char path[256];
+    (void)snprintf(path, sizeof path, "%s/%s", root.path, name);
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, 0700);
+        *slash = '/';
+    }
+    FILE *file = fopen(path, "we");
+    REQUIRE(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+}
+
+static void make_system(const char *mounts, const char *groups)
+{
+    temporary_directory_make(&root);
+    put("proc/self/mountinfo", mounts);
+    put("proc/self/cgroup", groups);
+}
+
+TEST(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors)
+{
+    make_system(V2_MOUNT, "0::/pods/a:b/node\n");
+    put("sys/fs/cgroup/pods/a:b/node/memory.max", "max\n");
+    put("sys/fs/cgroup/pods/other/memory.max", "4096\n");
+    EXPECT(cgroup_memory_limit(root.path) == CGROUP_NO_LIMIT);
+    put("sys/fs/cgroup/pods/a:b/node/memory.max", "536870912\n");
+    EXPECT(cgroup_memory_limit(root.path) == 512 * MIB);
+    put("sys/fs/cgroup/pods/memory.max", "268435456\n");
+    EXPECT(cgroup_memory_limit(root.path) == 256 * MIB);
+    put("sys/fs/cgroup/pods/a:b/memory.high", "134217728\n");
+    EXPECT(cgroup_memory_limit(root.path) == 128 * MIB);
+    put("proc/self/cgroup", "0::/\n"); /* A container with a cgroup namespace. */
+    put("sys/fs/cgroup/memory.max", "67108864\n");
+    EXPECT(cgroup_memory_limit(root.path) == 64 * MIB);
+    temporary_directory_remove(&root);
+}
+
+TEST(version_1_is_found_beside_an_empty_version_2)
+{
+    make_system(V2_MOUNT V1_MOUNT, "5:cpu,cpuacct:/x\n4:memory:/a/b\n0::/\n");
+    put("sys/fs/cgroup/memory/a/b/memory.limit_in_bytes", "9223372036854771712\n");
+    put("sys/fs/cgroup/memory/x/memory.limit_in_bytes", "4096\n");
+    EXPECT(cgroup_memory_limit(root.path) == CGROUP_NO_LIMIT);
+    put("sys/fs/cgroup/memory/a/memory.limit_in_bytes", "268435456\n");
+    EXPECT(cgroup_memory_limit(root.path) == 256 * MIB);
+    temporary_directory_remove(&root);
+}
+
+TEST(a_container_that_sees_only_its_subtree_knows_the_limits_above_it)
+{
+    make_system("40 36 0:36 /docker/c1 /my\\040groups ro - cgroup cgroup rw,blkio,memory\n",
+                "4:blkio,memory:/docker/c1\n");
+    put("my groups/memory.limit_in_bytes", "536870912\n");
+    EXPECT(cgroup_memory_limit(root.path) == 512 * MIB);
+    put("my groups/memory.stat", "cache 1\nhierarchical_memory_limit 268435456\ntotal_rss 2\n");
+    EXPECT(cgroup_memory_limit(root.path) == 256 * MIB);
+    put("proc/self/cgroup", "4:blkio,memory:/docker/c12\n");
+    EXPECT(cgroup_memory_limit(root.path) == CGROUP_NO_LIMIT);
+    temporary_directory_remove(&root);
+}
+
+TEST(missing_or_malformed_files_are_no_limit)
+{
+    make_system("\n - \n1 2 - cgroup2\n1 2 3 / /x - cgroup\n" V2_MOUNT, "\n0\n0:\n0::/\n");
+    put("sys/fs/cgroup/memory.max", "-5\nmuch\n");
+    EXPECT(cgroup_memory_limit(root.path) == CGROUP_NO_LIMIT);
+    temporary_directory_remove(&root);
+    EXPECT(cgroup_memory_limit(root.path) == CGROUP_NO_LIMIT);
+}
+
+static struct options options;
+static struct memory_budget budget;
+static char error[400];
+
+/* `settings` are names and values in turn, up to a NULL. */
+static bool plan(uint64_t cgroup_limit, const char *const *settings)
+{
+    options_init(&options, &serve_options);
+    for (; settings[0] != NULL; settings += 2) {
+        REQUIRE(options_set(&options, options_find(&serve_options, settings[0]), settings[1],
+                            "flag", (struct option_error){error, sizeof error}));
+    }
+    return memory_budget_plan(&options, cgroup_limit, &budget, error, sizeof error);
+}
+
+static const char *const NOTHING[] = {NULL};
+
+TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
+{
+    for (uint64_t limit = MEMORY_MIN; limit < MEMORY_AMPLE; limit += limit / 7) {
+        REQUIRE(plan(limit, NOTHING));
+        EXPECT(budget.size == limit && strcmp(budget.source, "cgroup") == 0);
+        const uint64_t table = options_number(&options, "table-memory");
+        const uint64_t clients = options_number(&options, "client-memory-max");
+        EXPECT(table + clients + budget.block_cache + budget.log + budget.requests +
+                   budget.log_pending + budget.changes + 2 * budget.peer_queue <
+               limit / 5 * 4);
+        EXPECT(table <= 128 * MIB && clients <= 512 * MIB && budget.block_cache <= 64 * MIB);
+        EXPECT(options_number(&options, "log-keep-bytes") <= 64 * MIB);
+        EXPECT(options_number(&options, "value-size-max") >= VALUE_SIZE_DEFAULT);
+        options_deinit(&options);
+    }
+}
+
+TEST(an_ample_limit_or_memory_0_changes_nothing)
+{
+    const uint64_t limits[] = {CGROUP_NO_LIMIT, MEMORY_AMPLE, MIB};
+    for (size_t i = 0; i < 3; i++) {
+        REQUIRE(plan(limits[i], i < 2 ? NOTHING : (const char *[]){"memory", "0", NULL}));
+        EXPECT(budget.size == 0 && budget.log == 0 && budget.block_cache == 64 * MIB);
+        EXPECT(strcmp(options_origin(&options, "table-memory"), "default") == 0);
+        options_deinit(&options);
+    }
+}
+
+TEST(the_setting_wins_over_the_cgroup_and_a_part_over_the_setting)
+{
+    REQUIRE(plan(128 * MIB, (const char *[]){"memory", "2G", "log-keep-bytes", "1G", NULL}));
+    EXPECT(budget.size == 2048 * MIB && budget.block_cache == 126 * MIB);
+    EXPECT(options_number(&options, "table-memory") == 378 * MIB);
+    EXPECT(options_number(&options, "log-keep-bytes") == 1024 * MIB && budget.log == 4096 * MIB);
+    options_deinit(&options);
+}
+
+TEST(processes_and_cells_share_a_limit_and_each_needs_its_minimum)
+{
+    REQUIRE(plan(768 * MIB, (const char *[]){"memory-split", "3", "cells", "2", NULL}));
+    memory_budget_divide(&budget, 2);
+    EXPECT(budget.size == 256 * MIB && budget.block_cache == 6 * MIB && budget.log == 18 * MIB);
+    options_deinit(&options);
+    EXPECT(!plan(256 * MIB, (const char *[]){"memory-split", "3", "cells", "2", NULL}));
+    EXPECT(strstr(error, "limit of 256M is below the minimum of 384M for 3 nodes of 2 cells"));
+    options_deinit(&options);
+    EXPECT(!plan(MEMORY_MIN - 1, NOTHING));
+    options_deinit(&options);
+}
+
+TEST_MAIN(CASE(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors),
+          CASE(version_1_is_found_beside_an_empty_version_2),
+          CASE(a_container_that_sees_only_its_subtree_knows_the_limits_above_it),
+          CASE(missing_or_malformed_files_are_no_limit),
+          CASE(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default),
+          CASE(an_ample_limit_or_memory_0_changes_nothing),
+          CASE(the_setting_wins_over_the_cgroup_and_a_part_over_the_setting),
+          CASE(processes_and_cells_share_a_limit_and_each_needs_its_minimum))
