@@ -143,6 +143,12 @@ bench-away: ## what a leaderless replica has missed in ten minutes, and how soon
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/away.py
 
+.PHONY: bench-memory
+bench-memory: ## write rates of a container limited to 256 MB and of an unlimited one (needs root)
+	@scripts/install_deps.sh test-long
+	@scripts/build.sh release quorate tools
+	@$(PYTHON) tests/bench/memory.py
+
 .PHONY: bench-slow-readers
 bench-slow-readers: ## 10,000 clients that ask for much and read little: memory, and the others
 	@scripts/install_deps.sh test

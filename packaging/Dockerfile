@@ -1,4 +1,5 @@
 # The image of one node. `make image` builds it, docs/guide/operations.md tells how it is run.
+# The Dockerfile in the repository's root is a link to this one, so `docker build .` works there.
 #
 # The first stage has the compiler, the second one what the program needs to run. Names of packages
 # are known to scripts/install_deps.sh alone. Packages come before sources, so that a change of a
@@ -30,7 +31,8 @@ VOLUME /var/lib/quorate
 # Below the volume's own directory, which may belong to somebody else.
 #
 # None of these chooses what the node is: that is left to whoever runs it. QUORATE_BIND is for the
-# ports of an older system's profile. QUORATE_HTTP serves the health check, also beside a profile.
+# ports of an older system's profile. QUORATE_HTTP serves `quorate status` inside the
+# container, also beside a profile. QUORATE_PROBE_SOCKET serves the health check on any ports.
 #
 # RES_OPTIONS: name servers of container networks lose questions while containers come and go. Nodes
 # ask again anyway, and would otherwise wait 5 s and more for each answer that does not come; so
@@ -38,11 +40,14 @@ VOLUME /var/lib/quorate
 ENV QUORATE_DATA_DIR=/var/lib/quorate/data \
     QUORATE_BIND=0.0.0.0 \
     QUORATE_HTTP=127.0.0.1:7481 \
+    QUORATE_PROBE_SOCKET=node \
     RES_OPTIONS="timeout:1 attempts:1"
 # Is the process alive and does it answer? Not: does the cluster have a majority? Restarting nodes
 # would not bring that back.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
-    CMD quorate status --http "$QUORATE_HTTP" --timeout-ms 3000
+    CMD ["quorate", "probe"]
+# The HTTP ports of the profiles partitioned and sharded.
+EXPOSE 8080 8090
 ENTRYPOINT ["quorate"]
 CMD ["serve"]
 

@@ -30,4 +30,4 @@ format=()
 version=$(sed -n 's/^project(quorate VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt)
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
 exec "$builder" build "${format[@]}" --build-arg "VERSION=$version" \
-    --build-arg "REVISION=$revision" --tag "$name" --file packaging/Dockerfile "$@" .
+    --build-arg "REVISION=$revision" --tag "$name" "$@" .

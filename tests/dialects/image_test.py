@@ -1,150 +1,29 @@
 #!/usr/bin/python3
-# time limit: 900 s
+# time limit: 1200 s
 # long only: it builds a Debian base image and the program in it
 # runs alone: it fetches the packages of the image
-"""The image of containers: built from packaging/Dockerfile, run as packaging/compose*.yaml say.
-
-Needs neither a registry nor a daemon: the base image is made of the packages of this machine's own
-mirror, podman runs the containers. This process moves to namespaces of its own before it begins,
-with a tmpfs for images and volumes and, once the image is built, a network that leads nowhere. All
-of that is gone when the process is, however it ends.
+"""The container image: built from the Dockerfile, run as packaging/compose*.yaml and the older
+systems' instructions say, and under a memory limit. containers.py has the setup.
 """
-import atexit
 import contextlib
-import ctypes
-import importlib.util
 import json
-import os
 import pathlib
 import shlex
-import shutil
 import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (Skip, case, contains, equal, expect, http_get, main, note, resp, run,
+from containers import (BASE, IMAGE, PORT, build, enter_namespaces, inspect,  # noqa: E402
+                        leave_network, need_image, peak_resident_mib, podman, provide_image,
+                        single_node, wait_serving)
+from harness import (case, contains, equal, expect, http_get, main, note, resp, run,  # noqa: E402
                      wait_until)
+from mixed_writes import MixedWrites  # noqa: E402
 
-TOOLS = ("unshare", "mmdebstrap", "podman", "runc", "iptables", "ip", "ccache")
-STORE = pathlib.Path("/var/lib/containers")  # A tmpfs here, as is what they have in /run.
-IMAGE = "localhost/quorate"
-BASE = "localhost/debian:bookworm-slim"
-BUILD_LIMIT_S = 600
 SETTLE_S = 30
 STOP_S = 5
-CLONE_NEWNET = 0x40000000
-
-STORAGE_CONF = """[storage]
-driver = "{driver}"
-graphroot = "/var/lib/containers/images"
-runroot = "/var/lib/containers/run"
-"""
-CONTAINERS_CONF = """[containers]
-default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
-[engine]
-cgroup_manager = "cgroupfs"
-events_logger = "none"
-runtime = "runc"
-tmp_dir = "/var/lib/containers/libpod"
-[network]
-network_backend = "netavark"
-network_config_dir = "/var/lib/containers/networks"
-"""
-
-
-# --- The machine --------------------------------------------------------------------------------
-
-
-def why_not():
-    if os.getuid() != 0:
-        return "containers need root here"
-    missing = [tool for tool in TOOLS if shutil.which(tool) is None]
-    if importlib.util.find_spec("yaml") is None:
-        missing.append("python3-yaml")
-    return f"not installed: {' '.join(missing)}" if missing else None
-
-
-def enter_namespaces():
-    """Begins this program anew, as the first process of its own."""
-    if why_not() is None and os.getpid() != 1:
-        os.execvp("unshare", ["unshare", "--mount", "--pid", "--fork", "--kill-child",
-                              "--mount-proc", sys.executable, *sys.argv])
-
-
-def do(*words, limit_s=60):
-    code, out, err = run(words, limit_s=limit_s)
-    equal(code, 0, f"{shlex.join(str(word) for word in words)}: {err[-3000:]}")
-    return out
-
-
-def mirror():
-    """Where this machine has its own packages from."""
-    lines = do("apt-get", "indextargets", "--format", "$(CODENAME) $(COMPONENT) $(REPO_URI)",
-               "Created-By: Packages").split("\n")
-    found = [line.split()[2] for line in lines if line.startswith("bookworm main ")]
-    if not found:
-        raise Skip("this machine has no mirror of Debian 12")
-    return found[0]
-
-
-def prepare_store():
-    for place in (STORE, pathlib.Path("/run/containers")):
-        place.mkdir(exist_ok=True)
-        do("mount", "-t", "tmpfs", "tmpfs", place)
-    has_overlay = "overlay" in pathlib.Path("/proc/filesystems").read_text().split()
-    (STORE / "storage.conf").write_text(
-        STORAGE_CONF.format(driver="overlay" if has_overlay else "vfs"))
-    (STORE / "containers.conf").write_text(CONTAINERS_CONF)
-    (STORE / "tmp").mkdir()
-    os.environ.update(CONTAINERS_STORAGE_CONF=str(STORE / "storage.conf"),
-                      CONTAINERS_CONF=str(STORE / "containers.conf"), TMPDIR=str(STORE / "tmp"),
-                      BUILDAH_ISOLATION="chroot")
-
-
-def leave_network():
-    """From here on there is only what podman makes; its files are not this machine's, either."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    equal(libc.unshare(CLONE_NEWNET), 0, "unshare")
-    do("ip", "link", "set", "lo", "up")
-    do("mount", "-t", "tmpfs", "tmpfs", "/run")
-    atexit.register(remove_all)
-    (STORE / "built").touch()
-
-
-# --- Containers ---------------------------------------------------------------------------------
-
-
-def podman(*words, limit_s=60):
-    return do("podman", *words, limit_s=limit_s)
-
-
-def inspect(name, what):
-    return podman("inspect", "--format", what, name).strip()
-
-
-def remove_all():
-    """Containers, networks, and the empty control groups that podman leaves."""
-    podman("rm", "--all", "--force", "--volumes", "--time", "0")
-    podman("network", "prune", "--force")
-    for parent in pathlib.Path("/sys/fs/cgroup").glob("*/libpod_parent"):
-        for group in (*parent.glob("*/"), parent):
-            with contextlib.suppress(OSError):
-                group.rmdir()
-
-
-def need_tools():
-    reason = why_not()
-    if reason:
-        raise Skip(reason)
-
-
-def need_image():
-    """Each case begins with it, and with nothing that runs."""
-    need_tools()
-    expect((STORE / "built").exists(), "there is no image")
-    remove_all()
 
 
 def is_healthy(name):
@@ -225,23 +104,15 @@ def ask(port, method, path, body=None):
 
 
 @case("the Dockerfile builds a small image whose user is not root")
-def build():
-    need_tools()
-    prepare_store()
-    began = time.monotonic()
-    do("mmdebstrap", "--quiet", "--variant=apt", "bookworm", STORE / "base.tar", mirror(),
-       limit_s=BUILD_LIMIT_S)
-    podman("import", "--quiet", STORE / "base.tar", BASE)
-    (STORE / "base.tar").unlink()
-    note(f"base image: {time.monotonic() - began:.0f} s")
-    began = time.monotonic()
-    cache = do("ccache", "--get-config", "cache_dir").strip()
-    pathlib.Path(cache).mkdir(parents=True, exist_ok=True)
-    do("env", "BUILDER=podman", ROOT / "scripts" / "image.sh", IMAGE, "--build-arg",
-       f"BASE={BASE}", "--volume", f"{cache}:/root/.cache/ccache", limit_s=BUILD_LIMIT_S)
-    note(f"image: {time.monotonic() - began:.0f} s")
+def image():
+    if provide_image():
+        build(f"{IMAGE}-by-file", "--file", "packaging/Dockerfile")
+        equal(inspect(f"{IMAGE}-by-file", "{{.RootFS.Layers}}"),
+              inspect(IMAGE, "{{.RootFS.Layers}}"), "layers of -f packaging/Dockerfile")
     leave_network()
     equal(inspect(IMAGE, "{{.Config.User}}"), "7480:7480")
+    equal(sorted(json.loads(inspect(IMAGE, "{{json .Config.ExposedPorts}}"))),
+          ["8080/tcp", "8090/tcp"])
     added = int(inspect(IMAGE, "{{.Size}}")) - int(inspect(BASE, "{{.Size}}"))
     expect(added < 60 << 20, f"{added >> 20} MiB beside the base image")
 
@@ -274,6 +145,80 @@ def hung():
     podman("kill", "--signal", "CONT", "alone")
     expect(is_healthy("alone"), "not healthy again")
     equal(podman("exec", "alone", "id", "-u").strip(), "7480")
+
+
+@case("the health check needs no port, and flags of serve need no command")
+def any_port():
+    need_image()
+    for name, words in (("moved", ["--http", "127.0.0.1:9999"]),
+                        ("profile", ["serve", "--profile", "replicas"])):
+        podman("run", "--detach", "--read-only", "--name", name, IMAGE, *words)
+        wait_until(lambda name=name: is_healthy(name), SETTLE_S, f"{name} is healthy")
+    # The command line tools load libcurl only when they need it.
+    wait_until(lambda: "1/1 nodes" in podman("exec", "moved", "quorate", "status", "--http",
+                                             "127.0.0.1:9999"), SETTLE_S, "status answers")
+
+
+@case("a volume that is in use, or belongs to another user, is refused with advice")
+def refused_volume():
+    need_image()
+    podman("run", "--detach", "--name", "first", "--volume", "one:/var/lib/quorate", IMAGE)
+    wait_until(lambda: is_healthy("first"), SETTLE_S, "first is healthy")
+    code, _, err = run(["podman", "run", "--rm", "--volume", "one:/var/lib/quorate", IMAGE])
+    equal(code, 3, err)
+    contains(err, "a container that mounts the same volume")
+    code, _, err = run(["podman", "run", "--rm", "--volume", f"{ROOT}/packaging:/var/lib/quorate",
+                        "--user", "7481", IMAGE])
+    equal(code, 1, err)
+    contains(err, "runs as user 7481")
+
+
+@case("under a limit of 256 MB a node takes 2 GB, is killed, and has every acknowledged write")
+def limited():
+    need_image()
+    with single_node("small", "--memory", "256m", "--memory-swap", "256m"):
+        contains(run(["podman", "logs", "small"])[2], f"bytes={256 << 20} source=cgroup")
+        load = MixedWrites(PORT)
+        load.write(2 << 30)
+        note(f"{load.size >> 20} MiB written; peak {peak_resident_mib('small')} MiB resident")
+        load.interrupt(lambda: podman("kill", "small"))
+        podman("wait", "small")
+        podman("start", "small")
+        wait_serving()
+        note(f"{load.verify()} keys verified; peak {peak_resident_mib('small')} MiB resident")
+
+
+@case("a limit below the minimum ends the container with the reason")
+def too_small():
+    need_image()
+    code, _, err = run(["podman", "run", "--rm", "--memory", "64m", IMAGE])
+    equal(code, 2, err)
+    contains(err, "the cgroup's limit of 64M is below the minimum of 80M")
+
+
+@case("docker run lines in the style of the older systems' instructions form their clusters")
+def run_lines():
+    need_image()
+    podman("tag", IMAGE, "hw4", "asg4img")
+    podman("network", "create", "--subnet=10.0.0.0/16", "mynet")
+    podman("network", "create", "--subnet=10.10.0.0/16", "asg4net")
+    view = ",".join(f"10.0.0.{host}:8080" for host in range(20, 24))
+    for host in range(20, 24):
+        podman("run", "--detach", *f"-p 80{host}:8080 --ip=10.0.0.{host} --net=mynet -e K=2 "
+               f"-e VIEW={view} -e ip_port=10.0.0.{host}:8080 hw4".split())
+    view = ",".join(f"10.10.0.{host}:8090" for host in range(2, 8))
+    for host in range(2, 8):
+        podman("run", "--detach", *f"--rm -p 808{host}:8090 --net=asg4net --ip=10.10.0.{host} "
+               f"--name=node{host} -e=SHARD_COUNT=2 -e=SOCKET_ADDRESS=10.10.0.{host}:8090 "
+               f"-e=VIEW={view} asg4img".split())
+    wait_until(lambda: ask(8020, "PUT", "/kvs", "key=pet&value=cat&causal_payload=")[0] in
+               (200, 201), SETTLE_S, "partitioned takes a key")
+    wait_until(lambda: ask(8023, "GET", "/kvs?key=pet&causal_payload=")[1].get("value") == "cat",
+               SETTLE_S, "partitioned has it at another node")
+    wait_until(lambda: ask(8082, "PUT", "/kvs/x", {"value": 1, "causal-metadata": None})[0] in
+               (200, 201), SETTLE_S, "sharded takes a key")
+    wait_until(lambda: ask(8087, "GET", "/kvs/x", {"causal-metadata": None})[1].get("value") == 1,
+               SETTLE_S, "sharded has it at another node")
 
 
 @case("a node that has hardly begun stops at once")

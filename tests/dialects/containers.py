@@ -1,0 +1,207 @@
+"""Builds the image and runs containers with podman, for its test and its benchmark.
+
+Needs neither a registry nor a daemon: the base image is made of the packages of this machine's own
+mirror. The process moves to namespaces of its own before it begins, with a tmpfs for images and
+volumes and, once the image is built, a network that leads nowhere. All of that is gone when the
+process is, however it ends. Needs tests/e2e on the path.
+
+QUORATE_IMAGE_ARCHIVE names a file that keeps the image between runs: it is loaded if it exists, and
+written after the build otherwise.
+"""
+import atexit
+import contextlib
+import ctypes
+import importlib.util
+import os
+import pathlib
+import shlex
+import shutil
+import sys
+import tempfile
+import time
+
+from harness import ROOT, Skip, equal, expect, note, resp, run, wait_until
+
+TOOLS = ("unshare", "mmdebstrap", "podman", "runc", "iptables", "ip", "ccache")
+STORE = pathlib.Path("/var/lib/containers")  # A tmpfs here, as is what they have in /run.
+IMAGE = "localhost/quorate"
+BASE = "localhost/debian:bookworm-slim"
+BUILD_LIMIT_S = 600
+CLONE_NEWNET = 0x40000000
+PORT = 7480
+
+STORAGE_CONF = """[storage]
+driver = "{driver}"
+graphroot = "/var/lib/containers/images"
+runroot = "/var/lib/containers/run"
+"""
+CONTAINERS_CONF = """[containers]
+default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
+[engine]
+cgroup_manager = "cgroupfs"
+events_logger = "none"
+runtime = "runc"
+tmp_dir = "/var/lib/containers/libpod"
+[network]
+network_backend = "netavark"
+network_config_dir = "/var/lib/containers/networks"
+"""
+
+
+# --- The machine --------------------------------------------------------------------------------
+
+
+def why_not():
+    if os.getuid() != 0:
+        return "containers need root here"
+    missing = [tool for tool in TOOLS if shutil.which(tool) is None]
+    if importlib.util.find_spec("yaml") is None:
+        missing.append("python3-yaml")
+    return f"not installed: {' '.join(missing)}" if missing else None
+
+
+def enter_namespaces():
+    """Begins this program anew, as the first process of its own."""
+    if why_not() is None and os.getpid() != 1:
+        os.execvp("unshare", ["unshare", "--mount", "--pid", "--fork", "--kill-child",
+                              "--mount-proc", sys.executable, *sys.argv])
+
+
+def do(*words, limit_s=60):
+    code, out, err = run(words, limit_s=limit_s)
+    equal(code, 0, f"{shlex.join(str(word) for word in words)}: {err[-3000:]}")
+    return out
+
+
+def mirror():
+    """Where this machine has its own packages from."""
+    lines = do("apt-get", "indextargets", "--format", "$(CODENAME) $(COMPONENT) $(REPO_URI)",
+               "Created-By: Packages").split("\n")
+    found = [line.split()[2] for line in lines if line.startswith("bookworm main ")]
+    if not found:
+        raise Skip("this machine has no mirror of Debian 12")
+    return found[0]
+
+
+def prepare_store():
+    for place in (STORE, pathlib.Path("/run/containers")):
+        place.mkdir(exist_ok=True)
+        do("mount", "-t", "tmpfs", "tmpfs", place)
+    has_overlay = "overlay" in pathlib.Path("/proc/filesystems").read_text().split()
+    (STORE / "storage.conf").write_text(
+        STORAGE_CONF.format(driver="overlay" if has_overlay else "vfs"))
+    (STORE / "containers.conf").write_text(CONTAINERS_CONF)
+    (STORE / "tmp").mkdir()
+    os.environ.update(CONTAINERS_STORAGE_CONF=str(STORE / "storage.conf"),
+                      CONTAINERS_CONF=str(STORE / "containers.conf"), TMPDIR=str(STORE / "tmp"),
+                      BUILDAH_ISOLATION="chroot")
+
+
+def leave_network():
+    """From here on there is only what podman makes; its files are not this machine's, either."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    equal(libc.unshare(CLONE_NEWNET), 0, "unshare")
+    do("ip", "link", "set", "lo", "up")
+    do("mount", "-t", "tmpfs", "tmpfs", "/run")
+    atexit.register(remove_all)
+    (STORE / "built").touch()
+
+
+# --- Containers ---------------------------------------------------------------------------------
+
+
+def podman(*words, limit_s=60):
+    return do("podman", *words, limit_s=limit_s)
+
+
+def inspect(name, what):
+    return podman("inspect", "--format", what, name).strip()
+
+
+def remove_all():
+    """Containers, networks, and the empty control groups that podman leaves."""
+    podman("rm", "--all", "--force", "--volumes", "--time", "0")
+    podman("network", "prune", "--force")
+    for parent in pathlib.Path("/sys/fs/cgroup").glob("*/libpod_parent"):
+        for group in (*parent.glob("*/"), parent):
+            with contextlib.suppress(OSError):
+                group.rmdir()
+
+
+def need_tools():
+    reason = why_not()
+    if reason:
+        raise Skip(reason)
+
+
+def need_image():
+    """Each case begins with it, and with nothing that runs."""
+    need_tools()
+    expect((STORE / "built").exists(), "there is no image")
+    remove_all()
+
+
+def build(name, *words):
+    cache = do("ccache", "--get-config", "cache_dir").strip()
+    pathlib.Path(cache).mkdir(parents=True, exist_ok=True)
+    do("env", "BUILDER=podman", ROOT / "scripts" / "image.sh", name, *words, "--build-arg",
+       f"BASE={BASE}", "--volume", f"{cache}:/root/.cache/ccache", limit_s=BUILD_LIMIT_S)
+
+
+def build_image():
+    """From the Dockerfile in the repository's root."""
+    began = time.monotonic()
+    do("mmdebstrap", "--quiet", "--variant=apt", "bookworm", STORE / "base.tar", mirror(),
+       limit_s=BUILD_LIMIT_S)
+    podman("import", "--quiet", STORE / "base.tar", BASE)
+    (STORE / "base.tar").unlink()
+    note(f"base image: {time.monotonic() - began:.0f} s")
+    began = time.monotonic()
+    build(IMAGE)
+    note(f"image: {time.monotonic() - began:.0f} s")
+
+
+def provide_image():
+    """True if it was built now, and its layers are cached."""
+    need_tools()
+    prepare_store()
+    archive = os.environ.get("QUORATE_IMAGE_ARCHIVE")
+    is_new = not (archive and os.path.exists(archive))
+    if is_new:
+        build_image()
+    else:
+        podman("load", "--quiet", "--input", archive, limit_s=BUILD_LIMIT_S)
+    if is_new and archive:
+        podman("save", "--quiet", "--multi-image-archive", "--output", archive, IMAGE, BASE,
+               limit_s=BUILD_LIMIT_S)
+    return is_new
+
+
+def wait_serving():
+    wait_until(lambda: resp(PORT, "SET", "ready", "yes") == "OK", 120, "the node serves")
+
+
+@contextlib.contextmanager
+def single_node(name, *words):
+    """One node at PORT of loopback. Its data are on disk: a tmpfs would count as its memory."""
+    (ROOT / "build").mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix="volume-", dir=ROOT / "build") as volume:
+        os.chown(volume, 7480, 7480)
+        try:
+            podman("run", "--detach", "--name", name, *words,
+                   "--volume", f"{volume}:/var/lib/quorate",
+                   "--publish", f"127.0.0.1:{PORT}:7480", IMAGE,
+                   "--listen", "0.0.0.0:7480", "--insecure",
+                   "--listener", f"name=client,advertise=127.0.0.1:{PORT}")
+            wait_serving()
+            yield
+        except Exception:
+            note(f"{name}: {run(['podman', 'logs', '--tail', '15', name])[2]}")
+            raise
+        finally:
+            remove_all()
+
+
+def peak_resident_mib(name):
+    status = pathlib.Path(f"/proc/{inspect(name, '{{.State.Pid}}')}/status").read_text()
+    return int(status.split("VmHWM:")[1].split()[0]) >> 10
