@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 # takes: 2 s
+# time limit: 600 s
 """The memory budget on real processes, by the bytes that a node accounts for.
 
 The cases under load also judge resident memory; tests/dialects/image_test.py has a real limit.
