@@ -6,6 +6,7 @@
 #include "core/leaderless/write_round.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
@@ -129,12 +130,6 @@ static bool join_pending_repair(struct copy *copy,
         }
     }
     return false;
-}
-
-static bool log_is_behind(const struct node *node)
-{
-    const size_t max = node->options.log_pending_max;
-    return wal_appended(node->wal) - wal_durable(node->wal) > (max > 0 ? max : LOG_PENDING_MAX);
 }
 
 bool copy_repair(struct copy *copy, struct bytes record, const struct copy_return *answer_to)
