@@ -127,15 +127,12 @@ services:
     volumes: ["./ring-nodes.txt:/etc/quorate/nodes.txt:ro"]
     ports: ["127.0.0.1:9003:9003"]
 
-  # One container with three nodes, which fail and recover on request. It has no page for the
-  # health check of the image, and is asked as its clients do.
+  # One container with three nodes, which fail and recover on request.
   replicas:
     <<: *node
     profiles: [replicas]
     command: serve --profile replicas
     ports: ["127.0.0.1:5000:5000"]
-    healthcheck:
-      test: echo nodes | quorate shell --profile replicas
 
 networks:
   sharded:

@@ -52,7 +52,8 @@ def restart(nodes, node, **settings):
 @case("below the minimum a node refuses to start and names it")
 def minimum():
     for words, wanted in ((["--memory", "79M"], "79M is below the minimum of 80M for a node"),
-                          (["--memory", "100M", "--cells", "3"], "minimum of 176M")):
+                          (["--memory", "100M", "--cells", "3"], "minimum of 176M"),
+                          (["--memory", "128M", "--profile", "replicas"], "minimum of 240M")):
         code, _, err = run([QUORATE, "serve", "--check-config", *words])
         equal(code, 2, err)
         contains(err, wanted)

@@ -11,8 +11,10 @@
 #include "base/os/log.h"
 #include "compat/common/server/profile.h"
 #include "compat/replicas/server/replicas_server.h"
+#include "server/cgroup.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
+#include "server/probe.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +34,8 @@ static const struct profile_setting settings[] = {
 };
 
 /* Not passed on: this process's own, ... */
-static const char *const OWN[] = {"profile", "bind", "token", "data-dir", "clients-max"};
+static const char *const OWN[] = {"profile",  "bind",        "token",
+                                  "data-dir", "clients-max", "probe-socket"};
 /* ... and what each node is given. */
 static const char *const PLACES[] = {"cluster",  "join", "await-invite", "listen",
                                      "listener", "http", "peer",         "advertise"};
@@ -113,7 +116,11 @@ static bool offer_settings(struct options *options,
     for (size_t i = 0; i < sizeof settings / sizeof settings[0] && is_fine; i++) {
         is_fine = options_offer(options, settings[i].name, settings[i].text, origin, error);
     }
-    return is_fine;
+    char count[24];
+    (void)snprintf(count, sizeof count, "%zu", config->node_count);
+    return is_fine && options_offer(options, "memory-split", count, origin, error) &&
+           memory_budget_check(options, cgroup_memory_limit(""), error.text, error.size) &&
+           probe_name_check(options_text(options, "probe-socket"), error.text, error.size);
 }
 
 /* Whatever somebody has said, and what the profile has, as flags. The caller owns them. */
@@ -170,6 +177,7 @@ static int serve(const struct options *options, struct replicas_config *config)
         return EXIT_USAGE;
     }
     config->token = options_text(options, "token");
+    config->probe_socket = options_text(options, "probe-socket");
     config->connections_max = options_number(options, "clients-max");
     char **flags = make_flags(options, &config->flag_count);
     config->flags = flags;

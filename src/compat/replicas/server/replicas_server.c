@@ -9,6 +9,7 @@
 #include "front/http/http_session.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
+#include "server/probe.h"
 #include "server/server_private.h"
 
 #include <poll.h>
@@ -222,7 +223,9 @@ static void serve(struct replicas_server *server, const struct replicas_config *
               QUORATE_VERSION, (long)getpid(), config->listen.host, (unsigned)config->listen.port,
               config->directory);
     notify_send("READY=1");
+    struct probe *probe = probe_new(server->loop, config->probe_socket);
     loop_run(server->loop);
+    probe_free(probe);
     close_handles(server);
 }
 

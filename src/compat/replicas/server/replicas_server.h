@@ -8,6 +8,7 @@
 struct replicas_config {
     struct address listen;
     const char *token;
+    const char *probe_socket; /* Empty = none. */
     char directory[PATH_MAX]; /* Absolute. */
     size_t node_count;
     size_t connections_max;
