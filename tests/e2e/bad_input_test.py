@@ -14,14 +14,12 @@ import shutil
 import socket
 import time
 
-from harness import (QUORATE, Error, Resp, Serve, Skip, answers_ping, case, contains, encode,
-                     equal, expect, fastest, http_get, main, new_directory, note, raw_exchange,
-                     resp, run, settled, wait_until)
+from harness import (QUORATE, STEADY_LEADERS, Error, Resp, Serve, Skip, answers_ping, case,
+                     contains, encode, equal, expect, fastest, http_get, main, new_directory, note,
+                     raw_exchange, resp, run, settled, wait_until)
 
 
-# Node 1 is maltreated; alone it would open no peer port. Leaders are to stay: on a busy machine the
-# largest values outlast the default election time-out, and writes then end in doubt.
-server = Serve(3, ["--election-min-ms", 2000, "--election-max-ms", 2500, "--prefer-leader-ms", 0])
+server = Serve(3, STEADY_LEADERS)  # Node 1 is maltreated; alone it would open no peer port.
 
 
 def start():

@@ -9,10 +9,10 @@ import os
 import random
 import time
 
-from harness import (IO_LIMIT_S, Dev, Error, Process, Resp, case, encode, equal, expect, is_free,
-                     main, need, new_directory, note, wait_until)
+from harness import (IO_LIMIT_S, STEADY_LEADERS, Dev, Error, Process, Resp, case, encode, equal,
+                     expect, is_free, main, need, new_directory, note, wait_until)
 
-dev = Dev(3)
+dev = Dev(3, options=["--", *STEADY_LEADERS])
 servers = {}
 
 # (words, Quorate's reply or a prefix of its error, reason)

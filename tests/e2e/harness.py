@@ -36,6 +36,9 @@ READY_LIMIT_S = 30
 STOP_LIMIT_S = 15
 IO_LIMIT_S = 10
 PR_SET_PDEATHSIG = 1
+# Flags for a cluster that loses no node. With the defaults a stall of 350 ms causes an election,
+# and the writes under way end in doubt.
+STEADY_LEADERS = ("--election-min-ms", 2000, "--election-max-ms", 2500, "--prefer-leader-ms", 0)
 
 _cases = []
 _processes = []

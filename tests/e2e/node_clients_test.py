@@ -2,9 +2,9 @@
 """ioredis and node-redis unchanged. Installs them into build/node when they are not there."""
 # time limit: 300 s
 import node_packages
-from harness import Dev, case, equal, expect, main, note, run
+from harness import STEADY_LEADERS, Dev, case, equal, expect, main, note, run
 
-dev = Dev(3)
+dev = Dev(3, options=["--", *STEADY_LEADERS])
 
 
 def smoke(script):

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """redis-cli unchanged: one-shot, piped, RESP2 and RESP3, --scan, --pipe, --latency probes."""
-from harness import Dev, case, contains, encode, equal, expect, main, need, run
+from harness import STEADY_LEADERS, Dev, case, contains, encode, equal, expect, main, need, run
 
-dev = Dev(3)
+dev = Dev(3, options=["--", *STEADY_LEADERS])
 
 
 def cli(*words, stdin=b"", limit_s=60):

@@ -2,14 +2,14 @@
 """redis-py (Debian's python3-redis) unchanged: every command of today, pipelines, binary data."""
 import threading
 
-from harness import Dev, case, equal, expect, main, need, note, Resp
+from harness import STEADY_LEADERS, Dev, case, equal, expect, main, need, note, Resp
 
 try:
     import redis
 except ImportError:
     redis = None
 
-dev = Dev(3)
+dev = Dev(3, options=["--", *STEADY_LEADERS])
 
 
 def client(node=1, **options):
