@@ -5,7 +5,6 @@ Every answer that a case gets is held against docs/reference/openapi/replicas.js
 every answer of that file must have been seen.
 """
 import concurrent.futures
-import json
 import os
 import re
 import signal
@@ -15,97 +14,14 @@ import pathlib
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (QUORATE, READY_LIMIT_S, Process, case, contains, equal, expect,
-                     free_base_port, http_get, main, need, new_directory, run, wait_until)
-from openapi import Api
+from harness import (QUORATE, READY_LIMIT_S, case, contains, equal, expect, free_base_port,
+                     http_get, main, need, new_directory, run, wait_until)
+from replicas_manager import GONE_S, NODE_PORTS_AWAY, TOKEN, Manager, api, is_running
 
-TOKEN = "your_api_token_here"
-NODE_PORTS_AWAY = 10000
-GONE_S = 15
-
-api = Api("replicas")
 # Needs a node that does not come up within 30 s.
 NOT_PROVOKED = {("/recover/{node}", "post", "503")}
 
-
-class Manager:
-    """`quorate serve --profile replicas` and a client of it."""
-
-    def __init__(self, nodes=3, token=None):
-        self.nodes = nodes
-        self.token = token
-        self.port = free_base_port(nodes) - NODE_PORTS_AWAY
-        self.directory = new_directory()
-        self.process = None
-
-    def start(self):
-        environment = {"QUORATE_TOKEN": self.token} if self.token else None
-        self.process = Process([QUORATE, "serve", "--profile", "replicas", self.port, self.nodes,
-                                "--data-dir", self.directory / "data"], self.directory, "serve",
-                               env=environment)
-        self.process.more_logs = [self.directory / f"data/node-{node}/log"
-                                  for node in range(self.nodes)]
-        wait_until(lambda: self.status("GET", "/nodes") == 200, READY_LIMIT_S, "an answer")
-
-    def ask(self, method, path, body=None, headers=None):
-        """(status, answer) with the token, or with `headers` instead."""
-        if isinstance(body, (dict, list)):
-            body = json.dumps(body)
-        if headers is None:
-            headers = {"Authorization": f"Bearer {self.token or TOKEN}"}
-        status, got, text = http_get(self.port, path, method, headers, body, limit_s=40)
-        return status, api.hold(method, path, status, got, text)
-
-    def status(self, *words):
-        return self.ask(*words)[0]
-
-    def write(self, key, value):
-        return self.status("POST", "/write", {"key": key, "value": value})
-
-    def read(self, key):
-        """The value; a status when there is none."""
-        status, answer = self.ask("GET", f"/read/{key}")
-        return answer["value"] if status == 200 else status
-
-    def use(self, strategy, factor):
-        equal(self.ask("POST", "/set_replication_strategy",
-                       {"strategy": strategy, "replication_factor": factor}),
-              (200, {"status": "success", "message":
-                     f"Replication strategy set to {strategy} with factor {factor}"}))
-
-    def fail(self, *nodes):
-        for node in nodes:
-            equal(self.ask("POST", f"/fail/{node}"),
-                  (200, {"status": "success", "message": f"Node {node} failed"}))
-
-    def recover(self, *nodes):
-        for node in nodes:
-            equal(self.ask("POST", f"/recover/{node}"),
-                  (200, {"status": "success", "message": f"Node {node} recovered"}))
-
-    def alive(self):
-        _, answer = self.ask("GET", "/nodes")
-        equal([(node["node_id"], node["port"]) for node in answer["nodes"]],
-              [(node, self.port) for node in range(self.nodes)])
-        return [node["node_id"] for node in answer["nodes"] if node["status"] == "alive"]
-
-    def pids(self):
-        files = [self.directory / f"data/node-{node}/pid" for node in range(self.nodes)]
-        return [int(path.read_text()) for path in files if path.exists()]
-
-    def all_readable(self, name, count):
-        equal([self.read(f"{name}{i}") for i in range(count)], list(range(count)), name)
-
-
 manager = Manager()
-
-
-def is_running(pid):
-    try:
-        state = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
-    except FileNotFoundError:
-        return False
-    return state != "Z"
 
 
 @case("one command starts three nodes, and the session of the documents works")
@@ -121,8 +37,8 @@ def session():
     auth = f"AUTH='Authorization: Bearer {TOKEN}'; "
     for command, wanted in steps:
         code, out, err = run(["bash", "-c", auth + command.replace(":5000", f":{manager.port}")])
-        equal((code, out.strip()), (0, wanted.strip().replace("5000", str(manager.port))),
-              f"{command}: {err}")
+        wanted = re.sub(r"500(\d)", lambda found: str(manager.port + int(found[1])), wanted)
+        equal((code, out.strip()), (0, wanted.strip()), f"{command}: {err}")
 
 
 @case("without the token every request is 403, and nothing is done")
@@ -169,11 +85,10 @@ def rows():
 @case("bad input is refused in the words of old, and changes nothing")
 def bad_input():
     required = 400, {"error": "Invalid input", "message": "Key and value are required"}
-    for body in (None, "", "{", "[]", "7", "{}", {"key": "bad"}, {"value": 1}, {"key": "", "value":
-                 1}, {"key": None, "value": 1}, {"key": 5, "value": 1}, {"key": "bad", "value":
-                 None}):
+    for body in (None, "", "[]", "7", "{}", {"key": "bad"}, {"value": 1}, {"key": "", "value": 1},
+                 {"key": None, "value": 1}, {"key": "bad", "value": None}):
         equal(manager.ask("POST", "/write", body), required, f"{body}")
-    for body in (None, "{", "[]", "{}", {"replication_factor": 2}, {"strategy": None}):
+    for body in (None, "[]", "{}", {"replication_factor": 2}, {"strategy": None}):
         equal(manager.ask("POST", "/set_replication_strategy", body),
               (400, {"error": "Invalid input", "message": "Replication strategy is required"}),
               f"{body}")
@@ -193,6 +108,49 @@ def bad_input():
     equal(manager.write("k" * 20000, 1), 413)
     equal((manager.read("bad"), manager.read("k1"), manager.alive()), (404, "again", [0, 1, 2]))
     equal(manager.status("GET", "/nodes_for_key/k1"), 400, "the strategy is still full")
+
+
+@case("a value comes back as its original bytes, and a number is a key")
+def original_bytes():
+    headers = {"Authorization": f"Bearer {TOKEN}"}
+    texts = ["19.99", "1.10", "1e-400", "18446744073709551615", '{"b": 1, "a\\u0000": [0.1 ]}',
+             '"\\u00e9"', "[" + ",".join(["19.99"] * 250000) + "]"]
+    for number, text in enumerate(texts):
+        equal(manager.status("POST", "/write", f'{{"key": {number}, "value": {text}}}'), 200)
+        status, _, body = http_get(manager.port, f"/read/{number}", "GET", headers)
+        equal(status, 200)
+        expect(f'"key":"{number}","value":{text},"message"' in body.decode(), f"{body[:200]}")
+        equal(manager.status("DELETE", f"/delete/{number}"), 200)
+
+
+@case("a refusal names the syntax error or the limit")
+def reasons():
+    deep = "[" * 3000 + "]" * 3000
+    for path, body, status, reason in (
+            ("/write", "{", 400, "The body is not JSON: "),
+            ("/set_replication_strategy", '{"strategy" 1}', 400, "expected ':' at byte 12"),
+            ("/write", {"key": True, "value": 1}, 400, "string or a number"),
+            ("/write", f'{{"key": "bad", "value": {deep}}}', 413, "2048"),
+            ("/write", {"key": "bad", "value": "x" * (2 << 20)}, 413,
+             "The value exceeds the limit of 2097152 bytes"),
+            ("/write", {"key": "k" * 20000, "value": 1}, 413,
+             "The key exceeds the limit of 16384 bytes")):
+        got, answer = manager.ask("POST", path, body)
+        equal(got, status, reason)
+        contains(answer["message"], reason)
+
+
+@case("a value of another interface comes back whole, or as an error")
+def foreign_values():
+    node_http = manager.port + NODE_PORTS_AWAY + 1
+    text = "Grüße aus 東京\n" * 500
+    for key, value in (("text", text.encode()), ("bytes", b"\xff\xfe")):
+        wait_until(lambda: http_get(node_http, f"/v1/replicas/{key}?level=all", "PUT", None,
+                                    value)[0] == 200, READY_LIMIT_S, "a native write")
+    equal(manager.read("text"), text)
+    status, answer = manager.ask("GET", "/read/bytes")
+    equal((status, answer["error"]), (409, "Value is not text"))
+    equal((manager.write("bytes", 1), manager.status("DELETE", "/delete/bytes")), (409, 200))
 
 
 @case("of many who write one key at once, one is told that it did")

@@ -2,6 +2,8 @@
 
 #include "base/os/clock.h"
 
+#define NODE_COUNT 3
+
 enum step { WRITE, READ, FAIL, RECOVER, STEP_COUNT };
 
 static const char *const STEPS[] = {"write", "read", "fail", "recover"};
@@ -91,13 +93,25 @@ static bool read_keys(const struct bench *bench, const char *run, size_t keys)
     return is_fine;
 }
 
+/* One node after the other, as in the published scenarios. */
+static bool ask_for_each_node(const struct bench *bench, const char *verb)
+{
+    bool is_fine = true;
+    for (size_t i = 0; i < NODE_COUNT && is_fine; i++) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "/%s/%zu", verb, i);
+        is_fine = demand(bench, "POST", path, NULL, -1);
+    }
+    return is_fine;
+}
+
 static bool run_step(const struct bench *bench, enum step step, const char *run, size_t keys)
 {
     switch (step) {
     case WRITE: return write_keys(bench, run, keys);
     case READ: return read_keys(bench, run, keys);
-    case FAIL: return demand(bench, "POST", "/fail/0", NULL, -1);
-    case RECOVER: return demand(bench, "POST", "/recover/0", NULL, -1);
+    case FAIL:
+    case RECOVER: return ask_for_each_node(bench, STEPS[step]);
     case STEP_COUNT: break;
     }
     return false;
@@ -127,7 +141,8 @@ static bool run_scenario(const struct bench *bench, const struct scenario *scena
         (void)fprintf(bench->out, "\n");
         (void)fflush(bench->out);
     }
-    return is_fine;
+    /* Not timed: a recovery that has lost keys is no result. */
+    return is_fine && read_keys(bench, scenario->strategy, keys);
 }
 
 enum cli_exit replicas_bench_run(const struct replicas_client *client,

@@ -31,15 +31,14 @@ static void add_text(json_t *json, const char *name, const char *text)
     (void)json_object_set_new(json, name, json_string(text));
 }
 
-/* `before`, the key, `after`. A key that is there is UTF-8, because it came in JSON. */
+/* `before`, the key, `after`. */
 static void add_message(json_t *json, const char *before, struct bytes key, const char *after)
 {
     struct buf text = {0};
     buf_append_text(&text, before);
     buf_append(&text, key);
     buf_append_text(&text, after);
-    (void)json_object_set_new(json, "message",
-                              json_stringn((const char *)buf_bytes(&text).data, buf_size(&text)));
+    (void)json_object_set_new(json, "message", json_text_of(buf_bytes(&text)));
     buf_deinit(&text);
 }
 
@@ -71,14 +70,28 @@ static void refuse(struct http_session *http, int status, const char *reason)
     answer_error(http, status, http_status_text(status), reason);
 }
 
-static void add_value(json_t *json, const struct replicas_request *request, struct bytes value)
+static void answer_not_text(struct http_session *http)
 {
-    const struct bytes key = buf_bytes(&request->key);
-    (void)json_object_set_new(json, "key", json_stringn((const char *)key.data, key.size));
-    json_t *found =
-        json_loadb((const char *)value.data, value.size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    /* Somebody else than serve_write has put it there. */
-    (void)json_object_set_new(json, "value", found != NULL ? found : json_text_of(value));
+    answer_error(http, 409, "Value is not text",
+                 "Another interface has stored a set, a hash, or bytes that are not UTF-8");
+}
+
+/* Printed piece by piece: a tree would round the numbers of the value. */
+static void answer_read(struct http_session *http,
+                        struct bytes key,
+                        const struct replicas_answer *answer)
+{
+    struct buf body = {0};
+    buf_append_text(&body, "{\"status\":\"success\",\"key\":");
+    json_text_print(&body, key);
+    buf_append_text(&body, ",\"value\":");
+    if (json_text_print_stored(&body, buf_bytes(&answer->value))) {
+        buf_append_format(&body, ",\"message\":\"Read from replica %u\"}\n", answer->node);
+        http_answer(http, 200, buf_bytes(&body));
+    } else {
+        answer_not_text(http);
+    }
+    buf_deinit(&body);
 }
 
 static void add_nodes(json_t *json,
@@ -94,7 +107,7 @@ static void add_nodes(json_t *json,
         json_t *node = json_object();
         (void)json_object_set_new(node, "node_id", json_integer(answer->nodes[i]));
         add_text(node, "status", answer->is_alive[i] ? "alive" : "dead");
-        (void)json_object_set_new(node, "port", json_integer(dialect->port));
+        (void)json_object_set_new(node, "port", json_integer(dialect->port + answer->nodes[i]));
         (void)json_array_append_new(nodes, node);
     }
     (void)json_object_set_new(json, "nodes", nodes);
@@ -110,10 +123,7 @@ static void answer_done(struct http_session *http,
     switch (request->verb) {
     case REPLICAS_WRITE: add_message(json, "Key ", key, " written successfully"); break;
     case REPLICAS_DELETE: add_message(json, "Key ", key, " deleted successfully"); break;
-    case REPLICAS_READ:
-        add_value(json, request, buf_bytes(&answer->value));
-        buf_append_format(&text, "Read from replica %u", answer->node);
-        break;
+    case REPLICAS_READ: break; /* answer_read */
     case REPLICAS_FAIL: buf_append_format(&text, "Node %u failed", request->node); break;
     case REPLICAS_RECOVER: buf_append_format(&text, "Node %u recovered", request->node); break;
     case REPLICAS_STRATEGY:
@@ -145,7 +155,13 @@ void replicas_answer(struct http_session *http,
     char text[80];
     struct writer w = writer_of((uint8_t *)text, sizeof text - 1);
     switch (answer->outcome) {
-    case REPLICAS_DONE: answer_done(http, request, answer); break;
+    case REPLICAS_DONE:
+        if (request->verb == REPLICAS_READ) {
+            answer_read(http, buf_bytes(&request->key), answer);
+        } else {
+            answer_done(http, request, answer);
+        }
+        break;
     case REPLICAS_EXISTS: answer_exists(http, buf_bytes(&request->key)); break;
     case REPLICAS_MISSING:
         answer_error(http, 404, "Key not found",
@@ -164,9 +180,7 @@ void replicas_answer(struct http_session *http,
     case REPLICAS_NOT_CONSISTENT:
         answer_error(http, 400, "Invalid strategy", "Consistent hashing is not enabled");
         break;
-    case REPLICAS_TOO_LARGE:
-        answer_error(http, 413, "Too large", "The key or the value exceeds a limit");
-        break;
+    case REPLICAS_NOT_TEXT: answer_not_text(http); break;
     case REPLICAS_UNAVAILABLE:
         answer_error(http, 503, "Service unavailable", answer->reason);
         break;
@@ -183,52 +197,103 @@ static void carry_out(struct http_session *http, const struct replicas_request *
     dialect->carry_out(dialect->context, http, request);
 }
 
-static int append(const char *text, size_t size, void *out)
+static bool is_said(struct bytes value)
 {
-    buf_append(out, bytes_of(text, size));
-    return 0;
+    return value.size > 0 && !bytes_equal(value, bytes_of_text("null"));
 }
 
-static bool is_said(const json_t *json)
+/* Finds two members of the body; an empty one has none. False: it is refused. */
+static bool scan_body(struct http_session *http, struct json_member members[2])
 {
-    return json != NULL && !json_is_null(json);
+    struct json_fault fault;
+    if (http->request.body.size == 0 || json_scan(http->request.body, members, 2, &fault)) {
+        return true;
+    }
+    json_t *json = json_object();
+    add_text(json, "error", fault.is_limit ? "Too large" : "Invalid input");
+    add_message(json, fault.is_limit ? "The body exceeds a limit: " : "The body is not JSON: ",
+                bytes_of_text(fault.text), "");
+    http_answer_json(http, fault.is_limit ? 413 : 400, json);
+    return false;
 }
 
-static void serve_write(struct http_session *http, const json_t *body)
+static void answer_too_large(struct http_session *http, const char *what, size_t limit)
 {
-    const json_t *key = json_object_get(body, "key"); /* NULL of what is no object. */
-    const json_t *value = json_object_get(body, "value");
-    if (!json_is_string(key) || json_string_length(key) == 0 || !is_said(value)) {
-        answer_error(http, 400, "Invalid input", "Key and value are required");
+    struct buf text = {0};
+    buf_append_format(&text, "The %s exceeds the limit of %zu bytes", what, limit);
+    json_t *json = json_object();
+    add_text(json, "error", "Too large");
+    add_message(json, "", buf_bytes(&text), "");
+    buf_deinit(&text);
+    http_answer_json(http, 413, json);
+}
+
+/* A number is the key that is spelled like it, so 5 is read as /read/5. */
+static bool read_key(struct bytes value, struct buf *out)
+{
+    if (value.data[0] == '-' || (value.data[0] >= '0' && value.data[0] <= '9')) {
+        buf_append(out, value);
+        return true;
+    }
+    return json_scan_string(value, out);
+}
+
+static void serve_write(struct http_session *http)
+{
+    struct json_member members[] = {{.name = "key"}, {.name = "value"}};
+    if (!scan_body(http, members)) {
         return;
     }
+    const struct bytes key = members[0].value;
+    const struct bytes value = members[1].value;
     struct replicas_request request = {.verb = REPLICAS_WRITE};
-    buf_append(&request.key, bytes_of(json_string_value(key), json_string_length(key)));
-    const int dumped =
-        json_dump_callback(value, append, &request.value, JSON_COMPACT | JSON_ENCODE_ANY);
-    Q_CHECK(dumped == 0);
-    carry_out(http, &request);
+    if (!is_said(key) || bytes_equal(key, bytes_of_text("\"\"")) || !is_said(value)) {
+        answer_error(http, 400, "Invalid input", "Key and value are required");
+    } else if (!read_key(key, &request.key)) {
+        answer_error(http, 400, "Invalid input", "The key must be a Unicode string or a number");
+    } else if (buf_size(&request.key) > KEY_SIZE_MAX) {
+        answer_too_large(http, "key", KEY_SIZE_MAX);
+    } else if (!json_scan_fit(value, VALUE_SIZE_DEFAULT, &request.value)) {
+        answer_too_large(http, "value", VALUE_SIZE_DEFAULT);
+    } else {
+        carry_out(http, &request);
+        return;
+    }
+    replicas_request_deinit(&request);
 }
 
-static void serve_strategy(struct http_session *http, const json_t *body)
+static bool is_string(struct bytes value, const char *wanted)
 {
-    const json_t *strategy = json_object_get(body, "strategy");
-    const json_t *factor = json_object_get(body, "replication_factor");
-    const char *name = json_string_value(strategy); /* NULL of what is no string. */
+    struct buf text = {0};
+    const bool is_so =
+        json_scan_string(value, &text) && bytes_equal(buf_bytes(&text), bytes_of_text(wanted));
+    buf_deinit(&text);
+    return is_so;
+}
+
+static void serve_strategy(struct http_session *http)
+{
+    struct json_member members[] = {{.name = "strategy"}, {.name = "replication_factor"}};
+    if (!scan_body(http, members)) {
+        return;
+    }
+    const struct bytes strategy = members[0].value;
+    const struct bytes factor = members[1].value;
     if (!is_said(strategy)) {
         answer_error(http, 400, "Invalid input", "Replication strategy is required");
         return;
     }
-    const bool is_full = name != NULL && strcmp(name, "full") == 0;
-    if (!is_full && (name == NULL || strcmp(name, "consistent") != 0)) {
+    const bool is_full = is_string(strategy, "full");
+    if (!is_full && !is_string(strategy, "consistent")) {
         answer_error(http, 400, "Invalid input", "Replication strategy must be full or consistent");
         return;
     }
     struct replicas_request request = {.verb = REPLICAS_STRATEGY, .is_full = is_full};
     if (is_said(factor)) {
         /* What is no such number is given on as one that no cluster can have. */
-        const json_int_t number = json_integer_value(factor);
-        request.factor = number >= 1 && number <= NODES_MAX ? (uint32_t)number : UINT32_MAX;
+        int64_t number = 0;
+        const bool fits = bytes_to_int64(factor, &number) && number >= 1 && number <= NODES_MAX;
+        request.factor = fits ? (uint32_t)number : UINT32_MAX;
     }
     carry_out(http, &request);
 }
@@ -294,14 +359,6 @@ static bool is_authorised(const struct http_session *http)
     return difference == 0;
 }
 
-static void serve_body(struct http_session *http, enum replicas_verb verb)
-{
-    const struct bytes text = http->request.body;
-    json_t *body = json_text_load(text, JSON_ALLOW_NUL);
-    (verb == REPLICAS_WRITE ? serve_write : serve_strategy)(http, body);
-    json_decref(body);
-}
-
 static void serve(struct http_session *http)
 {
     struct bytes rest;
@@ -320,8 +377,8 @@ static void serve(struct http_session *http)
     }
     struct replicas_request request = {.verb = page->verb};
     switch (page->verb) {
-    case REPLICAS_WRITE:
-    case REPLICAS_STRATEGY: serve_body(http, page->verb); return;
+    case REPLICAS_WRITE: serve_write(http); return;
+    case REPLICAS_STRATEGY: serve_strategy(http); return;
     case REPLICAS_FAIL:
     case REPLICAS_RECOVER:
         if (!read_node(rest, &request.node)) {

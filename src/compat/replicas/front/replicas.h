@@ -1,10 +1,12 @@
 /* The dialect `replicas`: a manager of replicas whose nodes can be made to fail and recover.
  *
- *   POST   /write                      {"key": ..., "value": ...}; 409 when the key is there
- * already GET    /read/KEY                   the value, and which replica has answered DELETE
- * /delete/KEY POST   /fail/N, /recover/N         node N, from 0 GET    /nodes who is alive POST
- * /set_replication_strategy   {"strategy": "full" or "consistent", "replication_factor": n} GET
- * /nodes_for_key/KEY          while the strategy is "consistent"
+ * - POST /write: {"key": ..., "value": ...}; 409 when the key is there already
+ * - GET /read/KEY: the value, and which replica has answered
+ * - DELETE /delete/KEY
+ * - POST /fail/N, /recover/N: node N, from 0
+ * - GET /nodes: who is alive
+ * - POST /set_replication_strategy: {"strategy": "full" or "consistent", "replication_factor": n}
+ * - GET /nodes_for_key/KEY: while the strategy is "consistent"
  *
  * Every request needs the header `Authorization: Bearer TOKEN`.
  *
@@ -41,7 +43,7 @@ enum replicas_verb {
 struct replicas_request {
     enum replicas_verb verb;
     struct buf key;   /* Owned. WRITE, READ, DELETE, NODES_FOR_KEY. */
-    struct buf value; /* Owned. WRITE: JSON, of any type. */
+    struct buf value; /* Owned. WRITE: JSON of any type, as the client sent it. */
     uint32_t node;    /* FAIL, RECOVER. */
     bool is_full;     /* STRATEGY; else consistent hashing. */
     uint32_t factor;  /* STRATEGY: replicas of each key; 0 = not said. */
@@ -54,13 +56,13 @@ enum replicas_outcome {
     REPLICAS_NO_NODE,        /* FAIL, RECOVER: there is none of that number. */
     REPLICAS_BAD_FACTOR,     /* STRATEGY: more replicas than nodes. */
     REPLICAS_NOT_CONSISTENT, /* NODES_FOR_KEY. */
-    REPLICAS_TOO_LARGE,
+    REPLICAS_NOT_TEXT,       /* READ: another interface has stored what JSON cannot hold. */
     REPLICAS_UNAVAILABLE
 };
 
 struct replicas_answer {
     enum replicas_outcome outcome;
-    struct buf value;          /* Owned. READ: JSON. */
+    struct buf value;          /* Owned. READ: the stored bytes. */
     uint32_t node;             /* READ: who has answered. */
     uint32_t factor;           /* STRATEGY: in force now; BAD_FACTOR: the largest possible one. */
     uint32_t nodes[NODES_MAX]; /* NODES, NODES_FOR_KEY: their numbers ... */
@@ -72,7 +74,7 @@ struct replicas_answer {
 struct replicas_dialect {
     struct http_dialect http; /* For session_set_dialect; replicas_dialect_init sets it. */
     const char *token;        /* Borrowed. */
-    uint16_t port;            /* That clients came to. */
+    uint16_t port;            /* That clients came to; /nodes adds a node's number. */
     void *context;
     /* Takes the request's contents over. Calls replicas_answer, within this call or later
      * (http_await). */

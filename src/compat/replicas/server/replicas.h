@@ -14,10 +14,11 @@
  * steps depend on each other, so callbacks would say the same in three times the text. The loop
  * only reads requests and writes answers; it never waits.
  *
- *   client ──> loop (serve_replicas.c) ──> pool: replicas_carry_out ──> nodes
- *                                                 replicas_keys.c       RESP
- *                                                 replicas_strategy.c   HTTP
- *                                                 replicas_nodes.c      fork, kill, wait
+ *   client ──> loop (replicas_server.c) ──> pool: replicas_carry_out ──> nodes
+ *                                                 replicas_keys.c        RESP
+ *                                                 replicas_strategy.c    HTTP: replicas_view.c,
+ *                                                 replicas_members.c     replicas_catch_up.c
+ *                                                 replicas_nodes.c       fork, kill, wait
  *
  * Keys are in one leaderless keyspace on a consistent-hash ring. The strategy is its number of
  * replicas: all nodes (`full`) or fewer (`consistent`). So a switch moves replicas while keys are
@@ -51,6 +52,8 @@ struct replicas_node {
     struct dev_child child;
     atomic_uint member; /* Its number in the cluster map; 0 = not known yet. */
     bool is_failed;     /* Somebody wants it dead. */
+    bool is_empty;      /* It was started without data, and is not a member yet. */
+    size_t killers;     /* Threads that wait for the end of its process. */
     struct resp_connection *kept[REPLICAS_CONNECTIONS_MAX]; /* Owned. */
     size_t kept_count;
 };
@@ -62,14 +65,20 @@ struct replicas {
     struct dev_launch launch;
     size_t count;
     atomic_bool is_stopping;
+    bool is_founded; /* A node without data must not found a cluster. Main thread only. */
+    /* Has the main thread call replicas_look_after soon. Under `lock`; NULL without a loop. */
+    void (*wake)(void *context);
+    void *wake_context;
+    pthread_mutex_t changing; /* One failure or change of strategy at a time. */
     pthread_mutex_t lock; /* Of what follows. Held for short steps, never while a node is asked. */
     struct replicas_node nodes[NODES_MAX];
-    bool is_full;
+    int64_t map_version;                           /* The newest that was seen, ... */
+    bool is_full;                                  /* ... and its strategy. */
     pthread_mutex_t key_locks[REPLICAS_KEY_LOCKS]; /* By hash: one writer of a key at a time. */
 };
 
 /* replicas_nodes.c: the processes, by their place in `nodes`, which clients see. */
-/* `flags` go to each node. False: `error` says why. */
+/* At least `count` nodes; more when the cluster has more. False: `error` says why. */
 bool replicas_init(
     struct replicas *replicas, size_t count, uint16_t base_port, char *error, size_t error_size);
 /* Starts whoever is to run and does not. Called again and again, by the main thread alone: a node
@@ -77,17 +86,72 @@ bool replicas_init(
 void replicas_look_after(struct replicas *replicas);
 /* Ends all nodes, in order if they can, and lets go of everything. */
 void replicas_deinit(struct replicas *replicas);
-void replicas_fail(struct replicas *replicas, size_t place);
-/* Returns when it serves and has what it missed; false when that takes too long. */
-bool replicas_recover(struct replicas *replicas, size_t place);
+/* SIGKILL; it stays dead until replicas_revive, which has it started and does not wait. */
+void replicas_kill(struct replicas *replicas, size_t place);
+void replicas_revive(struct replicas *replicas, size_t place);
 /* Whether its process runs and is meant to. */
 bool replicas_is_alive(struct replicas *replicas, size_t place);
+/* Alive, and not joining. */
+bool replicas_is_member(struct replicas *replicas, size_t place);
 /* Whether somebody wants it dead: else it comes back by itself. */
 bool replicas_is_failed(struct replicas *replicas, size_t place);
+bool replicas_is_full(struct replicas *replicas);
+/* Keeps the live members among `places`, the longest running first. Returns how many they are. */
+size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count);
 /* The page /status of a node that serves; NULL when it does not. The caller owns it. */
 json_t *replicas_status(struct replicas *replicas, size_t place);
 /* HOST:PORT of its native HTTP pages. */
 void replicas_http_address(const struct replicas *replicas, size_t place, char out[32]);
+
+/* replicas_members.c */
+/* Of a file in the data directory. */
+void replicas_path(const struct replicas *replicas, const char *name, char out[PATH_MAX]);
+/* Sets `count` and `is_founded` from the data directory. */
+void replicas_find_members(struct replicas *replicas, size_t requested);
+void replicas_note_founded(struct replicas *replicas);
+/* Whether the node's directory belongs to a cluster. */
+bool replicas_has_data(const struct replicas *replicas, size_t place);
+/* It runs, and has no data yet. */
+bool replicas_is_joining(struct replicas *replicas, size_t place);
+bool replicas_has_joiners(struct replicas *replicas);
+/* One attempt for each joining node whose address a member has; blocks. */
+void replicas_replace_lost(struct replicas *replicas);
+
+/* replicas_view.c: the newest cluster map that a live node has, and who is live in it. */
+struct replicas_view {
+    json_t *map; /* Owned. NULL: no node has answered. */
+    bool has_keyspace;
+    bool is_default_everywhere; /* The first keyspace, which is unused, is on all nodes. */
+    uint32_t factor;            /* 0 = all nodes. */
+    uint32_t live[NODES_MAX];   /* Member numbers of the nodes that run and may hold keys. */
+    size_t live_count;
+    uint32_t live_places; /* The same, as a bit for each place. */
+    bool has_all;
+};
+/* Asks the nodes, and refreshes their member numbers and the strategy in `replicas`. */
+void replicas_view_init(struct replicas_view *view, struct replicas *replicas);
+void replicas_view_deinit(struct replicas_view *view);
+/* The normal member with that peer port; 0 = none. */
+uint32_t replicas_view_member_at(const struct replicas_view *view, unsigned peer_port);
+/* A majority of the map's voters is live. */
+bool replicas_view_has_quorum(const struct replicas_view *view);
+/* Every shard has enough live replicas to be moved. */
+bool replicas_view_can_move(const struct replicas_view *view);
+/* Every shard that can be moved has its replicas on live nodes, as far as there are enough. */
+bool replicas_view_is_placed(const struct replicas_view *view);
+/* Whether an element of `shards` of a map or a status page is of REPLICAS_KEYSPACE. */
+bool replicas_is_own_shard(const json_t *shard);
+/* Asks one node after the other for a change of the map. The status of the answer that counts; 503
+ * when there is none. */
+int replicas_change_map(struct replicas *replicas,
+                        const char *method,
+                        const char *path,
+                        const char *body);
+
+/* replicas_catch_up.c */
+/* Waits until the `required` places (bits) serve or are failed, and every node that serves has what
+ * the others had. Looks at least once; false when `until_ms` has passed. */
+bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms);
 
 /* replicas_keys.c */
 void replicas_write(struct replicas *replicas,
@@ -105,14 +169,13 @@ void replicas_nodes_for_key(struct replicas *replicas,
                             struct replicas_answer *answer);
 
 /* replicas_strategy.c */
-/* Makes the keyspace if there is none, and learns from the map what is there. False: not yet. */
-bool replicas_open(struct replicas *replicas);
-/* A node may come later than the others, or under a new number. */
-void replicas_learn_members(struct replicas *replicas);
-void replicas_set_strategy(struct replicas *replicas,
-                           const struct replicas_request *request,
-                           struct replicas_answer *answer);
-
+enum replicas_stage {
+    REPLICAS_STARTING,
+    REPLICAS_SERVING, /* Some nodes serve the keyspace. */
+    REPLICAS_COMPLETE /* All nodes are members, and have their share of the keys. */
+};
+/* One step of the start: replaces lost members, and makes the keyspace if there is none. */
+enum replicas_stage replicas_open(struct replicas *replicas);
 /* Whatever is asked for; blocks. Any thread. */
 void replicas_carry_out(struct replicas *replicas,
                         const struct replicas_request *request,

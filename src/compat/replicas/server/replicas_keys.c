@@ -1,17 +1,16 @@
 /* Keys of the profile `replicas`: commands to the nodes that hold them.
  *
- * A write is to be on every replica that lives, because any of them may be the next to fail; a read
- * asks a majority, so that it finds what was written while a replica was away. Where fewer live,
- * both ask for less, down to one: answering is what this system is for.
+ * A write asks for all replicas while all live, else for a majority or for one: answering is what
+ * this system is for. Who lives is known here first, since it is this process that kills. A node
+ * that knows better says NOREPLICAS, and the next weaker level is tried. Every command may be
+ * repeated: a SET of the same value and a DEL come to the same.
  *
- *   live replicas       write      read
- *   all                 all        quorum
- *   a majority          quorum     quorum
- *   fewer               one        one, and the next one when it has nothing
+ * A read compares the local values of a majority of the replicas, or of all that are left, and
+ * repeats that until they agree. Level quorum was rejected: it is bound to the causal token of the
+ * connection, which all clients share here, and fails while that names a node that is dead.
  *
- * Who lives is known here first, since it is this process that kills. A node that knows better says
- * NOREPLICAS, and the next weaker level is tried. Every command may be repeated: a SET of the same
- * value and a DEL come to the same.
+ * The node that has run longest is asked first. It has missed the least, and its clock is not
+ * waiting out the reservation of an earlier process.
  */
 #include "base/err.h"
 #include "base/hash.h"
@@ -22,6 +21,8 @@
 #include <stdio.h>
 
 #define PAUSE_MS 20
+/* Replicas differ while a write is on its way, or one of them catches up. */
+#define AGREE_PAUSE_MS 2
 
 enum reach { REACH_ALL, REACH_QUORUM, REACH_ONE };
 
@@ -43,7 +44,8 @@ struct command {
 enum found {
     FOUND_NOBODY, /* No replica has answered. */
     FOUND_NOTHING,
-    FOUND_DONE
+    FOUND_DONE,
+    FOUND_OTHER_TYPE /* A set or a hash, written through another interface. */
 };
 
 /* ---- questions to a node ---- */
@@ -121,16 +123,22 @@ static bool read_holding(const struct replicas *replicas,
 static bool find_holding(struct replicas *replicas, struct bytes key, struct holding *out)
 {
     const struct bytes words[] = {bytes_of_text("Q.EXPLAIN"), bytes_of_text("GET"), key};
+    uint32_t places[NODES_MAX];
+    for (uint32_t i = 0; i < replicas->count; i++) {
+        places[i] = i;
+    }
+    const size_t live = replicas_order_live(replicas, places, replicas->count);
     out->count = 0;
-    for (size_t i = 0; i < replicas->count && out->count == 0; i++) {
-        struct resp_connection *connection =
-            replicas_is_alive(replicas, i) ? ask(replicas, i, words, 3) : NULL;
+    for (size_t i = 0; i < live && out->count == 0; i++) {
+        struct resp_connection *connection = ask(replicas, places[i], words, 3);
         if (connection != NULL) {
             if (!read_holding(replicas, connection, out)) {
-                replicas_learn_members(replicas);
+                struct replicas_view view;
+                replicas_view_init(&view, replicas); /* Learns the numbers of new members. */
+                replicas_view_deinit(&view);
                 (void)read_holding(replicas, connection, out);
             }
-            keep(replicas, i, connection);
+            keep(replicas, places[i], connection);
         }
     }
     if (out->count == replicas->count) {
@@ -142,18 +150,6 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
 }
 
 /* ---- commands ---- */
-
-static enum reach reach_of(struct replicas *replicas, const struct holding *holding, bool writes)
-{
-    size_t live = 0;
-    for (size_t i = 0; i < holding->count; i++) {
-        live += replicas_is_alive(replicas, holding->nodes[i]) ? 1 : 0;
-    }
-    if (writes && live == holding->count) {
-        return REACH_ALL;
-    }
-    return 2 * live > holding->count ? REACH_QUORUM : REACH_ONE;
-}
 
 static struct resp_connection *ask_with_level(struct replicas *replicas,
                                               size_t place,
@@ -170,19 +166,13 @@ static struct resp_connection *ask_with_level(struct replicas *replicas,
     return ask(replicas, place, words, count);
 }
 
-static enum found judge(const struct resp_connection *connection, struct buf *out_value)
+static enum found judge(const struct resp_connection *connection)
 {
     const struct resp_reply_item *reply = &connection->items[0];
     if (reply->type == RESP_TYPE_ERROR) {
-        return FOUND_NOBODY;
+        return resp_connection_failed(connection, "WRONGTYPE") ? FOUND_OTHER_TYPE : FOUND_NOBODY;
     }
-    if (reply->type == RESP_TYPE_NIL) {
-        return FOUND_NOTHING;
-    }
-    if (reply->type == RESP_TYPE_BULK && out_value != NULL) {
-        buf_append(out_value, reply->bytes);
-    }
-    return FOUND_DONE;
+    return reply->type == RESP_TYPE_NIL ? FOUND_NOTHING : FOUND_DONE;
 }
 
 /* Whether a weaker level may do. One replica that is too slow to confirm does not keep a write from
@@ -193,37 +183,83 @@ static bool asks_too_much(const struct resp_connection *connection, enum reach r
            (reach == REACH_ALL && resp_connection_failed(connection, "OUTCOMEUNKNOWN"));
 }
 
-/* Asks the replicas one after the other until one has an answer that counts. */
-static enum found ask_holders(struct replicas *replicas,
-                              const struct command *command,
-                              const struct holding *holding,
-                              struct replicas_answer *answer)
+/* Asks the replicas one after the other until one has done it. */
+static enum found write_to(struct replicas *replicas,
+                           const struct command *command,
+                           const struct holding *holding)
 {
-    enum reach reach = reach_of(replicas, holding, command->writes);
+    struct holding live = *holding;
+    live.count = replicas_order_live(replicas, live.nodes, live.count);
+    const enum reach weaker = 2 * live.count > holding->count ? REACH_QUORUM : REACH_ONE;
+    enum reach reach = live.count == holding->count ? REACH_ALL : weaker;
     enum found found = FOUND_NOBODY;
-    for (size_t i = 0; i < holding->count; i++) {
-        const uint32_t place = holding->nodes[i];
-        struct resp_connection *connection = NULL;
-        if (replicas_is_alive(replicas, place)) {
-            connection = ask_with_level(replicas, place, command, reach);
-        }
+    for (size_t i = 0; i < live.count && found == FOUND_NOBODY; i++) {
+        const uint32_t place = live.nodes[i];
+        struct resp_connection *connection = ask_with_level(replicas, place, command, reach);
         while (connection != NULL && asks_too_much(connection, reach)) {
             keep(replicas, place, connection);
             reach++;
             connection = ask_with_level(replicas, place, command, reach);
         }
+        if (connection != NULL) {
+            found = judge(connection);
+            keep(replicas, place, connection);
+        }
+    }
+    return found;
+}
+
+/* The live replicas as a read asks them: the longest running one, then the others in the order of
+ * the key, so that the first live one of that order is always among a majority. */
+static struct holding order_for_read(struct replicas *replicas, const struct holding *holding)
+{
+    struct holding order = *holding;
+    order.count = replicas_order_live(replicas, order.nodes, order.count) > 0 ? 1 : 0;
+    for (size_t i = 0; i < holding->count && order.count > 0; i++) {
+        if (holding->nodes[i] != order.nodes[0] &&
+            replicas_is_member(replicas, holding->nodes[i])) {
+            order.nodes[order.count++] = holding->nodes[i];
+        }
+    }
+    return order;
+}
+
+/* The result is that of the first replica to answer; `out_agree`: the others have the same. */
+static enum found compare(struct replicas *replicas,
+                          const struct command *command,
+                          const struct holding *holding,
+                          struct replicas_answer *answer,
+                          bool *out_agree)
+{
+    const struct holding order = order_for_read(replicas, holding);
+    enum found found = FOUND_NOBODY;
+    size_t answered = 0;
+    uint32_t agreeing = 0;
+    *out_agree = true;
+    buf_clear(&answer->value);
+    for (size_t i = 0; i < order.count && 2 * answered <= holding->count; i++) {
+        const uint32_t place = order.nodes[i];
+        struct resp_connection *connection = ask_with_level(replicas, place, command, REACH_ONE);
         if (connection == NULL) {
             continue;
         }
-        const enum found here = judge(connection, &answer->value);
-        keep(replicas, place, connection);
-        answer->node = place;
+        const enum found here = judge(connection);
+        const struct bytes value =
+            here == FOUND_DONE ? connection->items[0].bytes : bytes_of_text("");
         if (here != FOUND_NOBODY) {
-            found = here;
+            if (answered++ == 0) {
+                found = here;
+                buf_append(&answer->value, value);
+            }
+            const bool agrees = here == found && bytes_equal(value, buf_bytes(&answer->value));
+            agreeing |= agrees ? 1U << place : 0;
+            *out_agree = *out_agree && agrees;
         }
-        /* Of one that was asked alone, "nothing" may be what it has missed. */
-        if (here == FOUND_DONE || (here == FOUND_NOTHING && reach != REACH_ONE)) {
-            break;
+        keep(replicas, place, connection);
+    }
+    for (size_t i = holding->count; i > 0; i--) {
+        if ((agreeing >> holding->nodes[i - 1] & 1) != 0) {
+            answer->node = holding->nodes[i - 1];
         }
     }
     return found;
@@ -246,18 +282,22 @@ static enum found run(struct replicas *replicas,
                       const struct command *command,
                       struct replicas_answer *answer)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + REPLICAS_PATIENCE_MS;
+    const uint64_t began_ms = clock_monotonic_ms();
     for (;;) {
         struct holding holding;
         enum found found = FOUND_NOBODY;
+        bool agree = true;
         if (find_holding(replicas, command->key, &holding)) {
-            found = ask_holders(replicas, command, &holding, answer);
+            found = command->writes ? write_to(replicas, command, &holding)
+                                    : compare(replicas, command, &holding, answer, &agree);
         }
-        if (found != FOUND_NOBODY || are_failed(replicas, &holding) || replicas->is_stopping ||
-            clock_monotonic_ms() >= until_ms) {
+        const uint64_t waited_ms = clock_monotonic_ms() - began_ms;
+        if ((found != FOUND_NOBODY && (agree || waited_ms >= REPLICAS_ASK_MS)) ||
+            are_failed(replicas, &holding) || replicas->is_stopping ||
+            waited_ms >= REPLICAS_PATIENCE_MS) {
             return found;
         }
-        (void)poll(NULL, 0, PAUSE_MS);
+        (void)poll(NULL, 0, agree ? PAUSE_MS : AGREE_PAUSE_MS);
     }
 }
 
@@ -270,6 +310,7 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
     case FOUND_NOBODY: return REPLICAS_UNAVAILABLE;
     case FOUND_NOTHING: return REPLICAS_MISSING;
     case FOUND_DONE: return REPLICAS_DONE;
+    case FOUND_OTHER_TYPE: return REPLICAS_NOT_TEXT;
     }
     return REPLICAS_UNAVAILABLE;
 }
@@ -295,13 +336,9 @@ void replicas_write(struct replicas *replicas,
                                 .key = buf_bytes(&request->key),
                                 .value = buf_bytes(&request->value),
                                 .writes = true};
-    if (set.key.size > KEY_SIZE_MAX || set.value.size > VALUE_SIZE_DEFAULT) {
-        answer->outcome = REPLICAS_TOO_LARGE;
-        return;
-    }
     pthread_mutex_t *lock = lock_key(replicas, set.key);
     enum found found = look_up(replicas, set.key, answer);
-    if (found == FOUND_DONE) {
+    if (found == FOUND_DONE || found == FOUND_OTHER_TYPE) {
         answer->outcome = REPLICAS_EXISTS;
     } else {
         found = found == FOUND_NOTHING ? run(replicas, &set, answer) : found;
@@ -315,7 +352,7 @@ void replicas_read(struct replicas *replicas,
                    struct replicas_answer *answer)
 {
     const enum found found = look_up(replicas, buf_bytes(&request->key), answer);
-    answer->outcome = found == FOUND_DONE ? REPLICAS_DONE : REPLICAS_MISSING;
+    answer->outcome = found == FOUND_NOBODY ? REPLICAS_MISSING : outcome_of(found, answer);
 }
 
 void replicas_delete(struct replicas *replicas,
@@ -325,7 +362,9 @@ void replicas_delete(struct replicas *replicas,
     const struct command del = {.name = "DEL", .key = buf_bytes(&request->key), .writes = true};
     pthread_mutex_t *lock = lock_key(replicas, del.key);
     enum found found = look_up(replicas, del.key, answer);
-    found = found == FOUND_DONE ? run(replicas, &del, answer) : found;
+    if (found == FOUND_DONE || found == FOUND_OTHER_TYPE) {
+        found = run(replicas, &del, answer);
+    }
     answer->outcome = outcome_of(found, answer);
     (void)pthread_mutex_unlock(lock);
 }
@@ -335,10 +374,7 @@ void replicas_nodes_for_key(struct replicas *replicas,
                             struct replicas_answer *answer)
 {
     struct holding holding;
-    (void)pthread_mutex_lock(&replicas->lock);
-    const bool is_full = replicas->is_full;
-    (void)pthread_mutex_unlock(&replicas->lock);
-    if (is_full) {
+    if (replicas_is_full(replicas)) {
         answer->outcome = REPLICAS_NOT_CONSISTENT;
     } else if (!find_holding(replicas, buf_bytes(&request->key), &holding)) {
         answer->reason = "No node is alive that could tell";

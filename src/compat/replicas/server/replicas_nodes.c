@@ -1,20 +1,20 @@
 /* The processes of the profile `replicas`: started, killed, waited for. */
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "base/os/heap.h"
 #include "base/os/log.h"
-#include "cli/cluster_client.h"
 #include "cli/http_client.h"
 #include "compat/replicas/server/replicas.h"
 
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LOOK_MS    10
-#define RECOVER_MS 30000
-#define STOP_MS    10000 /* From TERM to KILL. */
+#define LOOK_MS 10
+#define STOP_MS 10000 /* From TERM to KILL. */
 
 static void pause_ms(int time_ms)
 {
@@ -28,8 +28,10 @@ bool replicas_init(
     for (size_t i = 0; i < REPLICAS_KEY_LOCKS; i++) {
         (void)pthread_mutex_init(&replicas->key_locks[i], NULL);
     }
+    (void)pthread_mutex_init(&replicas->changing, NULL);
+    replicas_find_members(replicas, count);
     size_t used = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < replicas->count; i++) {
         struct dev_child *child = &replicas->nodes[i].child;
         child->number = (unsigned)i;
         child->port = (uint16_t)(base_port + DEV_PORTS_PER_NODE * i);
@@ -46,18 +48,46 @@ bool replicas_init(
     replicas->program[length > 0 ? length : 0] = '\0';
     replicas->launch.program = replicas->program;
     replicas->launch.cluster = replicas->cluster;
-    replicas->count = count;
     return true;
 }
 
-static void start(struct replicas_node *node, const struct dev_launch *launch)
+/* The flag by which a node joins those that have data. False when there are none. */
+static bool write_join_flag(const struct replicas *replicas, char *out, size_t size)
 {
+    size_t used = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        if (replicas_has_data(replicas, i)) {
+            used +=
+                (size_t)snprintf(out + used, size - used, "%s127.0.0.1:%u",
+                                 used == 0 ? "--join=" : ",", replicas->nodes[i].child.port + 2U);
+        }
+    }
+    return used > 0;
+}
+
+static void start(struct replicas *replicas, size_t place)
+{
+    struct replicas_node *node = &replicas->nodes[place];
+    struct dev_launch launch = replicas->launch;
+    char join[sizeof replicas->cluster];
+    char **flags = heap_alloc((launch.flag_count + 1) * sizeof *flags);
+    memcpy(flags, launch.flags, launch.flag_count * sizeof *flags);
+    launch.flags = flags;
+    node->is_empty = replicas->is_founded && !replicas_has_data(replicas, place) &&
+                     write_join_flag(replicas, join, sizeof join);
+    if (node->is_empty) {
+        node->member = 0;
+        launch.cluster = "";
+        flags[launch.flag_count++] = join;
+        (void)mkdir(node->child.directory, 0700); /* If it fails, so does the start. */
+    }
     char error[400];
-    if (!dev_child_start(&node->child, launch, error, sizeof error)) {
+    if (!dev_child_start(&node->child, &launch, error, sizeof error)) {
         log_event(LOG_ERROR, "node_not_started", "node=%u reason=\"%s\"", node->child.number,
                   error);
         dev_child_plan_restart(&node->child, clock_monotonic_ms());
     }
+    heap_free(flags);
 }
 
 static void report_end(const struct replicas_node *node, int status)
@@ -74,19 +104,20 @@ static void report_end(const struct replicas_node *node, int status)
 
 void replicas_look_after(struct replicas *replicas)
 {
-    if (pthread_mutex_trylock(&replicas->lock) != 0) {
-        return; /* Somebody waits for the end of a process: next time. */
-    }
+    (void)pthread_mutex_lock(&replicas->lock);
     const uint64_t now_ms = clock_monotonic_ms();
     for (size_t i = 0; i < replicas->count && !replicas->is_stopping; i++) {
         struct replicas_node *node = &replicas->nodes[i];
         int status = 0;
+        if (node->killers > 0) {
+            continue; /* replicas_kill reaps it. */
+        }
         if (dev_child_reap(&node->child, &status)) {
             report_end(node, status);
             dev_child_plan_restart(&node->child, now_ms);
         } else if (node->child.pid == 0 && !node->is_failed &&
                    now_ms >= node->child.restart_at_ms) {
-            start(node, &replicas->launch);
+            start(replicas, i);
         }
     }
     (void)pthread_mutex_unlock(&replicas->lock);
@@ -99,7 +130,7 @@ static void drop_connections(struct replicas_node *node)
     }
 }
 
-void replicas_fail(struct replicas *replicas, size_t place)
+void replicas_kill(struct replicas *replicas, size_t place)
 {
     struct replicas_node *node = &replicas->nodes[place];
     (void)pthread_mutex_lock(&replicas->lock);
@@ -107,10 +138,26 @@ void replicas_fail(struct replicas *replicas, size_t place)
     drop_connections(node);
     if (node->child.pid != 0) {
         (void)kill(node->child.pid, SIGKILL);
-        int status = 0;
-        while (!dev_child_reap(&node->child, &status)) {
-            pause_ms(1);
-        }
+    }
+    node->killers++;
+    int status = 0;
+    while (node->child.pid != 0 && !dev_child_reap(&node->child, &status)) {
+        (void)pthread_mutex_unlock(&replicas->lock);
+        pause_ms(1);
+        (void)pthread_mutex_lock(&replicas->lock);
+    }
+    node->killers--;
+    (void)pthread_mutex_unlock(&replicas->lock);
+}
+
+void replicas_revive(struct replicas *replicas, size_t place)
+{
+    struct replicas_node *node = &replicas->nodes[place];
+    (void)pthread_mutex_lock(&replicas->lock);
+    node->is_failed = false;
+    node->child.restart_at_ms = 0; /* replicas_look_after starts it. */
+    if (replicas->wake != NULL) {
+        replicas->wake(replicas->wake_context);
     }
     (void)pthread_mutex_unlock(&replicas->lock);
 }
@@ -124,12 +171,48 @@ bool replicas_is_alive(struct replicas *replicas, size_t place)
     return is_alive;
 }
 
+bool replicas_is_member(struct replicas *replicas, size_t place)
+{
+    return replicas_is_alive(replicas, place) && !replicas_is_joining(replicas, place);
+}
+
 bool replicas_is_failed(struct replicas *replicas, size_t place)
 {
     (void)pthread_mutex_lock(&replicas->lock);
     const bool is_failed = replicas->nodes[place].is_failed;
     (void)pthread_mutex_unlock(&replicas->lock);
     return is_failed;
+}
+
+bool replicas_is_full(struct replicas *replicas)
+{
+    (void)pthread_mutex_lock(&replicas->lock);
+    const bool is_full = replicas->is_full;
+    (void)pthread_mutex_unlock(&replicas->lock);
+    return is_full;
+}
+
+size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count)
+{
+    uint64_t started_at_ms[NODES_MAX];
+    size_t live = 0;
+    for (size_t i = 0; i < count; i++) {
+        const uint32_t place = places[i];
+        if (!replicas_is_member(replicas, place)) {
+            continue;
+        }
+        (void)pthread_mutex_lock(&replicas->lock);
+        const uint64_t own_ms = replicas->nodes[place].child.started_at_ms;
+        (void)pthread_mutex_unlock(&replicas->lock);
+        size_t at = live++;
+        for (; at > 0 && started_at_ms[at - 1] > own_ms; at--) {
+            started_at_ms[at] = started_at_ms[at - 1];
+            places[at] = places[at - 1];
+        }
+        started_at_ms[at] = own_ms;
+        places[at] = place;
+    }
+    return live;
 }
 
 void replicas_http_address(const struct replicas *replicas, size_t place, char out[32])
@@ -143,7 +226,7 @@ json_t *replicas_status(struct replicas *replicas, size_t place)
     char error[400];
     struct http_answer answer;
     replicas_http_address(replicas, place, address);
-    if (!replicas_is_alive(replicas, place) ||
+    if (!replicas_is_member(replicas, place) ||
         http_get(address, "/status", REPLICAS_ASK_MS, &answer, error, sizeof error) != Q_OK) {
         return NULL;
     }
@@ -156,50 +239,6 @@ json_t *replicas_status(struct replicas *replicas, size_t place)
         return NULL;
     }
     return status;
-}
-
-/* How many writes of the node whose page it is `member` lacks. */
-static int64_t backlog_of(const json_t *status, uint32_t member)
-{
-    const json_t *backlog = json_object_get(json_object_get(status, "leaderless"), "backlog");
-    for (size_t i = 0; i < json_array_size(backlog); i++) {
-        const json_t *peer = json_array_get(backlog, i);
-        if (cluster_number(peer, "node") == (int64_t)member) {
-            return cluster_number(peer, "writes");
-        }
-    }
-    return 0;
-}
-
-static bool has_caught_up(struct replicas *replicas, size_t node)
-{
-    json_t *own = replicas_status(replicas, node);
-    bool is_there = own != NULL;
-    json_decref(own);
-    for (size_t i = 0; i < replicas->count && is_there; i++) {
-        json_t *status = i != node ? replicas_status(replicas, i) : NULL;
-        is_there = backlog_of(status, replicas->nodes[node].member) == 0;
-        json_decref(status);
-    }
-    return is_there;
-}
-
-bool replicas_recover(struct replicas *replicas, size_t place)
-{
-    struct replicas_node *node = &replicas->nodes[place];
-    (void)pthread_mutex_lock(&replicas->lock);
-    node->is_failed = false;
-    node->child.restart_at_ms = 0; /* replicas_look_after starts it. */
-    (void)pthread_mutex_unlock(&replicas->lock);
-    const uint64_t until_ms = clock_monotonic_ms() + RECOVER_MS;
-    while (!has_caught_up(replicas, place)) {
-        if (clock_monotonic_ms() >= until_ms || replicas->is_stopping ||
-            replicas_is_failed(replicas, place)) {
-            return false;
-        }
-        pause_ms(LOOK_MS);
-    }
-    return true;
 }
 
 /* How many still run, after a signal if `number` is one. */

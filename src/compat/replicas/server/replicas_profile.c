@@ -31,6 +31,12 @@ static const struct profile_setting settings[] = {
     {"request-timeout-ms", "1000"},
     /* The nodes' directories are this process's: nobody puts old ones back. */
     {"resume-alone", "true"},
+    /* A killed node's keys are copied to the others at once, all shards together. */
+    {"replace-stopped", "true"},
+    {"moves-max", "64"},
+    /* With a factor of one, the shards of a deleted directory begin empty after so long. */
+    {"give-up-lost", "true"},
+    {"dead-after-ms", "3000"},
 };
 
 /* Not passed on: this process's own, ... */

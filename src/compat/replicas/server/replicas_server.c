@@ -18,8 +18,10 @@
 #include <stdlib.h>
 
 #define LOOK_MS     20
-#define PATIENCE_MS 5000  /* Not ready for so long: say so, and again after as long. */
-#define ENOUGH_MS   10000 /* Then those that serve are enough. */
+#define PATIENCE_MS 5000 /* Not ready for so long: say so, and again after as long. */
+/* Then those that serve are enough; sooner when a node does not even run. */
+#define ENOUGH_MS       30000
+#define ENOUGH_CRASH_MS 10000
 /* Nodes' ports are that much above the own one, or below it where there is no room. */
 #define NODE_PORTS_AWAY 10000
 #define NODE_PORTS      (DEV_PORTS_PER_NODE * NODES_MAX)
@@ -34,6 +36,9 @@ struct replicas_server {
     struct listener *listener;
     uv_signal_t signals[2];
     uv_timer_t look;
+    uv_async_t look_now;
+    uv_work_t replacement;
+    bool is_replacing;
 };
 
 /* One request on its way through a thread of the pool. */
@@ -127,10 +132,42 @@ static void on_signal(uv_signal_t *handle, int number)
     loop_stop(server->loop);
 }
 
+static void run_replacement(uv_work_t *work)
+{
+    struct replicas_server *server = work->data;
+    replicas_replace_lost(&server->replicas);
+}
+
+static void replacement_done(uv_work_t *work, int status)
+{
+    struct replicas_server *server = work->data;
+    Q_CHECK(status == 0);
+    server->is_replacing = false;
+}
+
 static void on_look(uv_timer_t *timer)
 {
     struct replicas_server *server = timer->data;
     replicas_look_after(&server->replicas);
+    if (!server->is_replacing && replicas_has_joiners(&server->replicas)) {
+        server->is_replacing = true;
+        server->replacement.data = server;
+        const int queued = uv_queue_work(loop_uv(server->loop), &server->replacement,
+                                         run_replacement, replacement_done);
+        Q_CHECK(queued == 0);
+    }
+}
+
+static void on_look_now(uv_async_t *handle)
+{
+    struct replicas_server *server = handle->data;
+    replicas_look_after(&server->replicas);
+}
+
+static void wake(void *context)
+{
+    struct replicas_server *server = context;
+    (void)uv_async_send(&server->look_now); /* The timer comes anyway. */
 }
 
 static void open_handles(struct replicas_server *server)
@@ -145,6 +182,10 @@ static void open_handles(struct replicas_server *server)
     (void)uv_timer_init(uv, &server->look);
     server->look.data = server;
     (void)uv_timer_start(&server->look, on_look, LOOK_MS, LOOK_MS);
+    (void)uv_async_init(uv, &server->look_now, on_look_now);
+    server->look_now.data = server;
+    server->replicas.wake_context = server;
+    server->replicas.wake = wake;
 }
 
 static void close_handles(struct replicas_server *server)
@@ -152,6 +193,10 @@ static void close_handles(struct replicas_server *server)
     uv_close((uv_handle_t *)&server->signals[0], NULL);
     uv_close((uv_handle_t *)&server->signals[1], NULL);
     uv_close((uv_handle_t *)&server->look, NULL);
+    (void)pthread_mutex_lock(&server->replicas.lock);
+    server->replicas.wake = NULL;
+    (void)pthread_mutex_unlock(&server->replicas.lock);
+    uv_close((uv_handle_t *)&server->look_now, NULL);
 }
 
 /* ---- the beginning ---- */
@@ -190,25 +235,34 @@ static size_t count_serving(struct replicas *replicas)
     return serving;
 }
 
+static bool do_all_run(struct replicas *replicas)
+{
+    bool all_run = true;
+    for (size_t i = 0; i < replicas->count; i++) {
+        all_run = all_run && replicas_is_alive(replicas, i);
+    }
+    return all_run;
+}
+
 /* Clients that come meanwhile wait in the queue of the socket. A node that cannot start, because
  * its disk is broken, does not keep the others from serving for ever. */
 static void wait_for_nodes(struct replicas *replicas)
 {
     const uint64_t began_ms = clock_monotonic_ms();
     uint64_t tell_at_ms = began_ms + PATIENCE_MS;
-    bool is_open = false;
     for (;;) {
         replicas_look_after(replicas);
-        is_open = is_open || replicas_open(replicas);
-        const size_t serving = is_open ? count_serving(replicas) : 0;
+        const enum replicas_stage stage = replicas_open(replicas);
         const uint64_t now_ms = clock_monotonic_ms();
-        if (serving == replicas->count || (is_open && now_ms >= began_ms + ENOUGH_MS)) {
+        const uint64_t enough_ms = do_all_run(replicas) ? ENOUGH_MS : ENOUGH_CRASH_MS;
+        if (stage == REPLICAS_COMPLETE ||
+            (stage == REPLICAS_SERVING && now_ms >= began_ms + enough_ms)) {
             return;
         }
         if (now_ms >= tell_at_ms) {
             tell_at_ms = now_ms + PATIENCE_MS;
             log_event(LOG_WARN, "waiting_for_nodes", "serving=%zu of=%zu logs=\"%s/node-*/log\"",
-                      serving, replicas->count, replicas->directory);
+                      count_serving(replicas), replicas->count, replicas->directory);
         }
         (void)poll(NULL, 0, LOOK_MS);
     }

@@ -1,192 +1,282 @@
-/* Where the keys of the profile `replicas` are: its keyspace in the cluster map. */
-#include "base/err.h"
+/* Where the keys of the profile `replicas` are, and the requests that change it.
+ *
+ * The cluster's planner moves the replicas: to the number that the strategy asks for, away from
+ * a node that is dead, and back when it returns. This file asks for changes and waits for them.
+ *
+ * With one replica of each key there is nothing left to copy after the kill. So `fail` first raises
+ * the factor to two, and lowers it again as soon as the cluster map has a quorum.
+ */
 #include "base/os/clock.h"
-#include "cli/cluster_client.h"
-#include "cli/http_client.h"
+#include "base/os/log.h"
 #include "compat/replicas/server/replicas.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
+#include <unistd.h>
 
-#define PAUSE_MS  20
-#define SETTLE_MS 30000 /* Until replicas are where a new strategy wants them. */
+#define PAUSE_MS  10
+#define SETTLE_MS 30000 /* Until replicas have moved, or a recovered node has caught up. */
 /* Consistent hashing without a number: as other keyspaces. */
 #define FACTOR_DEFAULT 3
+/* Exists while the client's factor is one and the cluster map may say two. */
+#define RAISED_FILE "factor-raised"
 
+#define ON_ALL_NODES "{\"rf\":\"all\"}"
 #define CREATE                                                                                     \
     "{\"name\":\"" REPLICAS_KEYSPACE "\",\"number\":1,\"engine\":\"leaderless\","                  \
     "\"placement\":\"ring\",\"shards\":16,\"rf\":\"all\"}"
 
 _Static_assert(REPLICAS_KEYSPACE_NUMBER == 1, "CREATE says so, too");
 
-/* What the first node that knows it says of the cluster. NULL: nobody does. */
-static json_t *fetch_map(struct replicas *replicas)
+/* ---- changes of the map ---- */
+
+static bool may_wait(const struct replicas *replicas, uint64_t until_ms)
 {
-    for (size_t i = 0; i < replicas->count; i++) {
-        char address[32];
-        replicas_http_address(replicas, i, address);
-        const struct cluster_client client = {.http = address, .timeout_ms = REPLICAS_ASK_MS};
-        json_t *map = replicas_is_alive(replicas, i) ? cluster_fetch(&client, NULL) : NULL;
-        if (map != NULL) {
-            return map;
-        }
+    if (replicas->is_stopping || clock_monotonic_ms() >= until_ms) {
+        return false;
     }
-    return NULL;
+    (void)poll(NULL, 0, PAUSE_MS);
+    return true;
 }
 
-/* Asks one node after the other for a change of the map. The status of the answer that counts; 503
- * when there is none. */
-static int change_map(struct replicas *replicas,
-                      const char *method,
-                      const char *path,
-                      const char *body)
-{
-    for (size_t i = 0; i < replicas->count; i++) {
-        char address[32];
-        char error[200];
-        struct http_answer answer;
-        replicas_http_address(replicas, i, address);
-        const struct http_call call = {.address = address,
-                                       .method = method,
-                                       .path = path,
-                                       .body = bytes_of_text(body),
-                                       .timeout_ms = REPLICAS_PATIENCE_MS};
-        if (replicas_is_alive(replicas, i) &&
-            http_call(&call, &answer, error, sizeof error) == Q_OK) {
-            buf_deinit(&answer.body);
-            if (answer.status < 500) {
-                return answer.status;
-            }
-        }
-    }
-    return 503;
-}
+enum placement_result { PLACED, PLACEMENT_NO_QUORUM, PLACEMENT_TOO_SLOW };
 
-static const json_t *find_keyspace(const json_t *map)
-{
-    const json_t *keyspaces = json_object_get(map, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        const char *name = json_string_value(json_object_get(keyspace, "name"));
-        if (name != NULL && strcmp(name, REPLICAS_KEYSPACE) == 0) {
-            return keyspace;
-        }
-    }
-    return NULL;
-}
-
-/* Members are numbered as they came; ours are told apart by their ports. */
-static void learn_members(struct replicas *replicas, const json_t *map)
-{
-    const json_t *members = json_object_get(map, "nodes");
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
-        const char *address = json_string_value(json_object_get(member, "address"));
-        const char *colon = address != NULL ? strrchr(address, ':') : NULL;
-        int64_t port = 0;
-        if (colon == NULL || !bytes_to_int64(bytes_of_text(colon + 1), &port)) {
-            continue;
-        }
-        for (size_t n = 0; n < replicas->count; n++) {
-            if (port == replicas->nodes[n].child.port + 2) {
-                replicas->nodes[n].member = (uint32_t)cluster_number(member, "number");
-            }
-        }
-    }
-}
-
-void replicas_learn_members(struct replicas *replicas)
-{
-    json_t *map = fetch_map(replicas);
-    learn_members(replicas, map);
-    json_decref(map);
-}
-
-bool replicas_open(struct replicas *replicas)
-{
-    json_t *map = fetch_map(replicas);
-    const json_t *keyspace = find_keyspace(map);
-    const bool is_there = keyspace != NULL;
-    if (is_there) {
-        learn_members(replicas, map);
-        (void)pthread_mutex_lock(&replicas->lock);
-        replicas->is_full = json_is_string(json_object_get(keyspace, "rf")); /* "all" */
-        (void)pthread_mutex_unlock(&replicas->lock);
-    } else if (map != NULL) {
-        (void)change_map(replicas, "POST", "/v1/cluster/keyspaces", CREATE);
-    }
-    json_decref(map);
-    return is_there;
-}
-
-/* Every shard has its replicas in force, `factor` of them, and none is on its way. */
-static bool is_settled(const json_t *map, size_t factor)
-{
-    const json_t *shards = json_object_get(map, "shards");
-    bool is_settled = map != NULL;
-    for (size_t i = 0; i < json_array_size(shards) && is_settled; i++) {
-        const json_t *shard = json_array_get(shards, i);
-        const char *keyspace = json_string_value(json_object_get(shard, "keyspace"));
-        const json_t *now = json_object_get(shard, "replicas");
-        if (keyspace != NULL && strcmp(keyspace, REPLICAS_KEYSPACE) == 0) {
-            is_settled = json_array_size(now) == factor &&
-                         json_equal(now, json_object_get(shard, "target")) != 0;
-        }
-    }
-    return is_settled;
-}
-
-/* Replicas cannot come to or leave a node that is down: they follow when it is back. */
-static bool settle(struct replicas *replicas, size_t factor)
+/* Waits until the live nodes, `out_live`, have the replicas that they are to have. */
+static enum placement_result await_placement(struct replicas *replicas, uint32_t *out_live)
 {
     const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
-    for (;;) {
-        bool has_all = true;
-        for (size_t i = 0; i < replicas->count; i++) {
-            has_all = has_all && !replicas_is_failed(replicas, i);
+    do {
+        struct replicas_view view;
+        replicas_view_init(&view, replicas);
+        const bool is_placed = replicas_view_is_placed(&view);
+        const bool has_quorum = replicas_view_has_quorum(&view);
+        *out_live = view.live_places;
+        replicas_view_deinit(&view);
+        if (is_placed || !has_quorum) {
+            return is_placed ? PLACED : PLACEMENT_NO_QUORUM;
         }
-        json_t *map = has_all ? fetch_map(replicas) : NULL;
-        const bool is_done = !has_all || is_settled(map, factor);
-        json_decref(map);
-        if (is_done || replicas->is_stopping || clock_monotonic_ms() >= until_ms) {
-            return is_done;
+    } while (may_wait(replicas, until_ms));
+    return PLACEMENT_TOO_SLOW;
+}
+
+/* The same, and until all of them know it and have caught up. */
+static enum placement_result settle(struct replicas *replicas)
+{
+    uint32_t live = 0;
+    const enum placement_result result = await_placement(replicas, &live);
+    if (result == PLACED && !replicas_catch_up(replicas, live, clock_monotonic_ms() + SETTLE_MS)) {
+        return PLACEMENT_TOO_SLOW;
+    }
+    return result;
+}
+
+/* `factor` 0: all nodes. False when the map has no quorum, or the change takes too long. */
+static bool set_factor(struct replicas *replicas, uint32_t factor)
+{
+    char body[32] = ON_ALL_NODES;
+    if (factor != 0) {
+        (void)snprintf(body, sizeof body, "{\"rf\":%u}", factor);
+    }
+    const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
+    bool is_committed = false;
+    do {
+        struct replicas_view view;
+        replicas_view_init(&view, replicas);
+        const bool is_visible = view.has_keyspace && view.factor == factor;
+        const bool has_quorum = replicas_view_has_quorum(&view);
+        replicas_view_deinit(&view);
+        if (is_committed && is_visible) {
+            return true;
         }
-        (void)poll(NULL, 0, PAUSE_MS);
+        if (!has_quorum) {
+            return false;
+        }
+        is_committed = replicas_change_map(replicas, "PATCH",
+                                           "/v1/cluster/keyspaces/" REPLICAS_KEYSPACE, body) == 200;
+    } while (may_wait(replicas, until_ms));
+    return false;
+}
+
+/* ---- a factor of one; all of these need `changing` ---- */
+
+static void raise_factor(struct replicas *replicas)
+{
+    char path[PATH_MAX];
+    replicas_path(replicas, RAISED_FILE, path);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd >= 0) {
+        (void)close(fd);
+        (void)set_factor(replicas, 2); /* If not, the node's keys wait for its recovery. */
     }
 }
 
-void replicas_set_strategy(struct replicas *replicas,
-                           const struct replicas_request *request,
-                           struct replicas_answer *answer)
+static bool is_factor_raised(const struct replicas *replicas)
+{
+    char path[PATH_MAX];
+    replicas_path(replicas, RAISED_FILE, path);
+    return access(path, F_OK) == 0;
+}
+
+static void forget_raised_factor(const struct replicas *replicas)
+{
+    char path[PATH_MAX];
+    replicas_path(replicas, RAISED_FILE, path);
+    (void)unlink(path); /* Mostly there is none. */
+}
+
+/* True when it was raised, and is one again. */
+static bool restore_factor(struct replicas *replicas)
+{
+    if (!is_factor_raised(replicas) || !set_factor(replicas, 1)) {
+        return false;
+    }
+    forget_raised_factor(replicas);
+    return true;
+}
+
+/* ---- the start ---- */
+
+enum replicas_stage replicas_open(struct replicas *replicas)
+{
+    replicas_replace_lost(replicas);
+    struct replicas_view view;
+    replicas_view_init(&view, replicas);
+    enum replicas_stage stage = view.has_keyspace ? REPLICAS_SERVING : REPLICAS_STARTING;
+    if (view.map != NULL && !view.has_keyspace) {
+        (void)replicas_change_map(replicas, "POST", "/v1/cluster/keyspaces", CREATE);
+    }
+    if (view.has_all && !view.is_default_everywhere) {
+        /* With one or two replicas, it would keep a member that has lost its disk from leaving. */
+        (void)replicas_change_map(replicas, "PATCH", "/v1/cluster/keyspaces/default", ON_ALL_NODES);
+    }
+    if (view.has_keyspace && !replicas->is_founded) {
+        replicas_note_founded(replicas);
+    }
+    if (view.has_all && !restore_factor(replicas) && replicas_view_is_placed(&view) &&
+        replicas_catch_up(replicas, view.live_places, 0)) {
+        stage = REPLICAS_COMPLETE;
+    }
+    replicas_view_deinit(&view);
+    return stage;
+}
+
+/* ---- requests ---- */
+
+/* NULL, or why the strategy cannot be changed now. */
+static const char *find_obstacle(struct replicas *replicas)
+{
+    struct replicas_view view;
+    replicas_view_init(&view, replicas);
+    const char *reason = NULL;
+    if (!replicas_view_has_quorum(&view)) {
+        reason = "The strategy is as it was: most of the nodes must be alive to change it";
+    } else if (!replicas_view_can_move(&view)) {
+        reason = "The strategy is as it was: some keys have too few live replicas to be moved; "
+                 "recover the failed nodes first";
+    }
+    replicas_view_deinit(&view);
+    return reason;
+}
+
+/* NULL, or why it is not done. */
+static const char *change_strategy(struct replicas *replicas, uint32_t factor)
+{
+    const char *obstacle = find_obstacle(replicas);
+    if (obstacle != NULL) {
+        return obstacle;
+    }
+    if (!set_factor(replicas, factor)) {
+        return "The nodes have not confirmed the strategy, which may still take effect; ask again";
+    }
+    forget_raised_factor(replicas);
+    return settle(replicas) == PLACED ? NULL
+                                      : "The strategy is set; replicas are still being moved";
+}
+
+static void set_strategy(struct replicas *replicas,
+                         const struct replicas_request *request,
+                         struct replicas_answer *answer)
 {
     const uint32_t count = (uint32_t)replicas->count;
     const uint32_t most = count < FACTOR_DEFAULT ? count : FACTOR_DEFAULT;
     const uint32_t said = request->factor != 0 ? request->factor : most;
-    char body[32] = "{\"rf\":\"all\"}";
     answer->factor = count;
     if (!request->is_full && said > count) {
         answer->outcome = REPLICAS_BAD_FACTOR;
         return;
     }
-    if (!request->is_full) {
-        (void)snprintf(body, sizeof body, "{\"rf\":%u}", said);
+    (void)pthread_mutex_lock(&replicas->changing);
+    answer->reason = change_strategy(replicas, request->is_full ? 0 : said);
+    (void)pthread_mutex_unlock(&replicas->changing);
+    answer->outcome = answer->reason == NULL ? REPLICAS_DONE : REPLICAS_UNAVAILABLE;
+    /* Clients hear the factor that they have said, also where all nodes have every key. */
+    if (!request->is_full || (request->factor != 0 && said <= NODES_MAX)) {
+        answer->factor = said;
     }
-    const int status =
-        change_map(replicas, "PATCH", "/v1/cluster/keyspaces/" REPLICAS_KEYSPACE, body);
-    if (status != 200) {
-        answer->reason = "The strategy is as it was: most of the nodes must be alive to change it";
-        answer->outcome = REPLICAS_UNAVAILABLE;
+}
+
+static bool has_single_copies(struct replicas *replicas)
+{
+    struct replicas_view view;
+    replicas_view_init(&view, replicas);
+    const bool has = view.factor == 1 && view.live_count > 1 && replicas_view_has_quorum(&view);
+    replicas_view_deinit(&view);
+    return has;
+}
+
+/* What was acknowledged with this node among few replicas must not die with it. */
+static void kill_when_replicated(struct replicas *replicas, size_t place)
+{
+    uint32_t others = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        others |= i != place && replicas_is_member(replicas, i) ? 1U << i : 0;
+    }
+    if (others != 0) {
+        /* Too slow: the node fails all the same, as a real one would. */
+        (void)replicas_catch_up(replicas, others, clock_monotonic_ms() + REPLICAS_PATIENCE_MS);
+    }
+    replicas_kill(replicas, place);
+}
+
+static void fail(struct replicas *replicas, size_t place)
+{
+    if (!replicas_is_member(replicas, place)) {
+        replicas_kill(replicas, place);
         return;
     }
-    (void)pthread_mutex_lock(&replicas->lock);
-    replicas->is_full = request->is_full;
-    (void)pthread_mutex_unlock(&replicas->lock);
-    if (!settle(replicas, request->is_full ? count : said)) {
-        answer->reason = "The strategy is set; replicas are still being moved";
-        answer->outcome = REPLICAS_UNAVAILABLE;
+    uint32_t live = 0;
+    (void)pthread_mutex_lock(&replicas->changing);
+    const bool is_full = replicas_is_full(replicas);
+    if (!is_full && has_single_copies(replicas)) {
+        raise_factor(replicas);
     }
-    /* Clients hear the factor that they have said, also where all nodes have every key. */
-    answer->factor = request->factor != 0 && said <= NODES_MAX ? said : answer->factor;
+    (void)await_placement(replicas, &live); /* Copies for an earlier failure may still be due. */
+    kill_when_replicated(replicas, place);
+    (void)restore_factor(replicas);
+    if (!is_full && settle(replicas) == PLACEMENT_TOO_SLOW) {
+        log_event(LOG_WARN, "repair_unfinished", "node=%zu", place);
+    }
+    (void)pthread_mutex_unlock(&replicas->changing);
+}
+
+/* True when the node serves and has what it missed. With consistent hashing, the keys that were
+ * copied to others return to it afterwards. */
+static bool recover(struct replicas *replicas, size_t place)
+{
+    bool needs_replicas = !replicas_has_data(replicas, place);
+    replicas_revive(replicas, place);
+    if (!replicas_catch_up(replicas, 1U << place, clock_monotonic_ms() + SETTLE_MS) ||
+        replicas_is_failed(replicas, place)) {
+        return false;
+    }
+    if (is_factor_raised(replicas)) {
+        (void)pthread_mutex_lock(&replicas->changing);
+        needs_replicas = restore_factor(replicas) || needs_replicas;
+        (void)pthread_mutex_unlock(&replicas->changing);
+    }
+    return (!needs_replicas && !replicas_is_full(replicas)) ||
+           settle(replicas) != PLACEMENT_TOO_SLOW;
 }
 
 void replicas_carry_out(struct replicas *replicas,
@@ -202,9 +292,9 @@ void replicas_carry_out(struct replicas *replicas,
     case REPLICAS_WRITE: replicas_write(replicas, request, answer); break;
     case REPLICAS_READ: replicas_read(replicas, request, answer); break;
     case REPLICAS_DELETE: replicas_delete(replicas, request, answer); break;
-    case REPLICAS_FAIL: replicas_fail(replicas, request->node); break;
+    case REPLICAS_FAIL: fail(replicas, request->node); break;
     case REPLICAS_RECOVER:
-        if (!replicas_recover(replicas, request->node)) {
+        if (!recover(replicas, request->node)) {
             answer->reason = "The node is started, and does not serve yet";
             answer->outcome = REPLICAS_UNAVAILABLE;
         }
@@ -216,7 +306,7 @@ void replicas_carry_out(struct replicas *replicas,
             answer->is_alive[i] = replicas_is_alive(replicas, i);
         }
         break;
-    case REPLICAS_STRATEGY: replicas_set_strategy(replicas, request, answer); break;
+    case REPLICAS_STRATEGY: set_strategy(replicas, request, answer); break;
     case REPLICAS_NODES_FOR_KEY: replicas_nodes_for_key(replicas, request, answer); break;
     }
 }

@@ -127,7 +127,7 @@ TEST(a_write_is_handed_on_with_its_value_as_json)
     struct bench *bench = bench_new();
     ask(bench, "POST /write", "{\"key\": \"k 1\", \"value\": {\"a\": [1, null]}, \"strategy\": 5}");
     EXPECT(bench->carried == 1 && bench->request.verb == REPLICAS_WRITE);
-    EXPECT(has_texts(bench, "k 1", "{\"a\":[1,null]}"));
+    EXPECT(has_texts(bench, "k 1", "{\"a\": [1, null]}"));
     EXPECT(session_is_busy(bench->session) && bench->woken == 0);
     answer(bench, &(struct replicas_answer){.outcome = REPLICAS_DONE});
     EXPECT(bench->woken == 1 && !session_is_busy(bench->session));
@@ -144,12 +144,11 @@ TEST(a_write_is_handed_on_with_its_value_as_json)
 TEST(what_has_no_key_or_no_value_is_not_handed_on)
 {
     static const char *const bodies[] = {"",
-                                         "{",
                                          "[]",
                                          "{\"key\":\"k\"}",
                                          "{\"value\":1}",
                                          "{\"key\":\"\",\"value\":1}",
-                                         "{\"key\":1,\"value\":1}",
+                                         "{\"key\":null,\"value\":1}",
                                          "{\"key\":\"k\",\"value\":null}"};
     struct bench *bench = bench_new();
     for (size_t i = 0; i < sizeof bodies / sizeof bodies[0]; i++) {
@@ -158,6 +157,29 @@ TEST(what_has_no_key_or_no_value_is_not_handed_on)
             answered(bench, 400,
                      "{\"error\":\"Invalid input\",\"message\":\"Key and value are required\"}"));
     }
+    EXPECT(bench->carried == 0);
+    bench_free(bench);
+}
+
+TEST(a_number_is_a_key_and_a_value_keeps_its_digits)
+{
+    struct bench *bench = bench_new();
+    ask(bench, "POST /write", "{\"key\": -12, \"value\": [19.99, 1.10, 18446744073709551615]}");
+    EXPECT(has_texts(bench, "-12", "[19.99, 1.10, 18446744073709551615]"));
+    bench_free(bench);
+}
+
+TEST(a_refusal_names_what_is_wrong)
+{
+    struct bench *bench = bench_new();
+    ask(bench, "POST /write", "{\"key\": [], \"value\": 1}");
+    EXPECT(answered(bench, 400,
+                    "{\"error\":\"Invalid input\","
+                    "\"message\":\"The key must be a Unicode string or a number\"}"));
+    ask(bench, "POST /write", "{\"key\" 1}");
+    EXPECT(answered(bench, 400,
+                    "{\"error\":\"Invalid input\","
+                    "\"message\":\"The body is not JSON: expected ':' at byte 7\"}"));
     EXPECT(bench->carried == 0);
     bench_free(bench);
 }
@@ -216,7 +238,7 @@ TEST(nodes_are_named_by_digits_alone)
     EXPECT(answered(bench, 200,
                     "{\"status\":\"success\",\"nodes\":["
                     "{\"node_id\":0,\"status\":\"alive\",\"port\":5000},"
-                    "{\"node_id\":1,\"status\":\"dead\",\"port\":5000}]}"));
+                    "{\"node_id\":1,\"status\":\"dead\",\"port\":5001}]}"));
     bench_free(bench);
 }
 
@@ -275,6 +297,8 @@ TEST(a_client_that_leaves_abandons_what_it_waits_for)
 
 TEST_MAIN(CASE(a_write_is_handed_on_with_its_value_as_json),
           CASE(what_has_no_key_or_no_value_is_not_handed_on),
+          CASE(a_number_is_a_key_and_a_value_keeps_its_digits),
+          CASE(a_refusal_names_what_is_wrong),
           CASE(a_read_says_who_has_answered),
           CASE(nodes_are_named_by_digits_alone),
           CASE(a_strategy_may_have_a_factor),

@@ -1,0 +1,129 @@
+/* Which nodes the cluster of the profile `replicas` has, and how an empty one becomes a member.
+ *
+ * Only the first start founds a cluster from a list of addresses. After that a node without data
+ * is started with --join, so empty nodes never found a second cluster, however many they are. If a
+ * member has its address, that member has lost its directory, and this process has it replaced.
+ */
+#include "base/os/log.h"
+#include "compat/replicas/server/replicas.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+/* The number of nodes in decimal. Its presence says that the cluster has been founded. */
+#define COUNT_FILE "nodes"
+
+void replicas_path(const struct replicas *replicas, const char *name, char out[PATH_MAX])
+{
+    (void)snprintf(out, PATH_MAX, "%.*s/%.60s", PATH_MAX - 64, replicas->directory, name);
+}
+
+static bool has_file(const struct replicas *replicas, size_t place, const char *file)
+{
+    char name[48];
+    char path[PATH_MAX];
+    (void)snprintf(name, sizeof name, "node-%zu/data/%s", place, file);
+    replicas_path(replicas, name, path);
+    return access(path, F_OK) == 0;
+}
+
+bool replicas_has_data(const struct replicas *replicas, size_t place)
+{
+    return has_file(replicas, place, "map");
+}
+
+/* 0 when there is no valid file. */
+static size_t load_count(const struct replicas *replicas)
+{
+    char path[PATH_MAX];
+    replicas_path(replicas, COUNT_FILE, path);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return 0;
+    }
+    const int digit = fgetc(file); /* NODES_MAX has one. */
+    (void)fclose(file);
+    return digit >= '1' && digit <= '0' + NODES_MAX ? (size_t)(digit - '0') : 0;
+}
+
+void replicas_note_founded(struct replicas *replicas)
+{
+    char path[PATH_MAX];
+    char fresh[PATH_MAX];
+    replicas_path(replicas, COUNT_FILE, path);
+    replicas_path(replicas, COUNT_FILE ".new", fresh);
+    replicas->is_founded = true;
+    FILE *file = fopen(fresh, "we");
+    if (file == NULL) {
+        return; /* Without the file, the next start goes by the nodes' directories. */
+    }
+    const bool is_written = fprintf(file, "%zu\n", replicas->count) > 0;
+    if (fclose(file) == 0 && is_written) {
+        (void)rename(fresh, path);
+    }
+}
+
+void replicas_find_members(struct replicas *replicas, size_t requested)
+{
+    size_t started = 0;
+    size_t with_data = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        started += has_file(replicas, i, "identity") ? 1 : 0;
+        if (replicas_has_data(replicas, i)) {
+            with_data++;
+            count = i + 1;
+        }
+    }
+    const size_t recorded = with_data > 0 ? load_count(replicas) : 0;
+    count = recorded > count ? recorded : count;
+    if (requested < count) {
+        log_event(LOG_WARN, "node_count_kept", "requested=%zu nodes=%zu", requested, count);
+    }
+    replicas->count = requested > count ? requested : count;
+    /* Without the file it is a directory of 0.1.0, or the first start was interrupted. */
+    if (recorded > 0 || 2 * with_data > started) {
+        replicas_note_founded(replicas);
+    }
+}
+
+bool replicas_is_joining(struct replicas *replicas, size_t place)
+{
+    struct replicas_node *node = &replicas->nodes[place];
+    (void)pthread_mutex_lock(&replicas->lock);
+    node->is_empty = node->is_empty && !replicas_has_data(replicas, place);
+    const bool is_joining = node->is_empty && node->child.pid != 0;
+    (void)pthread_mutex_unlock(&replicas->lock);
+    return is_joining;
+}
+
+bool replicas_has_joiners(struct replicas *replicas)
+{
+    bool has = false;
+    for (size_t i = 0; i < replicas->count && !has; i++) {
+        has = replicas_is_joining(replicas, i);
+    }
+    return has;
+}
+
+void replicas_replace_lost(struct replicas *replicas)
+{
+    if (!replicas_has_joiners(replicas)) {
+        return;
+    }
+    struct replicas_view view;
+    replicas_view_init(&view, replicas);
+    for (size_t i = 0; i < replicas->count && replicas_view_has_quorum(&view); i++) {
+        const unsigned port = replicas->nodes[i].child.port + 2U;
+        const uint32_t old = replicas_view_member_at(&view, port);
+        /* In this order: a newcomer has its data before it becomes a normal member. */
+        if (old != 0 && replicas_is_joining(replicas, i) && !replicas->is_stopping) {
+            char body[48];
+            char path[64];
+            (void)snprintf(body, sizeof body, "{\"address\":\"127.0.0.1:%u\"}", port);
+            (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%u/replace", old);
+            (void)replicas_change_map(replicas, "POST", path, body); /* Or next time. */
+        }
+    }
+    replicas_view_deinit(&view);
+}

@@ -1,0 +1,222 @@
+/* The cluster map as the profile `replicas` reads and changes it, over the nodes' HTTP pages. */
+#include "base/err.h"
+#include "cli/cluster_client.h"
+#include "cli/http_client.h"
+#include "compat/replicas/server/replicas.h"
+#include "core/cluster/map.h"
+
+#include <stdio.h>
+
+/* A node that stalls for some seconds must not be taken for a cluster without a quorum. */
+#define MAP_TIMEOUT_MS 5000
+
+bool replicas_is_own_shard(const json_t *shard)
+{
+    const char *keyspace = json_string_value(json_object_get(shard, "keyspace"));
+    return keyspace != NULL && strcmp(keyspace, REPLICAS_KEYSPACE) == 0;
+}
+
+static bool has_text(const json_t *object, const char *name, const char *text)
+{
+    const char *found = json_string_value(json_object_get(object, name));
+    return found != NULL && strcmp(found, text) == 0;
+}
+
+static bool has_state(const json_t *map, int64_t member, const char *state)
+{
+    return has_text(cluster_node(map, member), "state", state);
+}
+
+static const json_t *find_keyspace(const json_t *map, const char *name)
+{
+    const json_t *keyspaces = json_object_get(map, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        if (has_text(json_array_get(keyspaces, i), "name", name)) {
+            return json_array_get(keyspaces, i);
+        }
+    }
+    return NULL;
+}
+
+uint32_t replicas_view_member_at(const struct replicas_view *view, unsigned peer_port)
+{
+    char address[32];
+    (void)snprintf(address, sizeof address, "127.0.0.1:%u", peer_port);
+    const json_t *members = json_object_get(view->map, "nodes");
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        if (has_text(member, "address", address) && has_text(member, "state", "normal")) {
+            return (uint32_t)cluster_number(member, "number");
+        }
+    }
+    return 0;
+}
+
+/* Keeps the newest map of the live nodes. Each of them also tells its own member number. */
+static void fetch_maps(struct replicas_view *view, struct replicas *replicas)
+{
+    for (size_t i = 0; i < replicas->count; i++) {
+        char address[32];
+        replicas_http_address(replicas, i, address);
+        const struct cluster_client client = {.http = address, .timeout_ms = MAP_TIMEOUT_MS};
+        json_t *map = replicas_is_member(replicas, i) ? cluster_fetch(&client, NULL) : NULL;
+        if (map != NULL) {
+            replicas->nodes[i].member = (uint32_t)cluster_number(map, "self");
+        }
+        if (cluster_number(map, "version") > cluster_number(view->map, "version")) {
+            json_decref(view->map);
+            view->map = map;
+        } else {
+            json_decref(map);
+        }
+    }
+}
+
+void replicas_view_init(struct replicas_view *view, struct replicas *replicas)
+{
+    *view = (struct replicas_view){0};
+    fetch_maps(view, replicas);
+    for (size_t i = 0; i < replicas->count; i++) {
+        struct replicas_node *node = &replicas->nodes[i];
+        if (node->member == 0 && replicas_has_data(replicas, i)) {
+            node->member = replicas_view_member_at(view, node->child.port + 2U);
+        }
+        if (replicas_is_member(replicas, i) && has_state(view->map, node->member, "normal")) {
+            view->live[view->live_count++] = node->member;
+            view->live_places |= 1U << i;
+        }
+    }
+    view->has_all = view->live_count == replicas->count;
+    const json_t *keyspace = find_keyspace(view->map, REPLICAS_KEYSPACE);
+    view->is_default_everywhere = has_text(find_keyspace(view->map, "default"), "rf", "all");
+    view->has_keyspace = keyspace != NULL;
+    view->factor = (uint32_t)cluster_number(keyspace, "rf"); /* 0 of "all". */
+    const int64_t version = cluster_number(view->map, "version");
+    (void)pthread_mutex_lock(&replicas->lock);
+    if (view->has_keyspace && version > replicas->map_version) {
+        replicas->map_version = version;
+        replicas->is_full = view->factor == 0;
+    }
+    (void)pthread_mutex_unlock(&replicas->lock);
+}
+
+void replicas_view_deinit(struct replicas_view *view)
+{
+    json_decref(view->map);
+    view->map = NULL;
+}
+
+static size_t count_live(const struct replicas_view *view, const json_t *members)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < view->live_count; i++) {
+        count += cluster_list_has(members, view->live[i]) ? 1 : 0;
+    }
+    return count;
+}
+
+bool replicas_view_has_quorum(const struct replicas_view *view)
+{
+    const json_t *voters = json_object_get(json_object_get(view->map, "map_group"), "replicas");
+    return 2 * count_live(view, voters) > json_array_size(voters);
+}
+
+/* A move needs half of the replicas, or all that have not lost their disks. */
+static bool can_move(const struct replicas_view *view, const json_t *shard)
+{
+    const json_t *members = json_object_get(shard, "replicas");
+    const size_t live = count_live(view, members);
+    size_t lost = 0;
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const int64_t member = json_integer_value(json_array_get(members, i));
+        lost += has_state(view->map, member, "removing") ? 1 : 0;
+    }
+    return 2 * live >= json_array_size(members) || live + lost == json_array_size(members);
+}
+
+bool replicas_view_can_move(const struct replicas_view *view)
+{
+    const json_t *shards = json_object_get(view->map, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        if (replicas_is_own_shard(shard) && !can_move(view, shard)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* It is at its target, with at most `wanted` replicas and as many of them live as can be. */
+static bool is_placed(const struct replicas_view *view, const json_t *shard, size_t wanted)
+{
+    const json_t *members = json_object_get(shard, "replicas");
+    const json_t *target = json_object_get(shard, "target");
+    bool is_at_target = json_array_size(members) == json_array_size(target);
+    for (size_t i = 0; i < json_array_size(target) && is_at_target; i++) {
+        is_at_target = cluster_list_has(members, json_integer_value(json_array_get(target, i)));
+    }
+    const size_t possible = wanted < view->live_count ? wanted : view->live_count;
+    return is_at_target && json_array_size(members) <= wanted &&
+           count_live(view, members) >= possible;
+}
+
+static bool holds_keys(const struct replicas_view *view, uint32_t member)
+{
+    const json_t *shards = json_object_get(view->map, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        if (replicas_is_own_shard(shard) &&
+            cluster_list_has(json_object_get(shard, "replicas"), member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool replicas_view_is_placed(const struct replicas_view *view)
+{
+    const json_t *members = json_object_get(view->map, "nodes");
+    size_t normal = 0;
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        normal += has_text(json_array_get(members, i), "state", "normal") ? 1 : 0;
+    }
+    bool is_done = view->has_keyspace && is_placed(view, json_object_get(view->map, "map_group"),
+                                                   cluster_voters_wanted(normal));
+    const json_t *shards = json_object_get(view->map, "shards");
+    for (size_t i = 0; i < json_array_size(shards) && is_done; i++) {
+        const json_t *shard = json_array_get(shards, i);
+        is_done = !replicas_is_own_shard(shard) || !can_move(view, shard) ||
+                  is_placed(view, shard, view->factor != 0 ? view->factor : normal);
+    }
+    /* While a node is down, shards that wait for its last writes are not rebalanced. */
+    for (size_t i = 0; i < view->live_count && view->has_all && is_done; i++) {
+        is_done = holds_keys(view, view->live[i]);
+    }
+    return is_done;
+}
+
+int replicas_change_map(struct replicas *replicas,
+                        const char *method,
+                        const char *path,
+                        const char *body)
+{
+    for (size_t i = 0; i < replicas->count; i++) {
+        char address[32];
+        char error[200];
+        struct http_answer answer;
+        replicas_http_address(replicas, i, address);
+        const struct http_call call = {.address = address,
+                                       .method = method,
+                                       .path = path,
+                                       .body = bytes_of_text(body),
+                                       .timeout_ms = REPLICAS_PATIENCE_MS};
+        if (replicas_is_member(replicas, i) &&
+            http_call(&call, &answer, error, sizeof error) == Q_OK) {
+            buf_deinit(&answer.body);
+            if (answer.status < 500) {
+                return answer.status;
+            }
+        }
+    }
+    return 503;
+}
