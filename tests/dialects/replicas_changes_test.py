@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 # takes: 20 s
+# long only: it moves every shard several times, and each move must end within 30 s
 """The dialect replicas when keys have to move: strategies with a node down, repair, growth."""
 from replicas_manager import Manager  # First: it sets the path to the harness.
 

@@ -35,7 +35,7 @@ class Manager:
     def __init__(self, nodes=3, token=None, port=None):
         self.nodes = nodes
         self.token = token
-        self.port = port or free_base_port(NODES_MAX) - NODE_PORTS_AWAY
+        self.port = port or free_base_port(NODES_MAX)
         self.directory = new_directory()
         self.process = None
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # takes: 20 s
 # time limit: 600 s
+# long only: each seed restarts a cluster of up to six nodes many times
 """The dialect replicas under seeded failures, restarts, growth and changes of strategy.
 
 After each answer every key is read and some are written. The model is a dictionary: the events are

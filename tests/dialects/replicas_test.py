@@ -304,7 +304,7 @@ def two_failures():
 @case("the bench measures every scenario, and leaves nothing behind")
 def bench():
     directory = new_directory()
-    port = free_base_port(3) - NODE_PORTS_AWAY
+    port = free_base_port(3)
     code, out, err = run([QUORATE, "bench", "replicas", "--keys", 20, "--port", port, "--dir",
                           directory], limit_s=120)
     equal((code, err), (0, ""), out)

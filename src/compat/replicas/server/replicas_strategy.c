@@ -260,23 +260,36 @@ static void fail(struct replicas *replicas, size_t place)
     (void)pthread_mutex_unlock(&replicas->changing);
 }
 
-/* True when the node serves and has what it missed. With consistent hashing, the keys that were
- * copied to others return to it afterwards. */
-static bool recover(struct replicas *replicas, size_t place)
+static const char *explain_late_recovery(struct replicas *replicas, size_t place)
+{
+    json_t *status = replicas_status(replicas, place);
+    const bool is_serving = status != NULL;
+    json_decref(status);
+    return is_serving ? "The node serves; the replicas are still catching up with each other"
+                      : "The node is started, and does not serve yet";
+}
+
+/* NULL when the node serves and has what it missed, or else the reason. With consistent hashing,
+ * the keys that were copied to others return to it afterwards. */
+static const char *recover(struct replicas *replicas, size_t place)
 {
     bool needs_replicas = !replicas_has_data(replicas, place);
     replicas_revive(replicas, place);
-    if (!replicas_catch_up(replicas, 1U << place, clock_monotonic_ms() + SETTLE_MS) ||
-        replicas_is_failed(replicas, place)) {
-        return false;
+    if (!replicas_catch_up(replicas, 1U << place, clock_monotonic_ms() + SETTLE_MS)) {
+        return explain_late_recovery(replicas, place);
+    }
+    if (replicas_is_failed(replicas, place)) {
+        return "Another request has failed the node during its recovery";
     }
     if (is_factor_raised(replicas)) {
         (void)pthread_mutex_lock(&replicas->changing);
         needs_replicas = restore_factor(replicas) || needs_replicas;
         (void)pthread_mutex_unlock(&replicas->changing);
     }
-    return (!needs_replicas && !replicas_is_full(replicas)) ||
-           settle(replicas) != PLACEMENT_TOO_SLOW;
+    if ((needs_replicas || replicas_is_full(replicas)) && settle(replicas) == PLACEMENT_TOO_SLOW) {
+        return "The node serves; replicas are still being moved";
+    }
+    return NULL;
 }
 
 void replicas_carry_out(struct replicas *replicas,
@@ -294,10 +307,8 @@ void replicas_carry_out(struct replicas *replicas,
     case REPLICAS_DELETE: replicas_delete(replicas, request, answer); break;
     case REPLICAS_FAIL: fail(replicas, request->node); break;
     case REPLICAS_RECOVER:
-        if (!recover(replicas, request->node)) {
-            answer->reason = "The node is started, and does not serve yet";
-            answer->outcome = REPLICAS_UNAVAILABLE;
-        }
+        answer->reason = recover(replicas, request->node);
+        answer->outcome = answer->reason == NULL ? REPLICAS_DONE : REPLICAS_UNAVAILABLE;
         break;
     case REPLICAS_NODES:
         answer->node_count = replicas->count;
