@@ -5,6 +5,7 @@
 #include "node/health/reachability.h"
 #include "node/health/sight.h"
 #include "node/leaderless/copies.h"
+#include "node/leaderless/copy_rejoin.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/map/map_exchange.h"
 #include "node/membership/about.h"
@@ -238,6 +239,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     schedule_peer_changed(node, id, connected);
     if (connected) {
         copies_met(node, id);
+        copies_rejoin(node, id);
         resume_driver_hurry(node); /* It may not have got the last question. */
     } else {
         forward_peer_lost(node, id);

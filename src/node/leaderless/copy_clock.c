@@ -306,8 +306,11 @@ uint32_t copies_pace_ms(const struct node *node)
     /* A deletion is forgotten a millisecond later. */
     const bool is_clean = hlc_to_ms(copies->newest) + 1 < hlc_to_ms(copies->cleaned);
     const bool is_due = copies->clean_at_ms != 0 && copies->clean_at_ms <= copies_time_ms(node);
+    /* See copy_rejoin.h. */
+    const bool is_comparing =
+        node->options.replaces_stopped && node->now_ms < copies->busy_until_ms;
     const bool has_work = copies->is_moving || copies->is_parting || copies->transfer_count > 0 ||
-                          is_due || (copies->newest != 0 && !is_clean);
+                          is_due || is_comparing || (copies->newest != 0 && !is_clean);
     if (copies->count == 0 || !has_work) {
         return 0;
     }

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "node/leaderless/copies.h"
 
 /* Less than it takes for a silent node to count as dead. */
 #define PATIENCE_MS 5000
@@ -127,7 +128,34 @@ TEST(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up)
     loose_close();
 }
 
+static void replace_stopped(const struct world_place *place, struct node_options *options)
+{
+    (void)place;
+    options->replaces_stopped = true;
+}
+
+static const struct vector *vector_at(node_id at)
+{
+    return &node_copy(loose_node(at), loose_shard())->core.applied;
+}
+
+TEST(a_restarted_replica_of_an_idle_shard_regains_its_vector_at_once)
+{
+    loose_open_tweaked(3, 3, replace_stopped);
+    loose_set(1, LEVEL_ALL, "k", "value");
+    root_run_for(&world, 8000);
+    const struct vector before = *vector_at(2);
+    world_crash(&world, 2, 0);
+    root_run_for(&world, 100);
+    root_start(&world, 2);
+    root_run_for(&world, LEADERLESS_ANEW_MS / 2);
+    EXPECT(vector_time(vector_at(2), 1) >= vector_time(&before, 1));
+    EXPECT(vector_time(vector_at(2), 3) >= vector_time(&before, 3));
+    loose_close();
+}
+
 TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
-          CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up))
+          CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
+          CASE(a_restarted_replica_of_an_idle_shard_regains_its_vector_at_once))
