@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# takes: 35 s
 """The dialect replicas against real nodes, from its contract (docs/reference/dialects.md).
 
 Every answer that a case gets is held against docs/reference/openapi/replicas.json, and in the end
@@ -177,8 +178,8 @@ def strategies():
             change.result()
             manager.all_readable("s", 10)
             if strategy == "consistent":
-                places = [manager.ask("GET", f"/nodes_for_key/s{i}")[1]["nodes"]
-                          for i in range(10)]
+                # Enough keys for every shard: a node may have only one until they are balanced.
+                places = [manager.holders(f"s{i}") for i in range(150)]
                 expect(all(len(set(place)) == factor for place in places), f"{places}")
                 equal(set(sum(places, [])), {0, 1, 2}, "every node has some")
 
