@@ -3,6 +3,7 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/leaderless/copies.h"
+#include "node/leaderless/copy_clock.h"
 
 /* Less than it takes for a silent node to count as dead. */
 #define PATIENCE_MS 5000
@@ -139,18 +140,23 @@ static const struct vector *vector_at(node_id at)
     return &node_copy(loose_node(at), loose_shard())->core.applied;
 }
 
-TEST(a_restarted_replica_of_an_idle_shard_regains_its_vector_at_once)
+TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
 {
-    loose_open_tweaked(3, 3, replace_stopped);
-    loose_set(1, LEVEL_ALL, "k", "value");
-    root_run_for(&world, 8000);
-    const struct vector before = *vector_at(2);
-    world_crash(&world, 2, 0);
+    loose_open_tweaked(3, 2, replace_stopped); /* No third replica can relay the beats. */
+    const node_id writer = shard_now()->replicas.nodes[0];
+    const node_id restarts = shard_now()->replicas.nodes[1];
+    loose_set(writer, LEVEL_ALL, "k", "value");
+    root_run_for(&world, 200);
+    const struct vector before = *vector_at(restarts);
+    world_crash(&world, restarts, 0);
     root_run_for(&world, 100);
-    root_start(&world, 2);
+    root_start(&world, restarts);
+    REQUIRE(vector_time(vector_at(restarts), writer) < vector_time(&before, writer));
+    for (int i = 0; i < PATIENCE_MS && !copies_know_time(loose_node(restarts)); i++) {
+        root_step(&world);
+    }
     root_run_for(&world, LEADERLESS_ANEW_MS / 2);
-    EXPECT(vector_time(vector_at(2), 1) >= vector_time(&before, 1));
-    EXPECT(vector_time(vector_at(2), 3) >= vector_time(&before, 3));
+    EXPECT(vector_time(vector_at(restarts), writer) >= vector_time(&before, writer));
     loose_close();
 }
 
@@ -158,4 +164,4 @@ TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later)
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
-          CASE(a_restarted_replica_of_an_idle_shard_regains_its_vector_at_once))
+          CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once))
