@@ -287,12 +287,23 @@ static bool is_under_way(const struct planner *planner, const struct cluster_sha
            (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard));
 }
 
-static size_t count_given_up(const struct planner *planner, const struct cluster_members *members)
+/* It is due to be replaced, or is dead and being removed. A node whose directory is known to be
+ * lost is not counted: moves do not wait for it. */
+static bool is_given_up(const struct planner *planner, size_t place)
 {
     const struct planner_view *view = planner->view;
+    const struct cluster_node *node = &planner->map->nodes[place];
+    const uint64_t silent_ms = view->silent_ms[place];
+    return (view->replace_after_ms > 0 && silent_ms >= view->replace_after_ms) ||
+           (node->state == CLUSTER_NODE_REMOVING && !cluster_node_is_lost(node) &&
+            silent_ms >= view->dead_after_ms);
+}
+
+static size_t count_given_up(const struct planner *planner, const struct cluster_members *members)
+{
     size_t count = 0;
-    for (size_t i = 0; i < members->count && view->replace_after_ms > 0; i++) {
-        count += view->silent_ms[place_of(planner, members, i)] >= view->replace_after_ms;
+    for (size_t i = 0; i < members->count; i++) {
+        count += is_given_up(planner, place_of(planner, members, i));
     }
     return count;
 }

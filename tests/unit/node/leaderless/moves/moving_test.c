@@ -129,6 +129,28 @@ TEST(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up)
     loose_close();
 }
 
+TEST(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed)
+{
+    loose_open(3, 2, 1);
+    const node_id dead = shard_now()->replicas.nodes[0];
+    const node_id leaves = shard_now()->replicas.nodes[1];
+    const node_id comes = outsider();
+    loose_set(dead, LEVEL_QUORUM, "k", "value");
+    world_crash(&world, dead, 0);
+    root_run_for(&world, 2000);
+    move_to((node_id[]){dead, comes}, 2);
+    root_run_for(&world, 1000);
+    const struct cluster_node *node = cluster_map_node(root_map(&world), dead);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_STATE, .made_for = node->changed, .node = *node};
+    command.node.state = CLUSTER_NODE_REMOVING;
+    REQUIRE(root_change(&world, root_leader(&world), &command) == Q_OK);
+    root_run_for(&world, DEAD_AFTER_MS);
+    EXPECT(comes_to_be_on(leaves, comes));
+    EXPECT(loose_holds(comes, LEVEL_ALL, "k", "value"));
+    loose_close();
+}
+
 static void replace_stopped(const struct world_place *place, struct node_options *options)
 {
     (void)place;
@@ -164,4 +186,5 @@ TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later)
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
+          CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed),
           CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once))
