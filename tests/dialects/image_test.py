@@ -10,6 +10,7 @@ import json
 import pathlib
 import shlex
 import sys
+import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -167,10 +168,12 @@ def refused_volume():
     code, _, err = run(["podman", "run", "--rm", "--volume", "one:/var/lib/quorate", IMAGE])
     equal(code, 3, err)
     contains(err, "a container that mounts the same volume")
-    code, _, err = run(["podman", "run", "--rm", "--volume", f"{ROOT}/packaging:/var/lib/quorate",
-                        "--user", "7481", IMAGE])
+    with tempfile.TemporaryDirectory() as of_root:
+        pathlib.Path(of_root).chmod(0o755)
+        code, _, err = run(["podman", "run", "--rm", "--volume", f"{of_root}:/var/lib/quorate",
+                            IMAGE])
     equal(code, 1, err)
-    contains(err, "runs as user 7481")
+    contains(err, "runs as user 7480")
 
 
 @case("under a limit of 256 MB a node takes 2 GB, is killed, and has every acknowledged write")
