@@ -245,7 +245,7 @@ void copy_answer(struct copy *copy,
                  struct bytes key,
                  bool with_value);
 /* Logs a version that came with a question, and answers when it is in the state. False when it is
- * from the future: it has to come again. */
+ * from the future or the log's backlog is at its limit: it has to come again. */
 bool copy_repair(struct copy *copy, struct bytes record, const struct copy_return *answer_to);
 
 #endif

@@ -97,17 +97,11 @@ bool copy_state_read(struct bytes in, struct copy_state *out_state)
 
 /* ---- entries ---- */
 
-static struct copy_entry *entry_at(const struct copy *copy, raft_index index)
-{
-    Q_CHECK(index >= copy->first && index <= copy->last);
-    return &copy->entries[index & (copy->capacity - 1)];
-}
-
 static void resize_ring(struct copy *copy, size_t capacity)
 {
     struct copy_entry *entries = heap_alloc_raw(capacity * sizeof *entries);
     for (raft_index i = copy->first; i <= copy->last; i++) {
-        entries[i & (capacity - 1)] = *entry_at(copy, i);
+        entries[i & (capacity - 1)] = *copy_entry_at(copy, i);
     }
     heap_free(copy->entries);
     copy->entries = entries;
@@ -124,7 +118,7 @@ static struct copy_entry *add_entry(struct copy *copy,
     copy->last++;
     copy->bytes += payload->size + ENTRY_OVERHEAD;
     copy->node->log_memory += payload->size + LOG_ENTRY_MEMORY;
-    struct copy_entry *entry = entry_at(copy, copy->last);
+    struct copy_entry *entry = copy_entry_at(copy, copy->last);
     *entry = (struct copy_entry){.payload = payload, .kind = kind};
     if (kind != COPY_JUMP) {
         entry->dot = leaderless_record_dot(payload_bytes(payload));
@@ -206,7 +200,7 @@ const struct vector *copy_had(const struct copy *copy)
 bool copy_next_record(const struct copy *copy, raft_index *at, struct leaderless_record *out_record)
 {
     while (*at < copy->last) {
-        const struct copy_entry *entry = entry_at(copy, ++*at);
+        const struct copy_entry *entry = copy_entry_at(copy, ++*at);
         if (entry->kind != COPY_JUMP) {
             const int err = leaderless_record_decode(payload_bytes(entry->payload), out_record);
             Q_CHECK(err == Q_OK);
@@ -270,7 +264,7 @@ static int store(struct copy *copy, struct copy_entry *entry)
 
 static int apply_entry(struct copy *copy, raft_index index)
 {
-    struct copy_entry *entry = entry_at(copy, index);
+    struct copy_entry *entry = copy_entry_at(copy, index);
     const int err = entry->kind == COPY_JUMP ? Q_OK : store(copy, entry);
     if (err != Q_OK) {
         return err;
@@ -307,7 +301,7 @@ int copy_apply_recovered(struct copy *copy)
     for (raft_index i = copy->first; i <= copy->last && err == Q_OK; i++) {
         err = i > applied ? apply_entry(copy, i) : Q_OK;
         if (err == Q_OK) {
-            recover_entry(copy, entry_at(copy, i));
+            recover_entry(copy, copy_entry_at(copy, i));
         }
         if (err == Q_OK && copy->machine.overlay.bytes > APPLY_BYTES_MAX) {
             err = machine_commit(&copy->machine);
@@ -324,7 +318,8 @@ int copy_apply_recovered(struct copy *copy)
 
 static bool is_durable(const struct copy *copy, raft_index index)
 {
-    return index <= copy->last && entry_at(copy, index)->ticket <= wal_durable(copy->node->wal);
+    return index <= copy->last &&
+           copy_entry_at(copy, index)->ticket <= wal_durable(copy->node->wal);
 }
 
 /* V is raised entry by entry: what comes behind in the same batch is judged by it. */
@@ -363,8 +358,8 @@ static int apply_batch(struct copy *copy, raft_index *out_last)
         if (err != Q_OK) {
             return err;
         }
-        bytes += entry_at(copy, next)->payload->size;
-        raise_vector(copy, entry_at(copy, next));
+        bytes += copy_entry_at(copy, next)->payload->size;
+        raise_vector(copy, copy_entry_at(copy, next));
         next++;
     }
     *out_last = next - 1;
@@ -380,7 +375,8 @@ static void tell_of(struct copy *copy, raft_index first, raft_index last)
     node_id origins[VECTOR_MAX];
     size_t count = 0;
     for (raft_index i = first; i <= last; i++) {
-        const struct copy_entry entry = *entry_at(copy, i); /* Who is answered may ask for more. */
+        const struct copy_entry entry =
+            *copy_entry_at(copy, i); /* Who is answered may ask for more. */
         size_t at = 0;
         while (at < count && origins[at] != entry.dot.origin) {
             at++;
@@ -450,7 +446,7 @@ static bool is_free(struct copy *copy, const struct copy_entry *entry)
 
 static void drop_first(struct copy *copy)
 {
-    const struct copy_entry *entry = entry_at(copy, copy->first);
+    const struct copy_entry *entry = copy_entry_at(copy, copy->first);
     if (entry->kind == COPY_WRITE) {
         (void)vector_raise(&copy->gone, entry->dot);
     } else if (entry->kind == COPY_JUMP) {
@@ -467,7 +463,7 @@ static void drop_first(struct copy *copy)
 /* As drop_first, even if a peer has yet to get it from a stream. */
 static void force_first(struct copy *copy)
 {
-    const struct copy_entry *entry = entry_at(copy, copy->first);
+    const struct copy_entry *entry = copy_entry_at(copy, copy->first);
     if (!is_free(copy, entry)) {
         Q_MARK(LEADERLESS_STREAM_CUT);
         origin_stream_trim(leaderless_stream(&copy->core, entry->dot.origin), entry->dot.hlc);
@@ -493,7 +489,7 @@ int copy_replay(struct copy *shadow, enum copy_entry_kind kind, struct bytes byt
 void copy_free_entries(struct copy *copy)
 {
     for (raft_index i = copy->first; i <= copy->last; i++) {
-        struct payload *payload = entry_at(copy, i)->payload;
+        struct payload *payload = copy_entry_at(copy, i)->payload;
         copy->node->log_memory -= payload->size + LOG_ENTRY_MEMORY;
         payload_unref(payload);
     }
@@ -543,7 +539,7 @@ static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
         return;
     }
     while (copy->first <= copy->last && copy->first <= persisted) {
-        const struct copy_entry *entry = entry_at(copy, copy->first);
+        const struct copy_entry *entry = copy_entry_at(copy, copy->first);
         const bool must_go = copy->bytes > keep || copy->first <= wanted;
         if (!is_free(copy, entry) && !must_go) {
             return;
