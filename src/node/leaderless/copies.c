@@ -194,9 +194,11 @@ static bool has_yet_to_speak(const struct copy *copy)
            applied->entries[own].hlc < copy->node->copies->stable.time;
 }
 
+/* A new copy on a seat that was vacant has to be filled although the map moves nothing. */
 static bool is_moving(const struct copy *copy)
 {
-    return copy->is_apart || successor_is(copy) || copy->successor != KEYSPACE_NONE ||
+    return copy->is_new || copy->is_apart || successor_is(copy) ||
+           copy->successor != KEYSPACE_NONE ||
            cluster_shard_is_moving(cluster_map_shard(copy->node->view.map, copy->group));
 }
 

@@ -67,6 +67,32 @@ TEST(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not)
     loose_close();
 }
 
+static void connect_3(bool is_connected)
+{
+    node_peer_changed(loose_node(3), 1, is_connected);
+    node_peer_changed(loose_node(3), 2, is_connected);
+}
+
+/* It hears the others before its own connections are up, so it has no source when it first looks
+ * for one. After that only its empty replica gives it a reason to look again. */
+TEST(a_late_node_fills_its_replica_while_nobody_writes)
+{
+    open_without_3(CLUSTER_VERSION_2);
+    loose_set(1, LEVEL_QUORUM, "k", "early");
+    world_start(&world, 3);
+    while (!loose_node(3)->booted) {
+        REQUIRE(world.now_ms < 60000);
+        world_step(&world);
+    }
+    connect_3(false);
+    world_run_for(&world, 4000);
+    REQUIRE(node_copy(loose_node(3), loose_shard())->is_new);
+    connect_3(true);
+    world_run_for(&world, 3000);
+    EXPECT(!node_copy(loose_node(3), loose_shard())->is_new);
+    loose_close();
+}
+
 TEST(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one)
 {
     open_without_3(CLUSTER_VERSION_1);
@@ -77,4 +103,5 @@ TEST(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one)
 }
 
 TEST_MAIN(CASE(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not),
+          CASE(a_late_node_fills_its_replica_while_nobody_writes),
           CASE(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one))
