@@ -168,7 +168,7 @@ static void collect(struct node *node)
     }
 }
 
-void node_turn(struct node *node)
+static void run_turn(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     requests_begin_turn(node);
@@ -194,6 +194,12 @@ void node_turn(struct node *node)
         compaction_tick(node);
     }
     start_log(node);
+}
+
+void node_turn(struct node *node)
+{
+    run_turn(node);
+    seating_end_own_removal(node);
 }
 
 uint64_t node_next_deadline(const struct node *node)

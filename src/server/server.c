@@ -83,6 +83,7 @@ static void turn(void *context)
         if (health == Q_ENOSPC) {
             server->hooks.start_again(server->hooks.context);
         } else if (health == Q_EGONE && server->config.starts_over) {
+            loop_flush(server->loop, LOOP_CLIENTS); /* One of them may have asked for this. */
             server->hooks.start_over(server->hooks.context, node_has_seen_removal(server->node));
         }
         _exit(EXIT_ERROR);

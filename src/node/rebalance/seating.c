@@ -406,6 +406,39 @@ uint64_t seating_deadline(const struct node *node)
     return at;
 }
 
+static bool is_any_shard_moving(const struct seating *seating)
+{
+    const struct cluster_map *map = seating->node->view.map;
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
+    for (size_t i = 0; keyspace != NULL && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == keyspace->id && cluster_shard_is_moving(&map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void seating_end_own_removal(struct node *node)
+{
+    if (node->failure != Q_EGONE || cluster_map_node(node->view.map, node->self) != NULL) {
+        return;
+    }
+    const struct list *all = &node->rebalance->seatings;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct seating *seating = LIST_ITEM(link, struct seating, link);
+        if (seating->leaving != node->self) {
+            continue;
+        }
+        if (seating->done_version == 0 && is_any_shard_moving(seating)) {
+            finish(seating, Q_EUNAVAILABLE, "this node has left; other replicas are still moving");
+        } else {
+            finish(seating, Q_OK, "");
+        }
+        return;
+    }
+}
+
 void seating_stop(struct node *node)
 {
     struct list *link = list_first(&node->rebalance->seatings);

@@ -98,6 +98,9 @@ bool node_seats_of(const struct node *node,
 void seating_init(struct node *node);
 void seating_turn(struct node *node);
 uint64_t seating_deadline(const struct node *node);
+/* The node has failed and makes no more turns. If that is because it has left the cluster as a wish
+ * here asked, the wish ends, so that its owner can answer before the process does. */
+void seating_end_own_removal(struct node *node);
 /* All that is under way ends with Q_EUNAVAILABLE. */
 void seating_stop(struct node *node);
 

@@ -104,6 +104,29 @@ TEST(members_change_and_so_does_the_number_of_shards)
     world_close(&world);
 }
 
+/* It is out of the map while it still waits for a peer to show that it has heard of the change. */
+TEST(a_node_that_removes_itself_is_told_before_it_stops)
+{
+    struct wish wish = {0};
+    open_world();
+    root_run_for(&world, 3000);
+    world.places[2].may_fail = true;
+    world_cut(&world, 2, 5, true);
+    wish.seating.shards[0] = pair(1, NODE_NONE);
+    wish.seating.shards[1] = pair(3, 4);
+    wish.seating.leaving = 2;
+    wish_begin(&wish, 2, 2, PATIENCE_MS);
+    const char *reason = NULL;
+    for (int i = 0; i < PATIENCE_MS && node_health(world.places[2].node, &reason) == Q_OK; i++) {
+        struct peer *lagging = node_peer(world.places[2].node, 5);
+        lagging->heard_at_ms = world.now_ms; /* It is alive, and has an old map. */
+        root_step(&world);
+    }
+    EXPECT(node_health(world.places[2].node, &reason) == Q_EGONE);
+    EXPECT(wish.is_over && wish.seating.result == Q_OK);
+    world_close(&world);
+}
+
 /* Its partner has whatever there is. */
 TEST(a_dead_node_leaves_a_shard_of_two)
 {
@@ -204,6 +227,7 @@ TEST(who_lost_interest_is_not_called)
 }
 
 TEST_MAIN(CASE(members_change_and_so_does_the_number_of_shards),
+          CASE(a_node_that_removes_itself_is_told_before_it_stops),
           CASE(a_dead_node_leaves_a_shard_of_two),
           CASE(a_shard_that_only_a_dead_node_had_begins_empty_only_where_that_is_wanted),
           CASE(who_is_away_is_waited_for_and_the_owner_is_told),
