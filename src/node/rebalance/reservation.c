@@ -10,6 +10,8 @@
 
 /* For the newer map to arrive, or after a try that came to nothing. */
 #define AGAIN_MS 200
+/* A node that was let in has normally heard so by then. */
+#define JOINED_MS 1000
 
 static void answered(struct map_change *change)
 {
@@ -86,7 +88,9 @@ static void invite(struct node *node, struct peer *peer)
 static bool may_be_waiting(const struct node *node, const struct cluster_node *member)
 {
     if (member->state == CLUSTER_NODE_JOINING) {
-        return member->nonce == cluster_vacant_nonce(member->id);
+        /* One that was let in may have lost its only contact before it heard so. */
+        return member->nonce == cluster_vacant_nonce(member->id) ||
+               node_member_age_ms(node, member->id) >= JOINED_MS;
     }
     /* Only the map's leader asks every member for signs of life, so only its silence tells. */
     return node->options.invited_only && member->state == CLUSTER_NODE_NORMAL &&

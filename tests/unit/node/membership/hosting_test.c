@@ -79,6 +79,31 @@ TEST(a_node_that_waits_is_invited_and_becomes_a_member)
     world_close(&world);
 }
 
+TEST(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others)
+{
+    struct world world;
+    world_prepare(&world, 4);
+    world.options.joins_formed = true;
+    world.listed = 3;
+    world.dials = true;
+    world.tweak = wait_to_be_invited;
+    for (node_id id = 1; id <= 4; id++) {
+        world_start(&world, id);
+    }
+    (void)world_settle(&world);
+    int count = 0;
+    struct node_invitation invitation = {.done = count_done, .owner = &count};
+    node_invite(node_of(&world, 2), &invitation, "127.0.0.1:7004");
+    for (int i = 0; i < 10000 && !knows(&world, 1, 4, CLUSTER_NODE_JOINING); i++) {
+        world_step(&world);
+    }
+    world_crash(&world, 2, 0);
+    REQUIRE(knows(&world, 1, 4, CLUSTER_NODE_JOINING) && !node_of(&world, 4)->booted);
+    world_run_for(&world, 5000);
+    EXPECT(knows(&world, 1, 4, CLUSTER_NODE_NORMAL));
+    world_close(&world);
+}
+
 TEST(a_node_that_waits_may_take_the_place_of_one_that_is_gone)
 {
     struct world world;
@@ -243,6 +268,7 @@ TEST(damaged_messages_about_joining_change_nothing_and_stop_nobody)
 }
 
 TEST_MAIN(CASE(a_node_that_waits_is_invited_and_becomes_a_member),
+          CASE(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others),
           CASE(a_node_that_waits_may_take_the_place_of_one_that_is_gone),
           CASE(a_refusal_by_the_map_is_the_answer_to_the_invitation),
           CASE(an_address_where_nobody_asks_to_join_is_named_in_time),
