@@ -2,6 +2,7 @@
 # takes: 20 s
 """View changes of `sharded` and `partitioned` after failures, and the keys that they move."""
 import collections
+import time
 
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
 
@@ -102,6 +103,30 @@ def add_to_view():
         equal(cluster.add_member(1, 1, 3), ADDED_TO_SHARD)
         equal(cluster.groups(1), {1: [1, 2, 3]})
         client.read_back(3, keys)
+
+
+@case("sharded: a member that missed a deletion does not bring the deleted node back",
+      long_only=True)
+def stays_deleted():
+    with Sharded(range(1, 6), 1) as cluster:
+        cluster.form()
+        cluster.start(6)
+        cluster.wait_until_stable(range(1, 7))
+        cluster.kill(1)
+        equal(cluster.remove(2, 6), DELETED)
+        wait_until(lambda: "waiting to be invited" in cluster.processes[6].stderr(), SETTLE_S,
+                   "node 6 is idle")
+        cluster.kill(2, 3, 4, 5)
+        cluster.start(1)
+        wait_until(lambda: "map_rebuild_waits" in cluster.processes[1].stderr(), SETTLE_S,
+                   "node 1, by its old map, finds node 6 empty")
+        for node in (2, 3, 4, 5):
+            cluster.start(node)
+        cluster.wait_until_stable(range(1, 6))
+        time.sleep(3)  # A node that wants to join asks every second.
+        cluster.wait_until_stable(range(1, 6))
+        equal(cluster.add(1, 6), ADDED)
+        cluster.wait_until_stable(range(1, 7))
 
 
 @case("a restarted replica serves its keys while all other nodes are down", long_only=True)

@@ -143,7 +143,8 @@ static void answer(struct node *node, node_id to, const struct probe *probe, uin
 }
 
 /* The probe stands for a notice to a node with a list, and for a WHO to one that waits to be
- * invited. The sender may be the only survivor, and in no list. */
+ * invited. The sender may be the only survivor, and in no list. Where anybody who asks may join, it
+ * is no invitation: the sender's map may be older than the removal of this node. */
 static void learn_of_cluster(struct node *node, uint64_t cluster_id, const struct probe *probe)
 {
     uint8_t body[CLUSTER_NOTICE_SIZE_MAX];
@@ -154,7 +155,7 @@ static void learn_of_cluster(struct node *node, uint64_t cluster_id, const struc
                                               .cluster = {cluster_id, probe->sender}};
         cluster_notice_write(&w, &notice);
         boot_driver_receive(node, bytes_of(body, writer_size(&w)));
-    } else {
+    } else if (node->options.invited_only) {
         join_who_write(&w, &probe->sender);
         struct reader r = reader_of(bytes_of(body, writer_size(&w)));
         joining_asked_who(node, &r);
