@@ -92,14 +92,16 @@ static bool offer_start(struct options *options,
                    (unsigned)peer.port);
     (void)snprintf(directory, sizeof directory, "%s/%s-%s", options_text(options, "data-dir"),
                    profile->name, start->self);
+    /* After `quorate recover` the list names a cluster that is gone; new nodes need --join. */
+    const bool joins = options_is_set(options, "join");
     const struct profile_setting settings[] = {
         {"data-dir", directory},
         {"peer", listens},
         {"advertise", start->self},
-        {"cluster", start->cluster},
+        {"cluster", joins ? "" : start->cluster},
         {"listen", ""},
         {"http", ""},
-        {"await-invite", start->cluster[0] == '\0' ? "true" : "false"},
+        {"await-invite", start->cluster[0] == '\0' && !joins ? "true" : "false"},
     };
     return offer(options, profile, settings, sizeof settings / sizeof settings[0], error);
 }
@@ -108,6 +110,22 @@ bool profile_peer_address(const char *client, char out[NODE_ADDRESS_SIZE_MAX])
 {
     struct address address;
     return address_parse(client, &address) && view_peer_address(bytes_of_text(client), out);
+}
+
+bool profile_list_peer(struct profile_start *start,
+                       const char *peer,
+                       const char *source,
+                       char *error,
+                       size_t error_size)
+{
+    const size_t used = strlen(start->cluster);
+    const size_t room = sizeof start->cluster - used;
+    if ((size_t)snprintf(start->cluster + used, room, "%s%s", used > 0 ? "," : "", peer) < room) {
+        return true;
+    }
+    (void)snprintf(error, error_size, "profile %s: its peer addresses are longer than %zu bytes",
+                   source, sizeof start->cluster - 1);
+    return false;
 }
 
 bool profile_apply(struct options *options,

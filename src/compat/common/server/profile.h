@@ -75,6 +75,14 @@ extern const struct profile sharded_profile;
  * down, where there are none). False: `client` is no address HOST:PORT. */
 bool profile_peer_address(const char *client, char out[NODE_ADDRESS_SIZE_MAX]);
 
+/* Appends a peer address to start->cluster. False: the list is too long, and `error` says so after
+ * `source`, which names the profile and where the addresses come from. */
+bool profile_list_peer(struct profile_start *start,
+                       const char *peer,
+                       const char *source,
+                       char *error,
+                       size_t error_size);
+
 /* replicas_profile.c */
 extern const struct profile replicas_profile;
 

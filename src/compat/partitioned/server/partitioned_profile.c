@@ -45,7 +45,6 @@ static bool find_peer(const char *client, char out[NODE_ADDRESS_SIZE_MAX])
 static size_t read_view(const char *view, struct profile_start *start, char *error, size_t size)
 {
     size_t count = 0;
-    size_t used = 0;
     const size_t most = (size_t)start->partition_size * PARTITIONS_MAX;
     for (const char *at = view; at != NULL; count++) {
         char client[NODE_ADDRESS_SIZE_MAX];
@@ -66,13 +65,7 @@ static size_t read_view(const char *view, struct profile_start *start, char *err
                            CLUSTER_NODES_MAX, PARTITIONS_MAX);
             return 0;
         }
-        used += (size_t)snprintf(start->cluster + used, sizeof start->cluster - used, "%s%s",
-                                 count > 0 ? "," : "", peer);
-        if (used >= sizeof start->cluster) {
-            (void)snprintf(
-                error, size,
-                "profile partitioned: VIEW: its peer addresses are longer than %zu bytes",
-                sizeof start->cluster - 1);
+        if (!profile_list_peer(start, peer, "partitioned: VIEW", error, size)) {
             return 0;
         }
         at = comma != NULL ? comma + 1 : NULL;

@@ -60,14 +60,14 @@ static bool read_start(const struct options *options,
         return false;
     }
     *out_start = (struct profile_start){0};
-    size_t used = 0;
     for (size_t i = 1; i < options->operand_count; i++) {
         const char *address = options->operands[i];
         if (!is_peer_address(address)) {
             return fail("address HOST:PORT", address, error, error_size);
         }
-        used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
-                                 "%s%s", i > 1 ? "," : "", address);
+        if (!profile_list_peer(out_start, address, "raft-keys", error, error_size)) {
+            return false;
+        }
     }
     (void)snprintf(out_start->self, sizeof out_start->self, "%s", options->operands[1]);
     (void)address_parse(out_start->self, &out_start->own);

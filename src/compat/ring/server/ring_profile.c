@@ -66,7 +66,6 @@ static bool read_start(const struct options *options,
         return false;
     }
     *out_start = (struct profile_start){0};
-    size_t used = 0;
     for (size_t i = 0; i < RING_SERVERS; i++) {
         char peer[NODE_ADDRESS_SIZE_MAX];
         if (!profile_peer_address(servers.addresses[i], peer)) {
@@ -74,8 +73,9 @@ static bool read_start(const struct options *options,
                            servers.addresses[i]);
             return false;
         }
-        used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
-                                 "%s%s", i > 0 ? "," : "", peer);
+        if (!profile_list_peer(out_start, peer, "ring", error, error_size)) {
+            return false;
+        }
         if (i == own) {
             memcpy(out_start->self, peer, sizeof peer);
         }

@@ -141,14 +141,8 @@ static bool read_start(const struct options *options,
         !read_shard_count(count_text, view.count, &shard_count, where)) {
         return false;
     }
-    size_t used = 0;
     for (size_t i = 0; i < view.count && !options_switch(options, "await-invite"); i++) {
-        used += (size_t)snprintf(out_start->cluster + used, sizeof out_start->cluster - used,
-                                 "%s%s", i > 0 ? "," : "", view.peers[i]);
-        if (used >= sizeof out_start->cluster) {
-            (void)snprintf(error, error_size,
-                           "profile sharded: VIEW: its peer addresses are longer than %zu bytes",
-                           sizeof out_start->cluster - 1);
+        if (!profile_list_peer(out_start, view.peers[i], "sharded: VIEW", error, error_size)) {
             return false;
         }
     }
