@@ -17,7 +17,7 @@ import urllib.parse
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
 from harness import (QUORATE, Process, case, contains, equal, expect,  # noqa: E402
-                     is_free, main, new_directory, note, wait_until)
+                     is_free, main, new_directory, note, run, wait_until)
 
 SETTLE_S = 60
 KEYS = [f"key{number}" for number in range(12)]
@@ -110,6 +110,14 @@ class Nodes:
     def wait_for_log(self, node, part):
         wait_until(lambda: part in self.processes[node].stderr(), SETTLE_S, f"{node} logs {part}")
 
+    def wait_for_refusal(self, node, path, part):
+        def is_refused():
+            status, text = self.ask(node, "GET", path)
+            if status != 503 or part not in text:
+                raise ValueError(f"{status} {text}")
+            return True
+        wait_until(is_refused, SETTLE_S, f"a 503 of {node} with {part}")
+
 
 class Sharded(Nodes):
     """One client, whose causal metadata has to stay valid throughout."""
@@ -183,6 +191,69 @@ class Partitioned(Nodes):
         wait_until(is_replicated, SETTLE_S, "the replicas of each partition hold the same")
 
 
+class RaftKeys(Nodes):
+    def __init__(self, first):
+        super().__init__(first)
+        self.flags = []
+
+    def arguments(self, node):
+        return ["--profile", "raft-keys", self.port, self.address(node, 10000),
+                *(self.address(other, 10000) for other in self.first if other != node), *self.flags]
+
+    def put(self, node, key, value):
+        body = json.dumps({"type": "PUT", "value": [value]})
+        return self.ask(node, "POST", f"/keys/{key}", body)[0] == 204
+
+    def get(self, node, key):
+        status, text = self.ask(node, "GET", f"/keys/{key}")
+        return json.loads(text)[0] if status == 200 else None
+
+    def recover(self, node):
+        data, plan = self.directory / f"data{node}", self.directory / "plan.json"
+        for source in (("--data-dir", data), (plan,)):
+            code, out, err = run([QUORATE, "recover", "plan", *source, "-o", "json"])
+            equal(code, 0, err)
+            plan.write_text(out)
+        code, _, err = run([QUORATE, "recover", "apply", "--data-dir", data, plan])
+        equal(code, 0, err)
+
+
+# --- Start order --------------------------------------------------------------------------------
+
+
+def late_starts(nodes, order):
+    """The last two nodes are a whole group, and start when the others have founded the cluster."""
+    with nodes:
+        nodes.start(*order[:-2])
+        nodes.wait_for_log(order[0], "cluster_formed")
+        for node in order[-2:]:
+            time.sleep(3)
+            began = time.monotonic()
+            nodes.start(node)
+        for key in KEYS:
+            nodes.store(node, key, key)
+        note(f"every key is written {time.monotonic() - began:.2f} s after the last start")
+        nodes.expect_keys(order)
+        nodes.kill(order[-2])
+        nodes.expect_keys(order[-1:])
+
+
+@case("a group whose nodes all start seconds after the founding serves", long_only=True)
+def late_group():
+    late_starts(Partitioned(6), (1, 2, 3, 4, 5, 6))
+    late_starts(Sharded(6, 3), (1, 2, 3, 4, 6, 5))
+
+
+@case("a node that waits for the founding names the missing nodes in its 503", long_only=True)
+def founding_waits():
+    for nodes, path in ((Sharded(3, 1), "/view"), (Partitioned(3), "/kvs/get_partition_id"),
+                        (RaftKeys(3), "/keys/a")):
+        with nodes:
+            nodes.start(2)
+            nodes.wait_for_refusal(
+                2, path, f"waiting for {nodes.address(1, 10000)}, {nodes.address(3, 10000)}")
+
+
 # --- Empty restarts -----------------------------------------------------------------------------
 
 
@@ -215,7 +286,7 @@ def two_of_three():
 @case("sharded: likewise when they start seconds apart, or are four of six", long_only=True)
 def apart():
     sharded_restart(3, 1, (2, 3), gap_s=3)
-    sharded_restart(6, 2, (1, 2, 3, 4))
+    sharded_restart(6, 2, (1, 2, 4, 5))
 
 
 @case("sharded: of two nodes the first, restarted empty, serves again")
@@ -240,6 +311,8 @@ def first_and_third():
         missing = f"with or without their data: {nodes.address(4, 10000)}"
         nodes.wait_for_log(2, missing)
         nodes.wait_for_log(1, missing)
+        for node in (1, 3):
+            nodes.wait_for_refusal(node, "/kvs/get_partition_id", missing)
         expect("map_rebuilt" not in nodes.processes[2].stderr(), "rebuilt without node 4")
         nodes.start(4)
         nodes.expect_one_cluster(nodes.first)
@@ -270,13 +343,53 @@ def whole_shard():
     with Sharded(4, 2) as nodes:
         nodes.start(*nodes.first)
         nodes.fill(nodes.first)
-        own = json.loads(nodes.ask(2, "GET", "/shard/node-shard-id")[1])["node-shard-id"]
+        own = json.loads(nodes.ask(3, "GET", "/shard/node-shard-id")[1])["node-shard-id"]
         kept = [key for key in KEYS if nodes.request(2, "GET", key)[1]["shard-id"] == own]
-        nodes.wipe(1, 3)
-        nodes.start(1, 3)
+        nodes.wipe(1, 2)
+        nodes.start(1, 2)
         for key in kept:
             nodes.expect_value(1, key, key)
         nodes.fill(nodes.first)
+
+
+@case("sharded: while the rebuild waits for a member, a 503 names it", long_only=True)
+def rebuild_waits():
+    with Sharded(4, 2) as nodes:
+        nodes.start(*nodes.first)
+        nodes.fill(nodes.first)
+        nodes.kill(4)
+        nodes.wipe(1, 3)
+        nodes.start(1, 3)
+        missing = f"with or without their data: {nodes.address(4, 10000)}"
+        nodes.wait_for_refusal(1, "/view", missing)
+        nodes.wait_for_refusal(2, "/shard/key-count/2", missing)
+        nodes.start(4)
+        nodes.expect_one_cluster(nodes.first)
+
+
+@case("raft-keys: with two of three nodes empty all refuse, and the recovery that they name works",
+      long_only=True)
+def raft_keys_majority():
+    with RaftKeys(3) as nodes:
+        nodes.start(*nodes.first)
+        nodes.fill(nodes.first)
+        nodes.wipe(2, 3)
+        nodes.start(2, 3)
+        nodes.wait_for_refusal(1, "/keys/key0",
+                               f"{nodes.address(2, 10000)}, {nodes.address(3, 10000)}")
+        for node in nodes.first:  # Takes longer than two empty nodes would to found a cluster.
+            nodes.wait_for_refusal(node, "/keys/key0", "run quorate recover")
+            expect(not nodes.put(node, "key0", "refused"), f"node {node} has taken a write")
+        nodes.wipe(2, 3)
+        nodes.kill(1)
+        nodes.recover(1)
+        nodes.start(1)
+        nodes.flags = ["--join", nodes.address(1, 10000)]
+        nodes.start(2, 3)
+        nodes.expect_one_cluster(nodes.first)
+        wait_until(lambda: "'partner_nodes_count': 2" in (page := nodes.ask(
+            1, "GET", "/admin/status")[1]) and "'readonly_nodes_count': 0" in page,
+            SETTLE_S, "three members")
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@
 #include "node/context/context.h"
 #include "node/lifecycle/lifecycle.h"
 #include "node/membership/founding_file.h"
+#include "node/membership/map_rebuild.h"
 #include "node/membership/private.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
@@ -153,7 +154,9 @@ void joining_text(const struct node *node, char *out, size_t size)
         return;
     }
     write_state(node, out, size);
-    if (node->membership->has_boot && boot_knows_existing(&node->membership->boot)) {
+    /* A rebuild has advice of its own, and needs no offline recovery. */
+    if (node->membership->has_boot && boot_knows_existing(&node->membership->boot) &&
+        strstr(out, MAP_REBUILD_WAITS) == NULL) {
         const size_t used = strlen(out);
         struct text text = text_of(out + used, size - used);
         text_word(&text, "; ");

@@ -346,9 +346,10 @@ static void explain_missing(const struct cluster_map *map,
                             const struct node_set *missing,
                             struct text *text)
 {
-    text_word(text, "members have restarted with empty data directories; if they were needed for "
-                    "a majority, the cluster map is rebuilt when every member has answered. Start "
-                    "these, with or without their data:");
+    text_word(text, MAP_REBUILD_WAITS
+              "; if they were needed for "
+              "a majority, the cluster map is rebuilt when every member has answered. Start "
+              "these, with or without their data:");
     for (size_t i = 0; i < missing->count; i++) {
         text_word(text, i > 0 ? ", " : " ");
         text_bytes(text, cluster_address_bytes(&cluster_map_node(map, missing->ids[i])->peer));

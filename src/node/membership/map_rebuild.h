@@ -19,6 +19,8 @@
 
 #define MAP_REBUILD_PATH     "fenced"
 #define MAP_REBUILD_PATH_NEW "fenced.new"
+/* How the text begins that names the members who have not answered. Empty nodes are sent it too. */
+#define MAP_REBUILD_WAITS "members have restarted with empty data directories"
 
 /* Loads the promise. Q_OK, or the error of the file with a text. */
 int map_rebuild_start(struct node *node, char *error, size_t error_size);

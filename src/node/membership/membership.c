@@ -29,10 +29,10 @@ void membership_deinit(struct node *node)
 void membership_text(const struct node *node, char *out, size_t size)
 {
     joining_text(node, out, size);
-    if (node->membership->has_boot && out[0] == '\0') {
-        (void)boot_text(&node->membership->boot, node->now_ms, out, size);
-    }
     if (out[0] == '\0') {
         (void)snprintf(out, size, "%s", map_rebuild_text(node));
+    }
+    if (node->membership->has_boot && out[0] == '\0') {
+        (void)boot_text(&node->membership->boot, node->now_ms, out, size);
     }
 }

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "node/health/routing.h"
 #include "node/health/sight.h"
+#include "node/membership/map_rebuild.h"
+#include "node/node_status.h"
 
 #include <stdio.h>
 
@@ -99,4 +101,14 @@ void view_name_silent(const struct node *node, const char *text, char out[VIEW_R
             joint = ", ";
         }
     }
+}
+
+bool view_explain_wait(const struct node *node, char out[VIEW_REASON_SIZE_MAX])
+{
+    struct node_status status;
+    node_status(node, &status);
+    const char *rebuild = strstr(status.waiting_for, MAP_REBUILD_WAITS);
+    const char *other = status.booted ? "" : status.waiting_for;
+    (void)snprintf(out, VIEW_REASON_SIZE_MAX, "%s", rebuild != NULL ? rebuild : other);
+    return rebuild != NULL;
 }

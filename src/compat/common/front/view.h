@@ -22,8 +22,13 @@ const struct cluster_node *view_find(const struct node *node, struct bytes clien
 bool view_has(const struct cluster_node *member);
 
 #define VIEW_REASON_SIZE_MAX 1536
+/* Clients compare the whole answer that has this text, so nothing is added to it. */
+#define VIEW_NO_QUORUM "no quorum for view changes"
 
 /* `text`, followed by the addresses of the members that cannot be reached, if there are any. */
 void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX]);
+/* What the node waits for before it is in a cluster, or before the map can be rebuilt, with the
+ * members that are missing; empty when it waits for nothing. True: for a rebuild. */
+bool view_explain_wait(const struct node *node, char out[VIEW_REASON_SIZE_MAX]);
 
 #endif

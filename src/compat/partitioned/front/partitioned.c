@@ -73,7 +73,13 @@ uint16_t partitioned_id_of(const struct node *node, struct bytes key)
 
 void partitioned_refuse(struct http_session *http, int status, const char *text)
 {
-    http_answer_json(http, status, json_pack("{s:s, s:s}", "msg", "error", "error", text));
+    char wait[VIEW_REASON_SIZE_MAX] = "";
+    if (status == 503 && strcmp(text, VIEW_NO_QUORUM) != 0) {
+        (void)view_explain_wait(http->session->front->node, wait); /* Either kind is told. */
+    }
+    http_answer_json(http, status,
+                     json_pack("{s:s, s:s++}", "msg", "error", "error", text,
+                               wait[0] != '\0' ? ": " : "", wait));
 }
 
 struct form partitioned_form(const struct http_session *http)
@@ -217,13 +223,15 @@ static void serve_page(struct http_session *http, const struct partitioning *par
 static bool is_in_view(struct http_session *http, struct partitioning *out_partitions)
 {
     const struct front *front = http->session->front;
+    char wait[VIEW_REASON_SIZE_MAX];
     uint16_t own = 0;
     if (partitioned_read(front, out_partitions)) {
         if (partitioning_find(out_partitions, node_self(front->node), &own)) {
             return true;
         }
         partitioned_refuse(http, 404, NOT_MEMBER);
-    } else if (front->awaits_invite || node_is_outside(front->node)) {
+    } else if ((front->awaits_invite || node_is_outside(front->node)) &&
+               !view_explain_wait(front->node, wait)) {
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else {
         partitioned_refuse(http, 503, "the nodes of the view have not found each other yet");

@@ -30,8 +30,6 @@
 /* Others changed the view at the same time. */
 #define TRIES_MAX 8
 
-#define NO_QUORUM "no quorum for view changes"
-
 struct view_change {
     struct http_errand errand;
     struct front *front;       /* Borrowed. */
@@ -192,7 +190,7 @@ static void on_alone(struct going_alone *going, bool is_alone)
         go_on(change);
         return;
     }
-    refuse(change, 503, NO_QUORUM);
+    refuse(change, 503, VIEW_NO_QUORUM);
     end(change);
 }
 
@@ -223,7 +221,7 @@ static void on_seated(struct seating *seating)
     }
     char reason[VIEW_REASON_SIZE_MAX];
     view_name_silent(change->front->node, seating->text, reason);
-    refuse(change, 503, node_sees_majority(change->front->node) ? reason : NO_QUORUM);
+    refuse(change, 503, node_sees_majority(change->front->node) ? reason : VIEW_NO_QUORUM);
     if (result == Q_EUNAVAILABLE && !change->is_in_background) {
         change->is_in_background = true;
         go_on(change);
@@ -346,7 +344,7 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     } else if (!node_sees_majority(front->node) &&
                (is_add || !node_can_go_on_alone(front->node, node))) {
         node_ask_silent(front->node);
-        partitioned_refuse(http, 503, NO_QUORUM);
+        partitioned_refuse(http, 503, VIEW_NO_QUORUM);
     } else {
         if (front->view_change != NULL) {
             /* It may wait for the very node that is to leave now. Its client was told that it is

@@ -39,6 +39,45 @@ static void refuse(struct http_session *http, int status, const char *reason)
 
 /* --- What the node answers -------------------------------------------------------------------- */
 
+static bool is_within_reach(const struct node *node, const struct node_peer_status *peer)
+{
+    return peer->connected && node_is_alive(node, peer->id);
+}
+
+/* This node and those that it can reach are a majority. */
+static bool has_quorum(const struct node *node, const struct node_status *status)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < status->peer_count; i++) {
+        count += is_within_reach(node, &status->peers[i]) ? 1 : 0;
+    }
+    return 2 * count > status->peer_count;
+}
+
+/* Without a majority: who is missing, and what an operator can do. */
+static void explain_outage(const struct node *node, struct buf *out)
+{
+    struct node_status status;
+    node_status(node, &status);
+    if (!status.booted) {
+        buf_append_format(out, "%s%s", status.waiting_for[0] != '\0' ? "; " : "",
+                          status.waiting_for);
+        return;
+    }
+    if (has_quorum(node, &status)) {
+        return;
+    }
+    const char *joint = "; no answer from the members at ";
+    for (size_t i = 0; i < status.peer_count; i++) {
+        if (!is_within_reach(node, &status.peers[i])) {
+            buf_append_format(out, "%s%s", joint, status.peers[i].address);
+            joint = ", ";
+        }
+    }
+    buf_append_text(out, ". Start them on their data directories; if a majority has lost its data, "
+                         "stop all nodes and run quorate recover on a surviving directory");
+}
+
 /* Whatever else may go wrong is over when the nodes, or this one's disk, are well again: 503. */
 static void answer_error(struct http_session *http, struct bytes reply, struct bytes text)
 {
@@ -48,7 +87,13 @@ static void answer_error(struct http_session *http, struct bytes reply, struct b
     } else if (reply_is_error(reply, "TOOBIG")) {
         status = 413;
     }
-    http_answer_as(http, status, TEXT, text);
+    struct buf body = {0};
+    buf_append(&body, text);
+    if (reply_is_error(reply, "CLUSTERDOWN")) {
+        explain_outage(http->session->front->node, &body);
+    }
+    http_answer_as(http, status, TEXT, buf_bytes(&body));
+    buf_deinit(&body);
 }
 
 static void answer_list(struct http_session *http, struct reader *r, int64_t count)
@@ -142,21 +187,6 @@ static void write_kept(struct http_session *http)
             waited_ms < RAFT_KEYS_TIMEOUT_MS ? RAFT_KEYS_TIMEOUT_MS - (uint32_t)waited_ms : 1};
     http_ask_node(http, on_written);
     buf_deinit(&http->kept);
-}
-
-static bool is_within_reach(const struct node *node, const struct node_peer_status *peer)
-{
-    return peer->connected && node_is_alive(node, peer->id);
-}
-
-/* This node and those that it can reach are a majority. */
-static bool has_quorum(const struct node *node, const struct node_status *status)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < status->peer_count; i++) {
-        count += is_within_reach(node, &status->peers[i]) ? 1 : 0;
-    }
-    return 2 * count > status->peer_count;
 }
 
 static void on_quorum(struct node_request *request, struct bytes reply)

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "compat/common/front/view.h"
 #include "db/reply.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
@@ -56,21 +57,22 @@ void sharded_answer(struct http_session *http, int status, json_t *json)
     http_answer_json(http, status, json);
 }
 
-static void answer_word(struct http_session *http, int status, const char *name, const char *text)
-{
-    json_t *json = json_object();
-    (void)json_object_set_new(json, name, json_string(text));
-    sharded_answer(http, status, json);
-}
-
 void sharded_answer_error(struct http_session *http, int status, const char *text)
 {
-    answer_word(http, status, "error", text);
+    char wait[VIEW_REASON_SIZE_MAX] = "";
+    if (status == 503 && strcmp(text, VIEW_NO_QUORUM) != 0) {
+        (void)view_explain_wait(http->session->front->node, wait); /* Either kind is told. */
+    }
+    json_t *json = json_pack("{s:s}", "error", text);
+    if (wait[0] != '\0') {
+        (void)json_object_set_new(json, "detail", json_string(wait));
+    }
+    sharded_answer(http, status, json);
 }
 
 void sharded_answer_result(struct http_session *http, int status, const char *text)
 {
-    answer_word(http, status, "result", text);
+    sharded_answer(http, status, json_pack("{s:s}", "result", text));
 }
 
 static void refuse(struct http_session *http, int status, const char *reason)

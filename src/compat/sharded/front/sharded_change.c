@@ -18,9 +18,7 @@
 /* For a node to answer an invitation, before its address is added without it. */
 #define INVITE_MS 500
 /* The profile's dead-after-ms: from then on a node that is deleted is not waited for. */
-#define DEAD_MS   2000
-#define NO_QUORUM "no quorum for view changes"
-
+#define DEAD_MS 2000
 enum change_kind { ADD_NODE, REMOVE_NODE, ADD_MEMBER, RESHARD };
 
 struct view_change {
@@ -76,7 +74,7 @@ static void finish(struct view_change *change, int result, const char *text)
     } else {
         char reason[VIEW_REASON_SIZE_MAX];
         view_name_silent(node, text, reason);
-        sharded_answer_error(http, 503, node_sees_majority(node) ? reason : NO_QUORUM);
+        sharded_answer_error(http, 503, node_sees_majority(node) ? reason : VIEW_NO_QUORUM);
     }
     abandon(&change->errand);
     session_wake(http->session);
@@ -87,7 +85,7 @@ static void finish(struct view_change *change, int result, const char *text)
 static void on_alone(struct going_alone *going, bool is_alone)
 {
     finish(LIST_ITEM(going, struct view_change, going), is_alone ? Q_OK : Q_EUNAVAILABLE,
-           NO_QUORUM);
+           VIEW_NO_QUORUM);
 }
 
 /* The node that is to leave had the only vote on the cluster map. False: that is not so, or
@@ -202,7 +200,7 @@ static bool has_quorum(struct http_session *http, node_id leaving)
     if (node_sees_majority(node) || (leaving != NODE_NONE && node_can_go_on_alone(node, leaving))) {
         return true;
     }
-    sharded_answer_error(http, 503, NO_QUORUM);
+    sharded_answer_error(http, 503, VIEW_NO_QUORUM);
     return false;
 }
 

@@ -237,7 +237,11 @@ TEST(nothing_is_written_before_a_majority_was_found)
     ask(bench, "POST /keys/k", "{\"type\": \"APPEND\", \"value\": \"a\"}");
     EXPECT(last(bench)->op == OP_NOTHING && last(bench)->level == LEVEL_LINEARIZABLE);
     answer_error(bench, "CLUSTERDOWN", "why");
-    EXPECT(answered(bench, 503, "CLUSTERDOWN why") && bench->node.submitted == 2);
+    EXPECT(answered(bench, 503,
+                    "CLUSTERDOWN why; no answer from the members at n1:6000, n3:6000. Start them "
+                    "on their data directories; if a majority has lost its data, stop all nodes "
+                    "and run quorate recover on a surviving directory"));
+    EXPECT(bench->node.submitted == 2);
     ask(bench, "POST /keys/k", "{\"type\": \"PUT\", \"value\": [\"a\"]}");
     EXPECT(last(bench)->op == OP_NOTHING);
     fake_answer_status(&bench->node, 2, "OK");
