@@ -179,12 +179,20 @@ def consistent_hashing():
             before = after
 
 
+class FoundedByAll(Partitioned):
+    """However late the released node starts, it is one of the founders."""
+
+    def environment(self, node):
+        return {**super().environment(node), "QUORATE_BOOTSTRAP": "all"}
+
+
 @case("partitioned: a cluster founded with release 0.1.0 keeps its placement")
 def released_placement():
-    with Partitioned(range(1, 4), 1) as cluster:
+    program = released.program()
+    with FoundedByAll(range(1, 4), 1) as cluster:
         cluster.start(1)
         cluster.start(2)
-        cluster.start(3, program=released.program())
+        cluster.start(3, program=program)
         client = Client(cluster)
         keys = client.fill(3, 30)
         equal(client.read_back(1, keys), keys)
