@@ -17,6 +17,10 @@
  * partition healed. */
 #define DIAL_TIMEOUT_MS       1000
 #define UNACKNOWLEDGED_MAX_MS 3000
+/* A resolver that has lost a query may block for half a minute. The limit doubles each time it is
+ * reached, so that a slow name server still gets to answer, and few abandoned lookups pile up. */
+#define LOOKUP_LIMIT_FIRST_MS 2000
+#define LOOKUP_LIMIT_MAX_MS   64000
 /* A connection that ends sooner was refused by the peer (another cluster, a wrong list): dialling
  * it anew at once, and saying so each time, would only make noise. */
 #define SHORT_LIFE_MS 1000
@@ -43,6 +47,7 @@ struct peer_link {
     bool is_closing;
     bool timer_is_open;
     uint32_t backoff_ms;
+    uint32_t lookup_limit_ms;
     uint32_t failures;    /* Dials in a row without success: only the first is logged. */
     uint32_t short_lives; /* Connections in a row that ended at once; likewise. */
     uint64_t connected_at_ms;
@@ -229,6 +234,7 @@ static void on_connected(uv_connect_t *request, int status)
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
+    link->lookup_limit_ms = LOOKUP_LIMIT_FIRST_MS;
     link->input_size = 0;
     link->ignores_input = false;
     link->stats.connects++;
@@ -253,6 +259,7 @@ static void on_resolved(void *context, const struct sockaddr *found, const char 
 {
     struct peer_link *link = context;
     link->state = LINK_WAITING;
+    (void)uv_timer_stop(&link->timer);
     if (found == NULL) {
         if (link->failures++ == 0) {
             log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
@@ -274,11 +281,22 @@ static void on_resolved(void *context, const struct sockaddr *found, const char 
     (void)uv_timer_start(&link->timer, dial_timed_out, DIAL_TIMEOUT_MS, 0);
 }
 
+static void lookup_timed_out(uv_timer_t *timer)
+{
+    struct peer_link *link = timer->data;
+    lookup_cancel(link->lookup);
+    if (link->lookup_limit_ms < LOOKUP_LIMIT_MAX_MS) {
+        link->lookup_limit_ms *= 2;
+    }
+    on_resolved(link, NULL, "no answer from the name server");
+}
+
 static void dial(uv_timer_t *timer)
 {
     struct peer_link *link = timer->data;
     link->state = LINK_RESOLVING;
     link->lookup = lookup_start(link->loop, &link->options.address, on_resolved, link);
+    (void)uv_timer_start(&link->timer, lookup_timed_out, link->lookup_limit_ms, 0);
 }
 
 static void dial_later(struct peer_link *link)
@@ -299,6 +317,7 @@ struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_option
         link->options.queue_size_max = PEER_QUEUE_SIZE_MAX;
     }
     link->backoff_ms = BACKOFF_FIRST_MS;
+    link->lookup_limit_ms = LOOKUP_LIMIT_FIRST_MS;
     loop_work_init(&link->work, flush);
     (void)uv_timer_init(loop_uv(loop), &link->timer);
     link->timer.data = link;

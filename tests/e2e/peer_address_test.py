@@ -1,20 +1,34 @@
 #!/usr/bin/python3
-# takes: 5 s
+# takes: 8 s
 """Peers that have a name or an unusual port."""
 import json
 
 from harness import (QUORATE, ROOT, Serve, case, contains, equal, main, need, run, wait_until)
 
 
+def join_stalled(cluster, node, contact):
+    """Starts a node whose first lookup of `contact` never ends."""
+    library, begun = cluster.directory / "stalled_lookup.so", cluster.directory / "begun"
+    source = ROOT / "tests" / "e2e" / "preload" / "stalled_lookup.c"
+    equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
+    process = cluster.start(node, {"LD_PRELOAD": str(library), "STALLED_LOOKUP_FILE": str(begun)},
+                            cluster=None, join=contact)
+    wait_until(begun.exists, 30, "the lookup begins")
+    return process
+
+
+@case("a lookup that gets no answer is repeated")
+def repeated_lookup():
+    with Serve(2) as cluster:
+        cluster.start(1)
+        process = join_stalled(cluster, 2, f"once.test:{cluster.peer(1)}")
+        wait_until(lambda: "event=peer_connected" in process.stderr(), 30, "the node connects")
+
+
 @case("a node stops without waiting for a name server that does not answer")
 def stalled_lookup():
     with Serve(1) as alone:
-        library, begun = alone.directory / "stalled_lookup.so", alone.directory / "begun"
-        source = ROOT / "tests" / "e2e" / "preload" / "stalled_lookup.c"
-        equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
-        process = alone.start(1, {"LD_PRELOAD": str(library), "STALLED_LOOKUP_FILE": str(begun)},
-                              cluster=None, join="stalled.test:7482")
-        wait_until(begun.exists, 30, "the lookup begins")
+        process = join_stalled(alone, 1, "stalled.test:7482")
         equal(process.stop(limit_s=30), 0)
         contains(process.stderr(), "event=stopped")
 
