@@ -249,21 +249,22 @@ class NodeClient:
 
     def __init__(self, kind, port):
         node_packages.install()
+        self.kind = kind
+        # Unbuffered: select() does not see a line that has already been read into a buffer.
         self.child = subprocess.Popen(
             ["node", node_packages.HERE / "cluster_load.js", kind, str(port)],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
             env={**harness.os.environ, **node_packages.ENVIRONMENT}, start_new_session=True,
-            bufsize=1, preexec_fn=harness._die_with_parent)
+            bufsize=0, preexec_fn=harness._die_with_parent)
 
     def run(self, count, prefix):
-        self.child.stdin.write(f"{count} {prefix}\n")
-        self.child.stdin.flush()
+        self.child.stdin.write(f"{count} {prefix}\n".encode())
         while True:  # valkey-glide writes its own lines in between.
             ready, _, _ = select.select([self.child.stdout], [], [], 60)
-            expect(ready, "the client does not come to an end")
-            line = self.child.stdout.readline()
+            expect(ready, f"{self.kind} does not come to an end")
+            line = self.child.stdout.readline().decode(errors="replace")
             if line == "":
-                raise AssertionError(self.child.stderr.read()[-2000:])
+                raise AssertionError(self.child.stderr.read()[-2000:].decode(errors="replace"))
             if line.startswith("RESULT "):
                 return json.loads(line[len("RESULT "):])
 
