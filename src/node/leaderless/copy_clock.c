@@ -297,6 +297,20 @@ void copies_are_busy(struct node *node)
     node->copies->wanted_until_ms = node->now_ms + WANTED_MS;
 }
 
+/* Such a peer's writes are refused here. It waits for the others only while it hears their time, so
+ * they must keep reporting even if they have nothing else to say. */
+static bool has_peer_ahead(const struct node *node)
+{
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        if (is_fresh(node, peer) && peer->is_wall_set &&
+            peer->wall_ahead_ms > node->copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t copies_pace_ms(const struct node *node)
 {
     const struct copies *copies = node->copies;
@@ -311,7 +325,7 @@ uint32_t copies_pace_ms(const struct node *node)
         node->options.replaces_stopped && node->now_ms < copies->busy_until_ms;
     const bool has_work = copies->is_moving || copies->is_parting || copies->transfer_count > 0 ||
                           is_due || is_comparing || (copies->newest != 0 && !is_clean);
-    if (copies->count == 0 || !has_work) {
+    if (copies->count == 0 || !(has_work || has_peer_ahead(node))) {
         return 0;
     }
     return node->now_ms < copies->busy_until_ms ? PACE_MS : PACE_SLOW_MS;
