@@ -243,12 +243,13 @@ def doctor_and_users():
         wait_until(is_well, LIMIT_S, "no leader is missed, and files are counted once")
 
         port = cluster.resp(1)
-        equal(resp(port, "ACL", "SETUSER", "default", "resetpass", ">secret"), "OK")
+        with Resp(port, LIMIT_S) as connection:  # Hashing a password is slow on a busy machine.
+            equal(connection.command("ACL", "SETUSER", "default", "resetpass", ">secret"), "OK")
         wait_until(lambda: all("NOAUTH" in str(resp(port, "GET", 1)) for _ in range(2)), LIMIT_S,
                    "both cells ask for the password")
         ports = set()
         for _ in range(2):
-            with Resp(port) as connection:
+            with Resp(port, LIMIT_S) as connection:
                 contains(str(connection.command("AUTH", "guess")), "WRONGPASS")
                 wait_until(lambda: connection.command("AUTH", "secret") == "OK", LIMIT_S, "AUTH")
                 equal(connection.command("MGET", *range(30)), [None] * 30)
