@@ -40,7 +40,8 @@ struct resharding_job {
     struct map_change report;
     bool has_begun; /* Group 0 knows that keys are handed over. */
     uint16_t reported;
-    struct buf plan; /* Owned. */
+    struct buf plan;  /* Owned. */
+    uint64_t reshard; /* The one that `plan` is of; 0 without a plan. */
     /* The piece that is being given. */
     uint16_t end;                  /* It goes up to here; 0 = none is. */
     bool *takes;                   /* Owned: by index of the shard that takes ... */
@@ -140,6 +141,7 @@ static void begin_job(struct replica *replica, const struct cluster_keyspace *ke
     struct resharding_job *job = heap_alloc(sizeof *job);
     job->replica = replica;
     if (keyspace != NULL) {
+        job->reshard = keyspace->reshard;
         handover_plan(&job->plan, replica->node->view.map, keyspace);
         job->takes = heap_alloc(keyspace->next_count * sizeof *job->takes);
         job->heard_ms = heap_alloc(keyspace->next_count * sizeof *job->heard_ms);
@@ -155,8 +157,9 @@ void resharding_look(struct replica *replica)
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     const struct resharding_job *job = replica->resharding;
     const bool has_work = keyspace != NULL || needs_settling(replica);
-    /* One that settles is not one that gives. */
-    const bool is_other = job != NULL && (buf_size(&job->plan) > 0) != (keyspace != NULL);
+    /* One that settles is not one that gives. And this node may have missed the map versions
+     * between a cancelled reshard and the next one. */
+    const bool is_other = job != NULL && job->reshard != (keyspace != NULL ? keyspace->reshard : 0);
     if (!has_work || is_other || replica->raft.role != RAFT_LEADER) {
         resharding_leave(replica);
     }
