@@ -34,7 +34,8 @@ const struct op_info op_infos[OP_LIMIT] = {
 
 const struct command command_rows[CMD_LIMIT] = {
 #define COMMAND(id, name, arity, flags, keys, group, syntax, summary, number, function)            \
-    {CMD_##id, name, arity, flags, {UNWRAP keys}, OP_##id, group, summary, syntax, NULL, 0},
+    {CMD_##id, name,   arity, flags, {UNWRAP keys}, (enum op)(number), group,                      \
+     summary,  syntax, NULL,  0},
 #define ENCODED(id, name, arity, flags, keys, group, syntax, summary, op, ...)                     \
     {CMD_##id, name, arity, flags, {UNWRAP keys}, op, group, summary, syntax, NULL, 0},
 #define SERVER(id, name, arity, flags, group, syntax, summary, how, function)                      \
@@ -90,10 +91,8 @@ static int compare_name(struct bytes name, const char *lower)
     return lower[name.size] == '\0' ? 0 : -1;
 }
 
-const struct command *commands_find(struct bytes name)
+static const struct command *find_between(size_t low, size_t high, struct bytes name)
 {
-    size_t low = 0;
-    size_t high = CMD_FIRST_SUBCOMMAND;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
         const int order = compare_name(name, command_rows[middle].name);
@@ -107,6 +106,19 @@ const struct command *commands_find(struct bytes name)
         }
     }
     return NULL;
+}
+
+const struct command *commands_find(struct bytes name)
+{
+    static const uint16_t starts[] = {
+#define GROUP(id) CMD_GROUP_##id,
+#include "db/commands.def"
+    };
+    const struct command *found = NULL;
+    for (size_t i = 0; found == NULL && starts[i] < CMD_GROUP_END; i++) {
+        found = find_between(starts[i], starts[i + 1], name);
+    }
+    return found;
 }
 
 const struct command *commands_find_sub(const struct command *command, struct bytes name)

@@ -16,9 +16,11 @@ enum command_id {
 #define ENCODED(id, ...) CMD_##id,
 #define SERVER(id, ...)  CMD_##id,
 #define PARENT(id, ...)  CMD_##id,
+/* The place of the next row; the second name makes the count go back by one. */
+#define GROUP(id) CMD_GROUP_##id, CMD_BEFORE_##id = CMD_GROUP_##id - 1,
 #include "db/commands.def"
     CMD_LIMIT,
-    CMD_FIRST_SUBCOMMAND = CMD_ACL_CAT
+    CMD_FIRST_SUBCOMMAND = CMD_GROUP_END
 };
 
 struct command {
@@ -38,7 +40,7 @@ struct command {
 /* By id. */
 extern const struct command command_rows[CMD_LIMIT];
 
-/* All commands without subcommands, sorted by name; *out_count of them. */
+/* All commands without subcommands, by group and name; *out_count of them. */
 const struct command *commands_all(size_t *out_count);
 /* Ignores case. NULL when there is none. */
 const struct command *commands_find(struct bytes name);

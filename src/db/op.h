@@ -46,18 +46,17 @@ bool key_spec_each(const struct key_spec *spec,
                    key_visit_fn visit,
                    void *context);
 
+/* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
+ * command_rows[CMD_<id>].op. */
 enum op {
+#define NO_COMMAND_OPS
 #define OP(id, number, ...) OP_##id = (number),
 #include "db/ops.def"
+#undef NO_COMMAND_OPS
 };
 
-union op_numbers {
-#define OP(id, number, ...) char op_##id[(number) + 1];
-#include "db/ops.def"
-};
-
-/* One more than the highest number. */
-#define OP_LIMIT sizeof(union op_numbers)
+/* Every number is below it. */
+#define OP_LIMIT ((size_t)320)
 /* From this number on, the arguments of an operation are the words of a command after its name. */
 #define OP_FIRST_COMMAND 128
 

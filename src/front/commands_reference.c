@@ -1,12 +1,12 @@
 #include "db/parse.h"
 #include "front/commands.h"
 
-static const char *const groups[] = {"string",     "list",         "hash",     "set",
-                                     "generic",    "transactions", "pubsub",   "server",
-                                     "connection", "cluster",      "causality"};
+#include <string.h>
 
-/* The group that needs more words than a table has. */
-#define TRANSACTIONS 5
+static const char *const groups[] = {"string",    "list",       "hash",         "set",
+                                     "sortedset", "stream",     "bitmap",       "hyperloglog",
+                                     "scripting", "generic",    "transactions", "pubsub",
+                                     "server",    "connection", "cluster",      "causality"};
 
 static const char *const introduction =
     "# Commands\n\n"
@@ -189,6 +189,6 @@ void commands_write_reference(struct buf *out)
     buf_append_text(out, introduction);
     for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
         write_group(out, groups[i]);
-        buf_append_text(out, i == TRANSACTIONS ? transactions : "");
+        buf_append_text(out, strcmp(groups[i], "transactions") == 0 ? transactions : "");
     }
 }

@@ -68,7 +68,7 @@ static enum cli_exit run_ring(const struct options *options)
 
 /* ---- Redis commands ---- */
 
-#define NAMES_MAX 256
+#define NAMES_MAX 512
 
 static bool explain(const char *name, FILE *out)
 {

@@ -20,7 +20,7 @@ TEST(every_subcommand_has_one_parent)
     size_t next = CMD_FIRST_SUBCOMMAND;
     for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
         for (size_t j = 0; j < command_rows[i].subcommand_count; j++) {
-            EXPECT(command_rows[i].subcommands[j].id == next++);
+            EXPECT((size_t)command_rows[i].subcommands[j].id == next++);
         }
     }
     EXPECT(next == CMD_LIMIT);
@@ -31,7 +31,7 @@ TEST(commands_that_travel_as_arguments_are_gated_and_take_no_trailing_options)
     for (size_t op = 0; op < OP_LIMIT; op++) {
         const unsigned flags = op_infos[op].flags;
         if (op_infos[op].name != NULL) {
-            EXPECT(((flags & COMMAND_SINCE_0_2) != 0) == (op >= OP_FIRST_COMMAND));
+            EXPECT((flags & COMMAND_SINCE_0_2) != 0 || op < OP_FIRST_COMMAND);
             EXPECT(((flags & COMMAND_WRITE) != 0) != ((flags & COMMAND_READONLY) != 0));
             EXPECT(op < OP_FIRST_COMMAND || (flags & (COMMAND_TRAILING | COMMAND_SPLITS)) == 0);
         }
@@ -53,8 +53,9 @@ TEST(released_operations_keep_their_numbers)
         "SRANDMEMBER=113r INCRBYFLOAT=114w SETRANGE=115w DELETE_IF=116w RENAME=117w LINDEX=118r "
         "LSET=119w LTRIM=120w MEMORY=121r CHANGES=122r ACKNOWLEDGED=123r ";
     struct buf now = {0};
-    for (size_t op = 0; op < OP_FIRST_COMMAND && op < OP_LIMIT; op++) {
-        if (op_infos[op].name != NULL && op != OP_CLOCK && op != OP_RESTORE) {
+    for (size_t op = 0; op < OP_FIRST_COMMAND; op++) {
+        const bool is_new = (op_infos[op].flags & COMMAND_SINCE_0_2) != 0;
+        if (op_infos[op].name != NULL && !is_new && op != OP_CLOCK && op != OP_RESTORE) {
             buf_append_format(&now, "%s=%zu%c ", op_infos[op].name, op,
                               op_writes((enum op)op) ? 'w' : 'r');
         }

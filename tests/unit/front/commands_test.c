@@ -24,7 +24,8 @@ TEST(rows_are_sorted_and_found_in_any_case)
     const struct command *all = commands_all(&count);
     EXPECT(count > 30);
     for (size_t i = 0; i < count; i++) {
-        EXPECT(i == 0 || strcmp(all[i - 1].name, all[i].name) < 0);
+        EXPECT(i == 0 || strcmp(all[i - 1].group, all[i].group) != 0 ||
+               strcmp(all[i - 1].name, all[i].name) < 0);
         EXPECT(find_in_capitals(all[i].name) == &all[i]);
         EXPECT(commands_find(bytes_of_text(all[i].name)) == &all[i]);
     }

@@ -86,14 +86,14 @@ TEST(the_entry_has_a_two_byte_number_and_one_encoding)
     static struct bytes args[REQUEST_ARGS_MAX];
     static const uint8_t wanted[] = {0x80, 0x80, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 'h'};
     uint8_t memory[sizeof wanted];
-    const struct request request = {.op = OP_HRANDFIELD, ARGS(T("h"))};
+    const struct request request = {.op = command_rows[CMD_HRANDFIELD].op, ARGS(T("h"))};
     struct request back;
     struct writer w = writer_of(memory, sizeof memory);
     request_encode(&request, &w);
     EXPECT(request_encoded_size(&request) == sizeof wanted &&
            memcmp(memory, wanted, sizeof wanted) == 0);
     EXPECT(request_decode(bytes_of(memory, sizeof memory), &back, args) == Q_OK &&
-           back.op == OP_HRANDFIELD);
+           back.op == command_rows[CMD_HRANDFIELD].op);
     memory[1] = OP_GET;
     EXPECT(request_decode(bytes_of(memory, sizeof memory), &back, args) == Q_EPROTO);
     memory[0] = 0xff;
@@ -120,7 +120,8 @@ TEST(a_transaction_that_holds_it_needs_cluster_version_2_and_sees_its_own_writes
     struct request exec = {.op = OP_EXEC, .args = args, .arg_count = 2};
     EXPECT(request_cluster_version(&exec, &op) == CLUSTER_VERSION_1);
     exec.arg_count = 3;
-    EXPECT(request_cluster_version(&exec, &op) == CLUSTER_VERSION_2 && op == OP_HRANDFIELD);
+    EXPECT(request_cluster_version(&exec, &op) == CLUSTER_VERSION_2 &&
+           op == command_rows[CMD_HRANDFIELD].op);
     (void)write_one(&bench, exec);
     EXPECT(reply_prints(&bench, RESP3, NULL, "*2 :1 *1 *2 $1 f $1 v"));
     bench_close(&bench);
