@@ -1,0 +1,261 @@
+#include "db/types/hll.h"
+
+#include "base/cursor.h"
+
+#define INDEX_BITS 14
+#define RANK_MAX   (64 - INDEX_BITS + 1)
+#define RANK_MASK  63U
+
+#define ENCODING_AT     4
+#define ENCODING_DENSE  0
+#define ENCODING_SPARSE 1
+#define COUNT_AT        8
+#define COUNT_STALE     (UINT64_C(1) << 63)
+
+/* Sparse runs: 00nnnnnn and 01nnnnnn nnnnnnnn are n + 1 zeros, 1vvvvvnn is n + 1 times v + 1. */
+#define RUN_LONG_ZEROS  0x40U
+#define RUN_VALUE       0x80U
+#define SHORT_ZEROS_MAX 64
+#define VALUES_MAX      4
+#define SPARSE_RANK_MAX 32
+
+static const char magic[] = "HYLL";
+
+/* MurmurHash64A (Austin Appleby, public domain) with the seed that the format prescribes. */
+static uint64_t hash_element(struct bytes element)
+{
+    const uint64_t factor = UINT64_C(0xc6a4a7935bd1e995);
+    uint64_t hash = UINT64_C(0xadc83b19) ^ (element.size * factor);
+    struct reader r = reader_of(element);
+    while (reader_left(&r) >= 8) {
+        const uint64_t word = read_u64(&r) * factor;
+        hash = (hash ^ ((word ^ word >> 47) * factor)) * factor;
+    }
+    if (reader_left(&r) > 0) {
+        hash = (hash ^ read_uint(&r, reader_left(&r))) * factor;
+    }
+    hash = (hash ^ hash >> 47) * factor;
+    return hash ^ hash >> 47;
+}
+
+struct hll_update hll_update_of(struct bytes element)
+{
+    const uint64_t hash = hash_element(element);
+    const uint64_t rest = hash >> INDEX_BITS | UINT64_C(1) << (RANK_MAX - 1);
+    return (struct hll_update){.index = (uint16_t)(hash % HLL_REGISTERS),
+                               .rank = (uint8_t)(__builtin_ctzll(rest) + 1)};
+}
+
+bool hll_has_header(struct bytes stored)
+{
+    return stored.size >= HLL_HEADER_SIZE && memcmp(stored.data, magic, ENCODING_AT) == 0 &&
+           (stored.data[ENCODING_AT] == ENCODING_SPARSE ||
+            (hll_is_dense(stored) && stored.size == HLL_DENSE_SIZE));
+}
+
+bool hll_is_dense(struct bytes stored)
+{
+    return stored.data[ENCODING_AT] == ENCODING_DENSE;
+}
+
+/* Three bytes hold four registers, the first in the lowest bits. */
+static uint32_t dense_group(struct bytes stored, size_t group)
+{
+    const uint8_t *at = stored.data + HLL_HEADER_SIZE + 3 * group;
+    return (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
+}
+
+uint8_t hll_dense_register(struct bytes stored, size_t index)
+{
+    return (uint8_t)(dense_group(stored, index / 4) >> (index % 4 * 6) & RANK_MASK);
+}
+
+bool hll_cached_count(struct bytes stored, int64_t *out_count)
+{
+    uint64_t count = 0;
+    memcpy(&count, stored.data + COUNT_AT, sizeof count);
+    *out_count = (int64_t)(count & ~COUNT_STALE);
+    return (count & COUNT_STALE) == 0;
+}
+
+static void raise_register(struct hll *hll, size_t index, uint32_t rank)
+{
+    hll->registers[index] = (uint8_t)(rank > hll->registers[index] ? rank : hll->registers[index]);
+}
+
+static bool merge_sparse(struct hll *hll, struct bytes stored)
+{
+    struct reader r = reader_of(stored);
+    (void)read_bytes(&r, HLL_HEADER_SIZE);
+    size_t index = 0;
+    while (reader_left(&r) > 0) {
+        const uint32_t code = read_u8(&r);
+        size_t run = code & 0x3f;
+        uint32_t rank = 0;
+        if ((code & RUN_VALUE) != 0) {
+            run = code & 3;
+            rank = (code >> 2 & 0x1f) + 1;
+        } else if ((code & RUN_LONG_ZEROS) != 0) {
+            run = run << 8 | read_u8(&r);
+        }
+        if (r.failed || run >= HLL_REGISTERS - index) {
+            return false;
+        }
+        for (size_t i = 0; rank > 0 && i <= run; i++) {
+            raise_register(hll, index + i, rank);
+        }
+        index += run + 1;
+    }
+    return index == HLL_REGISTERS;
+}
+
+bool hll_merge(struct hll *hll, struct bytes stored)
+{
+    if (!hll_is_dense(stored)) {
+        return merge_sparse(hll, stored);
+    }
+    for (size_t index = 0; index < HLL_REGISTERS; index += 4) {
+        const uint32_t group = dense_group(stored, index / 4);
+        for (size_t i = 0; i < 4; i++) {
+            raise_register(hll, index + i, group >> (6 * i) & RANK_MASK);
+        }
+    }
+    hll->is_dense = true;
+    return true;
+}
+
+static void write_header(struct writer *w, uint8_t encoding)
+{
+    write_bytes(w, bytes_of_text(magic));
+    write_u32(w, encoding);
+    write_u64(w, COUNT_STALE);
+}
+
+/* How many registers from `index` on are equal, up to what one run can say. */
+static size_t run_at(const struct hll *hll, size_t index)
+{
+    static const uint8_t zeros[8] = {0};
+    const uint8_t *at = hll->registers + index;
+    const size_t left = HLL_REGISTERS - index;
+    const size_t most = *at == 0 || left < VALUES_MAX ? left : VALUES_MAX;
+    size_t run = 1;
+    while (run + sizeof zeros <= most && memcmp(at + run, zeros, sizeof zeros) == 0) {
+        run += sizeof zeros;
+    }
+    while (run < most && at[run] == *at) {
+        run++;
+    }
+    return run;
+}
+
+/* Fails `w` when the sketch has no sparse form that fits. */
+static void write_sparse(const struct hll *hll, struct writer *w)
+{
+    write_header(w, ENCODING_SPARSE);
+    for (size_t index = 0; index < HLL_REGISTERS && !w->failed;) {
+        const size_t rank = hll->registers[index];
+        const size_t run = run_at(hll, index);
+        if (rank > SPARSE_RANK_MAX) {
+            w->failed = true;
+        } else if (rank > 0) {
+            write_u8(w, (uint8_t)(RUN_VALUE | (rank - 1) << 2 | (run - 1)));
+        } else {
+            if (run > SHORT_ZEROS_MAX) {
+                write_u8(w, (uint8_t)(RUN_LONG_ZEROS | (run - 1) >> 8));
+            }
+            write_u8(w, (uint8_t)(run - 1));
+        }
+        index += run;
+    }
+}
+
+static void write_dense(const struct hll *hll, struct writer *w)
+{
+    write_header(w, ENCODING_DENSE);
+    for (const uint8_t *at = hll->registers; at < hll->registers + HLL_REGISTERS; at += 4) {
+        write_uint(w, (uint32_t)(at[0] | at[1] << 6 | at[2] << 12 | at[3] << 18), 3);
+    }
+}
+
+void hll_encode(const struct hll *hll, struct buf *out)
+{
+    uint8_t *room = buf_reserve(out, HLL_DENSE_SIZE);
+    struct writer w = writer_of(room, HLL_SPARSE_SIZE_MAX);
+    if (!hll->is_dense) {
+        write_sparse(hll, &w);
+    }
+    if (hll->is_dense || w.failed) {
+        w = writer_of(room, HLL_DENSE_SIZE);
+        write_dense(hll, &w);
+    }
+    buf_added(out, writer_size(&w));
+}
+
+/* ---- The improved estimator of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog
+ * sketches" (2017). It uses the four basic operations only, whose results IEEE 754 fixes. ---- */
+
+/* Newton's method from above; 0 < x <= 1. */
+static double square_root(double x)
+{
+    double root = 1;
+    double next = (1 + x) / 2;
+    while (next < root) {
+        root = next;
+        next = (root + x / root) / 2;
+    }
+    return root;
+}
+
+/* The correction for empty registers, whose share is x < 1. */
+static double sigma(double x)
+{
+    double sum = x;
+    double before = -1;
+    double weight = 1;
+    while (sum > before) {
+        before = sum;
+        x *= x;
+        sum += x * weight;
+        weight += weight;
+    }
+    return sum;
+}
+
+/* The correction for saturated registers, whose share is 1 - x. */
+static double tau(double x)
+{
+    double sum = 1 - x;
+    double before = 2;
+    double weight = 1;
+    while (x > 0 && sum < before) {
+        before = sum;
+        x = square_root(x);
+        weight /= 2;
+        sum -= (1 - x) * (1 - x) * weight;
+    }
+    return x > 0 ? sum / 3 : 0;
+}
+
+int64_t hll_count(const struct hll *hll)
+{
+    const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
+    const double m = HLL_REGISTERS;
+    uint32_t histogram[RANK_MASK + 1] = {0};
+    for (size_t i = 0; i < HLL_REGISTERS; i++) {
+        histogram[hll->registers[i] & RANK_MASK]++;
+    }
+    if (histogram[0] == HLL_REGISTERS) {
+        return 0;
+    }
+    double sum = m * tau((m - histogram[RANK_MAX]) / m);
+    for (size_t rank = RANK_MAX - 1; rank >= 1; rank--) {
+        sum = (sum + histogram[rank]) / 2;
+    }
+    sum += m * sigma(histogram[0] / m);
+    const double estimate = sum > 0 ? alpha * m * m / sum : 0x1p63;
+    if (estimate >= 0x1p63) {
+        return INT64_MAX;
+    }
+    const int64_t whole = (int64_t)estimate;
+    return whole + (estimate - (double)whole >= 0.5 ? 1 : 0);
+}

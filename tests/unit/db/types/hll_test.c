@@ -1,0 +1,141 @@
+/* HyperLogLog: its format and its commands. Expected bytes and counts are those of Redis 7.0.15. */
+#include "base/prng.h"
+#include "db/types/hll.h"
+#include "harness/seeds.h"
+#include "unit/db/rows.h"
+
+#define CORRUPT   "-INVALIDOBJ Corrupted HLL object detected"
+#define NO_SKETCH "-WRONGTYPE Key is not a valid HyperLogLog string value."
+
+static void add(struct hll *hll, struct bytes element)
+{
+    const struct hll_update update = hll_update_of(element);
+    if (update.rank > hll->registers[update.index]) {
+        hll->registers[update.index] = update.rank;
+    }
+}
+
+TEST(bytes_are_those_of_redis)
+{
+    static const char wanted[] = "HYLL\1\0\0\0\0\0\0\0\0\0\0\x80"
+                                 "C\xf4\x80S;\x84I\xc0\x80P\xb1\x84K\xfb\x80"
+                                 "BZ";
+    struct bench bench;
+    bench_open(&bench);
+    const struct request request = {
+        .op = command_rows[CMD_PFADD].op,
+        ARGS(T("h"), T("a"), T("b"), T("c"), T(""), T("a longer element"))};
+    EXPECT(write_one(&bench, request).integer == 1);
+    EXPECT(bytes_equal(line_format(&bench, "GET h").bytes, bytes_of(wanted, sizeof wanted - 1)));
+    bench_close(&bench);
+}
+
+TEST(counts_and_sizes_are_those_of_redis)
+{
+    static const int64_t steps[][3] = {
+        {100, 285, 100}, {1000, 1906, 1008}, {2000, 12304, 2000}, {20000, 12304, 19901}};
+    struct hll hll = {0};
+    struct buf text = {0};
+    int added = 0;
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        for (; added < steps[i][0]; added++) {
+            buf_clear(&text);
+            buf_append_format(&text, "e%d", added);
+            add(&hll, buf_bytes(&text));
+        }
+        buf_clear(&text);
+        hll_encode(&hll, &text);
+        EXPECT((int64_t)buf_size(&text) == steps[i][1] && hll_count(&hll) == steps[i][2]);
+    }
+    buf_deinit(&text);
+    /* Half of the registers are saturated, and then all. */
+    for (size_t i = 0; i < HLL_REGISTERS; i++) {
+        hll.registers[i] = i % 4 < 2 ? 51 : 20;
+    }
+    EXPECT(hll_count(&hll) == INT64_C(24785312068));
+    memset(hll.registers, 51, HLL_REGISTERS);
+    EXPECT(hll_count(&hll) == INT64_MAX);
+}
+
+TEST(any_registers_survive_encoding_and_damage_is_harmless)
+{
+    for (uint64_t seed = 0; seed < seeds_count(100, 20000); seed++) {
+        seeds_announce(seed);
+        struct prng prng;
+        prng_init(&prng, seed);
+        struct hll hll = {0};
+        const uint64_t rank_max = prng_between(&prng, 1, 63);
+        for (uint64_t runs = prng_below(&prng, 1U << (seed % 13)); runs > 0; runs--) {
+            const size_t size = prng_between(&prng, 1, 6);
+            memset(hll.registers + prng_below(&prng, HLL_REGISTERS - size + 1),
+                   (int)prng_between(&prng, 1, rank_max), size);
+        }
+        struct buf stored = {0};
+        struct hll again = {0};
+        hll_encode(&hll, &stored);
+        EXPECT(hll_has_header(buf_bytes(&stored)) && hll_merge(&again, buf_bytes(&stored)));
+        EXPECT(memcmp(hll.registers, again.registers, HLL_REGISTERS) == 0);
+        const struct bytes cut = bytes_of(stored.data, prng_below(&prng, buf_size(&stored)));
+        EXPECT(!hll_has_header(cut) || !hll_merge(&again, cut));
+        stored.data[prng_below(&prng, buf_size(&stored))] = (uint8_t)prng_next(&prng);
+        if (hll_has_header(buf_bytes(&stored)) && hll_merge(&again, buf_bytes(&stored))) {
+            EXPECT(hll_count(&again) >= 0);
+        }
+        buf_deinit(&stored);
+    }
+}
+
+TEST(commands_add_merge_and_refuse_what_is_no_sketch)
+{
+    static const char *const rows[][2] = {
+        {"PFCOUNT a", ":0"},
+        {"PFADD a", ":1"},
+        {"PFADD a", ":0"},
+        {"PFADD a x y z", ":1"},
+        {"PFADD a y", ":0"},
+        {"PFADD b z w", ":1"},
+        {"PFCOUNT a b none", ":4"},
+        {"PEXPIREAT a 4000000000000", ":1"},
+        {"PFMERGE a b none", "+OK"},
+        {"PFCOUNT a", ":4"},
+        {"PEXPIRETIME a", ":4000000000000"},
+        /* A count that Redis has cached is used until the sketch changes. */
+        {"BITFIELD a SET u8 #8 77 SET u8 #15 0", "*2 :0 :128"},
+        {"PFCOUNT a", ":77"},
+        {"PFADD a v", ":1"},
+        {"PFCOUNT a", ":5"},
+        {"SETRANGE b 100000 x", ":100001"},
+        {"PFCOUNT b", CORRUPT},
+        {"PFADD b q", CORRUPT},
+        {"PFMERGE c a b", CORRUPT},
+        {"EXISTS c", ":0"},
+        {"SET s HYLL", "+OK"},
+        {"PFADD s x", NO_SKETCH},
+        {"PFCOUNT a s", NO_SKETCH},
+        {"RPUSH l x", ":1"},
+        {"PFMERGE l a", WRONG_TYPE},
+    };
+    struct bench bench;
+    bench_open(&bench);
+    EXPECT(ROWS_SAY(&bench, RESP2, rows));
+    bench_close(&bench);
+}
+
+TEST(at_most_4096_keys_are_merged)
+{
+    static struct bytes keys[4097];
+    struct bench bench;
+    bench_open(&bench);
+    struct request request = {.op = command_rows[CMD_PFCOUNT].op, .args = keys, .arg_count = 4096};
+    EXPECT(read_one(&bench, request).kind == REPLY_INTEGER);
+    request.arg_count++;
+    (void)read_one(&bench, request);
+    EXPECT(reply_is_error(buf_bytes(&bench.reply), "TOOBIG"));
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(bytes_are_those_of_redis),
+          CASE(counts_and_sizes_are_those_of_redis),
+          CASE(any_registers_survive_encoding_and_damage_is_harmless),
+          CASE(commands_add_merge_and_refuse_what_is_no_sketch),
+          CASE(at_most_4096_keys_are_merged))
