@@ -32,6 +32,8 @@ allowed+='|heap_(alloc|alloc_raw|realloc|free)|heap_count_(begin|live|peak)'
 # Texts: made, and printed where nothing reads them back.
 allowed+='|v?snprintf|v?f?printf|__v?s?n?f?printf_chk|f?puts|f?putc|putchar|fwrite|stdout|stderr'
 allowed+='|log_event'
+# Correctly rounded, in the "C" locale; errno tells of an overflow.
+allowed+='|strtod|__errno_location'
 # Comparators order by all that matters: ties are equal, so an unstable sort gives one result.
 allowed+='|qsort'
 # jansson: its tables have a random seed, but are printed in the order of insertion.

@@ -18,7 +18,8 @@ uint64_t record_digest_value(uint64_t digest, struct bytes value)
 static bool has_elements(enum record_kind kind)
 {
     return kind == RECORD_LIST || kind == RECORD_SET || kind == RECORD_SIBLINGS ||
-           kind == RECORD_HASH || kind == RECORD_FIELDS || kind == RECORD_COMPOUND;
+           kind == RECORD_HASH || kind == RECORD_FIELDS || kind == RECORD_COMPOUND ||
+           kind == RECORD_ZSET || kind == RECORD_STREAM;
 }
 
 void record_write_head(struct writer *w, const struct record *record)

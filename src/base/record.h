@@ -10,6 +10,8 @@
  *   fields  'F'  a set of a raft keyspace: as a list, in the order of their hashes
  *   compound 'C' since format 2, as a list: for each part a descriptor (kind u8, expires u64) and
  *                then its string, its member, or its field and value (base/record_parts)
+ *   zset    'Z'  since format 2, as a list: each score as text, and behind it its member
+ *   stream  'X'  since format 2, as a list: the name of each element, and behind it its value
  *   slot    'T'  slot u16  keys u64  size u64  digest u64     what a hash slot comes to
  *   end     'E'  keys u64  digest u64                         what everything before it comes to
  *
@@ -27,7 +29,7 @@
 #include "base/cursor.h"
 #include "base/limits.h"
 
-/* Format 2 adds RECORD_COMPOUND. It is produced from cluster version 2 on. */
+/* Format 2 adds RECORD_COMPOUND, _ZSET and _STREAM. It is produced from cluster version 2 on. */
 #define RECORD_FORMAT_1 1u
 #define RECORD_FORMAT_2 2u
 
@@ -47,6 +49,8 @@ enum record_kind {
     RECORD_HASH = 'H',
     RECORD_FIELDS = 'F',
     RECORD_COMPOUND = 'C',
+    RECORD_ZSET = 'Z',
+    RECORD_STREAM = 'X',
     RECORD_ELEMENT = 1, /* Of the LIST, SET ... before it; has no byte of its own. */
     RECORD_SLOT = 'T',
     RECORD_END = 'E'

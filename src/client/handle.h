@@ -62,6 +62,7 @@ struct request {
     size_t key_at;              /* Where its first key stands in `before`. */
     const struct command *name; /* NULL: not known to the library. */
     int32_t slot;               /* Of all its keys; SLOT_NONE: of several, or it has none. */
+    struct key_ranges keys;     /* Among the words after its name. */
     struct tries tries;
     uint32_t try_count;
     uint32_t moved_count; /* MOVED in a row. */

@@ -56,7 +56,7 @@ static int lane_of(const struct quorate *db, const struct request *request)
     }
     const struct command *name = request->name;
     /* The subcommands of OBJECT and MEMORY take a key. */
-    const bool is_keyless = name != NULL && name->keys.first == 0 &&
+    const bool is_keyless = name != NULL && !key_spec_has_keys(&name->keys) &&
                             (name->subcommands == NULL || name->subcommands[0].keys.first == 0);
     return is_keyless ? LANE_NONE : LANE_ALL;
 }
@@ -90,6 +90,17 @@ static void add_doubt(struct quorate *db, const struct request *request, struct 
     }
 }
 
+static bool is_key_at(const struct key_ranges *keys, size_t index)
+{
+    bool is_key = false;
+    for (size_t i = 0; i < KEY_RANGE_COUNT; i++) {
+        const struct key_range *range = &keys->ranges[i];
+        is_key |=
+            index >= range->from && index < range->end && (index - range->from) % range->step == 0;
+    }
+    return is_key;
+}
+
 void order_note_doubt(struct quorate *db, const struct request *request)
 {
     /* An id that the program chose is left alone: it may repeat the write with it. */
@@ -102,16 +113,15 @@ void order_note_doubt(struct quorate *db, const struct request *request)
         add_doubt(db, request, next_word(&rest));
         return;
     }
-    const struct command *name = request->name;
     const size_t count = request->command.word_count - request->command.padding_count;
-    const bool has_one_slot = request->slot != SLOT_NONE;
     struct bytes words = stream_bytes(&request->command.words);
-    for (size_t i = 0; i < count && name->keys.first > 0; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct bytes word = next_word(&words);
-        const size_t first = (size_t)name->keys.first;
-        if (i == first ||
-            (!has_one_slot && i > first && (i - first) % (size_t)name->keys.step == 0)) {
+        if (i > 0 && is_key_at(&request->keys, i - 1)) {
             add_doubt(db, request, word);
+            if (request->slot != SLOT_NONE) {
+                return;
+            }
         }
     }
 }

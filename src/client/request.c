@@ -22,11 +22,31 @@ bool request_options(const struct quorate_options *given, struct quorate_options
     return out->level >= QUORATE_LEVEL_DEFAULT && out->level <= QUORATE_LOCAL;
 }
 
-/* Of the command, also behind a Q.WITH prefix. */
+static struct bytes word_at(const void *list, size_t index)
+{
+    const struct quorate_bytes *words = list;
+    return bytes_of(words[index].data, words[index].size);
+}
+
+/* Of the command, also behind a Q.WITH prefix. Subcommands of release 0.1.0 count as their parent.
+ */
 static const struct command *name_of(const struct quorate_bytes *words, size_t count)
 {
-    const struct quorate_bytes word = words[encode_name_position(words, count)];
-    return commands_find(bytes_of(word.data, word.size));
+    const size_t at = encode_name_position(words, count);
+    const struct command *command = commands_find(word_at(words, at));
+    const struct command *sub = command != NULL && at + 1 < count
+                                    ? commands_find_sub(command, word_at(words, at + 1))
+                                    : NULL;
+    return sub != NULL && sub->op >= OP_FIRST_COMMAND ? sub : command;
+}
+
+/* Among the words after the name. */
+static struct key_ranges keys_of(const struct quorate_bytes *words, size_t count)
+{
+    const struct command *name = name_of(words, count);
+    const size_t first = encode_name_position(words, count) + 1;
+    const struct key_words args = {.list = words + first, .count = count - first, .at = word_at};
+    return name != NULL ? key_spec_locate(&name->keys, &args) : (struct key_ranges){0};
 }
 
 const char *request_words_mistake(const struct quorate_bytes *words, size_t count)
@@ -70,22 +90,18 @@ static const char *find_mistake(const struct quorate_options *options)
 
 int32_t request_slot(const struct quorate_bytes *words, size_t count)
 {
-    const struct command *name = name_of(words, count);
+    const struct key_ranges keys = keys_of(words, count);
+    const struct quorate_bytes *args = words + encode_name_position(words, count) + 1;
     int32_t slot = SLOT_NONE;
-    if (name == NULL || name->keys.first == 0) {
-        return SLOT_NONE;
-    }
-    const size_t first = encode_name_position(words, count);
-    words += first;
-    count -= first;
-    const size_t last = name->keys.last < 0 ? count - 1 : (size_t)name->keys.last;
-    for (size_t i = (size_t)name->keys.first; i <= last && i < count;
-         i += (size_t)name->keys.step) {
-        const int32_t next = routes_slot(bytes_of(words[i].data, words[i].size));
-        if (slot != SLOT_NONE && next != slot) {
-            return SLOT_NONE;
+    for (size_t i = 0; i < KEY_RANGE_COUNT; i++) {
+        const struct key_range *range = &keys.ranges[i];
+        for (size_t at = range->from; at < range->end; at += range->step) {
+            const int32_t next = routes_slot(word_at(args, at));
+            if (slot != SLOT_NONE && next != slot) {
+                return SLOT_NONE;
+            }
+            slot = next;
         }
-        slot = next;
     }
     return slot;
 }
@@ -189,6 +205,7 @@ int request_begin(struct quorate *db,
         return result;
     }
     request->slot = request_slot(words, count);
+    request->keys = keys_of(words, count);
     encode_prepare(&request->command, line);
     return request_start(db, request, caller);
 }

@@ -18,26 +18,35 @@
 #define NO_MULTI   COMMAND_NO_MULTI
 #define TRAILING   COMMAND_TRAILING
 #define GUESSES    (COMMAND_TRAILING | COMMAND_GUESSES)
+#define BLOCKING   COMMAND_BLOCKING
+#define NO_SCRIPT  COMMAND_NO_SCRIPT
+#define DANGEROUS  COMMAND_DANGEROUS
+#define FREES      COMMAND_FREES
 #define NO_KEYS    (0, 0, 0)
 #define ONE_KEY    (1, 1, 1)
 #define ALL_KEYS   (1, -1, 1)
 #define PAIRS      (1, -1, 2)
 #define MANY       REQUEST_ARGS_MAX
 
+#define COUNTED_KEYS(at)     (0, 0, 0, KEY_SEARCH_COUNTED, at)
+#define KEY_AND_COUNTED_KEYS (1, 1, 1, KEY_SEARCH_COUNTED, 2)
+#define STREAM_KEYS          (0, 0, 0, KEY_SEARCH_STREAMS)
+#define SORT_KEYS            (1, 1, 1, KEY_SEARCH_STORE)
+
 #define UNWRAP(...) __VA_ARGS__
 
 const struct op_info op_infos[OP_LIMIT] = {
 #define OP(id, number, flags, least, most, keys, function, event)                                  \
-    [number] = {#id, flags, {UNWRAP keys}, least, most, event},
+    [number] = {#id, flags, {.first = UNWRAP keys}, least, most, event},
 #include "db/ops.def"
 };
 
 const struct command command_rows[CMD_LIMIT] = {
 #define COMMAND(id, name, arity, flags, keys, group, syntax, summary, number, function)            \
-    {CMD_##id, name,   arity, flags, {UNWRAP keys}, (enum op)(number), group,                      \
+    {CMD_##id, name,   arity, flags, {.first = UNWRAP keys}, (enum op)(number), group,             \
      summary,  syntax, NULL,  0},
 #define ENCODED(id, name, arity, flags, keys, group, syntax, summary, op, ...)                     \
-    {CMD_##id, name, arity, flags, {UNWRAP keys}, op, group, summary, syntax, NULL, 0},
+    {CMD_##id, name, arity, flags, {.first = UNWRAP keys}, op, group, summary, syntax, NULL, 0},
 #define SERVER(id, name, arity, flags, group, syntax, summary, how, function)                      \
     {CMD_##id, name, arity, flags, {0}, OP_NOTHING, group, summary, syntax, NULL, 0},
 #define PARENT(id, name, arity, flags, group, summary, first, last)                                \
@@ -54,22 +63,6 @@ const struct command command_rows[CMD_LIMIT] = {
      CMD_##last - CMD_##first + 1},
 #include "db/commands.def"
 };
-
-bool key_spec_each(const struct key_spec *spec,
-                   const struct bytes *args,
-                   size_t arg_count,
-                   key_visit_fn visit,
-                   void *context)
-{
-    const int64_t count = (int64_t)arg_count;
-    const int64_t last = spec->last < 0 ? count + 1 + spec->last : spec->last;
-    for (int64_t i = spec->first; i > 0 && i <= last && i <= count; i += spec->step) {
-        if (!visit(context, args[i - 1])) {
-            return false;
-        }
-    }
-    return true;
-}
 
 const struct command *commands_all(size_t *out_count)
 {
@@ -129,6 +122,14 @@ const struct command *commands_find_sub(const struct command *command, struct by
         }
     }
     return NULL;
+}
+
+const struct command *commands_find_line(const struct bytes *args, size_t arg_count)
+{
+    const struct command *command = commands_find(args[0]);
+    const struct command *sub =
+        command != NULL && arg_count > 1 ? commands_find_sub(command, args[1]) : NULL;
+    return sub != NULL && command_takes_options(sub) ? sub : command;
 }
 
 bool command_arity_fits(const struct command *command, size_t arg_count)

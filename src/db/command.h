@@ -45,6 +45,8 @@ const struct command *commands_all(size_t *out_count);
 /* Ignores case. NULL when there is none. */
 const struct command *commands_find(struct bytes name);
 const struct command *commands_find_sub(const struct command *command, struct bytes name);
+/* Of a line that begins with the name: its subcommand if that is one on data, else its command. */
+const struct command *commands_find_line(const struct bytes *args, size_t arg_count);
 /* True when an argument count (with the name, without trailing options) fits. */
 bool command_arity_fits(const struct command *command, size_t arg_count);
 /* True for commands that become one request, and so take LEVEL and the other options. */

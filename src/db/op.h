@@ -1,12 +1,12 @@
-/* Operations: the numbered things that a request can ask for (db/ops.def), and the flags and key
- * positions that describe both operations and commands.
+/* Operations: the numbered things that a request can ask for (db/ops.def), and the flags that
+ * describe both operations and commands.
  *
  * libquorate compiles this header and command.c, so neither may allocate or end the process.
  */
 #ifndef Q_DB_OP_H
 #define Q_DB_OP_H
 
-#include "base/bytes.h"
+#include "db/key_spec.h"
 
 enum command_flag {
     COMMAND_WRITE = 1 << 0,
@@ -27,24 +27,12 @@ enum command_flag {
     COMMAND_SESSION = 1 << 11,   /* Changes or depends on the state of its connection. */
     COMMAND_RANDOM = 1 << 12,    /* Its request carries a random seed in `b`. */
     COMMAND_SPLITS = 1 << 13,    /* Operations only: each shard serves its own keys of it. */
-    COMMAND_NO_MULTI = 1 << 14   /* Names keys, but cannot be part of a transaction. */
+    COMMAND_NO_MULTI = 1 << 14,  /* Names keys, but cannot be part of a transaction. */
+    COMMAND_BLOCKING = 1 << 15,  /* May wait for another client's write. */
+    COMMAND_NO_SCRIPT = 1 << 16, /* Scripts cannot call it. */
+    COMMAND_DANGEROUS = 1 << 17, /* In the ACL category of that name, like all of COMMAND_ADMIN. */
+    COMMAND_FREES = 1 << 18      /* A write that adds no data: accepted on a full disk. */
 };
-
-/* Positions of keys in a command line, where the name is at 0. All 0 without keys. */
-struct key_spec {
-    int first;
-    int last; /* Negative from the end. */
-    int step;
-};
-
-typedef bool (*key_visit_fn)(void *context, struct bytes key);
-/* Visits the keys among `args`, which are the words after the name, until `visit` returns false.
- * Returns whether it never did. */
-bool key_spec_each(const struct key_spec *spec,
-                   const struct bytes *args,
-                   size_t arg_count,
-                   key_visit_fn visit,
-                   void *context);
 
 /* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
  * command_rows[CMD_<id>].op. */

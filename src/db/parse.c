@@ -96,7 +96,7 @@ bool command_parse(struct parse *parse)
     if (command->op < OP_FIRST_COMMAND) {
         return encode(parse);
     }
-    return command->keys.first == 0 || check_arguments(parse);
+    return !key_spec_has_keys(&command->keys) || check_arguments(parse);
 }
 
 uint32_t command_request_flags(const struct command *command)
@@ -113,6 +113,23 @@ bool parse_integer(struct bytes text, int64_t *out_value, struct buf *error)
 bool parse_count(struct bytes text, const char *refusal, int64_t *out_value, struct buf *error)
 {
     return (bytes_to_int64(text, out_value) && *out_value >= 0) || parse_refuse(error, refusal);
+}
+
+bool parse_key_count(const struct request *request,
+                     size_t at,
+                     const char *refusal,
+                     size_t *out_count,
+                     struct buf *error)
+{
+    int64_t count = 0;
+    if (!bytes_to_int64(request->args[at], &count) || count < 1) {
+        return parse_refuse(error, refusal);
+    }
+    if ((uint64_t)count >= request->arg_count - at) {
+        return parse_syntax_error(error);
+    }
+    *out_count = (size_t)count;
+    return true;
 }
 
 bool parse_refuse(struct buf *error, const char *text)

@@ -33,6 +33,13 @@ uint32_t command_request_flags(const struct command *command);
 bool parse_integer(struct bytes text, int64_t *out_value, struct buf *error);
 /* An integer that is not negative; anything else is refused with `refusal`. */
 bool parse_count(struct bytes text, const char *refusal, int64_t *out_value, struct buf *error);
+/* The count in request->args[at] of the keys that follow it. Below 1 it is refused with `refusal`.
+ */
+bool parse_key_count(const struct request *request,
+                     size_t at,
+                     const char *refusal,
+                     size_t *out_count,
+                     struct buf *error);
 bool parse_refuse(struct buf *error, const char *text);
 bool parse_syntax_error(struct buf *error);
 

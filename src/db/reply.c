@@ -65,19 +65,65 @@ void reply_array(struct buf *out, size_t count)
     put_counted(out, REPLY_ARRAY, count);
 }
 
+void reply_nil_array(struct buf *out)
+{
+    put_kind(out, REPLY_NIL_ARRAY);
+}
+
+void reply_set(struct buf *out, size_t count)
+{
+    put_counted(out, REPLY_SET, count);
+}
+
+void reply_map(struct buf *out, size_t pair_count)
+{
+    put_counted(out, REPLY_MAP, pair_count);
+}
+
+void reply_pairs(struct buf *out, size_t pair_count)
+{
+    put_counted(out, REPLY_PAIRS, pair_count);
+}
+
+void reply_entries(struct buf *out, size_t count)
+{
+    put_counted(out, REPLY_ENTRIES, count);
+}
+
+void reply_entry(struct buf *out)
+{
+    put_kind(out, REPLY_ENTRY);
+}
+
+void reply_boolean(struct buf *out, bool value)
+{
+    put_kind(out, REPLY_BOOLEAN);
+    buf_append_uint(out, value ? 1 : 0, 1);
+}
+
+void reply_verbatim(struct buf *out, struct bytes text)
+{
+    put_sized(out, REPLY_VERBATIM, text);
+}
+
 void reply_write(struct buf *out, struct reply_item item)
 {
     switch (item.kind) {
     case REPLY_NIL:
+    case REPLY_ENTRY:
     case REPLY_NIL_ARRAY: put_kind(out, item.kind); break;
+    case REPLY_BOOLEAN: reply_boolean(out, item.integer != 0); break;
     case REPLY_INTEGER: reply_integer(out, item.integer); break;
     case REPLY_BULK:
     case REPLY_STATUS:
     case REPLY_ERROR:
+    case REPLY_VERBATIM:
+    case REPLY_BIG_NUMBER:
     case REPLY_DOUBLE: put_sized(out, item.kind, item.bytes); break;
     case REPLY_ARRAY:
     case REPLY_SET:
     case REPLY_MAP:
+    case REPLY_ENTRIES:
     case REPLY_PAIRS: put_counted(out, item.kind, (uint64_t)item.integer); break;
     }
 }
@@ -87,7 +133,12 @@ uint64_t reply_child_count(const struct reply_item *item)
     if (item->kind == REPLY_MAP || item->kind == REPLY_PAIRS) {
         return 2 * (uint64_t)item->integer;
     }
-    return item->kind == REPLY_ARRAY || item->kind == REPLY_SET ? (uint64_t)item->integer : 0;
+    if (item->kind == REPLY_ENTRY) {
+        return 2;
+    }
+    const bool is_counted =
+        item->kind == REPLY_ARRAY || item->kind == REPLY_SET || item->kind == REPLY_ENTRIES;
+    return is_counted ? (uint64_t)item->integer : 0;
 }
 
 bool reply_read(struct reader *r, struct reply_item *out_item)
@@ -98,15 +149,20 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
     struct reply_item item = {.kind = (enum reply_kind)read_u8(r)};
     switch (item.kind) {
     case REPLY_NIL:
+    case REPLY_ENTRY:
     case REPLY_NIL_ARRAY: break;
+    case REPLY_BOOLEAN: item.integer = read_u8(r) != 0; break;
     case REPLY_INTEGER: item.integer = (int64_t)read_u64(r); break;
     case REPLY_BULK:
     case REPLY_STATUS:
     case REPLY_ERROR:
+    case REPLY_VERBATIM:
+    case REPLY_BIG_NUMBER:
     case REPLY_DOUBLE: item.bytes = read_sized(r); break;
     case REPLY_ARRAY:
     case REPLY_SET:
     case REPLY_MAP:
+    case REPLY_ENTRIES:
     case REPLY_PAIRS: item.integer = (int64_t)read_u32(r); break;
     default: /* A byte from a peer, not an enumerator. */ r->failed = true; break;
     }

@@ -10,7 +10,10 @@
  * later versions may reply with them:
  *
  *   'Z' nil array | 'D' u32 size, text (double) | 'T' u32 count (set) | 'M' u32 count, then twice
- *   as many items (map) | 'P' as a map (array of pairs of scalars, which RESP2 flattens)
+ *   as many items (map) | 'P' as a map (array of pairs of scalars, which RESP2 flattens) | 'O' u8
+ *   (boolean) | 'V' u32 size, format, ':', text (verbatim) | 'G' u32 size, digits (big number) |
+ *   'K' u32 count, then so many 'Y', each followed by two items (a map, which RESP2 prints as an
+ *   array of arrays of two)
  */
 #ifndef Q_DB_REPLY_H
 #define Q_DB_REPLY_H
@@ -30,13 +33,18 @@ enum reply_kind {
     REPLY_DOUBLE = 'D',
     REPLY_SET = 'T',
     REPLY_MAP = 'M',
-    REPLY_PAIRS = 'P'
+    REPLY_PAIRS = 'P',
+    REPLY_BOOLEAN = 'O',
+    REPLY_VERBATIM = 'V',
+    REPLY_BIG_NUMBER = 'G',
+    REPLY_ENTRIES = 'K',
+    REPLY_ENTRY = 'Y'
 };
 
 struct reply_item {
     enum reply_kind kind;
-    int64_t integer;    /* REPLY_INTEGER; of an aggregate its count. */
-    struct bytes bytes; /* REPLY_BULK, REPLY_STATUS, REPLY_ERROR, REPLY_DOUBLE: borrowed. */
+    int64_t integer;    /* REPLY_INTEGER, REPLY_BOOLEAN; of an aggregate its count. */
+    struct bytes bytes; /* Of the kinds that have a size: borrowed. */
 };
 
 /* Changes the first item of a reply, and may consume items that follow it (db/parse.h). */
@@ -54,6 +62,16 @@ bool reply_is_error(struct bytes reply, const char *prefix);
 /* Of an error, its prefix and text; else empty. Borrowed from `reply`. */
 struct bytes reply_error_text(struct bytes reply);
 void reply_array(struct buf *out, size_t count);
+void reply_nil_array(struct buf *out);
+void reply_set(struct buf *out, size_t count);
+void reply_map(struct buf *out, size_t pair_count);
+void reply_pairs(struct buf *out, size_t pair_count);
+/* To be followed `count` times by reply_entry, a key and a value. */
+void reply_entries(struct buf *out, size_t count);
+void reply_entry(struct buf *out);
+void reply_boolean(struct buf *out, bool value);
+/* `text` begins with its format, as in "txt:". */
+void reply_verbatim(struct buf *out, struct bytes text);
 /* An item of any kind. */
 void reply_write(struct buf *out, struct reply_item item);
 /* Not for clients: the shard does not have the keys, or they are on their way to another one, and

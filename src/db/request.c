@@ -19,7 +19,7 @@ enum present {
     PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
-#define FLAGS_ALL 0xfffffU
+#define FLAGS_ALL 0x3fffffU
 #define HEAD_SIZE 8U
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
@@ -290,11 +290,21 @@ bool request_is_void_transaction(struct bytes in, struct bytes *args)
     return false;
 }
 
+static bool keep_key(void *out_key, struct bytes key)
+{
+    *(struct bytes *)out_key = key;
+    return false;
+}
+
 struct bytes request_first_key(const struct request *request)
 {
-    const int first = op_infos[request->op].keys.first;
-    const size_t place = first > 0 ? (size_t)first - 1 : 0;
-    return place < request->arg_count ? request->args[place] : bytes_of(NULL, 0);
+    const struct key_spec *spec = &op_infos[request->op].keys;
+    struct bytes key = bytes_of(NULL, 0);
+    if (!key_spec_has_keys(spec)) {
+        return request->arg_count > 0 ? request->args[0] : key;
+    }
+    (void)key_spec_each(spec, request->args, request->arg_count, keep_key, &key);
+    return key;
 }
 
 bool request_splits(const struct request *request)
@@ -319,7 +329,8 @@ uint16_t request_cluster_version(const struct request *request, enum op *out_op)
         newest = version_of(op) > version_of(newest) ? op : newest;
     }
     *out_op = (enum op)newest;
-    return version_of(newest);
+    const bool has_new_type = (request->flags & (REQUEST_SCAN_ZSET | REQUEST_SCAN_STREAM)) != 0;
+    return has_new_type ? CLUSTER_VERSION_2 : version_of(newest);
 }
 
 bool request_merges_as_set(enum op op)

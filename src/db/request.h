@@ -35,8 +35,10 @@ enum request_flag {
     REQUEST_SCAN_LIST = 1 << 5,   /* SCAN TYPE list. */
     REQUEST_SCAN_SET = 1 << 14,   /* SCAN TYPE set. */
     REQUEST_SCAN_HASH = 1 << 15,  /* SCAN TYPE hash. */
-    REQUEST_SCAN_TYPES =
-        REQUEST_SCAN_STRING | REQUEST_SCAN_LIST | REQUEST_SCAN_SET | REQUEST_SCAN_HASH,
+    REQUEST_SCAN_ZSET = 1 << 20,  /* SCAN TYPE zset. Cluster version 2. */
+    REQUEST_SCAN_STREAM = 1 << 21, /* SCAN TYPE stream. Likewise. */
+    REQUEST_SCAN_TYPES = REQUEST_SCAN_STRING | REQUEST_SCAN_LIST | REQUEST_SCAN_SET |
+                         REQUEST_SCAN_HASH | REQUEST_SCAN_ZSET | REQUEST_SCAN_STREAM,
     /* SET, GETEX: the key is to expire. `a` is a time in ms: since 1970 with ABSOLUTE, else from
      * the stamp that the leader gives the log entry. So a request that is forwarded, or waits, has
      * one meaning, on all replicas. */
@@ -103,7 +105,8 @@ struct request {
     size_t arg_count;
 };
 
-/* The key that decides its shard, or else its first argument; empty when it has none. */
+/* The key that decides its shard; of an operation that never names keys, its first argument. Empty
+ * when there is none. */
 struct bytes request_first_key(const struct request *request);
 /* True when its keys may be in several shards, each of which then serves its own. */
 bool request_splits(const struct request *request);

@@ -5,7 +5,7 @@
 
 bool transaction_takes(enum op op)
 {
-    return op_infos[op].keys.first > 0 && (op_infos[op].flags & COMMAND_NO_MULTI) == 0;
+    return key_spec_has_keys(&op_infos[op].keys) && (op_infos[op].flags & COMMAND_NO_MULTI) == 0;
 }
 
 bool transaction_fits(const struct request *exec)

@@ -137,7 +137,8 @@ static const char *levels_of(const struct command *command)
 /* Whether somebody else can see it half done. */
 static const char *atomicity_of(const struct command *command)
 {
-    if (!command_takes_options(command) || (command->keys.first == 0 && command->op != OP_EXEC)) {
+    if (!command_takes_options(command) ||
+        (!key_spec_has_keys(&command->keys) && command->op != OP_EXEC)) {
         return "";
     }
     const struct request plain = plain_request(command);

@@ -38,13 +38,18 @@ static bool is_in(const char *category, const struct command *row, const struct 
     if (is(category, "read") || is(category, "write")) {
         const unsigned flag = is(category, "read") ? COMMAND_READONLY : COMMAND_WRITE;
         return (command->flags & flag) != 0 && !is(subject, "connection") &&
-               !is(subject, "transaction") && !is(subject, "cluster");
+               !is(subject, "transaction") && !is(subject, "cluster") &&
+               !is(subject, "scripting") && !is(subject, "pubsub");
     }
     if (is(category, "fast") || is(category, "slow")) {
         return ((command->flags & COMMAND_FAST) != 0) == is(category, "fast");
     }
+    if (is(category, "blocking")) {
+        return (command->flags & COMMAND_BLOCKING) != 0;
+    }
     if (is(category, "dangerous")) {
-        return is_admin || is(row->name, "info") || is(row->name, "keys");
+        return is_admin || (command->flags & COMMAND_DANGEROUS) != 0 || is(row->name, "info") ||
+               is(row->name, "keys");
     }
     return is(category, "admin") ? is_admin : is(category, subject) || is(category, "all");
 }

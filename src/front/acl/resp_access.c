@@ -258,7 +258,7 @@ bool resp_access_has_keys(struct call *call)
     if (user->has_all_keys) {
         return true;
     }
-    if (call->command->keys.first == 0) {
+    if (!key_spec_has_keys(&call->command->keys)) {
         return has_unnamed_keys(call, user);
     }
     const bool has_all =

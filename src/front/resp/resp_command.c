@@ -23,7 +23,7 @@ static void print_name(struct buf *out, const struct command *parent, const stru
 /* Cluster clients then find the keys with COMMAND GETKEYS. */
 static bool has_movable_keys(const struct command *command)
 {
-    return command->id == CMD_Q_WITH;
+    return command->id == CMD_Q_WITH || command->keys.search != KEY_SEARCH_NONE;
 }
 
 static void print_flags(struct buf *out, int protocol, const struct command *command)
@@ -33,10 +33,8 @@ static void print_flags(struct buf *out, int protocol, const struct command *com
         unsigned flag;
         const char *name;
     } names[] = {
-        {COMMAND_WRITE, "write"},
-        {COMMAND_READONLY, "readonly"},
-        {COMMAND_FAST, "fast"},
-        {COMMAND_ADMIN, "admin"},
+        {COMMAND_WRITE, "write"}, {COMMAND_READONLY, "readonly"}, {COMMAND_FAST, "fast"},
+        {COMMAND_ADMIN, "admin"}, {COMMAND_BLOCKING, "blocking"}, {COMMAND_NO_SCRIPT, "noscript"},
     };
     size_t count = has_movable_keys(command) ? 1 : 0;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -59,41 +57,85 @@ static int64_t arity_of(const struct command *command)
     return command_takes_options(command) && command->arity > 0 ? -command->arity : command->arity;
 }
 
-/* Where the keys are, in the form of Redis 7: from argument `index` to `lastkey` (counted from
- * there; negative from the end), every `keystep`th. */
-static void print_key_specification(struct call *call, const struct command *c)
+/* One step of a key specification, up to the `field_count` fields of its "spec". */
+static void print_search_step(struct call *call,
+                              const char *step,
+                              const char *type,
+                              size_t field_count)
 {
-    struct buf *out = call->out;
-    const int protocol = call->protocol;
-    resp_print_set(out, protocol, c->keys.first > 0 ? 1 : 0);
-    if (c->keys.first == 0) {
-        return;
+    resp_print_text(call->out, step);
+    resp_print_map(call->out, call->protocol, 2);
+    resp_print_text(call->out, "type");
+    resp_print_text(call->out, type);
+    resp_print_text(call->out, "spec");
+    resp_print_map(call->out, call->protocol, field_count);
+}
+
+static void print_field(struct call *call, const char *name, int value)
+{
+    resp_print_text(call->out, name);
+    resp_print_integer(call->out, value);
+}
+
+static void print_key_flags(struct call *call, const struct command *c)
+{
+    const bool writes = (c->flags & COMMAND_WRITE) != 0;
+    resp_print_map(call->out, call->protocol, 3);
+    resp_print_text(call->out, "flags");
+    resp_print_set(call->out, call->protocol, 2);
+    resp_print_status(call->out, bytes_of_text(writes ? "RW" : "RO"));
+    resp_print_status(call->out, bytes_of_text(writes ? "update" : "access"));
+}
+
+/* Up to `last` (counted from the first key; negative from the end), every `step`th. With a `limit`
+ * of 2, only in the first half of those words. */
+static void print_key_range(struct call *call, int last, int step, int limit)
+{
+    print_search_step(call, "find_keys", "range", 3);
+    print_field(call, "lastkey", last);
+    print_field(call, "keystep", step);
+    print_field(call, "limit", limit);
+}
+
+/* Where the keys are, in the form of Redis 7. */
+static void print_key_specifications(struct call *call, const struct command *c)
+{
+    const struct key_spec *keys = &c->keys;
+    const size_t fixed_count = keys->first > 0 ? 1 : 0;
+    resp_print_set(call->out, call->protocol,
+                   fixed_count + (keys->search != KEY_SEARCH_NONE ? 1 : 0));
+    if (keys->first > 0) {
+        print_key_flags(call, c);
+        print_search_step(call, "begin_search", "index", 1);
+        print_field(call, "index", keys->first);
+        print_key_range(call, keys->last < 0 ? keys->last : keys->last - keys->first, keys->step,
+                        0);
     }
-    resp_print_map(out, protocol, 3);
-    resp_print_text(out, "flags");
-    resp_print_set(out, protocol, 2);
-    resp_print_status(out, bytes_of_text((c->flags & COMMAND_WRITE) != 0 ? "RW" : "RO"));
-    resp_print_status(out, bytes_of_text((c->flags & COMMAND_WRITE) != 0 ? "update" : "access"));
-    resp_print_text(out, "begin_search");
-    resp_print_map(out, protocol, 2);
-    resp_print_text(out, "type");
-    resp_print_text(out, "index");
-    resp_print_text(out, "spec");
-    resp_print_map(out, protocol, 1);
-    resp_print_text(out, "index");
-    resp_print_integer(out, c->keys.first);
-    resp_print_text(out, "find_keys");
-    resp_print_map(out, protocol, 2);
-    resp_print_text(out, "type");
-    resp_print_text(out, "range");
-    resp_print_text(out, "spec");
-    resp_print_map(out, protocol, 3);
-    resp_print_text(out, "lastkey");
-    resp_print_integer(out, c->keys.last < 0 ? c->keys.last : c->keys.last - c->keys.first);
-    resp_print_text(out, "keystep");
-    resp_print_integer(out, c->keys.step);
-    resp_print_text(out, "limit");
-    resp_print_integer(out, 0);
+    if (keys->search != KEY_SEARCH_NONE) {
+        print_key_flags(call, c);
+    }
+    switch (keys->search) {
+    case KEY_SEARCH_NONE: break;
+    case KEY_SEARCH_COUNTED:
+        print_search_step(call, "begin_search", "index", 1);
+        print_field(call, "index", keys->count_at);
+        print_search_step(call, "find_keys", "keynum", 3);
+        print_field(call, "keynumidx", 0);
+        print_field(call, "firstkey", 1);
+        print_field(call, "keystep", 1);
+        break;
+    case KEY_SEARCH_STREAMS:
+        print_search_step(call, "begin_search", "keyword", 2);
+        resp_print_text(call->out, "keyword");
+        resp_print_text(call->out, "STREAMS");
+        print_field(call, "startfrom", -c->arity - 3); /* Behind the words that it must have. */
+        print_key_range(call, -1, 1, 2);
+        break;
+    case KEY_SEARCH_STORE:
+        print_search_step(call, "begin_search", "unknown", 0);
+        print_search_step(call, "find_keys", "unknown", 0);
+        break;
+    }
 }
 
 static void print_info(struct call *call, const struct command *parent, const struct command *c)
@@ -108,7 +150,7 @@ static void print_info(struct call *call, const struct command *parent, const st
     resp_print_integer(out, c->keys.step);
     resp_print_set(out, call->protocol, 0); /* ACL categories. */
     resp_print_set(out, call->protocol, 0); /* Tips. */
-    print_key_specification(call, c);
+    print_key_specifications(call, c);
     resp_print_array(out, parent == NULL ? c->subcommand_count : 0);
 }
 
@@ -297,7 +339,7 @@ void answer_command_getkeys(struct call *call)
         resp_print_error_format(call->out, "ERR", "Invalid command specified");
         return;
     }
-    if (command->keys.first == 0) {
+    if (!key_spec_has_keys(&command->keys)) {
         resp_print_error_format(call->out, "ERR", "The command has no key arguments");
         return;
     }

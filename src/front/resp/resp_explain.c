@@ -96,7 +96,7 @@ void answer_q_explain(struct call *call)
                          .protocol = call->protocol};
     resp_options_resolve(&asked);
     const struct command *command = asked.command;
-    if (command == NULL || !command_takes_options(command) || command->keys.first == 0 ||
+    if (command == NULL || !command_takes_options(command) || !key_spec_has_keys(&command->keys) ||
         command->op == OP_VERSIONS) {
         resp_print_error_format(call->out, "ERR",
                                 "Q.EXPLAIN is for commands on keys, as in Q.EXPLAIN GET key LEVEL "

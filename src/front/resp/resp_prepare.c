@@ -93,8 +93,7 @@ static bool parse_arguments(struct call *call)
         return false;
     }
     call->adapt = parse.adapt;
-    const bool is_whole =
-        command->keys.last != command->keys.first && !request_splits(&call->request);
+    const bool is_whole = key_spec_has_many(&command->keys) && !request_splits(&call->request);
     return call_value_fits(call, parse.value_size) && (!is_whole || call_one_slot(call));
 }
 

@@ -119,6 +119,30 @@ void resp_print_boolean(struct buf *out, int protocol, bool value)
     }
 }
 
+/* A scalar that RESP2 has no type for. */
+static void print_number(struct buf *out, int protocol, char type, struct bytes text)
+{
+    if (protocol == RESP3) {
+        print_line(out, type, text);
+    } else {
+        resp_print_bulk(out, text);
+    }
+}
+
+static void print_verbatim(struct buf *out, int protocol, struct bytes text)
+{
+    const size_t format_size = sizeof "txt:" - 1;
+    if (text.size < format_size) {
+        resp_print_bulk(out, text);
+    } else if (protocol == RESP3) {
+        print_count(out, '=', (int64_t)text.size);
+        buf_append(out, text);
+        buf_append_text(out, "\r\n");
+    } else {
+        resp_print_bulk(out, bytes_of(text.data + format_size, text.size - format_size));
+    }
+}
+
 static void print_item(struct buf *out, int protocol, const struct reply_item *item)
 {
     const size_t count = (size_t)item->integer;
@@ -133,13 +157,12 @@ static void print_item(struct buf *out, int protocol, const struct reply_item *i
     case REPLY_SET: resp_print_set(out, protocol, count); break;
     case REPLY_MAP: resp_print_map(out, protocol, count); break;
     case REPLY_PAIRS: resp_print_array(out, protocol == RESP3 ? count : 2 * count); break;
-    case REPLY_DOUBLE:
-        if (protocol == RESP3) {
-            print_line(out, ',', item->bytes);
-        } else {
-            resp_print_bulk(out, item->bytes);
-        }
-        break;
+    case REPLY_ENTRIES: print_count(out, protocol == RESP3 ? '%' : '*', item->integer); break;
+    case REPLY_ENTRY: buf_append_text(out, protocol == RESP3 ? "" : "*2\r\n"); break;
+    case REPLY_BOOLEAN: resp_print_boolean(out, protocol, item->integer != 0); break;
+    case REPLY_VERBATIM: print_verbatim(out, protocol, item->bytes); break;
+    case REPLY_BIG_NUMBER: print_number(out, protocol, '(', item->bytes); break;
+    case REPLY_DOUBLE: print_number(out, protocol, ',', item->bytes); break;
     }
 }
 

@@ -418,7 +418,7 @@ static void serve_queued(struct call *call)
         print_unknown_command(call->out, call->args, call->arg_count);
     } else if (call->command->id == CMD_Q_WITH) {
         answer_q_with(call);
-    } else if (!command_takes_options(call->command) || call->command->keys.first == 0) {
+    } else if (!command_takes_options(call->command) || !key_spec_has_keys(&call->command->keys)) {
         resp_print_error_format(call->out, "ERR",
                                 "'%s' is not possible inside MULTI: it names no key",
                                 call->command->name);

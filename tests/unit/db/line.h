@@ -6,7 +6,7 @@
 #include "front/resp/resp_print.h"
 #include "unit/db/bench.h"
 
-#define LINE_WORDS_MAX 16
+#define LINE_WORDS_MAX 32
 
 struct line {
     struct bytes words[LINE_WORDS_MAX];
@@ -26,7 +26,7 @@ static inline bool line_parse(struct bench *bench, const char *text, struct line
         text += size + (text[size] == ' ' ? 1 : 0);
     }
     buf_clear(&bench->reply);
-    struct parse parse = {.command = commands_find(out_line->words[0]),
+    struct parse parse = {.command = commands_find_line(out_line->words, count),
                           .args = out_line->words,
                           .arg_count = count,
                           .seed = 2 * bench->ms,

@@ -53,8 +53,7 @@ void round_scan_free(struct round *round)
 /* Whether a key of that type, as TYPE names it, belongs in the page. */
 static bool is_wanted(const struct request *request, struct bytes type)
 {
-    const uint32_t wanted = request->flags & (REQUEST_SCAN_STRING | REQUEST_SCAN_LIST |
-                                              REQUEST_SCAN_SET | REQUEST_SCAN_HASH);
+    const uint32_t wanted = request->flags & REQUEST_SCAN_TYPES;
     const uint32_t flag = bytes_equal(type, bytes_of_text("set"))    ? REQUEST_SCAN_SET
                           : bytes_equal(type, bytes_of_text("hash")) ? REQUEST_SCAN_HASH
                                                                      : REQUEST_SCAN_STRING;

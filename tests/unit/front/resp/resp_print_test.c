@@ -100,6 +100,25 @@ TEST(typed_replies_take_the_form_of_each_protocol)
     buf_deinit(&reply);
 }
 
+TEST(entries_are_a_map_in_resp3_and_arrays_of_two_in_resp2)
+{
+    struct buf reply = {0};
+    reply_entries(&reply, 2);
+    reply_entry(&reply);
+    reply_verbatim(&reply, bytes_of_text("txt:a"));
+    reply_array(&reply, 1);
+    reply_boolean(&reply, true);
+    reply_entry(&reply);
+    reply_write(&reply, (struct reply_item){.kind = REPLY_BIG_NUMBER, .bytes = bytes_of_text("7")});
+    reply_nil_array(&reply);
+    struct buf out = {0};
+    resp_print_reply(&out, RESP2, NULL, buf_bytes(&reply));
+    EXPECT(took(&out, "*2\r\n*2\r\n$1\r\na\r\n*1\r\n:1\r\n*2\r\n$1\r\n7\r\n*-1\r\n"));
+    resp_print_reply(&out, RESP3, NULL, buf_bytes(&reply));
+    EXPECT(took(&out, "%2\r\n=5\r\ntxt:a\r\n*1\r\n#t\r\n(7\r\n_\r\n"));
+    buf_deinit(&reply);
+}
+
 /* Whatever a peer sends, the client gets one reply: neither half of one nor one and a half. */
 TEST(a_malformed_reply_becomes_one_error)
 {
@@ -126,4 +145,5 @@ TEST_MAIN(CASE(values_differ_between_the_protocols_where_they_should),
           CASE(a_line_end_in_a_text_cannot_begin_another_reply),
           CASE(a_nested_reply_is_printed_whole),
           CASE(typed_replies_take_the_form_of_each_protocol),
+          CASE(entries_are_a_map_in_resp3_and_arrays_of_two_in_resp2),
           CASE(a_malformed_reply_becomes_one_error))

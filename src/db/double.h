@@ -1,0 +1,26 @@
+/* Doubles as text, in the forms that Redis 7.0 reads and prints.
+ *
+ * Replicas must agree on every bit. They do: glibc rounds both conversions correctly, and the
+ * program never leaves the "C" locale.
+ */
+#ifndef Q_DB_DOUBLE_H
+#define Q_DB_DOUBLE_H
+
+#include "base/bytes.h"
+#include "base/os/buf.h"
+
+#define DOUBLE_TEXT_MAX 32
+
+/* Reads what strtod reads, also "inf" and hexadecimal. False for empty text, leading space,
+ * trailing bytes, NaN, and a number that overflows or underflows to zero. */
+bool double_read(struct bytes text, double *out_value);
+/* For the bounds of a range: only trailing bytes and NaN are refused. Empty text is 0. */
+bool double_read_bound(struct bytes text, double *out_value);
+/* With 17 significant digits, so that double_read returns the same value. Returns `room`'s text. */
+struct bytes double_print(double value, uint8_t room[DOUBLE_TEXT_MAX]);
+
+void reply_double(struct buf *out, double value);
+/* double_read; false after appending an error reply. */
+bool parse_double(struct bytes text, double *out_value, struct buf *error);
+
+#endif

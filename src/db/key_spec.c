@@ -1,0 +1,99 @@
+#include "db/key_spec.h"
+
+static const struct key_range no_keys = {.step = 1};
+
+static bool word_is(const struct key_words *words, size_t index, const char *upper)
+{
+    return bytes_equal_word(words->at(words->list, index), upper);
+}
+
+static struct key_range locate_fixed(const struct key_spec *spec, size_t word_count)
+{
+    const int64_t count = (int64_t)word_count;
+    const int64_t last = spec->last < 0 ? count + 1 + spec->last : spec->last;
+    const int64_t end = last < count ? last : count;
+    if (spec->first == 0 || end < spec->first) {
+        return no_keys;
+    }
+    return (struct key_range){(size_t)spec->first - 1, (size_t)end, (size_t)spec->step};
+}
+
+static struct key_range locate_counted(const struct key_words *words, size_t from)
+{
+    int64_t count = 0;
+    if (from > words->count || !bytes_to_int64(words->at(words->list, from - 1), &count) ||
+        count < 0 || (uint64_t)count > words->count - from) {
+        return no_keys;
+    }
+    return (struct key_range){from, from + (size_t)count, 1};
+}
+
+/* The values of options are skipped: a group may be called "streams". */
+static struct key_range locate_streams(const struct key_words *words)
+{
+    for (size_t i = 0; i < words->count; i++) {
+        if (word_is(words, i, "STREAMS")) {
+            const size_t left = words->count - i - 1;
+            return left % 2 == 0 ? (struct key_range){i + 1, i + 1 + left / 2, 1} : no_keys;
+        }
+        if (word_is(words, i, "GROUP")) {
+            i += 2;
+        } else if (word_is(words, i, "COUNT") || word_is(words, i, "BLOCK")) {
+            i++;
+        }
+    }
+    return no_keys;
+}
+
+static struct key_range locate_store(const struct key_words *words)
+{
+    struct key_range found = no_keys;
+    for (size_t i = 1; i + 1 < words->count; i++) {
+        if (word_is(words, i, "STORE")) {
+            i++;
+            found = (struct key_range){i, i + 1, 1};
+        } else if (word_is(words, i, "LIMIT")) {
+            i += 2;
+        } else if (word_is(words, i, "BY") || word_is(words, i, "GET")) {
+            i++;
+        }
+    }
+    return found;
+}
+
+struct key_ranges key_spec_locate(const struct key_spec *spec, const struct key_words *words)
+{
+    struct key_range searched = no_keys;
+    switch (spec->search) {
+    case KEY_SEARCH_NONE: break;
+    case KEY_SEARCH_COUNTED: searched = locate_counted(words, (size_t)spec->count_at); break;
+    case KEY_SEARCH_STREAMS: searched = locate_streams(words); break;
+    case KEY_SEARCH_STORE: searched = locate_store(words); break;
+    }
+    return (struct key_ranges){{locate_fixed(spec, words->count), searched}};
+}
+
+static struct bytes arg_at(const void *list, size_t index)
+{
+    const struct bytes *args = list;
+    return args[index];
+}
+
+bool key_spec_each(const struct key_spec *spec,
+                   const struct bytes *args,
+                   size_t arg_count,
+                   key_visit_fn visit,
+                   void *context)
+{
+    const struct key_words words = {.list = args, .count = arg_count, .at = arg_at};
+    const struct key_ranges keys = key_spec_locate(spec, &words);
+    for (size_t i = 0; i < KEY_RANGE_COUNT; i++) {
+        const struct key_range *range = &keys.ranges[i];
+        for (size_t at = range->from; at < range->end; at += range->step) {
+            if (!visit(context, args[at])) {
+                return false;
+            }
+        }
+    }
+    return true;
+}

@@ -1,0 +1,35 @@
+"""The command families of commands_vs_redis_test.py, one module each. A module may have:
+
+FIXED                    command lines, run in order on an empty database
+generators(draw)         a list of functions, each of which returns a random command line
+normalize(reply, words)  the reply with what may differ taken out; it sees every family's replies
+"""
+import importlib
+import pkgutil
+
+
+class Draw:
+    """Random arguments. All families use the same few keys, so that types collide."""
+
+    def __init__(self, source):
+        self.source = source
+
+    def key(self):
+        return self.source.choice(["k1", "k2", "k3", "k4", b"\x00\xff", "", "{t}x"])
+
+    def tagged_key(self):
+        """For commands on several keys: these are in one hash slot."""
+        return self.source.choice(["{t}x", "{t}y", "{t}z"])
+
+    def value(self):
+        return self.source.choice(["", "x", "42", "-1", "9223372036854775807", "text", b"\r\n",
+                                   "y" * 300])
+
+    def number(self):
+        return str(self.source.choice([0, 1, -1, 2, -2, 5, -5, 100, -100, 2**63 - 1, -2**63]))
+
+
+def families():
+    """The modules, by name."""
+    return {name: importlib.import_module(f"{__name__}.{name}")
+            for name in sorted(module.name for module in pkgutil.iter_modules(__path__))}
