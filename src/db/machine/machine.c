@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/notify.h"
 
 /* An SPOP behind more operations has its batch written first. */
 #define POP_OPERATIONS_MAX 500
@@ -206,7 +207,9 @@ int value_read(struct machine *machine, struct bytes key, struct value *out_valu
     machine->met_hlc = 0;
     Q_MARK(MACHINE_EXPIRED_MET);
     if (machine->is_applying) {
+        machine->overlay.tag |= NOTIFY_TAG_EXPIRED;
         err = key_remove(machine, key, out_value);
+        machine->overlay.tag &= (uint16_t)~NOTIFY_TAG_EXPIRED;
     }
     value_release(machine, out_value);
     return err;
@@ -256,9 +259,12 @@ int machine_operate(struct machine *machine, const struct request *request, stru
     Q_CHECK(operation != NULL && operation != served_by_node);
     machine->overlay.tag = (uint16_t)request->op;
     const uint32_t about_version = REQUEST_IF_VERSION | REQUEST_SAY_VERSION;
-    return (request->flags & about_version) != 0
-               ? condition_operate(machine, operation, request, reply)
-               : operation(machine, request, reply);
+    const size_t begun = notify_begin(machine);
+    const int err = (request->flags & about_version) != 0
+                        ? condition_operate(machine, operation, request, reply)
+                        : operation(machine, request, reply);
+    notify_end(machine, request, begun);
+    return err;
 }
 
 static int apply_request(struct machine *machine, const struct request *request, struct buf *reply)
@@ -375,7 +381,7 @@ bool machine_next_change(const struct machine *machine,
             !overlay_tag(overlay, i, &op) || op == OP_TAKE || op == OP_HAND_OVER) {
             continue;
         }
-        out_change->op = (enum op)op;
+        out_change->op = (enum op)(op & ~NOTIFY_TAG_EXPIRED);
         out_change->is_gone = operation->kind == ENGINE_DELETE;
         *at = i + 1 - machine->entry_start;
         return true;

@@ -83,7 +83,8 @@ struct oldest_ids {
 };
 
 struct machine {
-    struct engine *engine; /* Borrowed. */
+    struct engine *engine;               /* Borrowed. */
+    struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
     group_id group;
     struct shard_meta meta;
     struct shard_time time;

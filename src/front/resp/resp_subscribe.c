@@ -228,6 +228,7 @@ static struct followed *follow(struct call *call, const struct cluster_keyspace 
                                    .keyspace = keyspace->id,
                                    .count_max = PAGE_COUNT,
                                    .wait_ms = WAIT_MS,
+                                   .wants_events = true,
                                    .done = on_done,
                                    .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});

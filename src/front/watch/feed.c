@@ -205,6 +205,7 @@ static void ask(struct feed *feed)
                                  change_source_encode(place->source, source)};
     feed->request = (struct node_request){
         .request = {.op = OP_CHANGES,
+                    .flags = feed->wants_events ? CHANGES_AS_EVENTS : 0,
                     .level = feed->asks_leader     ? LEVEL_LINEARIZABLE
                              : feed->token != NULL ? LEVEL_CAUSAL
                                                    : LEVEL_LOCAL,

@@ -34,6 +34,7 @@ struct feed {
     keyspace_id keyspace;
     size_t count_max;
     uint64_t wait_ms;
+    bool wants_events; /* Keyspace notifications instead of changes. */
     struct token
         *token; /* Borrowed: what the client has seen is in what it gets; NULL = nothing. */
     /* Called once for each feed_go, maybe from within it. `error`: as a reply has it; empty = it

@@ -165,6 +165,7 @@ static void ask(struct poll *poll)
     poll->from = poll->next > 0 ? poll->next : first_place(poll);
     poll->request = (struct node_request){
         .request = {.op = OP_CHANGES,
+                    .flags = CHANGES_OF_ANY_KIND,
                     .level = poll->asks_leader ? LEVEL_LINEARIZABLE : LEVEL_LOCAL,
                     .keyspace = poll->hub->keyspace,
                     .a = (int64_t)poll->from,

@@ -18,6 +18,11 @@ struct change_source {
     uint64_t epoch; /* Drawn at random, 1 to CHANGE_EPOCH_MAX. */
 };
 
+/* Request flags of the question, which release 0.1.0 ignores. Keyspace notifications instead of
+ * changes; or every key that has either, for those who only want to know when to look. */
+#define CHANGES_AS_EVENTS   1U
+#define CHANGES_OF_ANY_KIND 2U
+
 #define CHANGE_EPOCH_MAX   (UINT64_C(1) << 52)
 #define CHANGE_SOURCE_SIZE 12
 

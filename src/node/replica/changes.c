@@ -12,8 +12,10 @@
 /* What a block takes besides its records. */
 #define BLOCK_OVERHEAD sizeof(struct change_block)
 
-/* Records: index u64 | hlc u64 | origin u32 | op u16 | is gone u8 | key size u16 | key. */
-#define RECORD_HEAD_SIZE 25
+/* Records: index u64 | hlc u64 | origin u32 | op u16 | flags u8 | events u32 | key size u16 | key.
+ */
+#define RECORD_HEAD_SIZE 29
+enum { RECORD_GONE = 1, RECORD_ONLY_EVENT = 2 };
 
 struct change_block {
     struct list link;       /* In changes->blocks. */
@@ -54,6 +56,7 @@ static void begin_anew(struct change_memory *memory, struct changes *changes, ra
     }
     changes->first = first;
     changes->last = first - 1;
+    changes->flushed = 0;
 }
 
 void changes_clear(struct node *node, struct changes *changes)
@@ -104,7 +107,9 @@ static void add(struct change_memory *memory, struct changes *changes, const str
     write_u64(&w, change->version.hlc);
     write_u32(&w, change->version.origin);
     write_u16(&w, (uint16_t)change->op);
-    write_u8(&w, change->is_gone);
+    write_u8(&w, (uint8_t)((change->is_gone ? RECORD_GONE : 0) |
+                           (change->is_only_event ? RECORD_ONLY_EVENT : 0)));
+    write_u32(&w, change->events);
     write_u16(&w, (uint16_t)change->key.size);
     write_bytes(&w, change->key);
     Q_CHECK(!w.failed);
@@ -117,7 +122,9 @@ static void add(struct change_memory *memory, struct changes *changes, const str
 void changes_add(struct node *node, struct changes *changes, const struct change *change)
 {
     Q_CHECK(change->index == changes->last + 1);
-    add(&node->groups->change_memory, changes, change);
+    struct change with_events = *change;
+    with_events.events = events_of(change->op, change->is_gone);
+    add(&node->groups->change_memory, changes, &with_events);
     keep_within_limit(&node->groups->change_memory);
 }
 
@@ -128,15 +135,28 @@ void changes_note(struct replica *replica, raft_index index)
         /* The state came by a snapshot, or this is the first entry since the start. */
         begin_anew(&replica->node->groups->change_memory, changes, index);
     }
+    struct change_memory *memory = &replica->node->groups->change_memory;
+    struct change change = {.index = index, .version = {replica->machine.entry_hlc, ORIGIN_RAFT}};
+    struct reader notifications = notifications_take(&replica->machine);
+    struct notification next;
+    bool has_next = notification_read(&notifications, &next);
     struct machine_change written;
     size_t at = 0;
     while (machine_next_change(&replica->machine, &at, &written)) {
-        const struct change change = {.index = index,
-                                      .version = {replica->machine.entry_hlc, ORIGIN_RAFT},
-                                      .op = written.op,
-                                      .is_gone = written.is_gone,
-                                      .key = written.key};
-        add(&replica->node->groups->change_memory, changes, &change);
+        /* As a rule a change and its events share a record. */
+        const bool is_same_key = has_next && bytes_equal(next.key, written.key);
+        change.op = written.op;
+        change.is_gone = written.is_gone;
+        change.key = written.key;
+        change.events = is_same_key ? next.events : 0;
+        add(memory, changes, &change);
+        has_next = is_same_key ? notification_read(&notifications, &next) : has_next;
+    }
+    change.is_only_event = true;
+    for (; has_next; has_next = notification_read(&notifications, &next)) {
+        change.key = next.key;
+        change.events = next.events;
+        add(memory, changes, &change);
     }
     changes->last = index;
     keep_within_limit(&replica->node->groups->change_memory);
@@ -162,7 +182,10 @@ static bool next_record(struct reader *r, struct change *out_change)
     out_change->version.hlc = read_u64(r);
     out_change->version.origin = read_u32(r);
     out_change->op = (enum op)read_u16(r);
-    out_change->is_gone = read_u8(r) != 0;
+    const uint8_t flags = read_u8(r);
+    out_change->is_gone = (flags & RECORD_GONE) != 0;
+    out_change->is_only_event = (flags & RECORD_ONLY_EVENT) != 0;
+    out_change->events = read_u32(r);
     out_change->key = read_bytes(r, read_u16(r));
     Q_CHECK(!r->failed);
     return true;
@@ -173,11 +196,28 @@ struct page {
     size_t count;
     size_t count_max;
     raft_index next;
+    uint32_t view; /* CHANGES_AS_EVENTS, CHANGES_OF_ANY_KIND or neither. */
 };
 
 static bool begins_with(struct bytes key, struct bytes prefix)
 {
     return key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix);
+}
+
+static void take_change(const struct change *change, struct page *page)
+{
+    struct change_event event = {.key = change->key, .version = change->version};
+    if (page->view == CHANGES_AS_EVENTS) {
+        for (event_list events = change->events; events != 0; events >>= 8) {
+            event.name = bytes_of_text(event_name(events));
+            change_event_print(&event, &page->records);
+            page->count++;
+        }
+    } else if (page->view == CHANGES_OF_ANY_KIND || !change->is_only_event) {
+        event.name = bytes_of_text(change_name(change->op, change->is_gone));
+        change_event_print(&event, &page->records);
+        page->count++;
+    }
 }
 
 /* False: the page is full. */
@@ -199,10 +239,7 @@ static bool take_block(const struct change_block *block,
             return false;
         }
         if (begins_with(change.key, prefix)) {
-            const struct change_event event = {
-                change.key, bytes_of_text(change_name(change.op, change.is_gone)), change.version};
-            change_event_print(&event, &page->records);
-            page->count++;
+            take_change(&change, page);
         }
         page->next = change.index + 1;
     }
@@ -239,14 +276,18 @@ struct change_page changes_page(const struct changes *changes,
     const raft_index from = asked->a > 0 ? (raft_index)asked->a : changes->last + 1;
     const size_t wanted = asked->b == CHANGES_WAIT ? CHANGES_WAIT_PAGE : (size_t)asked->b;
     struct page page = {.next = from,
-                        .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX};
-    if (from >= changes->first && from <= changes->last) {
+                        .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX,
+                        .view = asked->flags & (CHANGES_AS_EVENTS | CHANGES_OF_ANY_KIND)};
+    /* A flush is a gap in a change feed. It has no notifications, as in Redis. */
+    const bool has_gap = page.view != CHANGES_AS_EVENTS && changes->flushed >= changes->first;
+    const raft_index first = has_gap ? changes->flushed + 1 : changes->first;
+    if (from >= first && from <= changes->last) {
         fill_page(changes, from, asked->args[0], &page);
     }
     Q_MARK_IF(CHANGES_TOO_OLD, from < changes->first);
     *out_events = page.records;
     return (struct change_page){.next = page.next,
-                                .first = changes->first,
+                                .first = first,
                                 .source = changes->source,
                                 .count = page.count,
                                 .events = buf_bytes(out_events)};

@@ -12,6 +12,9 @@
  * A change is seen in what an entry writes, not in what it asks for: conditions that fail change
  * nothing, and keys whose time has come are gone with an entry, too. Values are not kept.
  *
+ * The same records hold the keyspace notifications (db/machine/notify.h), of which an entry may
+ * have several for one key.
+ *
  * Copies of leaderless shards use the same memory, with numbers of their own
  * (leaderless/copy_feed.h).
  */
@@ -20,6 +23,7 @@
 
 #include "base/list.h"
 #include "core/raft/raft.h"
+#include "db/machine/notify.h"
 #include "db/request.h"
 #include "node/context/change_page.h"
 
@@ -38,6 +42,8 @@ struct change {
     struct dot version;
     enum op op;
     bool is_gone;
+    bool is_only_event; /* Change feeds do not show it. */
+    event_list events;
     struct bytes key;
 };
 
@@ -46,6 +52,7 @@ struct changes {
     struct list blocks; /* Owned: struct change_block, the oldest first. */
     raft_index first;   /* All changes of the entries from here ... */
     raft_index last;    /* ... to here are remembered; before it: none are. */
+    raft_index flushed; /* The last entry that removed all keys, without naming them; 0 = none. */
     struct change_source source;
 };
 
@@ -54,6 +61,7 @@ struct change_memory {
     struct list blocks; /* The same, of all replicas, in the order in which they were begun. */
     size_t bytes;
     size_t bytes_max;
+    struct notifications *notifications; /* Owned: of the entry being applied. */
 };
 
 void changes_init(struct changes *changes);

@@ -64,6 +64,7 @@ void groups_init(struct node *node)
     list_init(&node->groups->batches);
     liveness_init(node);
     list_init(&node->groups->change_memory.blocks);
+    node->groups->change_memory.notifications = notifications_new();
     const size_t changes_max = node->options.changes_bytes_max;
     node->groups->change_memory.bytes_max = changes_max > 0 ? changes_max : CHANGES_BYTES_MAX;
 }
@@ -74,6 +75,7 @@ void groups_deinit(struct node *node)
     groups_free_routes(node);
     agenda_deinit(&node->groups->agenda);
     buf_deinit(&node->groups->replies);
+    notifications_free(node->groups->change_memory.notifications);
     heap_free(node->groups->replicas);
     heap_free(node->groups->routes);
     heap_free(node->groups);

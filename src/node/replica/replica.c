@@ -495,7 +495,10 @@ static void do_apply(struct replica *replica, const struct raft_effect *effect)
         raft_batches_send(node); /* What waits there must not wait for this. */
     }
     machine_borrow(&replica->machine, &node->machine_scratch);
-    if (!apply_entries(replica, effect->first, effect->last)) {
+    replica->machine.notifications = node->groups->change_memory.notifications;
+    const bool is_applied = apply_entries(replica, effect->first, effect->last);
+    replica->machine.notifications = NULL;
+    if (!is_applied) {
         return;
     }
     machine_give_back(&replica->machine, &node->machine_scratch);

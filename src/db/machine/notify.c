@@ -1,0 +1,389 @@
+#include "db/machine/notify.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "db/machine/machine.h"
+
+/* The number of an event is its place in EVENTS. These are the first ones. */
+enum {
+    EVENT_NONE,
+    EVENT_SET,
+    EVENT_DEL,
+    EVENT_NEW,
+    EVENT_EXPIRE,
+    EVENT_EXPIRED,
+    EVENT_PERSIST,
+    EVENT_RENAME_FROM,
+    EVENT_RENAME_TO,
+    EVENT_CHANGED
+};
+
+static const struct event {
+    const char *name;
+    char class;
+    bool precedes_del; /* It is also sent when the command leaves the key empty. */
+} EVENTS[] = {
+    {"", 0, false},
+    {"set", '$', false},
+    {"del", 'g', false},
+    {"new", 'n', false},
+    {"expire", 'g', false},
+    {"expired", 'x', false},
+    {"persist", 'g', false},
+    {"rename_from", 'g', false},
+    {"rename_to", 'g', false},
+    {"changed", 'g', false},
+    {"copy_to", 'g', false},
+    {"append", '$', false},
+    {"incrby", '$', false},
+    {"incrbyfloat", '$', false},
+    {"pfadd", '$', false},
+    {"setbit", '$', false},
+    {"setrange", '$', false},
+    {"hdel", 'h', true},
+    {"hincrby", 'h', false},
+    {"hincrbyfloat", 'h', false},
+    {"hset", 'h', false},
+    {"sadd", 's', false},
+    {"sdiffstore", 's', false},
+    {"sinterstore", 's', false},
+    {"spop", 's', true},
+    {"srem", 's', true},
+    {"sunionstore", 's', false},
+    {"linsert", 'l', false},
+    {"lpop", 'l', true},
+    {"lpush", 'l', false},
+    {"lrem", 'l', true},
+    {"lset", 'l', false},
+    {"ltrim", 'l', true},
+    {"rpop", 'l', true},
+    {"rpush", 'l', false},
+    {"sortstore", 'l', false},
+    {"zadd", 'z', false},
+    {"zdiffstore", 'z', false},
+    {"zincr", 'z', false},
+    {"zinterstore", 'z', false},
+    {"zpopmax", 'z', true},
+    {"zpopmin", 'z', true},
+    {"zrangestore", 'z', false},
+    {"zrem", 'z', true},
+    {"zremrangebylex", 'z', true},
+    {"zremrangebyrank", 'z', true},
+    {"zremrangebyscore", 'z', true},
+    {"zunionstore", 'z', false},
+    {"xadd", 't', false},
+    {"xdel", 't', false},
+    {"xgroup-create", 't', false},
+    {"xgroup-createconsumer", 't', false},
+    {"xgroup-delconsumer", 't', false},
+    {"xgroup-destroy", 't', false},
+    {"xgroup-setid", 't', false},
+    {"xsetid", 't', false},
+    {"xtrim", 't', false},
+};
+
+#define EVENT_COUNT (sizeof EVENTS / sizeof EVENTS[0])
+
+/* Commands whose default event has another name. */
+static const char *const ALIASES[][2] = {
+    {"bitfield", "setbit"}, {"bitop", "set"},    {"copy", "copy_to"},   {"lpushx", "lpush"},
+    {"pfmerge", "pfadd"},   {"rpushx", "rpush"}, {"sort", "sortstore"}, {"zincrby", "zincr"},
+};
+
+/* A record: events u32 | key size u16 | key. */
+#define RECORD_HEAD_SIZE 6
+/* What a large entry needed beyond this is given back. */
+#define BUFFER_KEEP ((size_t)64 * 1024)
+
+struct notifications {
+    struct buf records; /* Of the entry. */
+    size_t last;        /* Where the last record begins; SIZE_MAX = it takes no more events. */
+    size_t covered;     /* The overlay's operations before this one have their events. */
+    /* Of the running command. */
+    struct buf created;
+    struct buf named;
+    bool has_default;
+    uint8_t defaults[OP_LIMIT];
+};
+
+/* ---- names ---- */
+
+static uint8_t find_event(struct bytes name)
+{
+    for (size_t i = EVENT_SET; i < EVENT_COUNT; i++) {
+        if (bytes_equal(name, bytes_of_text(EVENTS[i].name))) {
+            return (uint8_t)i;
+        }
+    }
+    return EVENT_NONE;
+}
+
+static uint8_t default_of(size_t op)
+{
+    const char *name = op_infos[op].event;
+    if (name == NULL) {
+        return EVENT_CHANGED;
+    }
+    for (size_t i = 0; i < sizeof ALIASES / sizeof ALIASES[0]; i++) {
+        name = strcmp(name, ALIASES[i][0]) == 0 ? ALIASES[i][1] : name;
+    }
+    return find_event(bytes_of_text(name));
+}
+
+static event_list events_around(uint8_t event, bool is_gone)
+{
+    if (!is_gone) {
+        return event;
+    }
+    return EVENTS[event].precedes_del ? event | (event_list)EVENT_DEL << 8 : EVENT_DEL;
+}
+
+event_list events_of(enum op op, bool is_gone)
+{
+    return op == OP_TICK ? EVENT_EXPIRED : events_around(default_of(op), is_gone);
+}
+
+const char *event_name(event_list events)
+{
+    Q_CHECK((events & UINT8_MAX) < EVENT_COUNT);
+    return EVENTS[events & UINT8_MAX].name;
+}
+
+char event_class(struct bytes name)
+{
+    const uint8_t event = find_event(name);
+    return EVENTS[event != EVENT_NONE ? event : EVENT_CHANGED].class;
+}
+
+/* ---- records ---- */
+
+static void append_record(struct buf *records, event_list events, struct bytes key)
+{
+    const size_t size = RECORD_HEAD_SIZE + key.size;
+    struct writer w = writer_of(buf_reserve(records, size), size);
+    write_u32(&w, events);
+    write_u16(&w, (uint16_t)key.size);
+    write_bytes(&w, key);
+    buf_added(records, size);
+}
+
+bool notification_read(struct reader *r, struct notification *out_notification)
+{
+    if (reader_left(r) == 0) {
+        return false;
+    }
+    out_notification->events = read_u32(r);
+    out_notification->key = read_bytes(r, read_u16(r));
+    return !r->failed;
+}
+
+/* Consecutive events of one key share a record. */
+static void add_event(struct notifications *all, uint8_t event, struct bytes key)
+{
+    const size_t size = buf_size(&all->records);
+    if (all->last < size) {
+        uint8_t *record = all->records.data + all->records.start + all->last;
+        uint8_t *free_byte = memchr(record, EVENT_NONE, sizeof(event_list));
+        const size_t key_size = size - all->last - RECORD_HEAD_SIZE;
+        if (free_byte != NULL && bytes_equal(bytes_of(record + RECORD_HEAD_SIZE, key_size), key)) {
+            *free_byte = event;
+            return;
+        }
+    }
+    all->last = size;
+    append_record(&all->records, event, key);
+}
+
+static void add_events(struct notifications *all, event_list events, struct bytes key)
+{
+    for (; events != 0; events >>= 8) {
+        add_event(all, (uint8_t)events, key);
+    }
+}
+
+static void add_records(struct notifications *all, const struct buf *records)
+{
+    struct reader r = reader_of(buf_bytes(records));
+    struct notification notification;
+    while (notification_read(&r, &notification)) {
+        add_events(all, notification.events, notification.key);
+    }
+}
+
+static void clear(struct buf *buffer)
+{
+    buf_clear(buffer);
+    if (buffer->capacity > BUFFER_KEEP) {
+        buf_deinit(buffer);
+    }
+}
+
+/* ---- commands ---- */
+
+void notify_event(struct machine *machine, const char *name, struct bytes key)
+{
+    notify_no_event(machine);
+    if (machine->notifications != NULL) {
+        append_record(&machine->notifications->named, find_event(bytes_of_text(name)), key);
+    }
+}
+
+void notify_no_event(struct machine *machine)
+{
+    if (machine->notifications != NULL) {
+        machine->notifications->has_default = false;
+    }
+}
+
+void notify_created(struct machine *machine, struct bytes key)
+{
+    if (machine->notifications != NULL) {
+        append_record(&machine->notifications->created, EVENT_NEW, key);
+    }
+}
+
+/* ---- deriving events ---- */
+
+struct key_write {
+    struct bytes key;
+    bool is_gone;
+    bool has_expired;
+    bool is_final; /* Nothing was written to the key after it. */
+};
+
+/* False for operations that are not on the row of a key, and for keys that change shards. */
+static bool key_write_at(const struct overlay *overlay, size_t i, struct key_write *out_write)
+{
+    const struct engine_operation *operation = &overlay->operations[i];
+    uint64_t place = 0;
+    if (operation->kind == ENGINE_DELETE_RANGE ||
+        !storage_key_split(operation->key, &place, &out_write->key)) {
+        return false;
+    }
+    uint16_t tag = 0;
+    out_write->is_final = overlay_tag(overlay, i, &tag);
+    out_write->is_gone = operation->kind == ENGINE_DELETE;
+    out_write->has_expired =
+        out_write->is_gone && (tag == OP_TICK || (tag & NOTIFY_TAG_EXPIRED) != 0);
+    return tag != OP_TAKE && tag != OP_HAND_OVER;
+}
+
+static size_t first_uncovered(const struct machine *machine)
+{
+    const size_t covered = machine->notifications->covered;
+    return covered > machine->entry_start ? covered : machine->entry_start;
+}
+
+/* Returns whether any other key was written. */
+static bool add_expired(const struct machine *machine)
+{
+    bool has_others = false;
+    for (size_t i = first_uncovered(machine); i < machine->overlay.operation_count; i++) {
+        struct key_write write;
+        if (!key_write_at(&machine->overlay, i, &write)) {
+            continue;
+        }
+        if (write.has_expired) {
+            add_event(machine->notifications, EVENT_EXPIRED, write.key);
+        }
+        has_others |= !write.has_expired;
+    }
+    return has_others;
+}
+
+static event_list default_events(const struct notifications *all,
+                                 const struct request *request,
+                                 bool is_gone)
+{
+    const uint8_t event = all->has_default ? all->defaults[request->op] : EVENT_NONE;
+    if (request->op == OP_SET && !is_gone && (request->flags & REQUEST_EXPIRES) != 0) {
+        return event | (event_list)EVENT_EXPIRE << 8;
+    }
+    const bool persists = request->op == OP_GETEX && (request->flags & REQUEST_PERSIST) != 0;
+    return events_around(persists ? EVENT_PERSIST : event, is_gone);
+}
+
+static void add_written(const struct machine *machine, const struct request *request)
+{
+    struct notifications *all = machine->notifications;
+    if (all->defaults[request->op] == EVENT_RENAME_TO) {
+        add_event(all, EVENT_RENAME_FROM, request->args[0]);
+        add_event(all, EVENT_RENAME_TO, request->args[1]);
+        return;
+    }
+    for (size_t i = first_uncovered(machine); i < machine->overlay.operation_count; i++) {
+        struct key_write write;
+        if (key_write_at(&machine->overlay, i, &write) && write.is_final && !write.has_expired) {
+            add_events(all, default_events(all, request, write.is_gone), write.key);
+        }
+    }
+}
+
+size_t notify_begin(struct machine *machine)
+{
+    struct notifications *all = machine->notifications;
+    if (all == NULL) {
+        return 0;
+    }
+    if (all->covered == 0) {
+        clear(&all->records);
+    }
+    (void)add_expired(machine); /* Those that the entry has purged. */
+    all->covered = machine->overlay.operation_count;
+    all->last = SIZE_MAX;
+    return buf_size(&all->records);
+}
+
+void notify_end(struct machine *machine, const struct request *request, size_t begun)
+{
+    struct notifications *all = machine->notifications;
+    if (all == NULL) {
+        return;
+    }
+    const size_t written = machine->overlay.operation_count;
+    if (written < all->covered) {
+        buf_chop_to(&all->records, begun); /* The commands inside it were undone. */
+        all->last = SIZE_MAX;
+    } else if (written > all->covered) {
+        const bool has_keys = add_expired(machine);
+        add_records(all, &all->created);
+        add_records(all, &all->named);
+        if (has_keys) {
+            add_written(machine, request);
+        }
+    }
+    all->covered = written;
+    all->has_default = true;
+    clear(&all->created);
+    clear(&all->named);
+}
+
+/* ---- the node ---- */
+
+struct notifications *notifications_new(void)
+{
+    struct notifications *all = heap_alloc(sizeof *all);
+    all->has_default = true;
+    for (size_t op = 0; op < OP_LIMIT; op++) {
+        all->defaults[op] = default_of(op);
+    }
+    return all;
+}
+
+void notifications_free(struct notifications *notifications)
+{
+    if (notifications == NULL) {
+        return;
+    }
+    buf_deinit(&notifications->records);
+    buf_deinit(&notifications->created);
+    buf_deinit(&notifications->named);
+    heap_free(notifications);
+}
+
+struct reader notifications_take(struct machine *machine)
+{
+    (void)notify_begin(machine); /* An entry without a command purges keys too. */
+    machine->notifications->covered = 0;
+    return reader_of(buf_bytes(&machine->notifications->records));
+}

@@ -1,0 +1,62 @@
+/* Keyspace notifications: the events, under Redis's names, that the commands of a log entry cause.
+ *
+ * They are derived from what each command wrote. A key whose row was written gets the command's
+ * name, `new` before it if the key was created, and `del` after it if the key was removed. A
+ * command whose events differ from that names them itself. Events are not part of the replicated
+ * state: the node collects them for its subscribers (node/replica/changes.h).
+ */
+#ifndef Q_DB_MACHINE_NOTIFY_H
+#define Q_DB_MACHINE_NOTIFY_H
+
+#include "base/cursor.h"
+#include "db/op.h"
+
+struct machine;
+struct notifications;
+struct request;
+
+/* ---- for commands; all do nothing unless the machine collects notifications ---- */
+
+/* Adds an event to the running command, which then has no default one. It is dropped if the command
+ * writes nothing or is undone. `name` is in the table of notify.c. */
+void notify_event(struct machine *machine, const char *name, struct bytes key);
+/* The running command has no default event. */
+void notify_no_event(struct machine *machine);
+/* The running command creates this key. */
+void notify_created(struct machine *machine, struct bytes key);
+
+/* ---- for the state machine ---- */
+
+/* Set in the overlay's tag while a command removes an expired key that it has met. */
+#define NOTIFY_TAG_EXPIRED 0x8000U
+
+/* Surround each command; they may nest. notify_end takes the result of notify_begin. */
+size_t notify_begin(struct machine *machine);
+void notify_end(struct machine *machine, const struct request *request, size_t begun);
+
+/* ---- for the node ---- */
+
+/* Up to four events in order, one per byte from the lowest; 0 = none. */
+typedef uint32_t event_list;
+
+struct notification {
+    struct bytes key;
+    event_list events;
+};
+
+/* The caller owns the result, and lends it to machines as machine->notifications. */
+struct notifications *notifications_new(void);
+void notifications_free(struct notifications *notifications);
+/* Takes the notifications of the entry that was just applied, for notification_read. Borrowed until
+ * the next entry. */
+struct reader notifications_take(struct machine *machine);
+bool notification_read(struct reader *r, struct notification *out_notification);
+
+/* The default events of an operation on a key. */
+event_list events_of(enum op op, bool is_gone);
+/* The name of the first event; the rest are `events >> 8`. */
+const char *event_name(event_list events);
+/* The event's flag in notify-keyspace-events; 'g' for an unknown name. */
+char event_class(struct bytes name);
+
+#endif
