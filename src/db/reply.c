@@ -119,17 +119,22 @@ void reply_write(struct buf *out, struct reply_item item)
     case REPLY_ERROR:
     case REPLY_VERBATIM:
     case REPLY_BIG_NUMBER:
+    case REPLY_PUBLICATION:
     case REPLY_DOUBLE: put_sized(out, item.kind, item.bytes); break;
     case REPLY_ARRAY:
     case REPLY_SET:
     case REPLY_MAP:
     case REPLY_ENTRIES:
+    case REPLY_PUBLISHING:
     case REPLY_PAIRS: put_counted(out, item.kind, (uint64_t)item.integer); break;
     }
 }
 
 uint64_t reply_child_count(const struct reply_item *item)
 {
+    if (item->kind == REPLY_PUBLISHING) {
+        return (uint64_t)item->integer + 1;
+    }
     if (item->kind == REPLY_MAP || item->kind == REPLY_PAIRS) {
         return 2 * (uint64_t)item->integer;
     }
@@ -158,11 +163,13 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
     case REPLY_ERROR:
     case REPLY_VERBATIM:
     case REPLY_BIG_NUMBER:
+    case REPLY_PUBLICATION:
     case REPLY_DOUBLE: item.bytes = read_sized(r); break;
     case REPLY_ARRAY:
     case REPLY_SET:
     case REPLY_MAP:
     case REPLY_ENTRIES:
+    case REPLY_PUBLISHING:
     case REPLY_PAIRS: item.integer = (int64_t)read_u32(r); break;
     default: /* A byte from a peer, not an enumerator. */ r->failed = true; break;
     }

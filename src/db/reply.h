@@ -14,6 +14,11 @@
  *   (boolean) | 'V' u32 size, format, ':', text (verbatim) | 'G' u32 size, digits (big number) |
  *   'K' u32 count, then so many 'Y', each followed by two items (a map, which RESP2 prints as an
  *   array of arrays of two)
+ *
+ * Two kinds are not for clients. The node that has the client's connection publishes their messages
+ * and takes them out (db/publication.h):
+ *
+ *   'U' u32 size, bytes (publication) | 'W' u32 count, then so many 'U' and one more item
  */
 #ifndef Q_DB_REPLY_H
 #define Q_DB_REPLY_H
@@ -38,7 +43,9 @@ enum reply_kind {
     REPLY_VERBATIM = 'V',
     REPLY_BIG_NUMBER = 'G',
     REPLY_ENTRIES = 'K',
-    REPLY_ENTRY = 'Y'
+    REPLY_ENTRY = 'Y',
+    REPLY_PUBLICATION = 'U',
+    REPLY_PUBLISHING = 'W'
 };
 
 struct reply_item {

@@ -14,6 +14,7 @@
 #include "base/os/buf.h"
 #include "front/fair_share.h"
 #include "front/http/http_dialect.h"
+#include "front/settings.h"
 #include "front/slow_log.h"
 #include "node/node.h"
 
@@ -44,7 +45,9 @@ struct front_listener {
     char name[LISTENER_NAME_SIZE];
     uint16_t port;
     enum moved_rule moved;
-    bool ignores_trailing; /* trailing-options=off. */
+    bool ignores_trailing;  /* trailing-options=off. */
+    bool is_standalone;     /* mode=standalone. */
+    bool shows_two_masters; /* See CLUSTER_LENT_SLOT. */
     /* Since start. */
     uint64_t requests;  /* Handed to the node. */
     uint64_t forwarded; /* Of them, answered by way of another node. */
@@ -65,6 +68,7 @@ struct front {
     uint32_t idle_timeout_ms;
     uint64_t next_session_id; /* From 1. */
     size_t session_count;
+    size_t blocked_clients; /* Sessions that wait in a blocking command. */
     uint64_t commands_processed;
     /* Requests on overflow connections (front/http/http_overflow.h): under way, and refused so far.
      */
@@ -93,6 +97,9 @@ struct front {
     struct slow_log slow_log;    /* Its least_us is a setting. */
     struct list feed_hubs;       /* Likewise (front/watch/feed_hub.c). */
     struct directory *directory; /* Of users. Borrowed; NULL = there are none, ever. */
+    struct settings settings;
+    struct channels *channels; /* Owned (front/pubsub/channels.h); NULL = nobody is subscribed. */
+    struct list monitors;      /* Sessions in MONITOR; all zero before the first. */
 };
 
 /* `wake` is called when output appeared outside session_input_added (a reply came later); it must

@@ -46,9 +46,12 @@ struct node_status {
     raft_index last_index;
     raft_index first_index;
     hlc_time shard_time;
-    size_t waiting;     /* Requests in flight here. */
-    uint64_t forwarded; /* Requests sent on to the leader since start. */
-    uint64_t elections; /* Role changes to candidate since start. */
+    size_t waiting;        /* Requests in flight here. */
+    uint64_t forwarded;    /* Requests sent on to the leader since start. */
+    uint64_t elections;    /* Role changes to candidate since start. */
+    uint64_t expired_keys; /* Removed by its Raft replicas since start, because they had expired. */
+    uint64_t stored_keys;  /* In those of them that count their keys. */
+    uint64_t messages_dropped; /* Of pub/sub: not passed to a peer that did not answer. */
     /* Reads that it has confirmed as leader since start, either way. */
     uint64_t lease_reads;
     uint64_t read_index_reads;

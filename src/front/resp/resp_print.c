@@ -163,6 +163,8 @@ static void print_item(struct buf *out, int protocol, const struct reply_item *i
     case REPLY_VERBATIM: print_verbatim(out, protocol, item->bytes); break;
     case REPLY_BIG_NUMBER: print_number(out, protocol, '(', item->bytes); break;
     case REPLY_DOUBLE: print_number(out, protocol, ',', item->bytes); break;
+    case REPLY_PUBLICATION: resp_print_integer(out, 0); break; /* Not published: no receivers. */
+    case REPLY_PUBLISHING: resp_print_array(out, count + 1); break;
     }
 }
 

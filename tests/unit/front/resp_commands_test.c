@@ -366,19 +366,39 @@ TEST(the_server_commands_answer)
     EXPECT(bench_says(bench, "config get dir po?t\r\n",
                       "*4\r\n$3\r\ndir\r\n$5\r\n/data\r\n$4\r\nport\r\n$4\r\n7480\r\n"));
     EXPECT(bench_says(bench, "config get nosuch\r\n", "*0\r\n"));
-    EXPECT(output_has(bench, "config set a b\r\n", "-ERR CONFIG SET changes"));
+    EXPECT(output_has(bench, "config set a b\r\n", "-ERR Unknown option"));
     EXPECT(
         bench_says(bench, "config set notify-keyspace-events Egx APPENDONLY yes\r\n", "+OK\r\n"));
     EXPECT(output_has(bench, "config set notify-keyspace-events Km\r\n", "-ERR CONFIG SET"));
     EXPECT(output_has(bench, "config set appendonly yes save\r\n", "-ERR syntax"));
     EXPECT(bench_says(bench, "config set slowlog-log-slower-than 77\r\n", "+OK\r\n"));
     EXPECT(output_has(bench, "config set slowlog-log-slower-than 5 appendonly no\r\n", "-ERR"));
-    EXPECT(output_has(bench, "config set slowlog-log-slower-than x\r\n", "-ERR value"));
+    EXPECT(output_has(bench, "config set slowlog-log-slower-than x\r\n", "-ERR CONFIG SET failed"));
     EXPECT(output_has(bench, "config get slowlog*\r\n", "\r\n77\r\n"));
     EXPECT(bench_says(bench, "config set slowlog-log-slower-than -5\r\n", "+OK\r\n"));
     EXPECT(output_has(bench, "config get slowlog*\r\n", "\r\n-1\r\n"));
     EXPECT(bench_says(bench, "config resetstat\r\n", "+OK\r\n"));
     EXPECT(output_has(bench, "client list\r\n", "id=1 addr=127.0.0.1:5000 name= "));
+    bench_free(bench);
+}
+
+TEST(config_remembers_encodings_and_refuses_what_would_not_be_true)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    EXPECT(bench_says(bench, "config set HASH-max-ziplist-value 1kb\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config get hash-max-listpack-value\r\n", "\r\n1024\r\n"));
+    EXPECT(output_has(bench, "config set list-max-ziplist-size 5 maxmemory-policy allkeys-lru\r\n",
+                      "it stays 'noeviction': keys are never evicted"));
+    EXPECT(output_has(bench, "config get list-max-ziplist-size\r\n", "\r\n-2\r\n"));
+    EXPECT(output_has(bench, "config set set-max-intset-entries -1\r\n", "must be between 0"));
+    EXPECT(output_has(bench, "config set hll-sparse-max-bytes 9999999999gb\r\n", "memory value"));
+    EXPECT(output_has(bench, "config set save \"60 1\"\r\n", "it stays '': every write"));
+    EXPECT(bench_says(bench, "config set maxmemory 0 port 7480\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config get notify*\r\n", "\r\nAKE\r\n"));
+    EXPECT(bench_says(bench, "config set notify-keyspace-events EKg\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config get notify*\r\n", "\r\ngKE\r\n"));
+    EXPECT(bench_says(bench, "config set notify-keyspace-events \"\"\r\n", "+OK\r\n"));
+    EXPECT(output_has(bench, "config get notify*\r\n", "$0\r\n"));
     bench_free(bench);
 }
 
@@ -424,4 +444,5 @@ TEST_MAIN(CASE(strings_become_requests),
           CASE(replies_take_the_form_their_command_gives_them),
           CASE(the_connection_commands_answer),
           CASE(the_server_commands_answer),
+          CASE(config_remembers_encodings_and_refuses_what_would_not_be_true),
           CASE(command_tells_the_table))
