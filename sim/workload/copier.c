@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "core/hlc/hlc.h"
+#include "db/collection/collection.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "db/types/type.h"
@@ -37,6 +38,14 @@ void copier_deinit(struct copier *copier)
 }
 
 /* ---- the state at the index ---- */
+
+static uint64_t digest_of_head(const struct record *record)
+{
+    uint8_t head[RECORD_HEAD_SIZE_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    record_write_head(&w, record);
+    return record_digest_head(bytes_of(head, writer_size(&w)));
+}
 
 /* The digest of a list's elements, one by one; false when the engine does not have them. */
 static bool add_elements(struct engine *engine,
@@ -88,10 +97,34 @@ static bool add_fields(struct engine *engine,
     return is_whole && left == 0;
 }
 
+/* A collection that is a tree. */
+static bool add_tree(struct copier *copier,
+                     struct engine *engine,
+                     const struct type *type,
+                     struct record *record,
+                     struct bytes contents)
+{
+    struct collection collection;
+    collection_open_stored(&collection, engine, NULL, copier->opening.cut.group, contents);
+    record->kind = type->record;
+    record->count = tree_count(&collection.trees[0]) * type->dump_width;
+    uint64_t digest = digest_of_head(record);
+    struct buf scratch = {0};
+    struct tree_entry entry;
+    for (uint64_t i = 0; tree_at(&collection.trees[0], i / type->dump_width, &entry); i++) {
+        buf_clear(&scratch);
+        digest =
+            record_digest_value(digest, type->dump_entry(&entry, i % type->dump_width, &scratch));
+    }
+    buf_deinit(&scratch);
+    copier->keys++;
+    copier->digest += digest;
+    return collection_close(&collection) == Q_OK;
+}
+
 /* A value that merges. */
 static bool add_merged(struct copier *copier, struct record *record, struct reader contents)
 {
-    uint8_t head[RECORD_HEAD_SIZE_MAX];
     char number[24];
     struct cells cells;
     struct cells_view view;
@@ -113,9 +146,7 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
                                              : RECORD_STRING;
     record->count = parts.count;
     record->expires_ms = copy_time_to_real(hlc_to_ms(view.expires), cut->lead_ms);
-    struct writer w = writer_of(head, sizeof head);
-    record_write_head(&w, record);
-    uint64_t digest = record_digest_head(bytes_of(head, writer_size(&w)));
+    uint64_t digest = digest_of_head(record);
     if (!has_parts) {
         digest = record_digest_value(digest, cells_text(&view, number));
     }
@@ -147,15 +178,16 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
         return add_merged(copier, &record, contents);
     }
     record.expires_ms = copy_time_to_real(header.expires_ms, cut->lead_ms);
+    if (value_is_tree(header.type)) {
+        return add_tree(copier, engine, type_of(header.type), &record,
+                        read_bytes(&contents, reader_left(&contents)));
+    }
     if (value_has_elements(header.type)) {
         struct reader count = contents;
         record.kind = (enum record_kind)header.type;
         record.count = read_u64(&count) * (header.type == VALUE_HASH ? 2 : 1);
     }
-    uint8_t head[RECORD_HEAD_SIZE_MAX];
-    struct writer w = writer_of(head, sizeof head);
-    record_write_head(&w, &record);
-    uint64_t digest = record_digest_head(bytes_of(head, writer_size(&w)));
+    uint64_t digest = digest_of_head(&record);
     bool is_whole = true;
     if (header.type == VALUE_LIST) {
         is_whole = add_elements(engine, cut->group, record.key, contents, &digest);

@@ -172,6 +172,10 @@
     X(MACHINE_CONDITION_FAILED, "a conditional SET does not write")                                \
     X(MACHINE_COMMIT_TO_PURGE, "a batch is cut because keys are to be removed at their time")      \
     X(MACHINE_EXPIRED_MET, "an operation meets a key whose time has come")                         \
+    X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \
+    X(LAYOUT_SWEEPS, "pages are deleted by an entry of their own")                                 \
+    X(LAYOUT_CONVERTED, "a collection of the old layout becomes a tree")                           \
+    X(LAYOUT_CONVERSION_FOLLOWS, "a write goes to a collection and to its unfinished tree")        \
     X(MACHINE_PURGED, "keys whose time has come are removed by an entry")                          \
     X(MACHINE_PURGE_STOPS, "an entry leaves keys whose time has come to the next")                 \
     X(MACHINE_EXPIRE_REMOVES, "EXPIRE or GETEX names a time that has passed")                      \

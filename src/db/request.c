@@ -19,7 +19,7 @@ enum present {
     PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
-#define FLAGS_ALL 0x3fffffU
+#define FLAGS_ALL 0x7fffffU
 #define HEAD_SIZE 8U
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");

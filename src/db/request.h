@@ -64,7 +64,10 @@ enum request_flag {
     REQUEST_ALL_OR_NONE = 1 << 18, /* EXEC: see db/transaction.h. */
     /* SCAN in a raft keyspace: behind each key stand its value, nil when that is no string, and its
      * version; and fewer keys come when they are large (SCAN_BYTES). */
-    REQUEST_SCAN_VALUES = 1 << 19
+    REQUEST_SCAN_VALUES = 1 << 19,
+    /* Set by a leader, on any write: the shard uses the layout of cluster version 2 from this entry
+     * on (db/machine/layout.h). */
+    REQUEST_USE_TREES = 1 << 22
 };
 
 #define CONDITION_NOT 1 /* `b` of SET IFEQ and DELETE_IF. */

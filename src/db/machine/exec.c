@@ -87,6 +87,7 @@ static int run(struct machine *machine,
     const size_t count = transaction_command_count(exec);
     struct bytes *spare = machine->args + exec->arg_count;
     const size_t written = machine->overlay.bytes;
+    const size_t first = machine->overlay.operation_count;
     size_t pops = 0;
     *progress = (struct progress){0};
     reply_array(reply, count);
@@ -106,7 +107,11 @@ static int run(struct machine *machine,
         if (progress->blamed.size > 0) {
             return Q_OK;
         }
-        pops += command.op == OP_SPOP;
+        if (machine_has_trees(machine)) {
+            overlay_recycle(&machine->overlay, first);
+        }
+        pops +=
+            command.op == OP_SPOP && (!machine_has_trees(machine) || machine->meta.list_count > 0);
         if (buf_size(reply) - before > WRITE_REPLY_SIZE_MAX) {
             progress->too_big = "the replies of the transaction would exceed 32 MiB";
         } else if (machine->overlay.bytes - written > TRANSACTION_WRITES_MAX) {

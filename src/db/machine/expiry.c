@@ -80,7 +80,7 @@ static struct engine_iterator *index_iterator(struct machine *machine, uint64_t 
     struct storage_key from;
     struct storage_key to;
     storage_key_expiry_from(&from, machine->group, from_ms);
-    storage_key_space(&to, machine->group, SPACE_END);
+    storage_key_space(&to, machine->group, SPACE_PAGE);
     return machine->engine->ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from),
                                               storage_key_bytes(&to));
 }

@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
-#include "db/machine/machine_private.h"
+#include "db/collection/rows.h"
 #include "db/transaction.h"
 
 /* What one entry deletes, and looks at for it, of keys that have gone. */
@@ -167,7 +167,7 @@ static int clean(struct machine *machine)
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
-    const size_t most = machine->purge_max > 0 ? machine->purge_max : CLEAN_MAX;
+    const size_t most = machine_step_limit(machine, CLEAN_MAX);
     size_t removed = 0;
     size_t visited = 0;
     uint64_t place = 0;
@@ -230,6 +230,25 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     return err;
 }
 
+/* Ids are local to a shard, so a collection gets a new one, or that of an earlier try. */
+static void take_tree(struct machine *machine,
+                      struct bytes key,
+                      struct bytes value,
+                      struct bytes contents,
+                      const struct value *old)
+{
+    machine->meta.layout.is_on = true;
+    uint64_t id = old->exists ? collection_id(old->contents) : 0;
+    if (id == 0 && collection_id(contents) != 0) {
+        id = ++machine->meta.layout.last_id;
+    }
+    struct buf *row = &machine->value;
+    buf_clear(row);
+    buf_append(row, bytes_of(value.data, value.size - contents.size));
+    collection_change_id(contents, id, row);
+    (void)key_row_put(machine, key, buf_bytes(row));
+}
+
 /* A row of a key: counted as if it had been written here. */
 static int take_key(struct machine *machine, struct bytes storage_key, struct bytes value)
 {
@@ -242,16 +261,47 @@ static int take_key(struct machine *machine, struct bytes storage_key, struct by
         return Q_EPROTO;
     }
     struct value old;
-    const int err = value_read_stored(machine, key, &old);
-    if (err != Q_OK) {
+    int err = value_read_stored(machine, key, &old);
+    const bool is_tree = value_is_tree(header.type);
+    if (old.exists && (is_tree || value_is_tree(old.type)) &&
+        (old.type != header.type || old.hlc != header.hlc)) {
+        err = key_remove(machine, key, &old);
+        value_release(machine, &old);
+    }
+    /* Once purged it must not return, or pages could arrive without their parents. */
+    if (err != Q_OK || (is_tree && expiry_is_over(machine, header.expires_ms))) {
+        value_release(machine, &old);
         return err;
     }
     /* An earlier try of this part may have brought it. */
     machine->meta.list_count += value_has_elements(header.type) && !old.exists;
     expiry_move(machine, key, old.expires_ms, header.expires_ms);
+    if (is_tree) {
+        take_tree(machine, key, value, read_bytes(&r, reader_left(&r)), &old);
+    } else {
+        (void)key_row_put(machine, key, value);
+    }
     value_release(machine, &old);
-    overlay_put(&machine->overlay, storage_key, value);
     return Q_OK;
+}
+
+/* `name`: the page's number u64, and the key. The key's row came before, and may have expired. */
+static int take_page(struct machine *machine, struct bytes name, struct bytes page)
+{
+    struct reader r = reader_of(name);
+    const uint64_t number = read_u64(&r);
+    if (r.failed || reader_left(&r) > KEY_SIZE_MAX) {
+        return Q_EPROTO;
+    }
+    struct value value;
+    const int err = value_read_stored(machine, read_bytes(&r, reader_left(&r)), &value);
+    if (value_is_tree(value.type)) {
+        struct storage_key row;
+        storage_key_page(&row, machine->group, collection_id(value.contents), number);
+        overlay_put(&machine->overlay, storage_key_bytes(&row), page);
+    }
+    value_release(machine, &value);
+    return err;
 }
 
 static int take_element(struct machine *machine, struct bytes storage_key, struct bytes value)
@@ -278,6 +328,7 @@ static int take_row(struct machine *machine, struct bytes rest, struct bytes val
     case SPACE_KEY: return take_key(machine, storage_key_bytes(&key), value);
     case SPACE_ELEMENT: return take_element(machine, storage_key_bytes(&key), value);
     case SPACE_ID: return ids_take(machine, storage_key_bytes(&key), value);
+    case SPACE_PAGE: return take_page(machine, bytes_of(rest.data + 1, rest.size - 1), value);
     default: return Q_EPROTO;
     }
 }
@@ -341,6 +392,9 @@ int handover_take(struct machine *machine, const struct request *request, struct
     }
     take_evicted(machine, &head);
     const int err = take_rows(machine, request->args[2]);
+    if (machine_has_trees(machine) && request->args[2].size > 0) {
+        machine->meta.layout.taken_job = handover_job(handover);
+    }
     if (err == Q_EPROTO) {
         return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
     }
@@ -367,6 +421,79 @@ static bool key_of_row(struct bytes storage_key, struct bytes *out_key)
                                             : storage_key_element_split(storage_key, out_key);
 }
 
+struct page_copy {
+    struct bytes key;
+    struct buf *out;
+};
+
+static void append_page(void *context, uint64_t number, struct bytes page)
+{
+    const struct page_copy *copy = context;
+    buf_append_uint(copy->out, 1 + 8 + copy->key.size, 4);
+    buf_append_uint(copy->out, SPACE_PAGE, 1);
+    buf_append_uint(copy->out, number, 8);
+    buf_append(copy->out, copy->key);
+    buf_append_uint(copy->out, page.size, 4);
+    buf_append(copy->out, page);
+}
+
+/* Appends pages of a key, if it has any. cursor->is_in_key tells whether some are left. */
+static int copy_pages(struct machine *machine,
+                      struct page_copy *copy,
+                      struct bytes value,
+                      size_t size_max,
+                      struct handover_cursor *cursor)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (r.failed || !value_is_tree(header.type)) {
+        return Q_OK;
+    }
+    if (!cursor->is_in_key) {
+        cursor->tree = 0;
+        cursor->rank = 0;
+    }
+    struct collection collection;
+    collection_open_contents(&collection, machine, read_bytes(&r, reader_left(&r)));
+    while (cursor->tree < COLLECTION_TREES_MAX && buf_size(copy->out) < size_max) {
+        struct tree *tree = &collection.trees[cursor->tree];
+        cursor->rank = tree_visit_pages(tree, cursor->rank, append_page, copy);
+        if (cursor->rank >= tree_count(tree)) {
+            cursor->tree++;
+            cursor->rank = 0;
+        }
+    }
+    cursor->is_in_key = cursor->tree < COLLECTION_TREES_MAX;
+    return collection_close(&collection);
+}
+
+/* Appends a row if the taker is to have it, and behind a key's row its pages. */
+static int copy_row(struct machine *machine,
+                    struct engine_iterator *iterator,
+                    uint16_t taker,
+                    size_t size_max,
+                    struct handover_cursor *cursor,
+                    struct buf *out)
+{
+    const struct bytes row = machine->engine->ops->iterator_key(iterator);
+    const struct bytes value = machine->engine->ops->iterator_value(iterator);
+    struct page_copy copy = {.out = out};
+    /* The key that it was in may have expired. */
+    cursor->is_in_key = cursor->is_in_key && bytes_equal(row, storage_key_bytes(&cursor->next));
+    if (cursor->space != SPACE_ID &&
+        (!key_of_row(row, &copy.key) || !goes_to(&machine->handover, copy.key, taker))) {
+        return Q_OK;
+    }
+    if (!cursor->is_in_key) {
+        buf_append_uint(out, row.size - 4, 4);
+        buf_append(out, bytes_of(row.data + 4, row.size - 4));
+        buf_append_uint(out, value.size, 4);
+        buf_append(out, value);
+    }
+    return cursor->space == SPACE_KEY ? copy_pages(machine, &copy, value, size_max, cursor) : Q_OK;
+}
+
 int handover_copy_rows(struct machine *machine,
                        uint16_t taker,
                        size_t size_max,
@@ -385,26 +512,24 @@ int handover_copy_rows(struct machine *machine,
     struct engine_iterator *iterator = ops->iterator_new(
         machine->engine, NULL, storage_key_bytes(&cursor->next), storage_key_bytes(&to));
     bool is_full = false;
-    for (size_t visited = 0; !is_full && ops->iterator_next(iterator); visited++) {
-        const struct bytes row = ops->iterator_key(iterator);
-        struct bytes key;
-        if (visited == visits_max || buf_size(out) >= size_max) {
-            is_full = true;
+    int err = Q_OK;
+    for (size_t visited = 0; err == Q_OK && !is_full && ops->iterator_next(iterator); visited++) {
+        is_full = visited == visits_max || buf_size(out) >= size_max;
+        if (!is_full) {
+            err = copy_row(machine, iterator, taker, size_max, cursor, out);
+            is_full = cursor->is_in_key;
+        }
+        if (is_full) {
+            const struct bytes row = ops->iterator_key(iterator);
             memcpy(cursor->next.data, row.data, row.size);
             cursor->next.size = row.size;
-        } else if (cursor->space == SPACE_ID ||
-                   (key_of_row(row, &key) && goes_to(handover, key, taker))) {
-            const struct bytes value = ops->iterator_value(iterator);
-            buf_append_uint(out, row.size - 4, 4);
-            buf_append(out, bytes_of(row.data + 4, row.size - 4));
-            buf_append_uint(out, value.size, 4);
-            buf_append(out, value);
         }
     }
-    const int err = ops->iterator_error(iterator);
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
     ops->iterator_free(iterator);
     if (err == Q_OK && !is_full) {
         cursor->is_at_end = cursor->space == SPACE_ID;
+        cursor->is_in_key = false;
         cursor->space++;
         storage_key_slot(&cursor->next, machine->group, cursor->space, handover->passed);
     }
@@ -412,14 +537,22 @@ int handover_copy_rows(struct machine *machine,
 }
 
 /* About what a key that goes will take: elements are not looked at. */
-static size_t weight_of(struct bytes key, struct bytes value)
+static size_t weight_of(struct machine *machine, struct bytes key, struct bytes value)
 {
     struct reader r = reader_of(value);
     struct value_header header;
     value_header_read(&r, &header);
     const bool has_elements = !r.failed && value_has_elements(header.type);
-    const uint64_t elements =
-        has_elements ? value_extent(header.type, bytes_of(r.at, reader_left(&r))).count : 0;
+    const struct bytes contents = bytes_of(r.at, reader_left(&r));
+    uint64_t elements = has_elements ? value_extent(header.type, contents).count : 0;
+    if (!r.failed && value_is_tree(header.type) && collection_id(contents) != 0) {
+        struct collection collection;
+        collection_open_contents(&collection, machine, contents);
+        for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+            elements += tree_count(&collection.trees[i]);
+        }
+        (void)collection_close(&collection); /* Copying it reports the error. */
+    }
     return key.size + value.size + (size_t)elements * 64;
 }
 
@@ -449,7 +582,7 @@ int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, 
         visited++;
         if (is_key && placement_index_of_key(&handover->tables->after, key) != handover->index &&
             placement_index_of_key(&handover->tables->before, key) == handover->index) {
-            size += weight_of(key, ops->iterator_value(iterator));
+            size += weight_of(machine, key, ops->iterator_value(iterator));
         }
     }
     const int err = ops->iterator_error(iterator);

@@ -98,6 +98,10 @@ struct machine;
 struct handover_cursor {
     enum space space;
     struct storage_key next;
+    /* Within the collection at `next`: the tree, and the rank whose pages come next. */
+    uint64_t rank;
+    size_t tree;
+    bool is_in_key;
     bool is_at_end;
 };
 /* Appends rows of the slots on their way that shard `taker` is to have, until about `size_max`

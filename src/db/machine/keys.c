@@ -78,10 +78,34 @@ void storage_key_at_place(struct storage_key *out, group_id group, uint64_t plac
     add_uint(out, place, 8);
 }
 
+void storage_key_placed(struct storage_key *out, group_id group, uint64_t place, struct bytes key)
+{
+    storage_key_at_place(out, group, place);
+    add(out, key);
+}
+
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key)
 {
-    storage_key_at_place(out, group, key_place(key));
-    add(out, key);
+    storage_key_placed(out, group, key_place(key), key);
+}
+
+void storage_key_page(struct storage_key *out, group_id group, uint64_t id, uint64_t number)
+{
+    storage_key_space(out, group, SPACE_PAGE);
+    add_uint(out, id, 8);
+    add_uint(out, number, 8);
+}
+
+void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth)
+{
+    storage_key_space(out, group, SPACE_WORK);
+    add_uint(out, depth, 8);
+}
+
+void storage_key_conversion(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_WORK);
+    add(out, bytes_of_text("conversion"));
 }
 
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq)

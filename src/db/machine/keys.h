@@ -3,9 +3,11 @@
  * Every storage key starts with [group u32 BE][space u8]:
  *   - META: the applied index, shard time and counters.
  *   - KEY: one row for each key, with its value header and contents.
- *   - ELEMENT: the elements of lists, and the fields of hashes and sets.
+ *   - ELEMENT: the elements of lists, and the fields of hashes and sets, in the layout of 0.1.0.
  *   - ID and ID_ORDER: the first reply to each request id, and the ids in order of age.
  *   - EXPIRY: the keys that expire, in order of time.
+ *   - PAGE: the pages of collections (db/collection/collection.h), by their ids.
+ *   - WORK: pages to be deleted, and the key that is being converted (layout.h).
  *
  * Keys are ordered by hash slot and then by a 48-bit hash, so that a slot can be moved as one range
  * and SCAN needs no state: its cursor is made of the place it stopped at, 14 + 37 bits of it. Keys
@@ -34,7 +36,9 @@ enum space {
     SPACE_ID = 3,
     SPACE_ID_ORDER = 4,
     SPACE_EXPIRY = 5,
-    SPACE_END = 6
+    SPACE_PAGE = 6,
+    SPACE_WORK = 7,
+    SPACE_END = 8
 };
 
 #define STORAGE_KEY_MAX (KEY_SIZE_MAX + 64)
@@ -63,9 +67,15 @@ void storage_key_meta(struct storage_key *out, group_id group);
 /* Of the cluster map, in group 0. */
 void storage_key_map(struct storage_key *out, group_id group);
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key);
+/* The same, for a caller that knows the key's place. */
+void storage_key_placed(struct storage_key *out, group_id group, uint64_t place, struct bytes key);
 /* The first possible storage key at a place. */
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq);
+void storage_key_page(struct storage_key *out, group_id group, uint64_t id, uint64_t number);
+/* A row of the garbage stack, from 0 at the bottom. */
+void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth);
+void storage_key_conversion(struct storage_key *out, group_id group);
 void storage_key_id(struct storage_key *out,
                     group_id group,
                     struct bytes first_key,
@@ -116,6 +126,19 @@ bool storage_key_expiry_split(struct bytes storage_key,
 #define VALUE_MAP             'D' /* Likewise: a hash. */
 #define VALUE_EXPIRES         1   /* The flag, and all there are. */
 #define VALUE_HEADER_SIZE_MAX 18
+
+/* Collections that are trees have the lower-case tags. Cluster version 2. */
+#define VALUE_LIST_TREE   'l'
+#define VALUE_HASH_TREE   'h'
+#define VALUE_SET_TREE    'f'
+#define VALUE_ZSET_TREE   'z'
+#define VALUE_STREAM_TREE 'x'
+#define VALUE_STRING_TREE 's' /* A long string, in chunks. */
+
+static inline bool value_is_tree(uint8_t tag)
+{
+    return tag >= 'a' && tag <= 'z';
+}
 
 struct value_header {
     uint8_t type;

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/collection/rows.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 
@@ -11,7 +12,7 @@
 
 #define META_SIZE_1   56 /* Of version 1, before keys could expire. */
 #define META_SIZE_2   72 /* Of version 2, before members were in it. */
-#define META_SIZE_MAX (META_SIZE_2 + RAFT_CONFIGURATION_SIZE_MAX)
+#define META_SIZE_MAX (META_SIZE_2 + RAFT_CONFIGURATION_SIZE_MAX + LAYOUT_SIZE)
 
 static void meta_write(const struct shard_meta *meta, struct writer *w)
 {
@@ -25,6 +26,7 @@ static void meta_write(const struct shard_meta *meta, struct writer *w)
     write_u64(w, meta->expiring_count);
     write_u64(w, meta->expiring_from_ms);
     raft_configuration_encode(&meta->members, w);
+    layout_write(&meta->layout, w);
 }
 
 static bool meta_read(struct bytes in, struct shard_meta *meta)
@@ -45,7 +47,9 @@ static bool meta_read(struct bytes in, struct shard_meta *meta)
     if (in.size == META_SIZE_2) {
         return true;
     }
-    return raft_configuration_decode(&r, &meta->members) == Q_OK && reader_is_done(&r);
+    const int err = raft_configuration_decode(&r, &meta->members);
+    layout_read(&r, &meta->layout);
+    return err == Q_OK && reader_is_done(&r);
 }
 
 /* What the engine holds of the shard. */
@@ -167,6 +171,7 @@ int row_read_stored(struct machine *machine, struct bytes storage_key, struct va
 int row_read(struct machine *machine, struct bytes storage_key, struct value *out_value)
 {
     *out_value = (struct value){0};
+    machine->rows_read++;
     switch (overlay_get(&machine->overlay, storage_key, &out_value->contents)) {
     case OVERLAY_VALUE: out_value->exists = true; return Q_OK;
     case OVERLAY_DELETED: return Q_OK;
@@ -178,8 +183,10 @@ int row_read(struct machine *machine, struct bytes storage_key, struct value *ou
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
 {
     struct storage_key storage_key;
-    storage_key_of(&storage_key, machine->group, key);
+    const uint64_t place = key_place(key);
+    storage_key_placed(&storage_key, machine->group, place, key);
     const int err = row_read(machine, storage_key_bytes(&storage_key), out_value);
+    machine->met_key = (struct met_key){key, place, err == Q_OK, out_value->exists};
     if (err != Q_OK || !out_value->exists) {
         return err;
     }
@@ -223,6 +230,11 @@ void value_release(struct machine *machine, struct value *value)
     *value = (struct value){0};
 }
 
+void machine_fail(struct machine *machine, int err)
+{
+    machine->failure = machine->failure == Q_OK ? err : machine->failure;
+}
+
 void reply_wrong_type(struct buf *reply)
 {
     Q_MARK(MACHINE_WRONG_TYPE);
@@ -260,9 +272,11 @@ int machine_operate(struct machine *machine, const struct request *request, stru
     machine->overlay.tag = (uint16_t)request->op;
     const uint32_t about_version = REQUEST_IF_VERSION | REQUEST_SAY_VERSION;
     const size_t begun = notify_begin(machine);
+    machine->met_key.is_known = false;
     const int err = (request->flags & about_version) != 0
                         ? condition_operate(machine, operation, request, reply)
                         : operation(machine, request, reply);
+    machine->met_key.is_known = false;
     notify_end(machine, request, begun);
     return err;
 }
@@ -280,6 +294,20 @@ static int apply_request(struct machine *machine, const struct request *request,
                                          : ids_apply(machine, request, reply);
 }
 
+static bool begins_layout(const struct machine *machine, const struct request *request)
+{
+    return !machine_has_trees(machine) &&
+           ((request->flags & REQUEST_USE_TREES) != 0 || request->op == OP_MAINTAIN);
+}
+
+/* Whether the entry walks the keys, or may walk rows that the batch has flushed. */
+static bool walks_keys(const struct machine *machine, const struct request *request)
+{
+    return machine->overlay.hidden[0] > 0 ||
+           (request != NULL && (request->op == OP_HAND_OVER || request->op == OP_MAINTAIN ||
+                                begins_layout(machine, request)));
+}
+
 /* Reading old ids, and removing keys whose time has come or that have gone to another shard, walks
  * the engine, which must therefore hold the rows of every earlier entry; batch boundaries differ
  * between replicas and must not show in the state. `request`: NULL when the entry has none. */
@@ -289,9 +317,10 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     const bool reads_ids =
         request != NULL && request->request_id.size > 0 && ids_must_read_ahead(machine);
     const bool forgets = reads_ids && machine->overlay_has_ids;
-    const bool cleans = request != NULL && request->op == OP_HAND_OVER && pending > 0;
+    const bool cleans = pending > 0 && walks_keys(machine, request);
     /* Each looks through all that the batch has done to its set. */
-    const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX;
+    const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX &&
+                      machine->meta.list_count > 0;
     if (forgets || cleans || pops || (purges && machine->overlay_has_expiry)) {
         Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
         Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
@@ -300,7 +329,10 @@ static int prepare(struct machine *machine, const struct request *request, bool 
             return err;
         }
     }
-    return reads_ids ? ids_read_ahead(machine) : Q_OK;
+    overlay_recycle(&machine->overlay, 0);
+    const int err =
+        request != NULL && begins_layout(machine, request) ? layout_begin(machine) : Q_OK;
+    return err == Q_OK && reads_ids ? ids_read_ahead(machine) : err;
 }
 
 /* Skipping an entry that other replicas apply would make this one diverge. The exceptions are the
@@ -341,10 +373,11 @@ int machine_apply(struct machine *machine,
     machine->entry_hlc = entry->hlc;
     machine->entry_start = machine->overlay.operation_count;
     machine->overlay.tag = OP_TICK;
+    machine->rows_deleted = 0;
     if (purges) {
         const bool is_tick = understood && request.op == OP_TICK;
         const size_t most = is_tick ? PURGE_PER_TICK : PURGE_PER_ENTRY;
-        const int err = expiry_purge(machine, machine->purge_max > 0 ? machine->purge_max : most);
+        const int err = expiry_purge(machine, machine_step_limit(machine, most));
         if (err != Q_OK) {
             return err;
         }
@@ -352,7 +385,7 @@ int machine_apply(struct machine *machine,
     if (entry->kind != RAFT_ENTRY_COMMAND) {
         raft_configuration_apply(&machine->meta.members, entry);
         reply_status(reply, "OK");
-        return Q_OK;
+        return machine->failure;
     }
     if (!understood) {
         reply_error(reply, "ERR", "a log entry could not be understood by this version");
@@ -362,8 +395,11 @@ int machine_apply(struct machine *machine,
         past_keep(machine, request.token);
     }
     machine->is_applying = true;
-    const int err = apply_request(machine, &request, reply);
+    machine_fail(machine, apply_request(machine, &request, reply));
     machine->is_applying = false;
+    machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
+    const int err = machine->failure;
+    machine->failure = Q_OK;
     return err;
 }
 
@@ -378,7 +414,7 @@ bool machine_next_change(const struct machine *machine,
         uint16_t op = 0;
         if (operation->kind == ENGINE_DELETE_RANGE ||
             !storage_key_split(operation->key, &place, &out_change->key) ||
-            !overlay_tag(overlay, i, &op) || op == OP_TAKE || op == OP_HAND_OVER) {
+            !overlay_tag(overlay, i, &op) || op_only_moves_keys(op)) {
             continue;
         }
         out_change->op = (enum op)(op & ~NOTIFY_TAG_EXPIRED);
@@ -392,6 +428,7 @@ bool machine_next_change(const struct machine *machine,
 static int write_overlay(struct machine *machine)
 {
     struct overlay *overlay = &machine->overlay;
+    overlay_compact(overlay);
     const int err =
         machine->engine->ops->write(machine->engine, overlay->operations, overlay->operation_count);
     overlay_clear(overlay);

@@ -22,6 +22,7 @@
 #include "core/raft/configuration.h"
 #include "db/machine/handover.h"
 #include "db/machine/keys.h"
+#include "db/machine/layout.h"
 #include "db/machine/overlay.h"
 #include "db/machine/shard_time.h"
 #include "db/reply.h"
@@ -57,7 +58,7 @@ struct shard_meta {
     uint64_t applied_index;
     uint64_t applied_term;
     hlc_time shard_time; /* Largest leader stamp applied. */
-    uint64_t list_count; /* Keys holding lists: plain SET needs no read while it is 0. */
+    uint64_t list_count; /* Collections in the layout of 0.1.0. */
     uint64_t id_rows;
     uint64_t id_bytes;
     uint64_t id_evicted_ms; /* Ids at or below this time may have been forgotten. */
@@ -66,6 +67,15 @@ struct shard_meta {
     uint64_t expiring_from_ms; /* None of them before; 0 while there are none. */
     /* Members of the group as of applied_index; none in a state that is older than this field. */
     struct raft_configuration members;
+    struct layout layout; /* Behind the members. */
+};
+
+/* The key that the running command has read last. */
+struct met_key {
+    struct bytes key; /* Only its address and size are used. */
+    uint64_t place;
+    bool is_known;
+    bool is_stored;
 };
 
 /* What machines of one thread share. */
@@ -101,14 +111,19 @@ struct machine {
     hlc_time entry_hlc;       /* Of the entry being applied, ... */
     size_t entry_start;       /* ... and how many operations the overlay had before it. */
     hlc_time met_hlc;         /* Of the value that was read last; 0 = there was none. */
+    struct met_key met_key;
+    uint64_t rows_read;  /* By point gets; only grows. */
+    uint64_t work_steps; /* Only grows: see db/types/work.h. */
+    size_t rows_deleted; /* Element rows, by the entry being applied. */
+    int failure;         /* An error of that entry, from a function that returns none. */
     /* Owned: the cluster map as of the last entry applied; group 0 only, else NULL. Version 0 until
      * the first entry that says something of it. */
     struct cluster_map *map;
     /* Rows of EXPIRY are among what is not committed yet. */
     bool overlay_has_expiry;
     /* For tests: keys removed by one entry, a tick or not, or because they have gone to another
-     * shard; 0 = as above. The state depends on it.
-     * Set it after machine_init. */
+     * shard, and rows of background work; 0 = as above. Pages are tiny, too. The state depends on
+     * it. Set it after machine_init. */
     uint32_t purge_max;
     bool is_applying;     /* What is met beyond its time is removed. */
     uint64_t read_now_ms; /* Of machine_read_at; 0 = none. */
@@ -117,6 +132,12 @@ struct machine {
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
 };
+
+/* Whether new collections are trees. */
+static inline bool machine_has_trees(const struct machine *machine)
+{
+    return machine->meta.layout.is_on;
+}
 
 /* Reads META. Q_OK or the engine's error. */
 int machine_init(struct machine *machine, struct engine *engine, group_id group);
@@ -154,6 +175,11 @@ struct machine_change {
     enum op op;       /* That did it; OP_TICK: the key's time had come. */
     bool is_gone;
 };
+/* Whether an operation writes rows of keys without changing what clients see of them. */
+static inline bool op_only_moves_keys(uint16_t op)
+{
+    return op == OP_TAKE || op == OP_HAND_OVER || op == OP_MAINTAIN;
+}
 /* One after the other, from *at 0 on; false when there is none left. Each key comes once. Keys that
  * go to other shards, or come from there, have not changed. */
 bool machine_next_change(const struct machine *machine,

@@ -27,6 +27,35 @@ int row_read(struct machine *machine, struct bytes storage_key, struct value *ou
 /* The same without what the batch has done; *out_value is all zero before. */
 int row_read_stored(struct machine *machine, struct bytes storage_key, struct value *out_value);
 
+/* Makes machine_apply return that error, unless it is Q_OK. */
+void machine_fail(struct machine *machine, int err);
+/* `usual`, unless a test has lowered the limits. */
+static inline size_t machine_step_limit(const struct machine *machine, size_t usual)
+{
+    return machine->purge_max > 0 ? machine->purge_max : usual;
+}
+
+/* Every write of a key's row goes through these, which count keys (layout.c). `value` begins with
+ * the header. True: the key is new; never while the layout is off. */
+bool key_row_put(struct machine *machine, struct bytes key, struct bytes value);
+/* The row exists. */
+void key_row_delete(struct machine *machine, struct bytes key);
+
+/* A bounded walk over the stored keys, for an entry that has only deleted keys so far. */
+struct key_walk {
+    const struct machine *machine;
+    struct engine_iterator *iterator;
+    struct bytes key; /* Borrowed until the next step. */
+    uint64_t place;   /* Of the key. After the last step: where to go on, or KEY_PLACE_END. */
+    size_t visits;
+    size_t bytes;
+    uint8_t tag;
+};
+void key_walk_begin(struct key_walk *walk, const struct machine *machine, uint64_t place);
+bool key_walk_next(struct key_walk *walk);
+/* Q_OK or the engine's error. */
+int key_walk_end(struct key_walk *walk);
+
 /* Reads a key and replies with its string, nil, or WRONGTYPE. With Q_OK the value is to be
  * released; else it is the engine's error, and nothing was replied. */
 int string_reply(struct machine *machine,

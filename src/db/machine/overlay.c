@@ -25,22 +25,40 @@ struct overlay_block {
     uint8_t data[];
 };
 
-static const uint8_t *keep(struct overlay *overlay, struct bytes bytes)
+static uint8_t *allocate(struct overlay *overlay, size_t wanted)
 {
     struct overlay_block *block = overlay->blocks;
-    if (block == NULL || block->size - block->used < bytes.size) {
-        const size_t size = bytes.size > BLOCK_SIZE ? bytes.size : BLOCK_SIZE;
+    if (block == NULL || block->size - block->used < wanted) {
+        const size_t size = wanted > BLOCK_SIZE ? wanted : BLOCK_SIZE;
         block = heap_alloc_raw(sizeof *block + size);
         block->next = overlay->blocks;
         block->used = 0;
         block->size = size;
         overlay->blocks = block;
     }
-    uint8_t *at = block->data + block->used;
+    block->used += wanted;
+    return block->data + block->used - wanted;
+}
+
+/* 0: memory of that size is not recycled. */
+static size_t units_of(size_t size)
+{
+    const size_t units = (size + OVERLAY_UNIT - 1) / OVERLAY_UNIT;
+    return size >= OVERLAY_UNIT / 2 && units <= OVERLAY_UNITS_MAX ? units : 0;
+}
+
+static const uint8_t *keep(struct overlay *overlay, struct bytes bytes)
+{
+    const size_t units = units_of(bytes.size);
+    uint8_t *at = units > 0 ? overlay->spares[units - 1] : NULL;
+    if (at != NULL) {
+        memcpy((void *)&overlay->spares[units - 1], at, sizeof at);
+    } else {
+        at = allocate(overlay, units > 0 ? units * OVERLAY_UNIT : bytes.size);
+    }
     if (bytes.size > 0) {
         memcpy(at, bytes.data, bytes.size);
     }
-    block->used += bytes.size;
     overlay->bytes += bytes.size;
     return at;
 }
@@ -103,6 +121,9 @@ static void fill_tables(struct overlay *overlay)
         if (overlay->notes[i].older != NO_FAMILY) {
             link_member(overlay, i);
         }
+        if (overlay->notes[i].hides > 0) {
+            overlay->hidden[overlay->notes[i].hides - 1] = (uint32_t)(i + 1);
+        }
     }
 }
 
@@ -151,7 +172,9 @@ static void add(struct overlay *overlay,
         (struct overlay_note){.older = NO_FAMILY, .tag = overlay->tag};
     overlay->operations[overlay->operation_count++] = operation;
     if (kind != ENGINE_DELETE_RANGE) {
-        overlay->table[slot_of(overlay, key)] = (uint32_t)overlay->operation_count;
+        uint32_t *slot = &overlay->table[slot_of(overlay, key)];
+        overlay->notes[overlay->operation_count - 1].replaces = *slot;
+        *slot = (uint32_t)overlay->operation_count;
     }
 }
 
@@ -174,23 +197,56 @@ void overlay_clear(struct overlay *overlay)
         kept->used = 0;
     }
     overlay->blocks = kept;
-    forget_families(overlay);
-    overlay->operation_count = 0;
+    memset((void *)overlay->spares, 0, sizeof overlay->spares);
     overlay->bytes = 0;
-    if (overlay->table_size > 0) {
-        memset(overlay->table, 0, overlay->table_size * sizeof *overlay->table);
-    }
+    overlay_rewind(overlay, 0);
 }
 
 void overlay_rewind(struct overlay *overlay, size_t operation_count)
 {
     Q_CHECK(operation_count <= overlay->operation_count);
     overlay->operation_count = operation_count;
+    overlay->recycled_to = 0;
+    overlay->recycled_inner_to = 0;
+    memset(overlay->hidden, 0, sizeof overlay->hidden);
     if (overlay->table_size > 0) {
         forget_families(overlay);
         memset(overlay->table, 0, overlay->table_size * sizeof *overlay->table);
         fill_tables(overlay);
     }
+}
+
+void overlay_recycle(struct overlay *overlay, size_t first)
+{
+    size_t *next = first == 0 ? &overlay->recycled_to : &overlay->recycled_inner_to;
+    for (*next = *next > first ? *next : first; *next < overlay->operation_count; ++*next) {
+        const uint32_t replaced = overlay->notes[*next].replaces;
+        struct bytes *value = replaced > first ? &overlay->operations[replaced - 1].value : NULL;
+        const size_t units = value != NULL ? units_of(value->size) : 0;
+        if (units > 0) {
+            uint8_t *memory = (uint8_t *)(uintptr_t)value->data;
+            memcpy(memory, (const void *)&overlay->spares[units - 1], sizeof memory);
+            overlay->spares[units - 1] = memory;
+            overlay->bytes -= value->size;
+            value->size = 0;
+        }
+    }
+}
+
+void overlay_compact(struct overlay *overlay)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < overlay->operation_count; i++) {
+        if (overlay->notes[i].replaces > 0) {
+            overlay->notes[overlay->notes[i].replaces - 1].is_replaced = true;
+        }
+    }
+    for (size_t i = 0; i < overlay->operation_count; i++) {
+        if (!overlay->notes[i].is_replaced) {
+            overlay->operations[kept++] = overlay->operations[i];
+        }
+    }
+    overlay->operation_count = kept;
 }
 
 void overlay_deinit(struct overlay *overlay)
@@ -218,6 +274,19 @@ void overlay_delete_range(struct overlay *overlay, struct bytes from, struct byt
 {
     Q_CHECK(bytes_compare(from, to) < 0);
     add(overlay, ENGINE_DELETE_RANGE, from, to);
+}
+
+void overlay_hide_range(struct overlay *overlay, struct bytes from, struct bytes to)
+{
+    size_t i = 0;
+    while (overlay->hidden[i] > 0 &&
+           !bytes_equal(overlay->operations[overlay->hidden[i] - 1].key, from)) {
+        i++;
+        Q_CHECK(i < OVERLAY_HIDDEN_MAX);
+    }
+    overlay_delete_range(overlay, from, to);
+    overlay->notes[overlay->operation_count - 1].hides = (uint8_t)(i + 1);
+    overlay->hidden[i] = (uint32_t)overlay->operation_count;
 }
 
 void overlay_put_member(struct overlay *overlay, struct bytes key, struct bytes value)
@@ -259,9 +328,20 @@ enum overlay_found overlay_get(const struct overlay *overlay,
                                struct bytes key,
                                struct bytes *out_value)
 {
-    return overlay->operation_count == 0
-               ? OVERLAY_UNKNOWN
-               : say(overlay, overlay->table[slot_of(overlay, key)], out_value);
+    if (overlay->operation_count == 0) {
+        return OVERLAY_UNKNOWN;
+    }
+    const uint32_t found = overlay->table[slot_of(overlay, key)];
+    for (size_t i = 0; i < OVERLAY_HIDDEN_MAX; i++) {
+        if (overlay->hidden[i] <= found) {
+            continue;
+        }
+        const struct engine_operation *range = &overlay->operations[overlay->hidden[i] - 1];
+        if (bytes_compare(range->key, key) <= 0 && bytes_compare(key, range->value) < 0) {
+            return OVERLAY_DELETED;
+        }
+    }
+    return say(overlay, found, out_value);
 }
 
 enum overlay_found overlay_get_member(const struct overlay *overlay,

@@ -18,9 +18,17 @@ struct overlay_block;  /* Memory that lives until the overlay is cleared. */
 struct overlay_family; /* What was written of one. */
 
 struct overlay_note {
-    uint32_t older; /* The operation before in its family. */
+    uint32_t older;    /* The operation before in its family. */
+    uint32_t replaces; /* The operation before on its key, + 1; 0 = none. */
     uint16_t tag;
+    uint8_t hides;    /* Its place in `hidden`, + 1; 0 = it has none. */
+    bool is_replaced; /* Set by overlay_compact. */
 };
+
+/* Values of up to so many units are stored in whole units, so that their memory can be reused. */
+#define OVERLAY_UNIT       ((size_t)256)
+#define OVERLAY_UNITS_MAX  20
+#define OVERLAY_HIDDEN_MAX 2
 
 struct overlay {
     struct engine_operation *operations; /* Owned; keys and values point into blocks. */
@@ -31,7 +39,11 @@ struct overlay {
     struct overlay_note *notes;      /* Owned: one for each operation. */
     struct overlay_family *families; /* Owned: open addressing, as large as the table, or NULL. */
     size_t family_count;
-    struct overlay_block *blocks; /* Owned. */
+    struct overlay_block *blocks;        /* Owned. */
+    uint8_t *spares[OVERLAY_UNITS_MAX];  /* Lists of recycled memory, by size. */
+    size_t recycled_to;                  /* What the operations before it replace is recycled ... */
+    size_t recycled_inner_to;            /* ... or was looked at for a `first` above 0. */
+    uint32_t hidden[OVERLAY_HIDDEN_MAX]; /* The newest overlay_hide_range of each range, + 1. */
     size_t bytes;
     uint16_t tag; /* What the writer says of the operations to come: for overlay_tag. */
 };
@@ -44,10 +56,22 @@ void overlay_clear(struct overlay *overlay);
  * rare. */
 void overlay_rewind(struct overlay *overlay, size_t operation_count);
 
+/* Reuses the memory of values that were written from operation `first` on, and written again since.
+ * From then on it must not be rewound to between `first` and now, and values that were read from it
+ * are invalid. */
+void overlay_recycle(struct overlay *overlay, size_t first);
+/* Drops each operation that a later one on its key replaces. Nothing but reading `operations` and
+ * overlay_clear may follow. */
+void overlay_compact(struct overlay *overlay);
+
 void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value);
 void overlay_delete(struct overlay *overlay, struct bytes key);
 /* [from, to): reads do not see it. For what is not read any more before it is put anew. */
 void overlay_delete_range(struct overlay *overlay, struct bytes from, struct bytes to);
+/* As overlay_delete_range, but overlay_get sees it. For at most OVERLAY_HIDDEN_MAX different
+ * ranges.
+ */
+void overlay_hide_range(struct overlay *overlay, struct bytes from, struct bytes to);
 
 #define OVERLAY_MEMBER_SIZE 8 /* Of a key in a family: what makes it differ from the others. */
 /* The same for a key of a family. */
@@ -62,7 +86,7 @@ enum overlay_found {
     OVERLAY_DELETED,
     OVERLAY_VALUE
 };
-/* `out_value` is borrowed until the overlay is cleared. */
+/* `out_value` is borrowed until the overlay is cleared or recycled. */
 enum overlay_found overlay_get(const struct overlay *overlay,
                                struct bytes key,
                                struct bytes *out_value);

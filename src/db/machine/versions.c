@@ -165,7 +165,7 @@ int stored_purge(
     struct storage_key from;
     struct storage_key to;
     storage_key_expiry_from(&from, machine->group, meta->expiring_from_ms);
-    storage_key_space(&to, machine->group, SPACE_END);
+    storage_key_space(&to, machine->group, SPACE_PAGE);
     struct engine_iterator *iterator =
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     uint64_t next_ms = 0;

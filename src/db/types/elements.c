@@ -1,10 +1,25 @@
 #include "db/types/elements.h"
 
 #include "base/err.h"
+#include "db/types/convert.h"
 
 /* Each range delete makes the engine's next read sort all that it has of them: they are for what
  * would take long one by one. The state does not depend on it. */
 #define POINT_DELETES_MAX 2000
+/* Once an entry has deleted that many, only collections this small are deleted row by row. */
+#define POINT_DELETES_FEW 16
+
+static bool deletes_one_by_one(struct machine *machine, uint64_t count)
+{
+    /* Deletes count towards what a transaction may write, which must stay as released. */
+    const bool is_bounded = machine_has_trees(machine) || machine->overlay.tag == OP_TICK;
+    const bool is_spent = is_bounded && machine->rows_deleted >= POINT_DELETES_MAX;
+    if (count > (is_spent ? POINT_DELETES_FEW : POINT_DELETES_MAX)) {
+        return false;
+    }
+    machine->rows_deleted += count;
+    return true;
+}
 
 int element_read(struct machine *machine,
                  struct bytes key,
@@ -28,6 +43,9 @@ void element_put(struct machine *machine, struct bytes key, uint64_t number, str
     struct storage_key row;
     storage_key_element(&row, machine->group, key, number);
     overlay_put_member(&machine->overlay, storage_key_bytes(&row), value);
+    const struct overlay *overlay = &machine->overlay;
+    const struct bytes kept = overlay->operations[overlay->operation_count - 1].value;
+    convert_follow(machine, key, number, &kept); /* It reuses machine->value. */
 }
 
 void element_delete(struct machine *machine, struct bytes key, uint64_t number)
@@ -35,6 +53,7 @@ void element_delete(struct machine *machine, struct bytes key, uint64_t number)
     struct storage_key row;
     storage_key_element(&row, machine->group, key, number);
     overlay_delete_member(&machine->overlay, storage_key_bytes(&row));
+    convert_follow(machine, key, number, NULL);
 }
 
 void collection_write(struct machine *machine,
@@ -47,16 +66,15 @@ void collection_write(struct machine *machine,
         value_write_expiry(machine, key, value, value->expires_ms);
     } else if (count_before > 0) {
         machine->meta.list_count--;
-        struct storage_key row;
-        storage_key_of(&row, machine->group, key);
-        overlay_delete(&machine->overlay, storage_key_bytes(&row));
+        convert_cancel(machine, key);
+        key_row_delete(machine, key);
         expiry_move(machine, key, value->expires_ms, 0);
     }
 }
 
 void elements_delete_part(struct machine *machine, struct bytes key, uint64_t from, uint64_t end)
 {
-    if (end - from <= POINT_DELETES_MAX) {
+    if (deletes_one_by_one(machine, end - from)) {
         for (uint64_t number = from; number < end; number++) {
             element_delete(machine, key, number);
         }
@@ -71,7 +89,8 @@ void elements_delete_part(struct machine *machine, struct bytes key, uint64_t fr
 
 int elements_delete(struct machine *machine, struct bytes key, uint64_t count)
 {
-    if (count > POINT_DELETES_MAX) {
+    convert_cancel(machine, key);
+    if (!deletes_one_by_one(machine, count)) {
         struct storage_key from;
         struct storage_key to;
         storage_key_element(&from, machine->group, key, 0);

@@ -1,4 +1,4 @@
-/* The rows behind a key that holds more than one thing: elements of a list, fields of a hash,
+/* The rows of a collection in the layout of 0.1.0: elements of a list, fields of a hash,
  * members of a set. Each has a number, in the order of which they can be walked through.
  *
  * All functions see what the batch being applied has done so far (machine/overlay.h).

@@ -1,12 +1,15 @@
 /* Operations on whole keys of any type that are rarer: RENAME, DELEX, MEMORY USAGE. */
 #include "base/err.h"
+#include "db/collection/rows.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
 
 /* What a key costs besides its bytes, about: its place in the engine's blocks and index. */
-#define KEY_OVERHEAD     40
-#define ELEMENT_OVERHEAD 40
-/* RENAME copies: what holds more is refused, so that no entry takes long. */
+#define KEY_OVERHEAD      40
+#define ELEMENT_OVERHEAD  40
+#define ENTRY_OVERHEAD    3 /* In a page. */
+#define ENTRY_SAMPLES_MAX 1000
+/* RENAME copies element rows: what has more is refused, so that no entry takes long. */
 #define RENAME_ELEMENTS_MAX    10000
 #define MEMORY_SAMPLES_DEFAULT 5 /* As Redis. */
 
@@ -68,6 +71,12 @@ static int move_key(struct machine *machine,
     }
     expiry_move(machine, to, 0, value->expires_ms);
     value_write_expiry(machine, to, value, value->expires_ms);
+    if (value_is_tree(value->type)) {
+        /* Its pages stay where they are, under its id. */
+        key_row_delete(machine, from);
+        expiry_move(machine, from, value->expires_ms, 0);
+        return Q_OK;
+    }
     return err == Q_OK ? key_remove(machine, from, value) : err;
 }
 
@@ -166,6 +175,29 @@ static int estimate_elements(struct machine *machine,
     return element_walk_end(&walk);
 }
 
+/* The bytes of the pages outside the key's row, judged by evenly spaced entries. */
+static int estimate_pages(struct machine *machine,
+                          const struct value *value,
+                          uint64_t samples,
+                          uint64_t *out_bytes)
+{
+    struct collection collection;
+    collection_open_contents(&collection, machine, value->contents);
+    *out_bytes = 0;
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        struct tree *tree = &collection.trees[i];
+        const uint64_t count = tree_is_in_key_row(tree) ? 0 : tree_count(tree);
+        const uint64_t wanted = count < samples ? count : samples;
+        uint64_t bytes = 0;
+        struct tree_entry entry;
+        for (uint64_t k = 0; k < wanted && tree_at(tree, count / wanted * k, &entry); k++) {
+            bytes += ENTRY_OVERHEAD + entry.key.size + entry.value.size;
+        }
+        *out_bytes += wanted > 0 ? bytes / wanted * count : 0;
+    }
+    return collection_close(&collection);
+}
+
 int key_memory(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct bytes key = request->args[0];
@@ -181,6 +213,12 @@ int key_memory(struct machine *machine, const struct request *request, struct bu
         uint64_t elements = 0;
         err = estimate_elements(machine, key, &value, count, samples, &elements);
         bytes += elements + count * (ELEMENT_OVERHEAD + key.size);
+    } else if (value_is_tree(value.type)) {
+        const bool is_few = request->a > 0 && request->a < ENTRY_SAMPLES_MAX;
+        uint64_t pages = 0;
+        err = estimate_pages(machine, &value, is_few ? (uint64_t)request->a : ENTRY_SAMPLES_MAX,
+                             &pages);
+        bytes += pages;
     }
     if (value.exists) {
         reply_integer(reply, (int64_t)bytes);

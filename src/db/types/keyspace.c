@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/glob.h"
 #include "base/mark.h"
+#include "db/collection/rows.h"
 #include "db/inspection.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
@@ -16,10 +17,10 @@ int key_remove(struct machine *machine, struct bytes key, const struct value *va
     if (value_has_elements(value->type)) {
         machine->meta.list_count--;
         err = elements_delete(machine, key, value_extent(value->type, value->contents).count);
+    } else if (value_is_tree(value->type)) {
+        err = collection_discard(machine, value->contents);
     }
-    struct storage_key storage_key;
-    storage_key_of(&storage_key, machine->group, key);
-    overlay_delete(&machine->overlay, storage_key_bytes(&storage_key));
+    key_row_delete(machine, key);
     expiry_move(machine, key, value->expires_ms, 0);
     return err;
 }
@@ -97,17 +98,36 @@ int key_versions(struct machine *machine, const struct request *request, struct 
     return Q_OK;
 }
 
+/* The bytes of a string, or the elements of a collection. */
+static int read_length(struct machine *machine, const struct value *value, uint64_t *out_length)
+{
+    if (!value_is_tree(value->type)) {
+        *out_length = value_has_elements(value->type)
+                          ? value_extent(value->type, value->contents).count
+                          : value->contents.size;
+        return Q_OK;
+    }
+    const struct type *type = type_of(value->type);
+    struct collection collection;
+    collection_open_contents(&collection, machine, value->contents);
+    *out_length =
+        type->length != NULL ? type->length(&collection) : tree_count(&collection.trees[0]);
+    return collection_close(&collection);
+}
+
 int key_inspect(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct value value;
-    const int err = value_read(machine, request->args[0], &value);
+    uint64_t length = 0;
+    int err = value_read(machine, request->args[0], &value);
+    err = err == Q_OK ? read_length(machine, &value, &length) : err;
     if (err != Q_OK) {
+        value_release(machine, &value);
         return err;
     }
-    const bool has_elements = value.exists && value_has_elements(value.type);
     struct inspection inspection = {
         .holds = value.exists ? type_of(value.type)->name : "nothing",
-        .size = has_elements ? value_extent(value.type, value.contents).count : value.contents.size,
+        .size = length,
         .time = value.hlc,
         .expires_ms = value.expires_ms,
     };

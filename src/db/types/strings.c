@@ -3,10 +3,12 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/notify.h"
 #include "db/types/encodings.h"
 #include "db/version_text.h"
 
 const struct type type_string = {.tag = VALUE_STRING,
+                                 .tree_tag = VALUE_STRING_TREE,
                                  .name = "string",
                                  .encoding = "raw",
                                  .scan_flag = REQUEST_SCAN_STRING,
@@ -17,8 +19,6 @@ static void write_value(struct machine *machine,
                         const struct value_header *header,
                         struct bytes contents)
 {
-    struct storage_key storage_key;
-    storage_key_of(&storage_key, machine->group, key);
     struct buf *value = &machine->value;
     buf_clear(value);
     uint8_t head[VALUE_HEADER_SIZE_MAX];
@@ -27,7 +27,9 @@ static void write_value(struct machine *machine,
     Q_CHECK(!w.failed);
     buf_append(value, bytes_of(head, writer_size(&w)));
     buf_append(value, contents);
-    overlay_put(&machine->overlay, storage_key_bytes(&storage_key), buf_bytes(value));
+    if (key_row_put(machine, key, buf_bytes(value))) {
+        notify_created(machine, key);
+    }
 }
 
 void string_write(struct machine *machine,
@@ -93,12 +95,19 @@ static bool set_is_over(struct machine *machine, const struct request *request)
     return time <= 0 || expiry_is_over(machine, (uint64_t)time);
 }
 
+/* Whether a string may replace whatever is there without a look at it. */
+static bool may_write_blindly(const struct machine *machine)
+{
+    return !machine_has_trees(machine) && machine->meta.list_count == 0 &&
+           machine->meta.expiring_count == 0;
+}
+
 static bool set_is_plain(struct machine *machine, const struct request *request)
 {
     const uint32_t looks =
         REQUEST_NX | REQUEST_XX | REQUEST_RETURN_OLD | REQUEST_IFEQ | REQUEST_KEEP_TTL;
-    return (request->flags & looks) == 0 && machine->meta.list_count == 0 &&
-           machine->meta.expiring_count == 0 && !set_is_over(machine, request);
+    return (request->flags & looks) == 0 && may_write_blindly(machine) &&
+           !set_is_over(machine, request);
 }
 
 /* Whether the conditions of a SET hold for the value there now. */
@@ -149,8 +158,6 @@ static int set_write(struct machine *machine,
 int string_set(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct value old = {0};
-    /* While the shard holds no list and nothing that expires a plain SET overwrites whatever is
-     * there without looking. */
     if (set_is_plain(machine, request)) {
         reply_status(reply, "OK");
         return set_write(machine, request, &old);
@@ -283,7 +290,7 @@ int string_set_many(struct machine *machine, const struct request *request, stru
         return Q_OK;
     }
     for (size_t i = 0; i + 1 < request->arg_count; i += 2) {
-        if (machine->meta.list_count > 0 || machine->meta.expiring_count > 0) {
+        if (!may_write_blindly(machine)) {
             struct value old;
             int err = value_read(machine, request->args[i], &old);
             if (err == Q_OK && old.exists && (old.type != VALUE_STRING || old.expires_ms != 0)) {

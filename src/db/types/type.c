@@ -7,7 +7,7 @@ const struct type *const types[] = {&type_string, &type_list, &type_hash, &type_
 const struct type *type_of(uint8_t tag)
 {
     for (size_t i = 0; types[i] != NULL && tag != 0; i++) {
-        if (types[i]->tag == tag || types[i]->leaderless_tag == tag) {
+        if (types[i]->tag == tag || types[i]->tree_tag == tag || types[i]->leaderless_tag == tag) {
             return types[i];
         }
     }

@@ -1,14 +1,19 @@
 /* Data types. Each is one struct type, defined beside its commands and listed in type.c. Whatever
  * handles keys of any type (DEL, RENAME, SCAN, backup, restore ...) goes by it.
  *
- * A value is a row under its key. A collection also has element rows (db/types/elements.h).
+ * A value is a row under its key. A collection also has pages (db/collection/collection.h), or in
+ * the layout of 0.1.0 element rows (db/types/elements.h).
  */
 #ifndef Q_DB_TYPES_TYPE_H
 #define Q_DB_TYPES_TYPE_H
 
 #include "base/record.h"
 
-/* The size of a collection. */
+struct buf;
+struct collection;
+struct tree_entry;
+
+/* The size of a collection that has element rows. */
 struct extent {
     uint64_t count; /* Of elements. */
     uint64_t from;  /* Its rows are numbered within [from, end). */
@@ -16,7 +21,8 @@ struct extent {
 };
 
 struct type {
-    uint8_t tag;             /* VALUE_* of db/machine/keys.h. */
+    uint8_t tag;             /* VALUE_* of db/machine/keys.h; 0 = it is always a tree. */
+    uint8_t tree_tag;        /* VALUE_*_TREE. */
     uint8_t leaderless_tag;  /* Of its counterpart in leaderless keyspaces; 0 = the same or none. */
     const char *name;        /* For TYPE. */
     const char *encoding;    /* For OBJECT ENCODING. */
@@ -25,7 +31,12 @@ struct type {
 
     /* The rest is for collections only. */
 
-    /* Reads the contents of the key's row. False: they are corrupt. */
+    /* What `inspect` calls its size; NULL = the entries of the first tree. */
+    uint64_t (*length)(struct collection *collection);
+    /* Value `part` of the `dump_width` that an entry of the first tree gives to the backup record.
+     * It may be built in `scratch`, which is empty. */
+    struct bytes (*dump_entry)(const struct tree_entry *entry, size_t part, struct buf *scratch);
+    /* For element rows. Reads the contents of the key's row. False: they are corrupt. */
     bool (*size)(struct bytes contents, struct extent *out_extent);
     /* Takes the next value of the backup record out of an element row; fails `row` if it is
      * corrupt. An element gives `dump_width` values. */

@@ -3,7 +3,7 @@
 #define Q_NODE_BACKUP_CUT_PARTS_H
 
 #include "base/record.h"
-#include "db/types/type.h"
+#include "db/collection/collection.h"
 #include "node/backup/cut.h"
 #include "node/backup/cut_merged.h"
 #include "node/context/context.h"
@@ -25,8 +25,12 @@ struct cut_stream {
     struct engine_iterator *keys;     /* Owned; NULL = at the end. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
     uint64_t elements_left;
-    const struct type *holds; /* What that is. */
-    struct reader members;    /* Of the row of fields it is in, borrowed from `elements`. */
+    const struct type *holds;     /* What that is. */
+    struct reader members;        /* Of the row of fields it is in, borrowed from `elements`. */
+    struct collection collection; /* Owned: the one it is in, if `is_in_tree`. */
+    uint64_t values_done;         /* Of that. */
+    struct buf scratch;           /* Owned: for its dump_entry. */
+    bool is_in_tree;
     bool is_in_parts;         /* Of a value that merges: ... */
     struct cut_merged merged; /* ... this one, borrowed from `keys`. */
     struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */

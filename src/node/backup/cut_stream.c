@@ -52,6 +52,9 @@ void cut_stream_begin(struct cut_stream *stream, uint32_t slot_from, uint32_t sl
 
 void cut_stream_end(struct cut_stream *stream)
 {
+    (void)collection_close(&stream->collection); /* The slice has reported its error. */
+    buf_deinit(&stream->scratch);
+    stream->is_in_tree = false;
     if (stream->elements != NULL) {
         stream->engine->ops->iterator_free(stream->elements);
     }
@@ -162,6 +165,43 @@ static int begin_elements(struct cut_stream *stream,
     return Q_OK;
 }
 
+/* A collection that is a tree; its values follow by next_entry. Q_OK or Q_ECORRUPT. */
+static int begin_tree(struct cut_stream *stream,
+                      uint8_t tag,
+                      struct record *record,
+                      struct reader *contents,
+                      struct buf *out)
+{
+    collection_open_stored(&stream->collection, stream->engine, stream->snapshot, stream->group,
+                           read_bytes(contents, reader_left(contents)));
+    stream->is_in_tree = true;
+    stream->holds = type_of(tag);
+    stream->values_done = 0;
+    record->kind = stream->holds->record;
+    record->count = tree_count(&stream->collection.trees[0]) * stream->holds->dump_width;
+    if (record->count == 0) {
+        return Q_ECORRUPT;
+    }
+    begin_key(stream, record, out);
+    return Q_OK;
+}
+
+static int next_entry(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    const struct type *type = stream->holds;
+    struct tree_entry entry;
+    if (!tree_at(&stream->collection.trees[0], stream->values_done / type->dump_width, &entry)) {
+        end_key(stream);
+        stream->is_in_tree = false;
+        return collection_close(&stream->collection);
+    }
+    const size_t part = stream->values_done++ % type->dump_width;
+    budget->keys--;
+    buf_clear(&stream->scratch);
+    begin_value(stream, type->dump_entry(&entry, part, &stream->scratch), out, budget);
+    return Q_OK;
+}
+
 /* A value that merges; its contents follow by next_part. Q_OK or Q_ECORRUPT. */
 static int begin_merged(struct cut_stream *stream,
                         struct record *record,
@@ -232,6 +272,9 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
     if (value_has_elements(header.type)) {
         return begin_elements(stream, header.type, &record, &contents, out);
     }
+    if (value_is_tree(header.type)) {
+        return begin_tree(stream, header.type, &record, &contents, out);
+    }
     if (stream->is_leaderless) {
         stored_skip_head(&contents);
     }
@@ -285,6 +328,8 @@ int cut_stream_slice(struct cut_stream *stream, struct buf *out)
             copy_rest(stream, out, &budget);
         } else if (stream->elements != NULL) {
             err = next_element(stream, out, &budget);
+        } else if (stream->is_in_tree) {
+            err = next_entry(stream, out, &budget);
         } else if (stream->is_in_parts) {
             next_part(stream, out, &budget);
         } else {

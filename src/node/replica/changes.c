@@ -158,6 +158,9 @@ void changes_note(struct replica *replica, raft_index index)
         change.events = next.events;
         add(memory, changes, &change);
     }
+    if (machine_has_flushed(&replica->machine)) {
+        changes->flushed = index;
+    }
     changes->last = index;
     keep_within_limit(&replica->node->groups->change_memory);
 }

@@ -58,6 +58,12 @@ static inline struct reply_item write_one(struct bench *bench, struct request re
     return item;
 }
 
+/* Switches the layout of cluster version 2 on. */
+static inline void bench_use_trees(struct bench *bench)
+{
+    (void)write_one(bench, (struct request){.op = OP_TICK, .flags = REQUEST_USE_TREES});
+}
+
 static inline struct reply_item read_one(struct bench *bench, struct request request)
 {
     buf_clear(&bench->reply);

@@ -1,0 +1,38 @@
+/* What the files of db/collection share: the pages in memory, and paths through them. */
+#ifndef Q_DB_COLLECTION_PRIVATE_H
+#define Q_DB_COLLECTION_PRIVATE_H
+
+#include "db/collection/page.h"
+#include "db/collection/rows.h"
+
+struct step {
+    struct page *page;
+    size_t index; /* Of a cell. In a leaf it may be the count: behind the last entry. */
+};
+
+struct path {
+    struct step steps[PAGE_LEVELS_MAX]; /* From the root down. */
+    size_t depth;
+    uint64_t rank; /* Of the place where it ends. */
+    bool has_loaded_leaf;
+};
+
+/* Pages live until the collection is closed, or until collection_drop_page. */
+struct page *collection_new_page(struct collection *collection, uint8_t level);
+void collection_drop_page(struct collection *collection, struct page *page);
+/* Loads it if need be. NULL after an error. */
+struct page *collection_child(struct collection *collection, struct page *parent, size_t index);
+/* Valid until the collection is closed. */
+uint8_t *collection_copy(struct collection *collection, struct bytes bytes);
+
+/* Each needs a tree with a root, and returns false after an error. */
+
+/* To the entry, or behind the last one for a rank equal to the count. Stops early at a child that
+ * begins with that entry and has at most `whole` entries. */
+bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t whole);
+/* To the place in a leaf where the key is, or would be. */
+bool path_to_key(struct path *path, struct tree *tree, struct bytes key);
+/* The cell at which it ends, if that has the key; else NULL. */
+struct cell *path_match(const struct path *path, struct bytes key);
+
+#endif

@@ -1,0 +1,270 @@
+#include "db/machine/layout.h"
+
+#include "base/err.h"
+#include "base/mark.h"
+#include "db/collection/rows.h"
+#include "db/types/convert.h"
+
+/* Expired keys that machine_count_keys looks at. */
+#define DUE_KEYS_MAX 10000
+
+void layout_write(const struct layout *layout, struct writer *w)
+{
+    if (!layout->is_on) {
+        return;
+    }
+    write_u64(w, layout->key_count);
+    write_u64(w, layout->counted_to);
+    write_u64(w, layout->last_id);
+    write_u64(w, layout->garbage_rows);
+    write_u64(w, layout->convert_place);
+    write_u64(w, layout->taken_job);
+    write_u8(w, layout->is_converting);
+}
+
+void layout_read(struct reader *r, struct layout *out_layout)
+{
+    *out_layout = (struct layout){.is_on = reader_left(r) > 0};
+    if (!out_layout->is_on) {
+        return;
+    }
+    out_layout->key_count = read_u64(r);
+    out_layout->counted_to = read_u64(r);
+    out_layout->last_id = read_u64(r);
+    out_layout->garbage_rows = read_u64(r);
+    out_layout->convert_place = read_u64(r);
+    out_layout->taken_job = read_u64(r);
+    out_layout->is_converting = read_u8(r) != 0;
+    r->failed = r->failed || out_layout->counted_to > KEY_PLACE_END ||
+                out_layout->convert_place >= KEY_PLACE_END;
+}
+
+/* ---- walking the keys ---- */
+
+void key_walk_begin(struct key_walk *walk, const struct machine *machine, uint64_t place)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_at_place(&from, machine->group, place);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    *walk = (struct key_walk){.machine = machine, .place = place};
+    walk->iterator = machine->engine->ops->iterator_new(
+        machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+}
+
+bool key_walk_next(struct key_walk *walk)
+{
+    const struct machine *machine = walk->machine;
+    const struct engine_ops *ops = machine->engine->ops;
+    while (ops->iterator_next(walk->iterator)) {
+        const uint64_t before = walk->place;
+        const struct bytes row = ops->iterator_key(walk->iterator);
+        if (!storage_key_split(row, &walk->place, &walk->key)) {
+            continue;
+        }
+        /* Keys of one place go together, or the next walk could begin with them for ever. */
+        if (walk->place != before && (walk->visits >= machine_step_limit(machine, MAINTAIN_ROWS) ||
+                                      walk->bytes >= SCAN_MET_BYTES)) {
+            return false;
+        }
+        struct bytes value = ops->iterator_value(walk->iterator);
+        walk->visits++;
+        walk->bytes += value.size;
+        if (overlay_get(&machine->overlay, row, &value) != OVERLAY_DELETED) {
+            walk->tag = value.size > 0 ? value.data[0] : 0;
+            return true;
+        }
+    }
+    walk->place = KEY_PLACE_END;
+    return false;
+}
+
+int key_walk_end(struct key_walk *walk)
+{
+    const struct engine_ops *ops = walk->machine->engine->ops;
+    const int err = ops->iterator_error(walk->iterator);
+    ops->iterator_free(walk->iterator);
+    return err;
+}
+
+/* ---- counting ---- */
+
+static int count_more(struct machine *machine)
+{
+    struct layout *layout = &machine->meta.layout;
+    struct key_walk walk;
+    key_walk_begin(&walk, machine, layout->counted_to);
+    while (key_walk_next(&walk)) {
+        layout->key_count++;
+    }
+    layout->counted_to = walk.place;
+    Q_MARK_IF(LAYOUT_COUNTS_LATER, walk.place < KEY_PLACE_END);
+    return key_walk_end(&walk);
+}
+
+int layout_begin(struct machine *machine)
+{
+    machine->meta.layout.is_on = true;
+    return count_more(machine);
+}
+
+bool machine_has_keys(const struct machine *machine)
+{
+    struct key_walk walk;
+    key_walk_begin(&walk, machine, 0);
+    const bool has_key = key_walk_next(&walk);
+    return key_walk_end(&walk) != Q_OK || has_key;
+}
+
+/* The shard stores exactly the keys that it has, and none of them is frozen. */
+static bool keys_are_in_place(const struct machine *machine)
+{
+    const struct handover *handover = &machine->handover;
+    return handover_is_settled(handover) ||
+           (handover_is_untouched(handover) &&
+            machine->meta.layout.taken_job != handover_job(handover));
+}
+
+/* False: too many, or the engine failed. */
+static bool count_due(struct machine *machine, uint64_t *out_count)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_expiry_from(&from, machine->group, machine->meta.expiring_from_ms);
+    storage_key_expiry_from(&to, machine->group, machine_ms(machine) + 1);
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    uint64_t count = 0;
+    while (count <= DUE_KEYS_MAX && ops->iterator_next(iterator)) {
+        count++;
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    *out_count = count;
+    return err == Q_OK && count <= DUE_KEYS_MAX;
+}
+
+bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *out_expiring)
+{
+    const struct shard_meta *meta = &machine->meta;
+    uint64_t due = 0;
+    if (meta->layout.counted_to < KEY_PLACE_END || !keys_are_in_place(machine) ||
+        (expiry_is_due(machine, meta->shard_time) && !count_due(machine, &due))) {
+        return false;
+    }
+    *out_keys = meta->layout.key_count - due;
+    *out_expiring = meta->expiring_count - due;
+    return true;
+}
+
+/* ---- the rows of keys ---- */
+
+/* Commands have read the key before they write it, so this seldom reads. */
+static bool is_stored(struct machine *machine, struct bytes key, uint64_t place, struct bytes row)
+{
+    const struct met_key *met = &machine->met_key;
+    if (met->is_known && met->place == place && met->key.data == key.data &&
+        met->key.size == key.size) {
+        return met->is_stored;
+    }
+    struct value value;
+    machine_fail(machine, row_read(machine, row, &value));
+    const bool exists = value.exists;
+    value_release(machine, &value);
+    return exists;
+}
+
+bool key_row_put(struct machine *machine, struct bytes key, struct bytes value)
+{
+    struct layout *layout = &machine->meta.layout;
+    const uint64_t place = key_place(key);
+    struct storage_key row;
+    storage_key_placed(&row, machine->group, place, key);
+    const bool is_new = layout->is_on && !is_stored(machine, key, place, storage_key_bytes(&row));
+    layout->key_count += is_new && place < layout->counted_to;
+    machine->met_key.is_known = false;
+    overlay_put(&machine->overlay, storage_key_bytes(&row), value);
+    return is_new;
+}
+
+void key_row_delete(struct machine *machine, struct bytes key)
+{
+    struct layout *layout = &machine->meta.layout;
+    const uint64_t place = key_place(key);
+    struct storage_key row;
+    storage_key_placed(&row, machine->group, place, key);
+    layout->key_count -= place < layout->counted_to;
+    machine->met_key.is_known = false;
+    overlay_delete(&machine->overlay, storage_key_bytes(&row));
+}
+
+/* ---- entries ---- */
+
+static bool may_convert(const struct machine *machine)
+{
+    return machine->meta.list_count > 0 && keys_are_in_place(machine) && convert_is_possible();
+}
+
+bool machine_needs_maintenance(const struct machine *machine)
+{
+    const struct layout *layout = &machine->meta.layout;
+    return layout->is_on &&
+           (layout->garbage_rows > 0 || layout->counted_to < KEY_PLACE_END || may_convert(machine));
+}
+
+/* machine_apply has switched the layout on, and committed the earlier entries. */
+int layout_maintain(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    reply_status(reply, "OK");
+    Q_MARK_IF(LAYOUT_SWEEPS, machine->meta.layout.garbage_rows > 0);
+    const int err = garbage_sweep(machine, machine_step_limit(machine, MAINTAIN_ROWS));
+    if (err != Q_OK) {
+        return err;
+    }
+    if (machine->meta.layout.counted_to < KEY_PLACE_END) {
+        return count_more(machine);
+    }
+    return may_convert(machine) ? convert_step(machine) : Q_OK;
+}
+
+static void hide_spaces(struct machine *machine, enum space first, enum space end)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, machine->group, first);
+    storage_key_space(&to, machine->group, end);
+    overlay_hide_range(&machine->overlay, storage_key_bytes(&from), storage_key_bytes(&to));
+}
+
+int machine_flush(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    struct shard_meta *meta = &machine->meta;
+    if (!keys_are_in_place(machine)) {
+        reply_error(reply, "TRYAGAIN",
+                    "the keyspace is being resharded; this shard was not flushed");
+        return Q_OK;
+    }
+    reply_status(reply, "OK");
+    if (meta->layout.counted_to == KEY_PLACE_END && meta->layout.key_count == 0) {
+        return Q_OK;
+    }
+    hide_spaces(machine, SPACE_KEY, SPACE_ID);
+    hide_spaces(machine, SPACE_EXPIRY, SPACE_END);
+    meta->list_count = 0;
+    meta->expiring_count = 0;
+    meta->expiring_from_ms = 0;
+    meta->layout = (struct layout){.counted_to = KEY_PLACE_END,
+                                   .last_id = meta->layout.last_id,
+                                   .taken_job = meta->layout.taken_job,
+                                   .is_on = true};
+    machine->met_key.is_known = false;
+    return Q_OK;
+}
+
+bool machine_has_flushed(const struct machine *machine)
+{
+    return machine->overlay.hidden[0] > machine->entry_start;
+}

@@ -1,0 +1,57 @@
+/* The storage layout of cluster version 2: collections as trees, and a count of keys.
+ *
+ * A shard's log switches it on, with the first entry that has REQUEST_USE_TREES. Earlier entries
+ * do what they did in 0.1.0. What was stored by then is counted and converted by OP_MAINTAIN
+ * entries, which the leader proposes one at a time, and which also delete the pages of removed
+ * collections. Each does a bounded amount of work, and keeps its progress in the state.
+ */
+#ifndef Q_DB_MACHINE_LAYOUT_H
+#define Q_DB_MACHINE_LAYOUT_H
+
+#include "base/cursor.h"
+#include "base/os/buf.h"
+
+/* Rows that one entry deletes in passing, and that one OP_MAINTAIN works on. */
+#define SWEEP_PER_ENTRY 32
+#define MAINTAIN_ROWS   1024
+#define MAINTAIN_BYTES  ((size_t)1024 * 1024)
+
+/* Part of META, once it is on. */
+struct layout {
+    uint64_t key_count;     /* Of stored keys, expired or not, ... */
+    uint64_t counted_to;    /* ... below this place; KEY_PLACE_END = all. */
+    uint64_t last_id;       /* Of a collection. */
+    uint64_t garbage_rows;  /* The depth of the stack (db/collection/garbage.c). */
+    uint64_t convert_place; /* Where the search for keys in the old layout goes on. */
+    uint64_t taken_job;     /* The last reshard of which rows have arrived. */
+    bool is_converting;     /* A key at that place is partly converted. */
+    bool is_on;
+};
+
+#define LAYOUT_SIZE (6 * 8 + 1)
+
+struct machine;
+struct request;
+
+/* Nothing is written while it is off, and nothing left to read means off. */
+void layout_write(const struct layout *layout, struct writer *w);
+void layout_read(struct reader *r, struct layout *out_layout);
+
+/* Switches it on. The engine must hold the rows of all earlier entries. Q_OK or its error. */
+int layout_begin(struct machine *machine);
+/* Whether an OP_MAINTAIN would find work. */
+bool machine_needs_maintenance(const struct machine *machine);
+/* Whether the engine holds any key of the shard. True after an error. */
+bool machine_has_keys(const struct machine *machine);
+/* The keys of the committed state that have not expired, and how many of them will. False when that
+ * takes a scan: the count is not complete, a reshard is under way, or many keys await their purge.
+ */
+bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *out_expiring);
+
+/* An operation function. Removes all keys in constant time; request ids stay. Replies OK, or
+ * TRYAGAIN while keys move between shards. */
+int machine_flush(struct machine *machine, const struct request *request, struct buf *reply);
+/* Whether the entry that was applied last has done that. Its batch is not committed. */
+bool machine_has_flushed(const struct machine *machine);
+
+#endif
