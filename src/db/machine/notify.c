@@ -265,7 +265,7 @@ static bool key_write_at(const struct overlay *overlay, size_t i, struct key_wri
     out_write->is_gone = operation->kind == ENGINE_DELETE;
     out_write->has_expired =
         out_write->is_gone && (tag == OP_TICK || (tag & NOTIFY_TAG_EXPIRED) != 0);
-    return tag != OP_TAKE && tag != OP_HAND_OVER;
+    return !op_only_moves_keys(tag);
 }
 
 static size_t first_uncovered(const struct machine *machine)

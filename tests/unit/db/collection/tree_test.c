@@ -122,7 +122,7 @@ static void remove_some(struct run *run, size_t which)
 
 static void count_page(void *context, uint64_t number, struct bytes row)
 {
-    EXPECT(number > 0 && row.size > 0);
+    REQUIRE(number > 0 && row.size > 0);
     ++*(size_t *)context;
 }
 
@@ -323,3 +323,12 @@ TEST(a_page_has_its_documented_bytes)
     }
     page_deinit(&page);
 }
+
+TEST_MAIN(CASE(trees_agree_with_a_sorted_array_and_leak_no_page),
+          CASE(a_small_collection_is_one_row_also_after_it_was_large),
+          CASE(an_operation_touches_one_row_on_each_level),
+          CASE(pushing_beside_a_large_value_does_not_write_it_again),
+          CASE(pages_that_a_batch_rewrites_do_not_pile_up),
+          CASE(closing_without_saving_changes_nothing),
+          CASE(a_missing_page_is_corruption),
+          CASE(a_page_has_its_documented_bytes))

@@ -2,7 +2,7 @@
 #include "core/cluster/change/change.h"
 #include "core/cluster/slot.h"
 #include "harness/cluster_maps.h"
-#include "unit/db/bench.h"
+#include "unit/db/collection/rows.h"
 
 #define GIVER 0
 #define TAKER 2 /* Not there before. */
@@ -83,4 +83,69 @@ TEST(a_part_that_comes_again_does_not_undo_what_was_written_since)
     buf_deinit(&rows);
 }
 
-TEST_MAIN(CASE(a_part_that_comes_again_does_not_undo_what_was_written_since))
+/* Hands everything over in parts of about 2 KiB, each of them twice. Returns how many there were.
+ */
+static size_t give_in_parts(struct bench *giver,
+                            struct bench *taker,
+                            struct bytes plan,
+                            uint64_t ms)
+{
+    const struct request freeze = {
+        .op = OP_HAND_OVER, .a = GIVER, .b = (int64_t)SLOT_COUNT << 16, ARGS(plan)};
+    REQUIRE(write_one(giver, freeze).kind == REPLY_STATUS);
+    struct handover_cursor cursor = {0};
+    size_t parts = 0;
+    for (; !cursor.is_at_end; parts++) {
+        struct buf rows = {0};
+        REQUIRE(handover_copy_rows(&giver->machine, TAKER, 2000, 1000, &cursor, &rows) == Q_OK);
+        REQUIRE(buf_size(&rows) < 4000);
+        uint8_t head[HANDOVER_HEAD_SIZE];
+        struct writer w = writer_of(head, sizeof head);
+        handover_head_write(&w, &(struct handover_head){.index = TAKER,
+                                                        .giver = GIVER,
+                                                        .end = SLOT_COUNT,
+                                                        .is_last = cursor.is_at_end});
+        const struct request take = {.op = OP_TAKE,
+                                     ARGS(plan, bytes_of(head, sizeof head), buf_bytes(&rows))};
+        REQUIRE(write_one(taker, take).kind == REPLY_STATUS);
+        taker->ms += ms;
+        REQUIRE(write_one(taker, take).kind == REPLY_STATUS);
+        buf_deinit(&rows);
+    }
+    return parts;
+}
+
+TEST(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way)
+{
+    for (uint64_t ms = 0; ms < 2; ms++) {
+        struct bench giver;
+        struct bench taker;
+        struct buf plan = make_plan();
+        char key[16];
+        (void)find_key(buf_bytes(&plan), key, sizeof key);
+        bench_open(&giver);
+        bench_open(&taker);
+        fill_tree(&giver, key, 6000);
+        fill_tree(&taker, "own", 500); /* It has the same id. */
+        (void)write_one(&giver, (struct request){.op = OP_EXPIRE, .a = 10, ARGS(T(key))});
+        const size_t pages = rows_of_space(&giver, SPACE_PAGE);
+        const size_t own_pages = rows_of_space(&taker, SPACE_PAGE);
+        EXPECT(give_in_parts(&giver, &taker, buf_bytes(&plan), ms) > 20);
+        (void)maintain_fully(&taker);
+        EXPECT(holds_numbers(&taker, key, ms == 0 ? 6000 : 0) && holds_numbers(&taker, "own", 500));
+        EXPECT(rows_of_space(&taker, SPACE_PAGE) == own_pages + (ms == 0 ? pages : 0));
+        EXPECT(taker.machine.meta.layout.key_count == 2 - ms);
+        const struct request pass = {.op = OP_HAND_OVER,
+                                     .a = GIVER,
+                                     .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16,
+                                     ARGS(buf_bytes(&plan))};
+        EXPECT(write_one(&giver, pass).kind == REPLY_STATUS && maintain_fully(&giver) > 0);
+        EXPECT(rows_of_space(&giver, SPACE_PAGE) == 0 && giver.machine.meta.layout.key_count == 0);
+        bench_close(&giver);
+        bench_close(&taker);
+        buf_deinit(&plan);
+    }
+}
+
+TEST_MAIN(CASE(a_part_that_comes_again_does_not_undo_what_was_written_since),
+          CASE(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way))

@@ -52,7 +52,7 @@ TEST(removing_a_large_collection_leaves_its_pages_to_bounded_entries)
         b.ms += removals[i].op == OP_TICK ? 10 : 0;
         EXPECT(rows_touched(&b, removals[i]) < SWEEP_PER_ENTRY + 20);
         EXPECT(rows_of_space(&b, SPACE_PAGE) > 250);
-        b.machine.purge_max = 100;
+        b.machine.purge_max = 50; /* Twice in each entry. */
         EXPECT(maintain_fully(&b) == 3 && rows_of_space(&b, SPACE_PAGE) == 0);
         EXPECT(counts(&b, rows_of_space(&b, SPACE_KEY), 0));
         bench_close(&b);
@@ -160,3 +160,10 @@ TEST(a_flush_empties_the_shard_at_once_and_can_be_undone)
     }
     bench_close(&b);
 }
+
+TEST_MAIN(CASE(removing_a_large_collection_leaves_its_pages_to_bounded_entries),
+          CASE(rename_moves_only_the_row_of_the_key),
+          CASE(old_collections_that_expire_together_cost_one_entry_few_rows),
+          CASE(keys_of_an_upgraded_shard_are_counted_while_they_change),
+          CASE(expired_keys_do_not_count_before_they_are_purged),
+          CASE(a_flush_empties_the_shard_at_once_and_can_be_undone))
