@@ -21,7 +21,7 @@ test_packages=(
     redis-server redis-tools libhiredis-dev nodejs npm curl
     ruby-redis libredis-perl php-cli php-redis
     strace iproute2 e2fsprogs util-linux mount procps python3-yaml
-    nginx haproxy
+    nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
 )
 test_long_packages=(
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus

@@ -166,7 +166,7 @@ static bool is_ordered(const struct rover *rover)
 
 static void greet(struct rover *rover)
 {
-    const char *const select[] = {"SELECT", is_ordered(rover) ? "0" : "9"};
+    const char *const select[] = {"SELECT", is_ordered(rover) ? "0" : "19"};
     char token[1024];
     const struct bytes text = buf_bytes(&rover->token);
     if (rover->is_greeted && rover->is_ordered == is_ordered(rover)) {

@@ -23,7 +23,7 @@
 #define ROVER_CLOSED  (ROVER_KEYS + 2)
 /* And behind those, the set and the counter that get deleted. */
 #define ROVER_ALL_CLOSED (ROVER_CLOSED + 2)
-#define ROVER_KEYSPACE   9 /* For SELECT. */
+#define ROVER_KEYSPACE   19 /* For SELECT, which would create one below 16 by itself. */
 /* Behind those keys: in the keyspace that all other clients use. */
 #define ROVER_ORDERED_KEYS 2
 

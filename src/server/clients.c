@@ -291,6 +291,8 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         door->connections_max = server->config.connections_max;
         door->front = &front->listeners[i];
         door->front->moved = config->moved;
+        door->front->is_standalone = config->is_standalone;
+        door->front->shows_two_masters = server->config.has_default_shards;
         door->front->ignores_trailing = config->ignores_trailing;
         (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
         int result = open_shared(server, i, error, error_size);

@@ -223,7 +223,7 @@ class Cluster(Serve):
         for key, value in flags.items():
             if value is not None:
                 words += [f"--{key}", value]
-        return words + self.options
+        return harness.sharded(words + self.options)
 
     def resp_ports(self):
         return [self.resp(node) for node in self.all_nodes()]

@@ -7,7 +7,7 @@ import os
 import signal
 
 from chaos import Process, Resp, equal, ip, run, wait_until
-from harness import QUORATE, new_directory
+from harness import QUORATE, new_directory, sharded
 
 RESP_PORT, HTTP_PORT, PEER_PORT = 7480, 7481, 7482
 
@@ -68,7 +68,7 @@ class SwitchedCluster:
              "--data-dir", self.directory / str(node),
              "--cluster", ",".join(f"{address(each)}:{PEER_PORT}" for each in self.nodes),
              "--listen", f"{here}:{RESP_PORT}", "--http", f"{here}:{HTTP_PORT}",
-             "--peer", f"{here}:{PEER_PORT}", *self.options],
+             "--peer", f"{here}:{PEER_PORT}", *sharded(self.options)],
             self.directory, f"node{node}-{self.starts}")
 
     def kill(self, node):

@@ -34,6 +34,7 @@ random.seed(SEED)
 
 READY_LIMIT_S = 30
 STOP_LIMIT_S = 15
+DEFAULT_SHARDS = "default-shards"
 IO_LIMIT_S = 10
 PR_SET_PDEATHSIG = 1
 # Flags for a cluster that loses no node. With the defaults a stall of 350 ms causes an election,
@@ -478,6 +479,17 @@ class Ports:
         return json.loads(body)
 
 
+def sharded(options):
+    """The options, with 16 shards unless they say otherwise: several shards show more faults.
+    DEFAULT_SHARDS among them stands for no --shards at all."""
+    words = [str(word) for word in options]
+    if DEFAULT_SHARDS in words:
+        return [word for word in options if word != DEFAULT_SHARDS]
+    if any(word.startswith(("--shards", "--profile", "--config")) for word in words):
+        return list(options)
+    return [*options, "--shards", "16"]
+
+
 class Dev(Ports):
     """`quorate dev`: supervises n node processes."""
 
@@ -499,7 +511,8 @@ class Dev(Ports):
 
     def start(self):
         self.process = Process([QUORATE, "dev", "--nodes", self.nodes, "--dir",
-                                self.directory / "data", "--base-port", self.base, *self.options],
+                                self.directory / "data", "--base-port", self.base,
+                                *sharded(self.options)],
                                self.directory, "dev")
         self.process.more_logs = [self.directory / "data" / "nodes" / str(node) / "log"
                                   for node in self.all_nodes()]
@@ -551,7 +564,7 @@ class Serve(Ports):
         for key, value in flags.items():
             if value is not None:
                 words += [f"--{key}", value]
-        return words + self.options
+        return sharded(words + self.options)
 
     def start(self, node, env=None, name=None, **changes):
         process = Process(self.command(node, **changes), self.directory, name or f"node{node}",

@@ -30,8 +30,9 @@ def selected(node, number):
 
 
 def knows(node, number):
-    with Resp(cluster.resp(node)) as connection:
-        return connection.command("SELECT", str(number)) == "OK"
+    """Without SELECT, which would create it."""
+    listed = json.loads(http_get(cluster.http(node), "/v1/cluster")[2])["keyspaces"]
+    return any(keyspace["number"] == number for keyspace in listed)
 
 
 @case("keyspaces of all placements are created, and every node lets them be selected")
@@ -43,7 +44,7 @@ def create():
         for number, _, _ in KEYSPACES:
             wait_until(lambda node=node, number=number: knows(node, number), 10,
                        f"keyspace {number} at node {node}")
-        error = resp(cluster.resp(node), "SELECT", "6")
+        error = resp(cluster.resp(node), "SELECT", "16")
         expect(isinstance(error, Error), error)
         contains(str(error), "ERR DB index is out of range")
 

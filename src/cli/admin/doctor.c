@@ -21,6 +21,7 @@
 #define STALLED_S   10
 #define LAG_MAX     10000
 #define FILES_SHARE 0.8
+#define BUSY_SHARE  0.6
 #define ROUND_S     0.1
 
 enum severity { FINE, WORTH_KNOWING, WRONG };
@@ -173,6 +174,18 @@ static void check_loop(struct doctor *doctor, int64_t node, const struct page *p
          page->took_s > ROUND_S ? ": the node is busy, or far away" : "");
 }
 
+static void check_load(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double up_s = metric(page, "quorate_uptime_seconds");
+    const double share = up_s >= 60 ? metric(page, "quorate_turn_seconds_sum") / up_s : 0;
+    if (share > BUSY_SHARE) {
+        find(doctor, node, "sharding", WORTH_KNOWING,
+             "its thread has been busy %.0f %% of the time since its start: more shards (quorate "
+             "reshard) would spread the load over the nodes",
+             share * 100);
+    }
+}
+
 static void check_files(struct doctor *doctor, int64_t node, const struct page *page)
 {
     const double open = metric(page, "process_open_fds");
@@ -306,6 +319,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
         return;
     }
     check_loop(doctor, number, &page);
+    check_load(doctor, number, &page);
     check_disk(doctor, number, &page);
     check_clock(doctor, number, &page);
     check_time(doctor, number, &page);
@@ -436,6 +450,25 @@ static void check_cluster(struct doctor *doctor, json_t *status)
     }
 }
 
+/* A Raft keyspace with one shard uses as many nodes as it has replicas, and one leader. */
+static void check_sharding(struct doctor *doctor, const json_t *status)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    const int64_t nodes = (int64_t)json_array_size(json_object_get(status, "nodes"));
+    const json_t *first = json_array_get(keyspaces, 0);
+    const int64_t replicas = cluster_number(first, "rf");
+    char scratch[24];
+    if (cluster_number(first, "shards") == 1 && replicas > 0 && replicas < nodes) {
+        find(doctor, 0, "sharding", WORTH_KNOWING,
+             "keyspace %.63s has one shard, so %lld of %lld nodes hold none of its data: "
+             "quorate reshard would spread it%s",
+             cluster_field(first, "name", scratch), (long long)(nodes - replicas), (long long)nodes,
+             json_is_true(json_object_get(first, "cross_slot"))
+                 ? ", but its cross-slot operations would then fail"
+                 : "");
+    }
+}
+
 static void check_upgrade(struct doctor *doctor, const json_t *status)
 {
     char summary[UPGRADE_SUMMARY_SIZE];
@@ -484,6 +517,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");
     check_cluster(&doctor, status);
+    check_sharding(&doctor, status);
     check_upgrade(&doctor, status);
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));

@@ -155,6 +155,9 @@ enum cli_exit reshard_run(const struct reshard_request *request)
     if (json_array_size(request->splits) > 0) {
         (void)json_object_set(body, "splits", request->splits);
     }
+    if (request->is_forced) {
+        (void)json_object_set_new(body, "force", json_true());
+    }
     uint64_t id = 0;
     uint64_t version = 0;
     const enum cli_exit result = cluster_change(client, "PATCH", path, body, &id, &version);

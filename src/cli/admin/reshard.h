@@ -11,6 +11,7 @@ struct reshard_request {
     json_t *splits; /* Borrowed: a list of texts. */
     bool is_cancelled;
     bool is_detached;
+    bool is_forced; /* Although cross-slot operations will fail. */
 };
 
 enum cli_exit reshard_run(const struct reshard_request *request);

@@ -106,7 +106,11 @@ struct cluster_keyspace {
     enum cluster_level floor; /* The weakest level a request may ask for. */
     bool keeps_siblings;      /* Leaderless: of two writes at the same time both stay. */
     bool is_fully_ordered;    /* A connection's commands keep their order across shards and keys. */
-    uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
+    /* Made by SELECT and never written to: a new keyspace may take its name or number. */
+    bool is_provisional;
+    /* With one shard, it has served an atomic operation that several shards would refuse. */
+    bool has_cross_slot;
+    uint8_t replication; /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
     uint16_t virtual_nodes; /* Ring: tokens of each shard; 0 otherwise. */
@@ -124,6 +128,7 @@ struct cluster_keyspace {
      * replica of them has what was written up to `since`, and what they take is stamped above. */
     uint64_t filled;
     hlc_time since;
+    uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
 };
 
 struct cluster_split {

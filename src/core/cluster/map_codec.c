@@ -73,6 +73,9 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define ENGINE_WITH_SIBLINGS 3
 /* Added to the engine of a keyspace with full order; since cluster version 2. */
 #define ENGINE_FULL_ORDER 3
+/* Bits of the placement byte; since cluster version 2. */
+#define PLACEMENT_PROVISIONAL 0x80U
+#define PLACEMENT_CROSS_SLOT  0x40U
 
 void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspace)
 {
@@ -83,7 +86,9 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     write_u64(w, keyspace->changed);
     const int engine = keyspace->keeps_siblings ? ENGINE_WITH_SIBLINGS : (int)keyspace->engine;
     write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0)));
-    write_u8(w, (uint8_t)keyspace->placement);
+    write_u8(w, (uint8_t)((unsigned)keyspace->placement |
+                          (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
+                          (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0)));
     write_u8(w, (uint8_t)keyspace->level);
     write_u8(w, (uint8_t)keyspace->floor);
     write_u8(w, keyspace->replication);
@@ -284,6 +289,16 @@ static void read_node(struct reader *r, struct cluster_node *out_node)
     map_read_places(r, out_node);
 }
 
+static void read_placement(struct reader *r, struct cluster_keyspace *out_keyspace)
+{
+    const unsigned byte = read_u8(r);
+    const unsigned placement = byte & ~(PLACEMENT_PROVISIONAL | PLACEMENT_CROSS_SLOT);
+    r->failed = r->failed || placement < 1 || placement > CLUSTER_PLACEMENT_RENDEZVOUS;
+    out_keyspace->placement = (enum cluster_placement)(r->failed ? 1 : placement);
+    out_keyspace->is_provisional = (byte & PLACEMENT_PROVISIONAL) != 0;
+    out_keyspace->has_cross_slot = (byte & PLACEMENT_CROSS_SLOT) != 0;
+}
+
 void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
 {
     memset(out_keyspace, 0, sizeof *out_keyspace);
@@ -298,8 +313,7 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
     out_keyspace->keeps_siblings = engine == ENGINE_WITH_SIBLINGS;
     out_keyspace->engine =
         out_keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS : (enum cluster_engine)engine;
-    out_keyspace->placement =
-        (enum cluster_placement)map_read_choice(r, CLUSTER_PLACEMENT_RENDEZVOUS);
+    read_placement(r, out_keyspace);
     out_keyspace->level = (enum cluster_level)map_read_choice(r, CLUSTER_LEVEL_ALL);
     out_keyspace->floor = (enum cluster_level)map_read_choice(r, CLUSTER_LEVEL_ALL);
     out_keyspace->replication = read_u8(r);

@@ -35,6 +35,7 @@ struct picture {
     keyspace_id keyspace; /* That the connection has selected. */
     uint64_t cluster_id;
     node_id self;
+    node_id borrower; /* Shown as the master of CLUSTER_LENT_SLOT; NODE_NONE = nobody is. */
     size_t view_count;
     size_t node_count;
     /* By id, which may have gaps; the one after them stands for whoever is no member, e.g. a leader
@@ -316,7 +317,20 @@ static void append_slots(struct buf *out, struct picture *picture, node_id leade
         last = view.last_slot;
     }
     if (is_open) {
-        append_run(out, first, last);
+        append_run(out, first, picture->borrower != NODE_NONE ? CLUSTER_LENT_SLOT - 1 : last);
+    } else if (leader == picture->borrower) {
+        append_run(out, CLUSTER_LENT_SLOT, SLOT_COUNT - 1);
+    }
+}
+
+static void lend_slot(struct picture *picture)
+{
+    for (size_t i = 0; i < picture->node_count && picture->borrower == NODE_NONE; i++) {
+        struct shown_node *node = &picture->nodes[i];
+        if (is_shown_replica(picture, node->id) && node->follows != NODE_NONE) {
+            picture->borrower = node->id;
+            node->term = 1;
+        }
     }
 }
 
@@ -341,6 +355,9 @@ void answer_cluster_nodes(struct call *call)
 {
     learnt_of_cluster(call);
     struct picture *picture = picture_new(call);
+    if (cluster_lends_slot(call)) {
+        lend_slot(picture);
+    }
     struct buf text = {0};
     for (size_t i = 0; i < picture->node_count; i++) {
         const struct shown_node *node = &picture->nodes[i];

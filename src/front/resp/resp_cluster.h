@@ -28,6 +28,12 @@ bool cluster_address(const struct front *front,
                      node_id id,
                      struct client_address *out_address);
 
+/* redis-benchmark --cluster refuses a cluster with one master. So CLUSTER NODES shows one follower
+ * of a one-shard keyspace as the master from this slot on, and any node serves these without MOVED.
+ */
+#define CLUSTER_LENT_SLOT (SLOT_COUNT - 2)
+bool cluster_lends_slot(const struct call *call);
+
 /* A request about to be handed to the node, arguments in place: true after printing MOVED, or
  * CROSSSLOT, to call->out instead. */
 bool call_redirects(struct call *call);

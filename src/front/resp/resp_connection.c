@@ -43,28 +43,6 @@ void answer_reset(struct call *call)
     resp_print_status(call->out, bytes_of_text("RESET"));
 }
 
-void answer_select(struct call *call)
-{
-    int64_t number = 0;
-    if (!call_integer(call, call->args[1], &number)) {
-        return;
-    }
-    const struct node *node = call->resp->session->front->node;
-    const struct cluster_keyspace *keyspace = number >= 0 && number <= CLUSTER_NUMBER_MAX
-                                                  ? node_keyspace_by_number(node, (uint16_t)number)
-                                                  : NULL;
-    if (keyspace == NULL) {
-        resp_print_error_format(call->out, "ERR",
-                                "DB index is out of range: no keyspace has the number %lld; "
-                                "`quorate keyspace list` shows them",
-                                (long long)number);
-        return;
-    }
-    call->resp->keyspace = keyspace->id;
-    call->resp->keyspace_number = keyspace->number;
-    print_ok(call);
-}
-
 void answer_auth(struct call *call)
 {
     if (call->arg_count > 3) {
@@ -88,7 +66,7 @@ static void print_greeting(struct call *call)
     resp_print_text(out, "id");
     resp_print_integer(out, (int64_t)session->id);
     resp_print_text(out, "mode");
-    resp_print_text(out, "cluster");
+    resp_print_text(out, session->listener->is_standalone ? "standalone" : "cluster");
     resp_print_text(out, "role");
     resp_print_text(out, "master");
     resp_print_text(out, "modules");

@@ -34,6 +34,16 @@ bool cluster_address(const struct front *front,
     return true;
 }
 
+bool cluster_lends_slot(const struct call *call)
+{
+    const struct session *session = call->resp->session;
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(session->front->node, call->resp->keyspace);
+    return session->listener->shows_two_masters && keyspace != NULL &&
+           keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
+           keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace_has_slot_rule(keyspace);
+}
+
 /* Those who sent a cluster command know MOVED; to anybody else it is an error. */
 static bool understands_moved(const struct resp_session *resp)
 {
@@ -84,10 +94,10 @@ bool call_redirects(struct call *call)
     struct key_slots slots = {0};
     const bool is_one_slot =
         command_each_key(call->command, call->args, call->arg_count, is_in_same_slot, &slots);
-    if (slots.count == 0) {
+    if (slots.count == 0 || (slots.slot >= CLUSTER_LENT_SLOT && cluster_lends_slot(call))) {
         return false;
     }
-    if (!is_one_slot) {
+    if (!is_one_slot && keyspace_has_slot_rule(call->keyspace)) {
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "Keys in request don't hash to the same slot");
         return true;

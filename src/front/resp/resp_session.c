@@ -12,6 +12,7 @@
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_options.h"
+#include "front/resp/resp_select.h"
 
 #include <stdio.h>
 
@@ -51,6 +52,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->reads_here = false;
     resp->keyspace = KEYSPACE_NONE;
     resp->keyspace_number = 0;
+    resp->is_provisional = false;
     resp->name[0] = '\0';
     resp->level = 0;
     resp->trailing = TRAILING_AS_LISTENER;
@@ -294,6 +296,7 @@ void resp_session_free(struct resp_session *resp)
     heap_free(resp->args);
     buf_deinit(&resp->scratch);
     heap_free(resp->token);
+    resp_select_free(resp);
     transaction_reset(&resp->transaction, resp->session->front);
     subscriptions_free(resp->subscriptions);
     heap_free(resp);
@@ -523,6 +526,24 @@ static bool is_late(const struct call *call)
     return command != NULL && (command->flags & COMMAND_LATE) != 0;
 }
 
+/* Whether the command may be served now; a refusal is printed to resp->scratch. */
+static enum access_verdict admit(struct call *call)
+{
+    const struct session *session = call->resp->session;
+    const enum access_verdict access =
+        session->front->checks_access ? resp_access_judge(call) : ACCESS_GRANTED;
+    if (access != ACCESS_GRANTED || call->command == NULL) {
+        return access;
+    }
+    if (session->listener->is_standalone && strcmp(call->command->group, "cluster") == 0) {
+        buf_clear(&call->resp->scratch);
+        resp_print_error_format(&call->resp->scratch, "ERR",
+                                "This instance has cluster support disabled");
+        return ACCESS_REFUSED;
+    }
+    return resp_select_prepare(call);
+}
+
 /* Serves the command in resp->args. False when it has to wait for the run before it. */
 static bool serve(struct resp_session *resp)
 {
@@ -542,8 +563,7 @@ static bool serve(struct resp_session *resp)
         Q_MARK(FRONT_HELD);
         return false;
     }
-    const enum access_verdict access =
-        resp->session->front->checks_access ? resp_access_judge(&call) : ACCESS_GRANTED;
+    const enum access_verdict access = admit(&call);
     if (access == ACCESS_HELD) {
         return false;
     }

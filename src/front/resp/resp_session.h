@@ -77,6 +77,7 @@ struct resp_session {
     bool reads_here;      /* READONLY. */
     keyspace_id keyspace; /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
     uint16_t keyspace_number;
+    bool is_provisional;      /* The keyspace was, when it was last looked at (resp_select.h). */
     enum cluster_level level; /* By CLIENT LEVEL; 0 = none. */
     enum trailing_setting trailing;
     size_t arg_count;    /* Of the command being served or held. */
@@ -102,6 +103,7 @@ struct resp_session {
     size_t args_capacity;
     struct buf scratch;  /* Errors of prepare. */
     struct token *token; /* What it depends on (resp_causal.h); NULL = nothing so far. */
+    struct database_change *database; /* That the held command waits for; else NULL. */
     struct transaction transaction;
     struct subscriptions *subscriptions; /* NULL = it never had any. */
     struct written written;              /* For WAIT. */

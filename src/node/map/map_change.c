@@ -213,6 +213,7 @@ void map_change_init(struct node *node)
 
 void map_change_turn(struct node *node)
 {
+    cross_slot_turn(node);
     if (list_is_empty(&node->metadata->changes_again) ||
         node->now_ms < node->metadata->changes_at_ms) {
         return;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "db/reply.h"
+#include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
@@ -23,7 +24,8 @@ const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, 
 
 const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
 {
-    return cluster_map_keyspace_by_name(node->view.map, name);
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_name(node->view.map, name);
+    return keyspace != NULL && !keyspace->is_provisional ? keyspace : NULL;
 }
 
 size_t node_keyspace_count(const struct node *node)
@@ -81,7 +83,55 @@ group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint1
 
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
 {
-    return placement_point_of_key(placement_of(node, keyspace), key);
+    return keyspace_has_slot_rule(node_keyspace(node, keyspace))
+               ? placement_point_of_key(placement_of(node, keyspace), key)
+               : 0;
+}
+
+void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(node, id);
+    if (keyspace != NULL && !keyspace->has_cross_slot) {
+        node->requests->cross_slot = keyspace->id;
+    }
+}
+
+keyspace_id keyspace_take_cross_slot(struct node *node)
+{
+    const keyspace_id id = node->requests->cross_slot;
+    node->requests->cross_slot = KEYSPACE_NONE;
+    return id;
+}
+
+struct point_check {
+    const struct placement *placement;
+    uint64_t point;
+    bool has_point;
+};
+
+static bool is_at_same_point(void *context, struct bytes key)
+{
+    struct point_check *check = context;
+    const uint64_t point = placement_point_of_key(check->placement, key);
+    const bool is_same = !check->has_point || check->point == point;
+    check->point = point;
+    check->has_point = true;
+    return is_same;
+}
+
+static void watch_for_cross_slot(struct node *node,
+                                 const struct placement *placement,
+                                 const struct request *request)
+{
+    if (placement->shard_count > 1 || request->op == OP_GET || request->op == OP_SET ||
+        request_splits(request)) {
+        return;
+    }
+    struct point_check check = {.placement = placement};
+    if (!node_keyspace(node, request->keyspace)->has_cross_slot &&
+        !request_all_keys(request, node->args, REQUEST_ARGS_MAX, is_at_same_point, &check)) {
+        keyspace_note_cross_slot(node, request->keyspace);
+    }
 }
 
 /* A probe where there is no keyspace to be asked for. */
@@ -189,6 +239,7 @@ bool keyspace_admits(struct node *node, struct node_request *request)
                                    "that is, or use SCAN");
         return false;
     }
+    watch_for_cross_slot(node, placement, &request->request);
     return is_understood(node, request);
 }
 

@@ -18,6 +18,7 @@ struct node;
 const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id);
 /* CLUSTER_NUMBER_NONE is nobody's number. */
 const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number);
+/* A provisional keyspace is found by its number only. */
 const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name);
 
 /* All but successors, which nobody uses yet (core/cluster/map.h), in order of id. */
@@ -34,7 +35,18 @@ group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct
 group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint16_t slot);
 /* Where the key stands in the placement (core/cluster/placement): keys with the same point are in
  * the same group, whatever shards come and go, and may be in one transaction. In slots it is the
- * slot. The keyspace is there. */
+ * slot; without a slot rule it is 0. The keyspace is there. */
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key);
+
+/* Whether the keys of an atomic operation must be in one slot. With one shard they need not. */
+static inline bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
+{
+    return keyspace->shard_count > 1 || keyspace->next_count > 0;
+}
+
+/* An atomic operation has used keys of several slots. node/map/cross_slot.c takes the note and
+ * records it in the map; KEYSPACE_NONE = there is none. */
+void keyspace_note_cross_slot(struct node *node, keyspace_id id);
+keyspace_id keyspace_take_cross_slot(struct node *node);
 
 #endif

@@ -16,6 +16,7 @@ struct requests {
     uint64_t last_request_id;
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
+    keyspace_id cross_slot; /* See keyspace_note_cross_slot. */
     struct lanes lanes;
     struct list *forwarded; /* Owned: ID_BUCKETS lists by id. */
     size_t read_bytes;      /* Replies of reads in this turn. */

@@ -9,6 +9,8 @@ static const struct option_spec specs[] = {
      "of placement ranges: first key of one more shard, ascending, once for each", 0, 0, NULL},
     {"cancel", OPTION_SWITCH, false, "false", "leave it as it was: until the first key has moved",
      0, 0, NULL},
+    {"force", OPTION_SWITCH, false, "false",
+     "although clients use atomic operations across hash slots, which will then fail", 0, 0, NULL},
     {"detach", OPTION_SWITCH, false, "false", "do not wait until it is done", 0, 0, NULL},
 };
 
@@ -32,6 +34,7 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
                                       .keyspace = options->operands[0],
                                       .splits = json_array(),
                                       .is_cancelled = options_switch(options, "cancel"),
+                                      .is_forced = options_switch(options, "force"),
                                       .is_detached = options_switch(options, "detach")};
     if (options_is_set(options, "shards")) {
         request.shards = (int64_t)options_number(options, "shards");

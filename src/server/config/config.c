@@ -50,7 +50,7 @@ static const struct option_spec specs[] = {
      0, (uint64_t)64 << 30, NULL},
     {"zone", OPTION_TEXT, false, "", "where this node stands; replicas are spread over zones", 0, 0,
      NULL},
-    {"shards", OPTION_NUMBER, false, "16",
+    {"shards", OPTION_NUMBER, false, "1",
      "shards of the first keyspace when the cluster forms; the same on each of its first nodes", 1,
      SHARDS_MAX, NULL},
     {"replication", OPTION_NUMBER, false, "3",
@@ -372,6 +372,7 @@ static bool read_listeners(const struct options *options,
     struct address own = {0};
     struct address default_listen;
     (void)address_parse(config->node.self, &own); /* read_cluster has looked at it. */
+    config->has_default_shards = strcmp(options_origin(options, "shards"), "default") == 0;
     if (!check_exposure(options, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
                                 error, size)) {

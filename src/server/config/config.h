@@ -40,6 +40,7 @@ struct config {
     const char *profile;                                  /* NULL = none. */
     char data_directory[512];                             /* Absolute. */
     struct listener_config listeners[RESP_LISTENERS_MAX]; /* The default one first. */
+    bool has_default_shards;                              /* --shards was not given. */
     size_t listener_count;                                /* 0 = no Redis clients. */
     struct http_door_config http[HTTP_DOORS_MAX];
     size_t http_count;

@@ -65,6 +65,7 @@ struct entry {
     bool has_advertise;
     bool has_moved;
     bool has_trailing;
+    bool has_mode;
 };
 
 static bool take_part(const struct reading *reading,
@@ -113,8 +114,16 @@ static bool take_part(const struct reading *reading,
         entry->has_trailing = true;
         return true;
     }
-    return fail(reading, "its parts are name=, listen=, advertise=, moved= and trailing-options=, "
-                         "with commas between");
+    if (strcmp(key, "mode") == 0) {
+        config->is_standalone = strcmp(value, "standalone") == 0;
+        if (entry->has_mode || !(config->is_standalone || strcmp(value, "cluster") == 0)) {
+            return fail(reading, "mode: once, one of cluster|standalone");
+        }
+        entry->has_mode = true;
+        return true;
+    }
+    return fail(reading, "its parts are name=, listen=, advertise=, moved=, mode= and "
+                         "trailing-options=, with commas between");
 }
 
 /* "key=value,key=value": `text` is cut in place. */
@@ -138,6 +147,9 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
     }
     if (entry->name[0] == '\0') {
         return fail(reading, "it needs a name=");
+    }
+    if (entry->config.is_standalone && entry->config.moved == MOVED_ALWAYS) {
+        return fail(reading, "mode=standalone never answers MOVED: leave moved=always out");
     }
     return true;
 }
@@ -168,6 +180,7 @@ static bool add_entry(const struct reading *reading,
         }
         list->named_default = true;
         list->items[0].moved = entry->config.moved;
+        list->items[0].is_standalone = entry->config.is_standalone;
         list->items[0].ignores_trailing = entry->config.ignores_trailing;
         list->items[0].advertise = entry->config.advertise;
         list->told[0] = entry->has_advertise;

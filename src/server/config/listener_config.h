@@ -25,6 +25,7 @@ struct listener_config {
     struct address listen;
     struct address advertise; /* Never a wildcard. Port 0: the one that was bound. */
     enum moved_rule moved;
+    bool is_standalone;    /* mode=standalone. */
     bool ignores_trailing; /* trailing-options=off. */
 };
 

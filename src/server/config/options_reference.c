@@ -30,6 +30,7 @@ static const char *const introduction =
     "  address that others can reach is refused unless `insecure` is true. Port 0 lets the system\n"
     "  choose for `listen` and `http`; the log line `serving` tells which.\n"
     "- `listener` is `name=NAME,listen=HOST:PORT,advertise=HOST:PORT,moved=auto|always|never`;\n"
+    "  with `mode=standalone` it presents itself as one Redis server without cluster commands;\n"
     "  it may be given several times, and several may stand in one value with blanks between.\n"
     "  `advertise` is what cluster-aware clients are told and needs to be said when `listen` is\n"
     "  0.0.0.0 or [::] and the own peer address is no help; without `moved` it is `auto`. The\n"

@@ -58,7 +58,10 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_FINALIZE,
     /* Since cluster version 2. An empty node has answered at the address of a member. As REPLACE,
      * but all members at that address are lost (epoch.h), also one that was still joining. */
-    CLUSTER_COMMAND_DISPLACE = 17
+    CLUSTER_COMMAND_DISPLACE = 17,
+    /* Since cluster version 2. A keyspace is in use: it is no longer provisional, and with
+     * keyspace.has_cross_slot it gets that mark. Never stale. */
+    CLUSTER_COMMAND_USE
 };
 
 /* Only the fields of its kind count; the rest is zero. */
@@ -69,7 +72,7 @@ struct cluster_command {
     /* Join, update, replace: nonce, zone, peer, listeners. Update and state: id. State: state. */
     struct cluster_node node;
     /* Create: all but id, versions and first_count. Alter: id, and all that is to be so from now
-     * on. Drop, unseal: id. Reshard: id and shard_count. */
+     * on. Drop, unseal, use: id. Reshard: id and shard_count. */
     struct cluster_keyspace keyspace;
     /* Create, reshard: first keys of the new ranges, see cluster_command_add_split. Borrowed. */
     struct bytes splits;

@@ -81,6 +81,10 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u64(w, command->time);
         break;
     case CLUSTER_COMMAND_UNSEAL: write_u32(w, command->keyspace.id); break;
+    case CLUSTER_COMMAND_USE:
+        write_u32(w, command->keyspace.id);
+        write_u8(w, command->keyspace.has_cross_slot ? 2 : 1);
+        break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_write(w, &command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_write_name(w, &command->user); break;
     case CLUSTER_COMMAND_FINALIZE: write_u16(w, command->cluster_version); break;
@@ -161,7 +165,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     if (read_u8(&r) != COMMAND_FORMAT) {
         return Q_EPROTO;
     }
-    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_DISPLACE);
+    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_USE);
     out_command->made_for = read_u64(&r);
     switch (out_command->kind) {
     case CLUSTER_COMMAND_JOIN:
@@ -192,6 +196,10 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
         out_command->time = read_u64(&r);
         break;
     case CLUSTER_COMMAND_UNSEAL: out_command->keyspace.id = read_u32(&r); break;
+    case CLUSTER_COMMAND_USE:
+        out_command->keyspace.id = read_u32(&r);
+        out_command->keyspace.has_cross_slot = map_read_choice(&r, 2) == 2;
+        break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;
     case CLUSTER_COMMAND_FINALIZE:

@@ -29,7 +29,7 @@ static int check_name(struct change *change, keyspace_id self)
                              "path of administration: choose another one");
     }
     const struct cluster_keyspace *holder = cluster_map_keyspace_by_name(change->map, name);
-    if (holder != NULL && holder->id != self) {
+    if (holder != NULL && holder->id != self && !holder->is_provisional) {
         change_say_keyspace(change, holder);
         return change_refuse(change,
                              " exists already: choose another name, or drop that one first");
@@ -47,7 +47,7 @@ static int check_number(struct change *change, keyspace_id self)
     }
     const struct cluster_keyspace *holder =
         cluster_map_keyspace_by_number(change->map, asked->number);
-    if (holder == NULL || holder->id == self) {
+    if (holder == NULL || holder->id == self || holder->is_provisional) {
         return Q_OK;
     }
     text_word(&change->text, "number ");
@@ -310,7 +310,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
            a->replication == b->replication && a->shard_count == b->shard_count &&
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
-           a->value_size_max == b->value_size_max;
+           a->value_size_max == b->value_size_max && a->is_provisional == b->is_provisional;
 }
 
 void change_set_splits(struct change *change, keyspace_id id, size_t first)
@@ -341,6 +341,20 @@ void change_set_seats(struct change *change, keyspace_id id)
     }
 }
 
+/* Drops the provisional keyspaces that have the name or the number of `wanted`. Pointers into the
+ * map's keyspaces are not valid afterwards. */
+static void drop_provisional(struct cluster_map *map, const struct cluster_keyspace *wanted)
+{
+    for (size_t i = map->keyspace_count; i-- > 0;) {
+        const struct cluster_keyspace *other = &map->keyspaces[i];
+        if (other->is_provisional && other->id != wanted->id &&
+            (other->number == wanted->number ||
+             memcmp(&other->name, &wanted->name, sizeof other->name) == 0)) {
+            map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, other->id);
+        }
+    }
+}
+
 int change_create(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -351,6 +365,11 @@ int change_create(struct change *change)
     if (there != NULL && there->created > command->made_for && is_same(there, &wanted)) {
         return change_none(change, there->id);
     }
+    there = cluster_map_keyspace_by_number(change->map, wanted.number);
+    if (wanted.is_provisional && there != NULL) {
+        return change_none(change, there->id);
+    }
+    wanted.has_cross_slot = false;
     wanted.first_count =
         wanted.placement == CLUSTER_PLACEMENT_SLOTS ? wanted.shard_count : (uint16_t)0;
     wanted.next_count = 0;
@@ -381,6 +400,7 @@ int change_create(struct change *change)
     wanted.id = change->map->next_keyspace++;
     wanted.created = change_begin(change, wanted.id);
     wanted.changed = wanted.created;
+    drop_provisional(change->map, &wanted);
     const bool put = map_edit_put_keyspace(change->map, &wanted);
     Q_CHECK(put);
     map_edit_add_shards(change->map, &wanted, 0, is_dead);
@@ -450,7 +470,11 @@ int change_alter(struct change *change)
     if (result != Q_OK) {
         return result;
     }
-    keyspace->changed = change_begin(change, keyspace->id);
+    const uint64_t version = change_begin(change, keyspace->id);
+    drop_provisional(change->map, &command->keyspace);
+    keyspace = map_edit_keyspace(change->map, command->keyspace.id);
+    keyspace->changed = version;
+    keyspace->is_provisional = false;
     keyspace->number = command->keyspace.number;
     keyspace->name = command->keyspace.name;
     keyspace->level = command->keyspace.level;
@@ -496,5 +520,23 @@ int change_drop(struct change *change)
     (void)change_begin(change, id);
     successor_end(change->map, id);
     map_edit_let_go(change->map, CLUSTER_GONE_KEYSPACE, id);
+    return Q_OK;
+}
+
+int change_use(struct change *change)
+{
+    int result = Q_OK;
+    struct cluster_keyspace *keyspace = change_find_keyspace(change, &result);
+    if (keyspace == NULL) {
+        return result;
+    }
+    const bool has_cross_slot =
+        keyspace->has_cross_slot || change->command->keyspace.has_cross_slot;
+    if (!keyspace->is_provisional && keyspace->has_cross_slot == has_cross_slot) {
+        return change_none(change, keyspace->id);
+    }
+    keyspace->changed = change_begin(change, keyspace->id);
+    keyspace->is_provisional = false;
+    keyspace->has_cross_slot = has_cross_slot;
     return Q_OK;
 }

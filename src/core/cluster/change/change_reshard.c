@@ -162,6 +162,7 @@ static int begin(struct change *change, struct cluster_keyspace *keyspace)
                              "others back first");
     }
     keyspace->changed = change_begin(change, keyspace->id);
+    keyspace->is_provisional = false;
     keyspace->reshard = keyspace->changed;
     keyspace->next_count = after;
     if (has_successor) {

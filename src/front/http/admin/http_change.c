@@ -203,6 +203,25 @@ static bool decide_finalize(struct http_change *change, struct cluster_command *
     return is_ready;
 }
 
+static bool decide_reshard(struct http_change *change,
+                           const struct cluster_map *map,
+                           const struct cluster_keyspace *keyspace,
+                           struct cluster_command *out_command)
+{
+    http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
+                          out_command);
+    if (keyspace->has_cross_slot && !keyspace_has_slot_rule(keyspace) &&
+        out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {
+        refuse(change, 409, "refused",
+               "clients use keys of different hash slots together in this keyspace. With several "
+               "shards such transactions, scripts, blocking pops and commands like RENAME or "
+               "SINTER fail with CROSSSLOT, and MSET is atomic per shard only. Give those keys "
+               "one {hash tag}, then confirm with --force (\"force\": true); nothing was done");
+        return false;
+    }
+    return true;
+}
+
 /* The command for the map as it is now. False: it comes later, or what it is about is not there and
  * this is answered. */
 static bool decide(struct http_change *change,
@@ -234,9 +253,7 @@ static bool decide(struct http_change *change,
         return false;
     }
     if (change->kind == HTTP_CHANGE_ALTER && http_keyspace_is_reshard(&change->keyspace)) {
-        http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
-                              out_command);
-        return true;
+        return decide_reshard(change, map, keyspace, out_command);
     }
     if (change->kind == HTTP_CHANGE_ALTER) {
         http_keyspace_alter(&change->keyspace, keyspace, out_command);

@@ -145,6 +145,7 @@ json_t *http_keyspace_json(const struct node *node,
     (void)json_object_set_new(json, "value_size_max", http_json_of_count(keyspace->value_size_max));
     (void)json_object_set_new(json, "order",
                               json_string(keyspace->is_fully_ordered ? "full" : "partial"));
+    (void)json_object_set_new(json, "cross_slot", json_boolean(keyspace->has_cross_slot));
     (void)json_object_set_new(json, "reshard", make_reshard(node, map, keyspace));
     return json;
 }

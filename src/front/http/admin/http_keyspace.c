@@ -79,6 +79,13 @@ static bool take_order(const json_t *value, void *out)
     return keyspace->said.is_fully_ordered || is_word(value, "partial");
 }
 
+static bool take_force(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->is_forced = json_is_true(value);
+    return json_is_boolean(value);
+}
+
 static bool take_replication(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -189,6 +196,7 @@ static const struct http_field fields[] = {
     {"level", LEVELS, take_level},
     {"floor", LEVELS, take_floor},
     {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
+    {"force", "true or false", take_force},
 };
 
 _Static_assert(CLUSTER_SHARDS_MAX == 4096 && CLUSTER_NUMBER_MAX == 9999 &&

@@ -1,0 +1,186 @@
+#include "front/resp/resp_select.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "front/resp/resp_handlers.h"
+#include "node/health/sight.h"
+#include "node/map/map_change.h"
+
+#include <stdio.h>
+
+struct database_change {
+    struct map_change change;
+    struct session *session;
+    uint64_t until_ms;
+    bool is_under_way;
+};
+
+static const struct cluster_keyspace *keyspace_numbered(const struct node *node, int64_t number)
+{
+    return number >= 0 && number <= CLUSTER_NUMBER_MAX
+               ? node_keyspace_by_number(node, (uint16_t)number)
+               : NULL;
+}
+
+static void choose(struct resp_session *resp, const struct cluster_keyspace *keyspace)
+{
+    resp->keyspace = keyspace->id;
+    resp->keyspace_number = keyspace->number;
+    resp->is_provisional = keyspace->is_provisional;
+}
+
+void answer_select(struct call *call)
+{
+    int64_t number = 0;
+    if (!call_integer(call, call->args[1], &number)) {
+        return;
+    }
+    const struct cluster_keyspace *keyspace =
+        keyspace_numbered(call->resp->session->front->node, number);
+    if (keyspace == NULL) {
+        resp_print_error_format(call->out, "ERR",
+                                "DB index is out of range: no keyspace has the number %lld; "
+                                "`quorate keyspace list` shows them",
+                                (long long)number);
+        return;
+    }
+    choose(call->resp, keyspace);
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+/* "db3", or with a suffix if a keyspace with another number has that name. */
+static void name_database(const struct cluster_map *map, struct cluster_keyspace *keyspace)
+{
+    char *name = keyspace->name.text;
+    (void)snprintf(name, CLUSTER_NAME_SIZE_MAX, "db%u", keyspace->number);
+    if (cluster_map_keyspace_by_name(map, bytes_of_text(name)) != NULL) {
+        (void)snprintf(name, CLUSTER_NAME_SIZE_MAX, "db%u.%u", keyspace->number,
+                       map->next_keyspace);
+    }
+}
+
+/* One shard, and otherwise like keyspace 0. */
+static void fill_create(const struct node *node, uint16_t number, struct cluster_command *command)
+{
+    const struct cluster_map *map = node_map(node);
+    const struct cluster_keyspace *first = cluster_map_keyspace_by_number(map, 0);
+    *command = (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
+                                        .made_for = map->version,
+                                        .keyspace = {.number = number,
+                                                     .engine = CLUSTER_ENGINE_RAFT,
+                                                     .placement = CLUSTER_PLACEMENT_SLOTS,
+                                                     .level = first->level,
+                                                     .floor = first->floor,
+                                                     .is_provisional = true,
+                                                     .replication = first->replication,
+                                                     .shard_count = 1,
+                                                     .value_size_max = first->value_size_max}};
+    name_database(map, &command->keyspace);
+    size_t processes = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const bool is_alive = node_is_alive(node, map->nodes[i].id);
+        processes +=
+            is_alive && map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
+        if (!is_alive) {
+            command->dead[command->dead_count++] = map->nodes[i].id;
+        }
+    }
+    /* With too few nodes alive, a replica on a dead node is better than a refusal. */
+    if (processes < cluster_map_replication(map, first)) {
+        command->dead_count = 0;
+    }
+}
+
+/* The change of the map that the command must wait for. False: there is none. */
+static bool find_change(struct call *call, struct cluster_command *out_command)
+{
+    struct resp_session *resp = call->resp;
+    const struct node *node = resp->session->front->node;
+    int64_t number = 0;
+    if (call->command->id == CMD_SELECT) {
+        const struct cluster_map *map = node_map(node);
+        const bool is_missing = call->arg_count == 2 && bytes_to_int64(call->args[1], &number) &&
+                                number > 0 && number < DATABASE_COUNT && map != NULL &&
+                                map->cluster_version >= CLUSTER_VERSION_2 &&
+                                keyspace_numbered(node, number) == NULL;
+        if (is_missing) {
+            fill_create(node, (uint16_t)number, out_command);
+        }
+        return is_missing;
+    }
+    /* It may have been claimed meanwhile, or replaced by `quorate keyspace create`. */
+    const struct cluster_keyspace *keyspace = node_keyspace(node, resp->keyspace);
+    keyspace = keyspace != NULL ? keyspace : keyspace_numbered(node, resp->keyspace_number);
+    if (keyspace == NULL) {
+        fill_create(node, resp->keyspace_number, out_command);
+        return true;
+    }
+    choose(resp, keyspace);
+    *out_command =
+        (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
+    return keyspace->is_provisional && (call->command->flags & COMMAND_WRITE) != 0;
+}
+
+static void changed(struct map_change *change)
+{
+    struct database_change *database = change->owner;
+    database->is_under_way = false;
+    session_wake(database->session);
+}
+
+/* A change that is done is repeated, without effect, until this node's map shows it. */
+static enum access_verdict ask(struct resp_session *resp, const struct cluster_command *command)
+{
+    const struct front *front = resp->session->front;
+    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    if (resp->database == NULL) {
+        resp->database = heap_alloc(sizeof *resp->database);
+        resp->database->session = resp->session;
+        resp->database->until_ms = now_ms + MAP_CHANGE_MS_MAX;
+    }
+    struct database_change *database = resp->database;
+    const int result = database->change.result;
+    /* A claim is refused if the keyspace was replaced, which the next map will show. */
+    const bool is_refused = result == Q_EINVAL && command->kind == CLUSTER_COMMAND_CREATE;
+    if (is_refused || result == Q_EUNAVAILABLE || now_ms >= database->until_ms) {
+        buf_clear(&resp->scratch);
+        resp->transaction.is_aborted |= resp->transaction.is_open;
+        resp_print_error_format(&resp->scratch, is_refused ? "ERR" : "CLUSTERDOWN",
+                                "this database cannot be set up, nothing was written: %s",
+                                database->change.text[0] != '\0' ? database->change.text
+                                                                 : "the cluster map is behind");
+        return ACCESS_REFUSED;
+    }
+    database->is_under_way = true;
+    database->change = (struct map_change){.done = changed, .owner = database};
+    node_change_map(front->node, &database->change, command,
+                    (uint32_t)(database->until_ms - now_ms));
+    return ACCESS_HELD;
+}
+
+enum access_verdict resp_select_prepare(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    if (call->command->id != CMD_SELECT && !resp->is_provisional) {
+        return ACCESS_GRANTED;
+    }
+    if (resp->database != NULL && resp->database->is_under_way) {
+        return ACCESS_HELD;
+    }
+    struct cluster_command command;
+    const enum access_verdict verdict =
+        find_change(call, &command) ? ask(resp, &command) : ACCESS_GRANTED;
+    if (verdict != ACCESS_HELD) {
+        resp_select_free(resp);
+    }
+    return verdict;
+}
+
+void resp_select_free(struct resp_session *resp)
+{
+    if (resp->database != NULL) {
+        node_change_map_cancel(resp->session->front->node, &resp->database->change);
+        heap_free(resp->database);
+        resp->database = NULL;
+    }
+}
