@@ -3,10 +3,10 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "core/hlc/hlc.h"
-#include "db/collection/collection.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
-#include "db/types/type.h"
+#include "db/types/chunks.h"
+#include "db/types/dump.h"
 #include "node/leaderless/copy_time.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
@@ -107,14 +107,16 @@ static bool add_tree(struct copier *copier,
     struct collection collection;
     collection_open_stored(&collection, engine, NULL, copier->opening.cut.group, contents);
     record->kind = type->record;
-    record->count = tree_count(&collection.trees[0]) * type->dump_width;
+    record->count = dump_value_count(&collection, type);
     uint64_t digest = digest_of_head(record);
     struct buf scratch = {0};
-    struct tree_entry entry;
-    for (uint64_t i = 0; tree_at(&collection.trees[0], i / type->dump_width, &entry); i++) {
-        buf_clear(&scratch);
-        digest =
-            record_digest_value(digest, type->dump_entry(&entry, i % type->dump_width, &scratch));
+    for (uint64_t i = 0; i < record->count; i++) {
+        digest = record_digest_value(digest, dump_value(&collection, type, i, &scratch));
+    }
+    if (type == &type_string) {
+        collection.err =
+            chunks_read_stored(engine, NULL, copier->opening.cut.group, contents, &scratch);
+        digest = record_digest_value(digest, buf_bytes(&scratch));
     }
     buf_deinit(&scratch);
     copier->keys++;

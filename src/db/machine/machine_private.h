@@ -56,13 +56,6 @@ bool key_walk_next(struct key_walk *walk);
 /* Q_OK or the engine's error. */
 int key_walk_end(struct key_walk *walk);
 
-/* Reads a key and replies with its string, nil, or WRONGTYPE. With Q_OK the value is to be
- * released; else it is the engine's error, and nothing was replied. */
-int string_reply(struct machine *machine,
-                 struct bytes key,
-                 struct value *out_value,
-                 bool *out_is_string,
-                 struct buf *reply);
 /* A string of that expiry; the key's row in EXPIRY is the caller's business. */
 void string_write(struct machine *machine,
                   struct bytes key,

@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
 #include "db/types/encodings.h"
+#include "db/types/string_value.h"
 
 /* Whether the conditions of EXPIRE hold; a key that never expires does so after any time. */
 static bool expire_may(const struct request *request, uint64_t old_ms, int64_t time)
@@ -100,36 +101,41 @@ int key_ttl(struct machine *machine, const struct request *request, struct buf *
     return Q_OK;
 }
 
-int string_get_expire(struct machine *machine, const struct request *request, struct buf *reply)
+static int get_and_expire(struct string *string, const void *parsed, struct buf *reply)
 {
-    struct value value;
-    bool is_string = false;
-    int err = string_reply(machine, request->args[0], &value, &is_string, reply);
-    if (err != Q_OK) {
+    const struct request *request = parsed;
+    struct machine *machine = string->machine;
+    const int err = reply_string(string, reply);
+    if (err != Q_OK || !string->value.exists) {
         return err;
     }
-    if (is_string && (request->flags & REQUEST_EXPIRES) != 0) {
-        err = set_expiry(machine, request->args[0], &value, expiry_of_request(machine, request));
-    } else if (is_string && (request->flags & REQUEST_PERSIST) != 0 && value.expires_ms != 0) {
-        clear_expiry(machine, request->args[0], &value);
+    if ((request->flags & REQUEST_EXPIRES) != 0) {
+        return set_expiry(machine, string->key, &string->value,
+                          expiry_of_request(machine, request));
     }
-    value_release(machine, &value);
-    return err;
+    if ((request->flags & REQUEST_PERSIST) != 0 && string->value.expires_ms != 0) {
+        clear_expiry(machine, string->key, &string->value);
+    }
+    return Q_OK;
+}
+
+int string_get_expire(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return string_run(machine, request->args[0], get_and_expire, request, reply);
+}
+
+static int get_and_delete(struct string *string, const void *parsed, struct buf *reply)
+{
+    (void)parsed;
+    const int err = reply_string(string, reply);
+    return err == Q_OK && string->value.exists
+               ? key_remove(string->machine, string->key, &string->value)
+               : err;
 }
 
 int string_get_delete(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value value;
-    bool is_string = false;
-    int err = string_reply(machine, request->args[0], &value, &is_string, reply);
-    if (err != Q_OK) {
-        return err;
-    }
-    if (is_string) {
-        err = key_remove(machine, request->args[0], &value);
-    }
-    value_release(machine, &value);
-    return err;
+    return string_run(machine, request->args[0], get_and_delete, NULL, reply);
 }
 
 /* ---- parsers (encodings.h) ---- */

@@ -3,6 +3,7 @@
 #include "db/collection/rows.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
+#include "db/types/string_value.h"
 
 /* What a key costs besides its bytes, about: its place in the engine's blocks and index. */
 #define KEY_OVERHEAD      40
@@ -133,23 +134,19 @@ int key_rename(struct machine *machine, const struct request *request, struct bu
 
 /* ---- others ---- */
 
+static int delete_if(struct string *string, const void *parsed, struct buf *reply)
+{
+    const struct request *request = parsed;
+    bool is_equal = false;
+    const int err = string_equals(string, request->args[1], &is_equal);
+    const bool does = string->value.exists && is_equal != (request->b == CONDITION_NOT);
+    reply_integer(reply, does);
+    return err == Q_OK && does ? key_remove(string->machine, string->key, &string->value) : err;
+}
+
 int key_delete_if(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value value;
-    int err = value_read(machine, request->args[0], &value);
-    if (err != Q_OK) {
-        return err;
-    }
-    const bool is_equal = value.exists && bytes_equal(value.contents, request->args[1]);
-    const bool does = value.exists && is_equal != (request->b == CONDITION_NOT);
-    if (value.exists && value.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-    } else {
-        err = does ? key_remove(machine, request->args[0], &value) : Q_OK;
-        reply_integer(reply, does);
-    }
-    value_release(machine, &value);
-    return err;
+    return string_run(machine, request->args[0], delete_if, request, reply);
 }
 
 /* The bytes of all elements of a key, judged by the first ones. */

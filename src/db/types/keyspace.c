@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "db/collection/rows.h"
 #include "db/inspection.h"
+#include "db/types/chunks.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
 
@@ -158,17 +159,28 @@ static bool scan_wants(struct machine *machine,
 }
 
 /* Behind a key: its value and its version. */
-static void reply_scanned(struct bytes stored, struct buf *reply)
+static int reply_scanned(const struct machine *machine,
+                         struct engine_snapshot *snapshot,
+                         struct bytes stored,
+                         struct buf *reply)
 {
     struct reader r = reader_of(stored);
     struct value_header header;
     value_header_read(&r, &header);
+    const struct bytes contents = bytes_of(r.at, reader_left(&r));
+    int err = Q_OK;
     if (header.type == VALUE_STRING) {
-        reply_bulk(reply, bytes_of(r.at, reader_left(&r)));
+        reply_bulk(reply, contents);
+    } else if (header.type == VALUE_STRING_TREE) {
+        struct buf whole = {0};
+        err = chunks_read_stored(machine->engine, snapshot, machine->group, contents, &whole);
+        reply_bulk(reply, buf_bytes(&whole));
+        buf_deinit(&whole);
     } else {
         reply_nil(reply);
     }
     reply_integer(reply, (int64_t)header.hlc);
+    return err;
 }
 
 /* The end of the run of slots around a place that this shard has: behind it another one is to be
@@ -210,7 +222,8 @@ static int scan_in(struct machine *machine,
     const uint64_t end = run_end(machine, (uint64_t)request->a);
     uint64_t cursor = end < KEY_PLACE_END ? end : 0;
     uint64_t last_place = 0;
-    while (ops->iterator_next(iterator)) {
+    int err = Q_OK;
+    while (err == Q_OK && ops->iterator_next(iterator)) {
         uint64_t place = 0;
         struct bytes key;
         if (!storage_key_split(ops->iterator_key(iterator), &place, &key)) {
@@ -237,11 +250,11 @@ static int scan_in(struct machine *machine,
             reply_bulk(&keys, key);
             found++;
             if (has_values) {
-                reply_scanned(ops->iterator_value(iterator), &keys);
+                err = reply_scanned(machine, snapshot, ops->iterator_value(iterator), &keys);
             }
         }
     }
-    const int err = ops->iterator_error(iterator);
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
     ops->iterator_free(iterator);
     uint8_t text[20];
     reply_array(reply, 2);

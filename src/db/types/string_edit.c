@@ -2,90 +2,72 @@
 #include "base/decimal.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "db/machine/machine_private.h"
 #include "db/types/encodings.h"
+#include "db/types/string_value.h"
+
+static int write_part(struct string *string, uint64_t offset, struct bytes part, struct buf *reply)
+{
+    /* The offset first: the sum could wrap. */
+    if (!string_size_fits(offset, reply) || !string_size_fits(offset + part.size, reply)) {
+        return Q_OK;
+    }
+    const int err = string_patch(string, offset, part);
+    reply_integer(reply, (int64_t)string->size);
+    return err;
+}
+
+static int append(struct string *string, const void *parsed, struct buf *reply)
+{
+    const struct request *request = parsed;
+    return write_part(string, string->size, request->args[1], reply);
+}
 
 int string_append(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value old;
-    const int err = value_read(machine, request->args[0], &old);
-    if (err != Q_OK) {
-        return err;
+    return string_run(machine, request->args[0], append, request, reply);
+}
+
+static int set_range(struct string *string, const void *parsed, struct buf *reply)
+{
+    const struct request *request = parsed;
+    if (request->args[1].size == 0) {
+        reply_integer(reply, (int64_t)string->size);
+        return Q_OK;
     }
-    const size_t size = old.contents.size + request->args[1].size;
-    if (old.exists && old.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-    } else if (size > VALUE_SIZE_MAX) {
-        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes", VALUE_SIZE_MAX);
-    } else {
-        struct buf joined = {0};
-        buf_append(&joined, old.contents);
-        buf_append(&joined, request->args[1]);
-        string_write(machine, request->args[0], buf_bytes(&joined), old.expires_ms);
-        buf_deinit(&joined);
-        reply_integer(reply, (int64_t)size);
-    }
-    value_release(machine, &old);
-    return Q_OK;
+    return write_part(string, (uint64_t)request->a, request->args[1], reply);
 }
 
 int string_set_range(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value old;
-    const int err = value_read(machine, request->args[0], &old);
-    if (err != Q_OK) {
-        return err;
-    }
-    const struct bytes part = request->args[1];
-    const size_t end = (size_t)request->a + part.size;
-    if (old.exists && old.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-    } else if (part.size == 0) {
-        reply_integer(reply, (int64_t)old.contents.size);
-    } else if (request->a < 0 || (uint64_t)request->a > VALUE_SIZE_MAX || end > VALUE_SIZE_MAX) {
-        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes", VALUE_SIZE_MAX);
-    } else {
-        const size_t size = end > old.contents.size ? end : old.contents.size;
-        struct buf text = {0};
-        uint8_t *bytes = buf_reserve(&text, size);
-        memset(bytes, 0, size);
-        if (old.contents.size > 0) {
-            memcpy(bytes, old.contents.data, old.contents.size);
-        }
-        memcpy(bytes + request->a, part.data, part.size);
-        buf_added(&text, size);
-        string_write(machine, request->args[0], buf_bytes(&text), old.expires_ms);
-        buf_deinit(&text);
-        reply_integer(reply, (int64_t)size);
-    }
-    value_release(machine, &old);
-    return Q_OK;
+    return string_run(machine, request->args[0], set_range, request, reply);
 }
 
-int string_increment(struct machine *machine, const struct request *request, struct buf *reply)
+static int increment(struct string *string, const void *parsed, struct buf *reply)
 {
-    struct value old;
-    const int err = value_read(machine, request->args[0], &old);
+    const struct request *request = parsed;
+    uint8_t text[20];
+    struct bytes old = {0};
+    int err = string_view(string, 0, sizeof text + 1, &old); /* No integer is that long. */
     if (err != Q_OK) {
         return err;
     }
     int64_t number = 0;
     int64_t sum = 0;
-    if (old.exists && old.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-    } else if (old.exists && !bytes_to_int64(old.contents, &number)) {
+    if (string->value.exists && !bytes_to_int64(old, &number)) {
         Q_MARK(MACHINE_NOT_A_NUMBER);
         reply_error(reply, "ERR", "value is not an integer or out of range");
     } else if (__builtin_add_overflow(number, request->a, &sum)) {
         reply_error(reply, "ERR", "increment or decrement would overflow");
     } else {
-        uint8_t text[20];
-        const size_t size = bytes_from_int64(sum, text);
-        string_write(machine, request->args[0], bytes_of(text, size), old.expires_ms);
+        err = string_replace(string, bytes_of(text, bytes_from_int64(sum, text)));
         reply_integer(reply, sum);
     }
-    value_release(machine, &old);
-    return Q_OK;
+    return err;
+}
+
+int string_increment(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return string_run(machine, request->args[0], increment, request, reply);
 }
 
 const char *decimal_sum(struct bytes number,
@@ -107,32 +89,31 @@ const char *decimal_sum(struct bytes number,
     return NULL;
 }
 
-int string_increment_float(struct machine *machine,
-                           const struct request *request,
-                           struct buf *reply)
+static int increment_float(struct string *string, const void *parsed, struct buf *reply)
 {
-    struct value old;
-    const int err = value_read(machine, request->args[0], &old);
+    const struct request *request = parsed;
+    struct bytes number = bytes_of_text("0");
+    const int err = string->value.exists ? string_view(string, 0, string->size, &number) : Q_OK;
     if (err != Q_OK) {
         return err;
     }
     uint8_t text[DECIMAL_TEXT_MAX];
     struct bytes sum = {.data = text};
-    const struct bytes number = old.exists ? old.contents : bytes_of_text("0");
-    if (old.exists && old.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-    } else {
-        const char *refusal =
-            decimal_sum(number, request->args[1], "value is not a valid float", text, &sum.size);
-        if (refusal != NULL) {
-            reply_error(reply, "ERR", "%s", refusal);
-        } else {
-            string_write(machine, request->args[0], sum, old.expires_ms);
-            reply_bulk(reply, sum);
-        }
+    const char *refusal =
+        decimal_sum(number, request->args[1], "value is not a valid float", text, &sum.size);
+    if (refusal != NULL) {
+        reply_error(reply, "ERR", "%s", refusal);
+        return Q_OK;
     }
-    value_release(machine, &old);
-    return Q_OK;
+    reply_bulk(reply, sum);
+    return string_replace(string, sum);
+}
+
+int string_increment_float(struct machine *machine,
+                           const struct request *request,
+                           struct buf *reply)
+{
+    return string_run(machine, request->args[0], increment_float, request, reply);
 }
 
 /* ---- parsers (encodings.h) ---- */

@@ -2,59 +2,154 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/os/heap.h"
+#include "db/collection/rows.h"
+#include "db/types/chunks.h"
+
+/* With the small pages of tests and simulations, so that their short values reach the chunks. */
+#define STRING_FLAT_MAX_IN_TESTS 16
 
 int string_open(struct machine *machine, struct bytes key, struct string *out_string)
 {
-    *out_string = (struct string){.machine = machine, .key = key};
-    const int err = value_read(machine, key, &out_string->value);
-    out_string->is_wrong_type = out_string->value.exists && out_string->value.type != VALUE_STRING;
-    out_string->size = out_string->value.contents.size;
-    return err;
+    struct string *string = out_string;
+    *string = (struct string){.machine = machine, .key = key};
+    const int err = value_read(machine, key, &string->value);
+    if (err != Q_OK || !string->value.exists) {
+        return err;
+    }
+    if (string->value.type != VALUE_STRING_TREE) {
+        string->is_wrong_type = string->value.type != VALUE_STRING;
+        string->size = string->is_wrong_type ? 0 : string->value.contents.size;
+        return Q_OK;
+    }
+    struct value borrowed = string->value;
+    borrowed.is_pinned = false;
+    string->chunks = heap_alloc(sizeof *string->chunks);
+    collection_open_value(&string->chunks->collection, machine, key, VALUE_STRING_TREE, &borrowed);
+    string->size = chunks_size(&string->chunks->collection);
+    return string->chunks->collection.err;
 }
 
 void string_close(struct string *string)
 {
+    if (string->chunks != NULL) {
+        (void)chunks_close(string->chunks); /* Each call has returned its error. */
+        heap_free(string->chunks);
+    }
     value_release(string->machine, &string->value);
-    buf_deinit(&string->edited);
+    buf_deinit(&string->bytes);
+}
+
+static struct bytes flat_bytes(const struct string *string)
+{
+    return string->is_edited ? buf_bytes(&string->bytes)
+                             : bytes_of(string->value.contents.data, string->size);
 }
 
 int string_view(struct string *string, size_t offset, size_t size, struct bytes *out_part)
 {
-    const struct bytes all =
-        string->is_edited ? buf_bytes(&string->edited) : string->value.contents;
-    *out_part = offset >= all.size ? bytes_of(NULL, 0)
-                                   : bytes_of(all.data + offset,
-                                              size < all.size - offset ? size : all.size - offset);
-    return Q_OK;
+    if (string->chunks == NULL) {
+        *out_part = bytes_part(flat_bytes(string), offset, size);
+        return Q_OK;
+    }
+    const size_t left = offset < string->size ? string->size - offset : 0;
+    buf_clear(&string->bytes);
+    if (left > 0 && size > 0) {
+        chunks_read(string->chunks, offset, size < left ? size : left, &string->bytes);
+    }
+    *out_part = buf_bytes(&string->bytes);
+    return string->chunks->collection.err;
+}
+
+int string_equals(struct string *string, struct bytes other, bool *out_is_equal)
+{
+    struct bytes all = {0};
+    const bool may_be = string->value.exists && string->size == other.size;
+    const int err = may_be ? string_view(string, 0, string->size, &all) : Q_OK;
+    *out_is_equal = may_be && bytes_equal(all, other);
+    return err;
+}
+
+int reply_string(struct string *string, struct buf *reply)
+{
+    if (!string->value.exists || string->is_wrong_type) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    struct bytes all = {0};
+    const int err = string_view(string, 0, string->size, &all);
+    reply_bulk(reply, all);
+    return err;
+}
+
+static void split_into_chunks(struct string *string)
+{
+    struct chunks *chunks = heap_alloc(sizeof *chunks);
+    /* As if there were no key: saving it overwrites the row. */
+    collection_open_value(&chunks->collection, string->machine, string->key, VALUE_STRING_TREE,
+                          &(struct value){0});
+    chunks->collection.expires_ms = string->value.expires_ms;
+    chunks_patch(chunks, 0, flat_bytes(string));
+    string->chunks = chunks;
+}
+
+static void patch_flat(struct string *string, size_t offset, struct bytes part, size_t size)
+{
+    (void)buf_reserve(&string->bytes, size + 1 - buf_size(&string->bytes));
+    if (!string->is_edited) {
+        buf_append(&string->bytes, string->value.contents);
+    }
+    buf_append_zeros(&string->bytes, size - string->size);
+    if (part.size > 0) {
+        memcpy(string->bytes.data + offset, part.data, part.size);
+    }
 }
 
 int string_patch(struct string *string, size_t offset, struct bytes part)
 {
-    const size_t end = offset + part.size;
-    Q_CHECK(end <= VALUE_SIZE_MAX);
-    if (!string->is_edited) {
-        buf_append(&string->edited, string->value.contents);
-        string->is_edited = true;
+    const struct machine *machine = string->machine;
+    const size_t size = offset + part.size > string->size ? offset + part.size : string->size;
+    const size_t flat_max = machine->purge_max > 0 ? STRING_FLAT_MAX_IN_TESTS : STRING_FLAT_MAX;
+    Q_CHECK(size <= VALUE_SIZE_MAX);
+    if (string->chunks == NULL && size > flat_max && machine_has_trees(machine)) {
+        split_into_chunks(string);
     }
-    if (end > string->size) {
-        memset(buf_reserve(&string->edited, end - string->size), 0, end - string->size);
-        buf_added(&string->edited, end - string->size);
-        string->size = end;
+    if (string->chunks != NULL) {
+        chunks_patch(string->chunks, offset, part);
+    } else {
+        patch_flat(string, offset, part, size);
     }
-    if (part.size > 0) {
-        memcpy(string->edited.data + offset, part.data, part.size);
-    }
-    return Q_OK;
+    string->size = size;
+    string->is_edited = true;
+    return string->chunks != NULL ? string->chunks->collection.err : Q_OK;
 }
 
 int string_save(struct string *string)
 {
-    return string->is_edited ? string_replace(string, buf_bytes(&string->edited)) : Q_OK;
+    if (!string->is_edited) {
+        return Q_OK;
+    }
+    if (string->chunks == NULL) {
+        return string_replace(string, buf_bytes(&string->bytes));
+    }
+    if (string->value.type == VALUE_STRING) {
+        /* The new collection registers the expiry itself. */
+        expiry_move(string->machine, string->key, string->value.expires_ms, 0);
+    }
+    chunks_save(string->chunks, string->size);
+    return string->chunks->collection.err;
 }
 
 int string_replace(struct string *string, struct bytes contents)
 {
-    string_write(string->machine, string->key, contents, string->value.expires_ms);
+    const struct value *old = &string->value;
+    if (old->exists && old->type == VALUE_STRING_TREE) {
+        const int err = collection_discard(string->machine, old->contents);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    string_write(string->machine, string->key, contents, old->expires_ms);
     string->is_edited = false;
     return Q_OK;
 }

@@ -1,21 +1,32 @@
-/* A string opened for reading or editing parts of it.
+/* A string opened for reading or editing, whether it is stored in its key's row or in chunks.
  *
- * Edits are collected in memory, seen by later reads, and stored once by string_save.
+ * Edits are collected in memory, seen by later reads, and stored once by string_save. An edit turns
+ * a long string into chunks (chunks.h), once the shard has the collection layout. Replacing the
+ * whole string makes it one row again.
  */
 #ifndef Q_DB_TYPES_STRING_VALUE_H
 #define Q_DB_TYPES_STRING_VALUE_H
 
 #include "db/machine/machine_private.h"
 
+/* The longest string that stays in one row when it is edited. A dense HyperLogLog fits. */
+#define STRING_FLAT_MAX ((size_t)16 * 1024)
+
 struct string {
     struct machine *machine;
     struct bytes key;
-    struct value value;
-    bool is_wrong_type; /* The key holds another type; nothing but string_close may follow. */
-    size_t size;        /* With the edits; 0 when there is no key. */
+    struct value value;    /* The key's row. */
+    size_t size;           /* With the edits; 0 when there is no key. */
+    struct chunks *chunks; /* Owned; NULL while it is flat. */
+    struct buf bytes;      /* Flat: the edited string. In chunks: the last view. */
+    bool is_wrong_type;    /* The key holds another type, and the string is empty. */
     bool is_edited;
-    struct buf edited;
 };
+
+static inline bool value_is_string(uint8_t tag)
+{
+    return tag == VALUE_STRING || tag == VALUE_STRING_TREE;
+}
 
 /* A missing key is an empty string. string_close follows whatever the result is. */
 int string_open(struct machine *machine, struct bytes key, struct string *out_string);
@@ -23,6 +34,11 @@ void string_close(struct string *string);
 
 /* The part of [offset, offset + size) that is inside the string. Borrowed until the next call. */
 int string_view(struct string *string, size_t offset, size_t size, struct bytes *out_part);
+/* A missing key equals nothing. */
+int string_equals(struct string *string, struct bytes other, bool *out_is_equal);
+/* Replies with all of it, or with nil for a missing key or another type. */
+int reply_string(struct string *string, struct buf *reply);
+
 /* Overwrites bytes, padding with zeros up to `offset`. They end within VALUE_SIZE_MAX. */
 int string_patch(struct string *string, size_t offset, struct bytes part);
 /* Stores the edits, if there are any. The key keeps its expiry. */
@@ -30,7 +46,7 @@ int string_save(struct string *string);
 /* Stores other contents instead. The key keeps its expiry. */
 int string_replace(struct string *string, struct bytes contents);
 
-/* The work of a command on the string at its first argument; `parsed` is the command's own. */
+/* The work of a command on a string; `parsed` is the command's own. */
 typedef int (*string_fn)(struct string *string, const void *parsed, struct buf *reply);
 /* Opens the string, replies WRONGTYPE or runs `work`, saves and closes. */
 int string_run(struct machine *machine,

@@ -4,12 +4,15 @@
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
+#include "db/types/chunks.h"
 #include "db/types/encodings.h"
+#include "db/types/string_value.h"
 #include "db/version_text.h"
 
 const struct type type_string = {.tag = VALUE_STRING,
                                  .tree_tag = VALUE_STRING_TREE,
                                  .name = "string",
+                                 .length = chunks_size,
                                  .encoding = "raw",
                                  .scan_flag = REQUEST_SCAN_STRING,
                                  .record = RECORD_STRING};
@@ -52,37 +55,15 @@ void value_write_expiry(struct machine *machine,
     write_value(machine, key, &header, value->contents);
 }
 
-int string_reply(struct machine *machine,
-                 struct bytes key,
-                 struct value *out_value,
-                 bool *out_is_string,
-                 struct buf *reply)
+static int get(struct string *string, const void *parsed, struct buf *reply)
 {
-    *out_is_string = false;
-    const int err = value_read(machine, key, out_value);
-    if (err != Q_OK) {
-        return err;
-    }
-    *out_is_string = out_value->exists && out_value->type == VALUE_STRING;
-    if (*out_is_string) {
-        reply_bulk(reply, out_value->contents);
-    } else if (out_value->exists) {
-        reply_wrong_type(reply);
-    } else {
-        reply_nil(reply);
-    }
-    return Q_OK;
+    (void)parsed;
+    return reply_string(string, reply);
 }
 
 int string_get(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value value;
-    bool is_string = false;
-    const int err = string_reply(machine, request->args[0], &value, &is_string, reply);
-    if (err == Q_OK) {
-        value_release(machine, &value);
-    }
-    return err;
+    return string_run(machine, request->args[0], get, NULL, reply);
 }
 
 /* The key would be gone at once. */
@@ -111,19 +92,16 @@ static bool set_is_plain(struct machine *machine, const struct request *request)
 }
 
 /* Whether the conditions of a SET hold for the value there now. */
-static bool set_may_write(const struct request *request, const struct value *old)
+static int set_may_write(const struct request *request, struct string *old, bool *out_may)
 {
-    if ((request->flags & REQUEST_NX) != 0 && old->exists) {
-        return false;
+    *out_may = (request->flags & (old->value.exists ? REQUEST_NX : REQUEST_XX)) == 0;
+    if (!*out_may || (request->flags & REQUEST_IFEQ) == 0) {
+        return Q_OK;
     }
-    if ((request->flags & REQUEST_XX) != 0 && !old->exists) {
-        return false;
-    }
-    if ((request->flags & REQUEST_IFEQ) != 0) {
-        const bool is_equal = old->exists && bytes_equal(old->contents, request->args[2]);
-        return is_equal != (request->b == CONDITION_NOT);
-    }
-    return true;
+    bool is_equal = false;
+    const int err = string_equals(old, request->args[2], &is_equal);
+    *out_may = is_equal != (request->b == CONDITION_NOT);
+    return err;
 }
 
 /* Puts a string in the place of what was there; what would be over at once only removes that. Q_OK
@@ -155,59 +133,55 @@ static int set_write(struct machine *machine,
     return Q_OK;
 }
 
-int string_set(struct machine *machine, const struct request *request, struct buf *reply)
+static int set_over(struct string *old, const struct request *request, struct buf *reply)
 {
-    struct value old = {0};
-    if (set_is_plain(machine, request)) {
-        reply_status(reply, "OK");
-        return set_write(machine, request, &old);
-    }
-    int err = value_read(machine, request->args[0], &old);
-    if (err != Q_OK) {
-        return err;
-    }
     const bool returns_old = (request->flags & REQUEST_RETURN_OLD) != 0;
-    const bool looks_inside = returns_old || (request->flags & REQUEST_IFEQ) != 0;
-    if (looks_inside && old.exists && old.type != VALUE_STRING) {
+    if (old->is_wrong_type && (returns_old || (request->flags & REQUEST_IFEQ) != 0)) {
         reply_wrong_type(reply);
-        value_release(machine, &old);
         return Q_OK;
     }
-    const bool writes = set_may_write(request, &old);
+    bool writes = false;
+    int err = set_may_write(request, old, &writes);
     Q_MARK_IF(MACHINE_CONDITION_FAILED, !writes);
-    if (returns_old && old.exists) {
-        reply_bulk(reply, old.contents);
-    } else if (returns_old || !writes) {
-        reply_nil(reply);
-    } else {
+    if (err == Q_OK && returns_old) {
+        err = reply_string(old, reply);
+    } else if (writes) {
         reply_status(reply, "OK");
+    } else {
+        reply_nil(reply);
     }
-    if (writes) {
-        err = set_write(machine, request, &old);
+    return err == Q_OK && writes ? set_write(old->machine, request, &old->value) : err;
+}
+
+int string_set(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    if (set_is_plain(machine, request)) {
+        reply_status(reply, "OK");
+        return set_write(machine, request, &(struct value){0});
     }
-    value_release(machine, &old);
+    struct string old;
+    int err = string_open(machine, request->args[0], &old);
+    err = err == Q_OK ? set_over(&old, request, reply) : err;
+    string_close(&old);
     return err;
+}
+
+static int get_length(struct string *string, const void *parsed, struct buf *reply)
+{
+    (void)parsed;
+    reply_integer(reply, (int64_t)string->size);
+    return Q_OK;
 }
 
 int string_length(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value value;
-    const int err = value_read(machine, request->args[0], &value);
-    if (err != Q_OK) {
-        return err;
-    }
-    if (value.exists && value.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-    } else {
-        reply_integer(reply, (int64_t)value.contents.size);
-    }
-    value_release(machine, &value);
-    return Q_OK;
+    return string_run(machine, request->args[0], get_length, NULL, reply);
 }
 
-struct bytes string_part(struct bytes value, const struct request *range)
+/* The size of what GETRANGE means of a string of that size, and where it begins. */
+static size_t range_size(size_t string_size, const struct request *range, size_t *out_offset)
 {
-    const int64_t size = (int64_t)value.size;
+    const int64_t size = (int64_t)string_size;
     int64_t start = range->a < 0 ? range->a + size : range->a;
     int64_t end = range->b < 0 ? range->b + size : range->b;
     /* Both negative and crossed is empty even where clamping would make them meet (as Redis). */
@@ -215,26 +189,30 @@ struct bytes string_part(struct bytes value, const struct request *range)
     start = start < 0 ? 0 : start;
     end = end < 0 ? 0 : end;
     end = end >= size ? size - 1 : end;
-    return crossed || start > end || size == 0
-               ? bytes_of(NULL, 0)
-               : bytes_of(value.data + start, (size_t)(end - start + 1));
+    *out_offset = (size_t)start;
+    return crossed || start > end ? 0 : (size_t)(end - start + 1);
+}
+
+struct bytes string_part(struct bytes value, const struct request *range)
+{
+    size_t offset = 0;
+    const size_t size = range_size(value.size, range, &offset);
+    return bytes_part(value, offset, size);
+}
+
+static int get_range(struct string *string, const void *parsed, struct buf *reply)
+{
+    size_t offset = 0;
+    const size_t size = range_size(string->size, parsed, &offset);
+    struct bytes part = {0};
+    const int err = string_view(string, offset, size, &part);
+    reply_bulk(reply, part);
+    return err;
 }
 
 int string_range(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct value value;
-    const int err = value_read(machine, request->args[0], &value);
-    if (err != Q_OK) {
-        return err;
-    }
-    if (value.exists && value.type != VALUE_STRING) {
-        reply_wrong_type(reply);
-        value_release(machine, &value);
-        return Q_OK;
-    }
-    reply_bulk(reply, string_part(value.contents, request));
-    value_release(machine, &value);
-    return Q_OK;
+    return string_run(machine, request->args[0], get_range, request, reply);
 }
 
 int string_get_many(struct machine *machine, const struct request *request, struct buf *reply)
@@ -242,17 +220,13 @@ int string_get_many(struct machine *machine, const struct request *request, stru
     reply_array(reply, request->arg_count);
     const size_t start = buf_size(reply);
     for (size_t i = 0; i < request->arg_count; i++) {
-        struct value value;
-        const int err = value_read(machine, request->args[i], &value);
+        struct string string;
+        int err = string_open(machine, request->args[i], &string);
+        err = err == Q_OK ? reply_string(&string, reply) : err;
+        string_close(&string);
         if (err != Q_OK) {
             return err;
         }
-        if (value.exists && value.type == VALUE_STRING) {
-            reply_bulk(reply, value.contents);
-        } else {
-            reply_nil(reply);
-        }
-        value_release(machine, &value);
         if (buf_size(reply) - start > REPLY_SIZE_MAX) {
             return Q_OK; /* machine_read replaces the reply by an error. */
         }

@@ -36,6 +36,13 @@ struct type {
     /* Value `part` of the `dump_width` that an entry of the first tree gives to the backup record.
      * It may be built in `scratch`, which is empty. */
     struct bytes (*dump_entry)(const struct tree_entry *entry, size_t part, struct buf *scratch);
+    /* Instead, for a type whose record is more than its first tree: the number of elements, and
+     * value `part` of one of them. */
+    uint64_t (*dump_count)(struct collection *collection);
+    struct bytes (*dump_at)(struct collection *collection,
+                            uint64_t index,
+                            size_t part,
+                            struct buf *scratch);
     /* For element rows. Reads the contents of the key's row. False: they are corrupt. */
     bool (*size)(struct bytes contents, struct extent *out_extent);
     /* Takes the next value of the backup record out of an element row; fails `row` if it is
@@ -50,6 +57,7 @@ extern const struct type type_string;
 extern const struct type type_list;
 extern const struct type type_hash;
 extern const struct type type_set;
+extern const struct type type_stream;
 
 /* All types, and NULL behind them. */
 extern const struct type *const types[];

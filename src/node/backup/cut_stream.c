@@ -8,7 +8,8 @@
 #include "base/err.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/versions.h"
-#include "db/types/type.h"
+#include "db/types/chunks.h"
+#include "db/types/dump.h"
 #include "node/backup/cut_parts.h"
 #include "node/leaderless/copy_time.h"
 
@@ -178,7 +179,8 @@ static int begin_tree(struct cut_stream *stream,
     stream->holds = type_of(tag);
     stream->values_done = 0;
     record->kind = stream->holds->record;
-    record->count = tree_count(&stream->collection.trees[0]) * stream->holds->dump_width;
+    record->count = dump_value_count(&stream->collection, stream->holds);
+    stream->elements_left = record->count;
     if (record->count == 0) {
         return Q_ECORRUPT;
     }
@@ -188,18 +190,37 @@ static int begin_tree(struct cut_stream *stream,
 
 static int next_entry(struct cut_stream *stream, struct buf *out, struct budget *budget)
 {
-    const struct type *type = stream->holds;
-    struct tree_entry entry;
-    if (!tree_at(&stream->collection.trees[0], stream->values_done / type->dump_width, &entry)) {
+    if (stream->elements_left == 0) {
         end_key(stream);
         stream->is_in_tree = false;
         return collection_close(&stream->collection);
     }
-    const size_t part = stream->values_done++ % type->dump_width;
     budget->keys--;
+    stream->elements_left--;
+    begin_value(
+        stream,
+        dump_value(&stream->collection, stream->holds, stream->values_done++, &stream->scratch),
+        out, budget);
+    return stream->collection.err;
+}
+
+/* A string in chunks is an ordinary string record. Q_OK, Q_ECORRUPT or the engine's error. */
+static int begin_chunked(struct cut_stream *stream,
+                         const struct record *record,
+                         struct reader *contents,
+                         struct buf *out,
+                         struct budget *budget)
+{
     buf_clear(&stream->scratch);
-    begin_value(stream, type->dump_entry(&entry, part, &stream->scratch), out, budget);
-    return Q_OK;
+    const int err =
+        chunks_read_stored(stream->engine, stream->snapshot, stream->group,
+                           read_bytes(contents, reader_left(contents)), &stream->scratch);
+    if (err == Q_OK) {
+        begin_key(stream, record, out);
+        begin_value(stream, buf_bytes(&stream->scratch), out, budget);
+        end_key(stream);
+    }
+    return err;
 }
 
 /* A value that merges; its contents follow by next_part. Q_OK or Q_ECORRUPT. */
@@ -271,6 +292,9 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
     record.expires_ms = copy_time_to_real(header.expires_ms, stream->lead_ms);
     if (value_has_elements(header.type)) {
         return begin_elements(stream, header.type, &record, &contents, out);
+    }
+    if (header.type == VALUE_STRING_TREE) {
+        return begin_chunked(stream, &record, &contents, out, budget);
     }
     if (value_is_tree(header.type)) {
         return begin_tree(stream, header.type, &record, &contents, out);

@@ -29,6 +29,11 @@ class Draw:
         return str(self.source.choice([0, 1, -1, 2, -2, 5, -5, 100, -100, 2**63 - 1, -2**63]))
 
 
+def lines(text):
+    """Command lines for FIXED, separated by semicolons or line ends."""
+    return [tuple(line.split()) for line in text.replace("\n", ";").split(";") if line.strip()]
+
+
 def families():
     """The modules, by name."""
     return {name: importlib.import_module(f"{__name__}.{name}")

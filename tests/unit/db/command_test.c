@@ -68,9 +68,10 @@ TEST(every_type_is_found_by_its_tag_name_and_record_and_can_be_restored)
 {
     for (size_t i = 0; types[i] != NULL; i++) {
         const struct type *type = types[i];
-        EXPECT(type_of(type->tag) == type && type_of_record(type->record) == type);
+        EXPECT(type_of(type->tag != 0 ? type->tag : type->tree_tag) == type &&
+               type_of_record(type->record) == type);
         EXPECT(type_named(bytes_of_text(type->name)) == type);
-        EXPECT(value_has_elements(type->tag) == (type != &type_string));
+        EXPECT(value_has_elements(type->tag) == (type != &type_string && type->tag != 0));
         EXPECT(!value_has_elements(type->leaderless_tag));
         if (value_has_elements(type->tag)) {
             const struct command *restore = commands_find(bytes_of_text(type->restore));
