@@ -19,6 +19,11 @@
 /* What uv_write is given to wait with. */
 #define PIECE_SIZE ((size_t)4 * 1024)
 
+/* Replies that have not moved for so long are not being read. */
+#define STUCK_MS 100
+/* Reading ahead leaves this part of the budget to replies. */
+#define REPLIES_PART 4
+
 /* Of output that the kernel takes before the client has room for it. Left alone it would take up to
  * 4 MiB for each connection, beside what we count. */
 #define UNSENT_MAX (64 * 1024)
@@ -60,6 +65,7 @@ uint64_t connection_active_ms(const struct connection *connection)
 static void tell_owner_closed(struct connection *connection)
 {
     admission_release(connection);
+    read_ahead_clear(&connection->ahead);
     if (connection->session != NULL) {
         void *session = connection->session;
         connection->session = NULL;
@@ -113,7 +119,8 @@ static void account(struct connection *connection)
     if (budget == NULL || owner->memory == NULL || connection->session == NULL) {
         return;
     }
-    const size_t size = owner->memory(connection->session) + connection->writing.capacity;
+    const size_t size = owner->memory(connection->session) + connection->writing.capacity +
+                        connection->ahead.memory;
     budget_hold(budget, &connection->held, size, connection->has_moved);
     connection->has_moved = false;
     budget_enforce(budget);
@@ -129,17 +136,32 @@ static size_t read_size(const struct connection *connection)
     return allowed < wanted ? allowed : wanted;
 }
 
+static bool may_read_ahead(const struct connection *connection)
+{
+    const struct budget *budget = connection->listener->options.budget;
+    return connection->is_stuck && !connection->listener->is_draining &&
+           budget->used < budget->limit - budget->limit / REPLIES_PART;
+}
+
+static bool reads_ahead(const struct connection *connection)
+{
+    return connection->is_stuck || connection->is_overrun ||
+           !read_ahead_is_empty(&connection->ahead);
+}
+
 static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     (void)suggested;
     struct connection *connection = handle->data;
-    const size_t size = read_size(connection);
+    size_t size = read_size(connection);
     if (connection->session == NULL) {
         /* Leaving: whatever comes is thrown away, so the old output's memory will do. */
         *out = uv_buf_init((char *)buf_reserve(&connection->writing, size), (unsigned)size);
         return;
     }
-    uint8_t *room = owner_of(connection)->reserve(connection->session, size);
+    uint8_t *room = reads_ahead(connection)
+                        ? read_ahead_reserve(&connection->ahead, &size)
+                        : owner_of(connection)->reserve(connection->session, size);
     *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
@@ -186,11 +208,49 @@ static bool is_short_of_memory(const struct connection *connection)
     return budget != NULL && budget_allowance(budget) < limits_of(connection)->output_stop;
 }
 
+static void on_read_ahead(struct connection *connection, size_t size)
+{
+    read_ahead_added(&connection->ahead, size);
+    if (connection->is_overrun) {
+        read_ahead_clear(&connection->ahead);
+        return;
+    }
+    if (size > 0) {
+        connection->heard_ms = clock_monotonic_ms();
+        connection->moved_ms = connection->heard_ms; /* It is on its way to reading. */
+        connection->has_moved = true;
+    }
+    stop_reading(connection); /* Until the budget has been looked at. */
+    connection_wake(connection);
+}
+
+/* Gives the owner one piece of what was read ahead, if it has room. */
+static void catch_up(struct connection *connection)
+{
+    const struct connection_owner *owner = owner_of(connection);
+    if (read_ahead_is_empty(&connection->ahead) || connection->listener->is_draining ||
+        owner->is_full(connection->session) || owner->wants_close(connection->session)) {
+        return;
+    }
+    const struct bytes piece = read_ahead_peek(&connection->ahead);
+    if (piece.size > 0) {
+        memcpy(owner->reserve(connection->session, piece.size), piece.data, piece.size);
+        owner->added(connection->session, piece.size);
+    }
+    read_ahead_drop(&connection->ahead);
+    connection->heard_ms = clock_monotonic_ms();
+    connection_wake(connection);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
 {
     (void)room;
     struct connection *connection = stream->data;
     if (connection->is_closing) {
+        return;
+    }
+    if (size >= 0 && connection->session != NULL && reads_ahead(connection)) {
+        on_read_ahead(connection, (size_t)size);
         return;
     }
     if (size == 0) {
@@ -254,6 +314,7 @@ static void on_written(uv_write_t *request, int status)
 {
     struct connection *connection = request->data;
     connection->is_writing = false;
+    connection->is_stuck = false;
     buf_deinit(&connection->writing);
     if (status != 0) {
         connection_close(connection);
@@ -344,6 +405,29 @@ static bool is_drained(const struct connection *connection)
              !connection_has_unread_input(connection)));
 }
 
+/* All that the owner was given is answered: the error takes the place of the next reply. */
+static void tell_overrun(struct connection *connection)
+{
+    const struct connection_owner *owner = owner_of(connection);
+    if (connection->is_overrun && !connection->was_told && !owner->is_busy(connection->session) &&
+        !owner->is_full(connection->session)) {
+        connection->was_told = true;
+        buf_append(owner->output(connection->session), connection->listener->options.overrun);
+        connection_wake(connection);
+    }
+}
+
+static bool wants_input(const struct connection *connection)
+{
+    if (connection->is_finished || is_drained(connection)) {
+        return false;
+    }
+    if (reads_ahead(connection)) {
+        return connection->is_overrun || may_read_ahead(connection);
+    }
+    return !connection->is_held && !owner_of(connection)->wants_close(connection->session);
+}
+
 static void flush(struct loop_work *work)
 {
     struct connection *connection = LIST_ITEM(work, struct connection, work);
@@ -356,9 +440,13 @@ static void flush(struct loop_work *work)
         connection_close(connection);
         return;
     }
+    catch_up(connection);
     account(connection);
     if (connection->is_closing) {
         return;
+    }
+    if (connection_unwritten(connection) == 0) {
+        tell_overrun(connection);
     }
     const size_t left = connection_unwritten(connection);
     if (left > limits_of(connection)->output_max) {
@@ -367,16 +455,18 @@ static void flush(struct loop_work *work)
         connection_close(connection);
         return;
     }
-    const bool is_last = connection->is_finished || is_drained(connection);
+    const bool is_sent = connection->is_finished && read_ahead_is_empty(&connection->ahead);
+    const bool is_last =
+        (connection->is_overrun ? connection->was_told : is_sent) || is_drained(connection);
     if (left == 0 && (owner->wants_close(session) || (is_last && !owner->is_busy(session)))) {
         leave(connection);
         return;
     }
     connection->is_held = owner->is_full(session) || left > limits_of(connection)->output_stop;
-    if (is_last || connection->is_held || owner->wants_close(session)) {
-        stop_reading(connection);
-    } else {
+    if (wants_input(connection)) {
         start_reading(connection);
+    } else {
+        stop_reading(connection);
     }
 }
 
@@ -415,6 +505,29 @@ static void probe(struct connection *connection)
     }
 }
 
+/* Of a connection with unwritten output, whose client may be blocked in a write. */
+static void check_stuck(struct connection *connection, uint64_t now_ms)
+{
+    const struct listener_options *options = &connection->listener->options;
+    if (options->overrun.size == 0 || options->budget == NULL || connection->is_reading ||
+        connection->is_overrun || connection->listener->is_draining ||
+        now_ms < connection->moved_ms + STUCK_MS || !connection_has_unread_input(connection)) {
+        return;
+    }
+    connection->is_stuck = true;
+    connection_wake(connection);
+    if (!may_read_ahead(connection) &&
+        now_ms >= connection->moved_ms + options->limits.overrun_ms) {
+        log_event(LOG_WARN, "client_closed",
+                  "reason=\"its pipeline does not fit into client-memory-max\" bytes=%zu",
+                  connection->ahead.memory);
+        connection->listener->stats.memory_closed++;
+        connection->is_overrun = true;
+        read_ahead_clear(&connection->ahead);
+        connection_finish(connection);
+    }
+}
+
 void connection_check_time(struct connection *connection, uint64_t now_ms)
 {
     struct listener *listener = connection->listener;
@@ -436,6 +549,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
         connection_wake(connection);
     }
     if (connection_unwritten(connection) > 0) {
+        check_stuck(connection, now_ms);
         if (now_ms - connection->moved_ms >= limits->stall_ms) {
             listener->stats.slow_closed++;
             log_event(LOG_WARN, "client_closed", "reason=\"does not read its replies\"");

@@ -11,7 +11,8 @@
  * A connection stops reading while its owner is full or its unwritten output passes a limit, so a
  * client that does not read its replies stops being served before it costs memory, and is closed
  * when nothing of its output moved for a while. What all connections hold together comes out of a
- * budget (base/budget.h); when it is used up, those that do not read are closed first.
+ * budget (base/budget.h); when it is used up, those that do not read are closed first. Within the
+ * budget, a client that writes before it reads is read ahead (net/read_ahead.h).
  *
  * Closing by the owner's wish is gentle: the output is written, our side shut down, and what the
  * client still sends is thrown away for a moment. A plain close would answer it with a reset, and

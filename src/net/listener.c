@@ -25,6 +25,7 @@ struct connection_limits connection_limits_default(void)
         .output_stop = (size_t)1024 * 1024,
         .output_max = (size_t)1024 * 1024 * 1024,
         .stall_ms = 30000,
+        .overrun_ms = 2000,
         .half_command_ms = 60000,
         .idle_ms = 0,
         .keepalive_s = 60,

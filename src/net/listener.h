@@ -11,6 +11,7 @@ struct connection_limits {
     size_t output_stop;       /* Unwritten output from which on nothing more is read. */
     size_t output_max;        /* Unwritten output for which the client is closed at once. */
     uint32_t stall_ms;        /* Closed when none of its output moved for so long. */
+    uint32_t overrun_ms;      /* Overrun when it fills the budget and reads nothing for so long. */
     uint32_t half_command_ms; /* Closed when a request stays incomplete and silent so long. */
     uint32_t idle_ms;         /* Closed when silent for so long; 0 = never. */
     uint32_t keepalive_s;     /* TCP keep-alive: finds clients whose machine is gone. */
@@ -36,6 +37,10 @@ struct listener_options {
     struct connection_limits limits;
     struct bytes
         refusal; /* Sent to a client that is one too many. Lives as long as the listener. */
+    /* With it and a budget, clients that write without reading are read ahead (net/read_ahead.h).
+     * One that sends more than fits is told this after its replies, and closed. Lives as long as
+     * the listener. */
+    struct bytes overrun;
     struct connection_owner owner;
     struct budget *budget; /* Borrowed; NULL = none. */
     /* When set, the listener serves nobody: this is given each client's socket, with owner.context,

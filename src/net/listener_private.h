@@ -4,6 +4,7 @@
 
 #include "base/budget.h"
 #include "net/listener.h"
+#include "net/read_ahead.h"
 
 struct connection_pool {
     struct list by_activity; /* The one that was inactive longest is first. */
@@ -35,8 +36,9 @@ struct connection {
     struct listener *listener;
     struct connection_pool *pool; /* Where it counts; NULL = nowhere. */
     struct list pool_link;
-    void *session;      /* The owner's; NULL once it was told `closed`. */
-    struct buf writing; /* Owned. What uv_write has in hand while is_writing. */
+    void *session;           /* The owner's; NULL once it was told `closed`. */
+    struct buf writing;      /* Owned. What uv_write has in hand while is_writing. */
+    struct read_ahead ahead; /* Owned. Input that the owner has not been given yet. */
     struct budget_holder held;
     uint64_t heard_ms; /* When the last byte came. */
     uint64_t moved_ms; /* When output was last empty or moved. */
@@ -48,6 +50,9 @@ struct connection {
     bool is_probed;   /* Whether it has gone (connection_owner). */
     bool is_leaving;  /* Our side is shut down; what comes is thrown away until the client ends. */
     bool is_closing;
+    bool is_stuck;   /* Its replies do not move: it is read ahead. */
+    bool is_overrun; /* That took too much: what it has sent ahead, and sends, is thrown away. */
+    bool was_told;   /* Of the overrun. */
     uint64_t leave_by_ms;
 };
 

@@ -11,6 +11,10 @@
 /* Enough for a client that sends request after request to send the next one. */
 #define HTTP_LINGER_MS 500
 
+#define RESP_OVERRUN                                                                               \
+    "-TOOBIG the pipeline does not fit into client-memory-max; this command and those behind it "  \
+    "were not executed: read replies while sending, or send fewer commands at a time\r\n"
+
 void clients_wake(void *context, struct session *session)
 {
     (void)session;
@@ -177,6 +181,7 @@ static int open_door(struct server *server,
         .awaits_address = server->config.profile != NULL,
         .limits = clients_limits(door->kind),
         .refusal = bytes_of_text(refusal_of(door->kind)),
+        .overrun = bytes_of_text(door->kind == SESSION_RESP ? RESP_OVERRUN : ""),
         .owner = clients_owner(door, opened),
         .budget = &server->client_memory,
     };
