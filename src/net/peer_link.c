@@ -406,6 +406,13 @@ bool peer_link_is_connected(const struct peer_link *link)
     return link->state == LINK_CONNECTED;
 }
 
+bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address)
+{
+    int size = (int)sizeof *out_address;
+    return link->state == LINK_CONNECTED &&
+           uv_tcp_getpeername(&link->socket, (struct sockaddr *)out_address, &size) == 0;
+}
+
 struct peer_link_stats peer_link_stats(const struct peer_link *link)
 {
     return link->stats;

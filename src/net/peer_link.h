@@ -71,6 +71,8 @@ struct buf *peer_link_begin(struct peer_link *link);
 void peer_link_end(struct peer_link *link);
 
 bool peer_link_is_connected(const struct peer_link *link);
+/* The address that it is connected to; false when it is not. */
+bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address);
 struct peer_link_stats peer_link_stats(const struct peer_link *link);
 
 #endif

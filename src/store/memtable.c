@@ -11,6 +11,8 @@
 #define SLOTS_MIN      16
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
 #define PREFETCH_COUNT 16
+/* Rows of a range whose sizes are looked at. */
+#define SAMPLES_MAX 1024
 
 struct block {
     struct block *next;
@@ -34,6 +36,7 @@ struct memtable {
     uint8_t *room;        /* What is left of the newest shared block. */
     size_t room_size;
     size_t blocks_size;
+    size_t written_size;
     uint64_t epoch;
     size_t hold_count; /* With that of its maker. */
 };
@@ -154,6 +157,8 @@ static const struct row *put(struct memtable *memtable,
     struct slot *slot = find_slot(memtable, hash, key);
     struct row *old = slot->row;
     const bool was_written = old != NULL && old->kind != ROW_CACHED;
+    memtable->written_size += kind != ROW_CACHED ? key.size + value.size : 0;
+    memtable->written_size -= was_written ? old->key_size + old->value_size : 0;
     if (old != NULL && value.size <= old->value_room && !may_be_read(memtable, old)) {
         set_value(old, kind, value, memtable->epoch);
     } else {
@@ -383,6 +388,28 @@ bool memtable_is_dirty(const struct memtable *memtable)
 size_t memtable_key_count(const struct memtable *memtable)
 {
     return memtable->key_count;
+}
+
+size_t memtable_written_size(const struct memtable *memtable)
+{
+    return memtable->written_size;
+}
+
+size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to)
+{
+    const struct row_order *order = &memtable->written;
+    const struct order_position end = row_order_seek(order, to);
+    struct order_position at = row_order_seek(order, from);
+    const size_t stride = (end.leaf - at.leaf) * 64 / SAMPLES_MAX + 1; /* A leaf has fewer rows. */
+    size_t size = 0;
+    for (size_t i = 0; at.leaf != end.leaf || at.item != end.item; i++) {
+        if (i % stride == 0) {
+            const struct row *row = row_order_at(order, at);
+            size += ((size_t)row->key_size + row->value_size) * stride;
+        }
+        at = row_order_next(order, at);
+    }
+    return size < memtable->written_size ? size : memtable->written_size;
 }
 
 size_t memtable_size(const struct memtable *memtable)

@@ -63,6 +63,10 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine);
 /* Something was written, not only cached. */
 bool memtable_is_dirty(const struct memtable *memtable);
 size_t memtable_key_count(const struct memtable *memtable);
+/* Bytes of the keys and values that were written, as memtable_copy_to would write them. */
+size_t memtable_written_size(const struct memtable *memtable);
+/* The same of the keys [from, to), estimated from a sample when there are many. */
+size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to);
 /* Bytes of memory in use. */
 size_t memtable_size(const struct memtable *memtable);
 

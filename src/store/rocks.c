@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "store/engine.h"
 #include "store/rocks_load.h"
+#include "store/rocks_reclaim.h"
 
 #include <rocksdb/c.h>
 #include <stdatomic.h>
@@ -37,6 +38,7 @@ struct rocks {
     rocksdb_readoptions_t *read_persisted;
     rocksdb_writeoptions_t *write;
     struct rocks_loader *loader; /* Below the table, or NULL. */
+    struct reclaimer *reclaimer; /* Likewise. */
     char read_error[ERROR_TEXT_SIZE];
     /* Writes and flushes may come from another thread: their first failure is written once. */
     char write_error[ERROR_TEXT_SIZE];
@@ -129,6 +131,22 @@ static int rocks_get(struct engine *engine, struct bytes key, struct engine_valu
     return get_with(engine, rocks_of(engine)->read, key, out_value);
 }
 
+/* RocksDB refuses even an empty write with the error that has stopped it. */
+static int background_error(struct rocks *rocks)
+{
+    rocksdb_writebatch_t *nothing = rocksdb_writebatch_create();
+    char *text = NULL;
+    rocksdb_write(rocks->db, rocks->write, nothing, &text);
+    rocksdb_writebatch_destroy(nothing);
+    const int err = take_error(text, rocks->read_error);
+    if (err == Q_ECORRUPT || err == Q_ENOSPC) {
+        return err;
+    }
+    (void)snprintf(rocks->read_error, ERROR_TEXT_SIZE,
+                   "a flush or a compaction failed, see db/LOG");
+    return Q_EIO;
+}
+
 static int rocks_get_persisted(struct engine *engine,
                                struct bytes key,
                                struct engine_value *out_value)
@@ -137,9 +155,7 @@ static int rocks_get_persisted(struct engine *engine,
     uint64_t errors = 0;
     if (rocksdb_property_int(rocks_of(engine)->db, "rocksdb.background-errors", &errors) == 0 &&
         errors > 0) {
-        (void)snprintf(rocks_of(engine)->read_error, ERROR_TEXT_SIZE,
-                       "a flush or a compaction failed, see db/LOG");
-        return Q_EIO;
+        return background_error(rocks_of(engine));
     }
     return get_with(engine, rocks_of(engine)->read_persisted, key, out_value);
 }
@@ -156,7 +172,13 @@ static int rocks_write(struct engine *engine,
 {
     struct rocks *rocks = rocks_of(engine);
     if (rocks->loader != NULL) {
-        return take_write_error(rocks, rocks_load(rocks->loader, rocks->db, operations, count));
+        reclaimer_sample(rocks->reclaimer, operations, count);
+        const int err =
+            take_write_error(rocks, rocks_load(rocks->loader, rocks->db, operations, count));
+        if (err == Q_OK) {
+            reclaimer_loaded(rocks->reclaimer);
+        }
+        return err;
     }
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     for (size_t i = 0; i < count; i++) {
@@ -294,6 +316,7 @@ static void rocks_close(struct engine *engine)
         return;
     }
     struct rocks *rocks = rocks_of(engine);
+    reclaimer_free(rocks->reclaimer);
     if (rocks->db != NULL) {
         rocksdb_cancel_all_background_work(rocks->db, 1);
         rocksdb_close(rocks->db);
@@ -320,6 +343,7 @@ static rocksdb_options_t *make_options(size_t cache_size)
     rocksdb_options_set_max_write_buffer_number(options, WRITE_BUFFER_COUNT);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
+    rocksdb_options_set_max_compaction_bytes(options, ROCKS_COMPACTION_SIZE_MAX);
     rocksdb_options_set_max_log_file_size(options, INFO_LOG_SIZE);
     rocksdb_options_set_keep_log_file_num(options, INFO_LOG_COUNT);
     rocksdb_options_set_info_log_level(options, 2); /* Warnings. */
@@ -402,6 +426,9 @@ static int open_in(const char *directory,
         }
         return err;
     }
+    if (rocks->loader != NULL) {
+        rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_hurry(rocks->loader));
+    }
     *out_engine = &rocks->engine;
     return Q_OK;
 }
@@ -430,4 +457,19 @@ int rocks_open_below_table(const char *directory,
 {
     const struct open_mode mode = {.cache_size = cache_size, .is_urgent = is_urgent};
     return open_in(directory, mode, out_engine, error, error_size);
+}
+
+struct rocks_usage rocks_usage(struct engine *engine)
+{
+    return reclaimer_usage(rocks_of(engine)->reclaimer);
+}
+
+uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to)
+{
+    return reclaimer_size_of(rocks_of(engine)->reclaimer, from, to);
+}
+
+void rocks_reclaim(struct engine *engine, struct reclaim_order order)
+{
+    reclaimer_run(rocks_of(engine)->reclaimer, order);
 }

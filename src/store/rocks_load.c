@@ -38,6 +38,7 @@ struct rocks_loader {
     struct pacer loading;
     struct pacer compacting; /* One compaction runs at a time. */
     atomic_bool is_behind;
+    atomic_bool is_hurried;
     char path[];
 };
 
@@ -58,7 +59,7 @@ static void pace(struct pacer *pacer, size_t size)
 
 /* A filter that keeps everything: the rate limiter of the C API has one rate for ever. */
 /* NOLINTBEGIN(readability-function-size,readability-non-const-parameter): RocksDB's signature. */
-static unsigned char pace_compaction(void *pacer,
+static unsigned char pace_compaction(void *context,
                                      int level,
                                      const char *key,
                                      size_t key_size,
@@ -69,21 +70,24 @@ static unsigned char pace_compaction(void *pacer,
                                      unsigned char *out_is_changed)
 {
     (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
-    pace(pacer, key_size + value_size);
+    struct rocks_loader *loader = context;
+    if (!atomic_load(&loader->is_hurried)) {
+        pace(&loader->compacting, key_size + value_size);
+    }
     *out_is_changed = 0;
     return 0;
 }
 /* NOLINTEND(readability-function-size,readability-non-const-parameter) */
 
-static const char *filter_name(void *pacer)
+static const char *filter_name(void *context)
 {
-    (void)pacer;
+    (void)context;
     return "pacer";
 }
 
-static void filter_gone(void *pacer)
+static void filter_gone(void *context)
 {
-    (void)pacer;
+    (void)context;
 }
 
 static uint64_t number_of(rocksdb_t *db, const char *property)
@@ -192,8 +196,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->options = options;
     loader->loading.is_urgent = is_urgent;
     loader->compacting.is_urgent = &loader->is_behind;
-    loader->filter = rocksdb_compactionfilter_create(&loader->compacting, filter_gone,
-                                                     pace_compaction, filter_name);
+    loader->filter =
+        rocksdb_compactionfilter_create(loader, filter_gone, pace_compaction, filter_name);
     rocksdb_options_set_compaction_filter(options, loader->filter);
     return loader;
 }
@@ -204,6 +208,11 @@ void rocks_loader_free(struct rocks_loader *loader)
         rocksdb_compactionfilter_destroy(loader->filter);
         heap_free(loader);
     }
+}
+
+atomic_bool *rocks_loader_hurry(struct rocks_loader *loader)
+{
+    return &loader->is_hurried;
 }
 
 char *rocks_load(struct rocks_loader *loader,

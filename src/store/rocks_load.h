@@ -19,6 +19,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
                                       const atomic_bool *is_urgent);
 void rocks_loader_free(struct rocks_loader *loader);
+/* While it is set, compactions are not paced. */
+atomic_bool *rocks_loader_hurry(struct rocks_loader *loader);
 
 /* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
  * text of the error, which the caller frees. */

@@ -12,6 +12,11 @@
 /* Of a layer's share, for each key that its hash is prepared for: the hash takes a third at most.
  */
 #define KEY_SHARE_SIZE 128
+/* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
+#define LARGE_SIZE 1024
+/* Taken to be freed by deleting a row that no layer has, and a range. */
+#define UNKNOWN_ROW_SIZE   4096
+#define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
 
 _Static_assert(SHARES <= TABLE_LAYERS_MAX, "unflushed layers cannot be evicted");
 
@@ -27,6 +32,8 @@ struct table {
     size_t pinned_count;
     size_t pinned_size; /* Their bytes. */
     bool wants_flush;   /* Of the active one, as soon as the flusher is free. */
+    bool is_stalled;
+    bool has_read_large; /* Since the last write. */
     int failure;
     struct table_stats stats;
 };
@@ -113,6 +120,8 @@ static void seal(struct table *table)
     table->layer_count++;
     table->sealed_count++;
     table->wants_flush = false;
+    table->is_stalled = false;
+    table->stats.freed = 0;
 }
 
 static bool is_full(const struct table *table)
@@ -170,6 +179,33 @@ static int table_flush(struct engine *engine, bool wait)
     return err;
 }
 
+static size_t freed_by(const struct table *table, const struct engine_operation *operation)
+{
+    if (operation->kind == ENGINE_DELETE_RANGE) {
+        return UNKNOWN_RANGE_SIZE;
+    }
+    const bool is_put = operation->kind == ENGINE_PUT;
+    if (is_put && (!table->has_read_large || operation->value.size >= LARGE_SIZE / 4)) {
+        return 0;
+    }
+    const struct row *old = NULL;
+    for (size_t i = 0; i < table->layer_count; i++) {
+        if (memtable_get(table->layers[i], operation->key, &old)) {
+            const bool is_below = old != NULL && (i > 0 || old->kind == ROW_CACHED);
+            return is_below && (!is_put || old->value_size >= LARGE_SIZE)
+                       ? (size_t)old->key_size + old->value_size
+                       : 0;
+        }
+    }
+    return is_put ? 0 : UNKNOWN_ROW_SIZE;
+}
+
+static void note_stall(struct table *table)
+{
+    table->stats.stalls += !table->is_stalled;
+    table->is_stalled = true;
+}
+
 static int table_write(struct engine *engine,
                        const struct engine_operation *operations,
                        size_t count)
@@ -177,10 +213,14 @@ static int table_write(struct engine *engine,
     struct table *table = table_of(engine);
     int err = advance(table, false);
     if (err == Q_OK && is_full(table)) {
-        table->stats.stalls++;
+        note_stall(table);
         err = advance(table, true);
     }
     if (err == Q_OK) {
+        for (size_t i = 0; i < count; i++) {
+            table->stats.freed += freed_by(table, &operations[i]);
+        }
+        table->has_read_large = false;
         memtable_write(table->layers[0], operations, count);
     }
     return err;
@@ -218,12 +258,14 @@ static int table_get(struct engine *engine, struct bytes key, struct engine_valu
         if (row == NULL) {
             return Q_ENOTFOUND;
         }
+        table->has_read_large |= row->value_size >= LARGE_SIZE;
         *out_value = pin(table->layers[i], row);
         return Q_OK;
     }
     table->stats.misses++;
     const int err = engine_get(table->below, key, out_value);
     if (err == Q_OK) {
+        table->has_read_large |= out_value->bytes.size >= LARGE_SIZE;
         (void)advance(table, false); /* What can be read is right, whatever became of a flush. */
         take_over(table, key, out_value, !is_full(table));
     }
@@ -337,5 +379,33 @@ struct table_stats table_stats(const struct engine *engine)
     for (size_t i = 0; i < table->pinned_count; i++) {
         stats.memory += memtable_is_shared(table->pinned[i]) ? memtable_size(table->pinned[i]) : 0;
     }
+    for (size_t i = 0; i <= table->sealed_count; i++) {
+        stats.unflushed += memtable_written_size(table->layers[i]);
+    }
     return stats;
+}
+
+void table_poll(struct engine *engine)
+{
+    (void)advance(table_of(engine), false); /* A failure stays, for the next write. */
+}
+
+bool table_is_stalled(struct engine *engine)
+{
+    struct table *table = table_of(engine);
+    if (!is_full(table) || advance(table, false) != Q_OK || !is_full(table)) {
+        return false;
+    }
+    note_stall(table);
+    return true;
+}
+
+size_t table_unflushed_size(const struct engine *engine, struct bytes from, struct bytes to)
+{
+    const struct table *table = (const void *)engine;
+    size_t size = 0;
+    for (size_t i = 0; i <= table->sealed_count; i++) {
+        size += memtable_size_of(table->layers[i], from, to);
+    }
+    return size;
 }

@@ -47,12 +47,20 @@ struct table_stats {
     uint64_t hits;    /* Reads that a layer answered, ... */
     uint64_t misses;  /* ... and those that went below. */
     uint64_t flushes; /* Of layers. */
-    uint64_t stalls;  /* Writes that waited for the flusher. */
+    uint64_t stalls;  /* Times that writes had to wait for the flusher. */
+    size_t unflushed; /* Bytes of keys and values. */
+    size_t freed;     /* A guess of the bytes that the writes to the active layer make obsolete. */
 };
 
 /* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
  * table waits for the job under way and drops what is not flushed. */
 struct engine *table_new(struct engine *below, const struct table_options *options);
 struct table_stats table_stats(const struct engine *engine);
+/* Takes note of a flush that has ended and starts the next, as a write would. */
+void table_poll(struct engine *engine);
+/* True when a write would wait for the flusher, which is hurried then. */
+bool table_is_stalled(struct engine *engine);
+/* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
+size_t table_unflushed_size(const struct engine *engine, struct bytes from, struct bytes to);
 
 #endif

@@ -142,6 +142,34 @@ void wal_release(struct wal *wal, group_id stream, uint64_t upto)
     }
 }
 
+/* Its records take more than `tail_max`, or its file does because it was a spare. */
+static bool has_long_tail(const struct wal *wal, uint64_t tail_max)
+{
+    const uint64_t end = wal->write_at.offset;
+    const uint64_t size = wal->segments[wal->segment_count - 1].size;
+    const uint64_t unused = size > end + 2 * WAL_ZERO_AHEAD ? size - end - 2 * WAL_ZERO_AHEAD : 0;
+    return end > 0 && end - wal->head_size + unused > tail_max;
+}
+
+void wal_shrink(struct wal *wal, uint64_t tail_max)
+{
+    if (wal->segment_count == 0) {
+        return;
+    }
+    wal->wants_roll = has_long_tail(wal, tail_max);
+    wal->wants_shrink = true;
+    const bool needs_job =
+        wal->wants_roll || wal->spare_count > 0 || wal_segments_free_count(wal) > 0;
+    for (size_t i = 0; i < wal->stream_count && needs_job && !wal_has_pending(wal); i++) {
+        const struct wal_stream *stream = &wal->streams[i];
+        if (stream->has_state) {
+            uint8_t state[WAL_STATE_SIZE_MAX];
+            memcpy(state, stream->state, stream->state_size);
+            (void)wal_append_state(wal, stream->id, bytes_of(state, stream->state_size));
+        }
+    }
+}
+
 wal_ticket wal_appended(const struct wal *wal)
 {
     return wal->appended;
@@ -217,9 +245,9 @@ static void choose_retired(struct wal *wal, bool is_first)
     }
     job->retired = heap_realloc(job->retired, job->retired_count * sizeof *job->retired);
     for (size_t i = 0; i < job->retired_count; i++) {
-        job->retired[i] =
-            (struct wal_retired){.number = wal->segments[i].number,
-                                 .is_oversized = wal->segments[i].size > wal->device.segment_size};
+        job->retired[i] = (struct wal_retired){
+            .number = wal->segments[i].number,
+            .is_removed = job->shrinks || wal->segments[i].size > wal->device.segment_size};
     }
     wal_segments_drop(wal, job->retired_count);
 }
@@ -233,7 +261,10 @@ bool wal_job_begin(struct wal *wal)
     const uint64_t wanted = wal_batch_size(buf_size(&wal->pending) - WAL_BATCH_HEADER_SIZE);
     const bool is_full =
         wal->write_at.offset > 0 && wal->write_at.offset + wanted > wal->device.segment_size;
-    job->rolls = wal->segment_count == 0 || is_full;
+    job->rolls = wal->segment_count == 0 || is_full || wal->wants_roll;
+    job->shrinks = wal->wants_shrink;
+    wal->wants_roll = false;
+    wal->wants_shrink = false;
     Q_MARK_IF(WAL_ROLLED, is_full);
     if (job->rolls) {
         wal->write_at = (struct wal_position){.segment = wal->number_next++};
@@ -253,6 +284,7 @@ bool wal_job_begin(struct wal *wal)
     job->ticket = wal->appended;
     wal_index_settle(wal);
     choose_retired(wal, is_first);
+    wal->head_size = is_first ? size : wal->head_size;
     wal->write_at.offset += size;
     wal->in_flight = true;
     return true;

@@ -86,6 +86,12 @@ wal_ticket wal_append_forget(struct wal *wal, group_id stream);
 /* Entries of the stream with an index <= upto are not needed any more. */
 void wal_release(struct wal *wal, group_id stream, uint64_t upto);
 
+/* Gives disk space back with the next job: spares are removed, and so are released segments. If the
+ * newest segment holds more than `tail_max` bytes, a new one is begun so that it can follow.
+ * Appends a record when a job is needed and nothing else would start one. Call it again until
+ * wal_stats is satisfactory. */
+void wal_shrink(struct wal *wal, uint64_t tail_max);
+
 wal_ticket wal_appended(const struct wal *wal); /* Everything appended so far. */
 wal_ticket wal_durable(const struct wal *wal);
 bool wal_has_pending(const struct wal *wal);

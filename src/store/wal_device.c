@@ -8,10 +8,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A segment that is new on the disk is zero-filled this far ahead of its end, after the sync, so
- * that later batches land in blocks that are there already: their fdatasync then has no journal to
- * write (89 us against 136 us). The next commit waits for the zeros: 1 MiB doubled the p99. */
-#define ZERO_AHEAD ((uint64_t)128 * 1024)
 /* A page: a larger write makes a larger folio, all of which each small batch has to go through. */
 #define ZERO_CHUNK ((size_t)4096)
 /* To write a batch of this size twice costs more than the journal. */
@@ -67,8 +63,24 @@ static int open_segment(struct wal_device *device, uint64_t number)
     return sync_log_directory(device);
 }
 
+/* Not synced: a spare that comes back after a crash is a spare again. */
+static int remove_spares(struct wal_device *device)
+{
+    int err = Q_OK;
+    while (device->spare_count > 0 && err == Q_OK) {
+        char spare[WAL_PATH_SIZE];
+        wal_spare_path(device->spares[--device->spare_count], spare);
+        err = device->files->remove(device->files->context, spare);
+    }
+    return err;
+}
+
 int wal_device_write(struct wal_device *device, struct wal_job *job)
 {
+    const int removed = job->shrinks ? remove_spares(device) : Q_OK;
+    if (removed != Q_OK) {
+        return removed;
+    }
     if (job->rolls) {
         const int err = open_segment(device, job->batch.at.segment);
         if (err != Q_OK) {
@@ -98,7 +110,7 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
     char path[WAL_PATH_SIZE];
     wal_segment_path(retired->number, path);
     int err = Q_OK;
-    if (retired->is_oversized || device->spare_count >= device->spare_max) {
+    if (retired->is_removed || device->spare_count >= device->spare_max) {
         Q_MARK(WAL_SEGMENT_REMOVED);
         err = files->remove(files->context, path);
     } else {
@@ -121,10 +133,11 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
 static int zero_ahead(struct wal_device *device, uint64_t end)
 {
     static const uint8_t zeros[ZERO_CHUNK];
-    if (device->file_size >= device->segment_size || device->file_size - end >= ZERO_AHEAD / 2) {
+    if (device->file_size >= device->segment_size ||
+        device->file_size - end >= WAL_ZERO_AHEAD / 2) {
         return Q_OK;
     }
-    uint64_t target = device->file_size + ZERO_AHEAD;
+    uint64_t target = device->file_size + WAL_ZERO_AHEAD;
     target = target < device->segment_size ? target : device->segment_size;
     const struct files *files = device->files;
     while (device->file_size < target) {

@@ -15,6 +15,10 @@
 #define WAL_SPARE_MAX       2     /* The default of wal_options.spare_max. */
 #define WAL_STREAM_SLOTS    16384 /* Of the hash table: twice WAL_STREAMS_MAX. */
 #define WAL_SEGMENT_MINIMUM 4096
+/* A segment that is new on the disk is zero-filled this far ahead of its end, after the sync, so
+ * that later batches land in blocks that are there already: their fdatasync then has no journal to
+ * write (89 us against 136 us). The next commit waits for the zeros: 1 MiB doubled the p99. */
+#define WAL_ZERO_AHEAD ((uint64_t)128 * 1024)
 
 struct wal_stream {
     group_id id;
@@ -40,7 +44,7 @@ struct wal_segment {
 
 struct wal_retired {
     uint64_t number;
-    bool is_oversized; /* Not fit for a spare. */
+    bool is_removed; /* Not fit for a spare, or none is wanted. */
 };
 
 /* The files, as the executor of jobs sees them. */
@@ -59,6 +63,7 @@ struct wal_job {
     struct buf buffer; /* Room for the header, then the body, padded. */
     struct wal_batch batch;
     bool rolls;                  /* The batch is the first of a new segment. */
+    bool shrinks;                /* No spare is kept. */
     struct wal_retired *retired; /* Owned. Segments nobody needs once this job is synced. */
     size_t retired_count;
     wal_ticket ticket;
@@ -73,6 +78,9 @@ struct wal {
     wal_ticket durable;
     bool in_flight;
     bool failed;
+    bool wants_shrink; /* These two of the next job. */
+    bool wants_roll;
+    uint64_t head_size; /* Of the first batch of the newest segment; 0 when it was recovered. */
 
     struct wal_position durable_at; /* End of the last batch known to be synced. */
     struct wal_position write_at;   /* Where the next batch goes, if it fits. */

@@ -1,0 +1,11 @@
+/* The CPU time of a thread, for another thread that watches it. */
+#ifndef Q_BASE_OS_CPU_CLOCK_H
+#define Q_BASE_OS_CPU_CLOCK_H
+
+#include <pthread.h>
+#include <stdint.h>
+
+/* Of a thread that is running; 0 when the system does not tell. */
+uint64_t cpu_clock_ms(pthread_t thread);
+
+#endif

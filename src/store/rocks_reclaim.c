@@ -1,0 +1,337 @@
+#include "store/rocks_reclaim.h"
+
+#include "base/check.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "store/dead_bytes.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define FILE_NAME "/GARBAGE"
+
+/* Old values that one flush looks up, for its deletions and for its small values each. */
+#define SAMPLES_MAX 256
+/* A value below this size may stand for a deletion, as a leaderless tombstone does. */
+#define SMALL_VALUE_SIZE 256
+
+/* A compaction is worth it from so much garbage on, and from this part of what it rewrites. */
+#define BUSY_SIZE_MIN  ((uint64_t)64 * 1024 * 1024)
+#define BUSY_PART      2
+#define EAGER_SIZE_MIN ((uint64_t)64 * 1024)
+#define EAGER_PART     50
+/* Garbage that is not worth it is looked at again so seldom. */
+#define LOOK_MS 1000
+/* For the files that RocksDB writes besides tables. */
+#define FREE_MIN ((uint64_t)1024 * 1024)
+
+#define BOTTOMMOST_FORCE_OPTIMIZED 3 /* Ingested tombstones may be in the last level already. */
+
+struct reclaimer {
+    rocksdb_t *db;           /* Borrowed. */
+    atomic_bool *is_hurried; /* Borrowed. */
+    pthread_mutex_t lock;    /* Of `garbage` and its file. */
+    struct dead_bytes garbage;
+    struct dead_bytes sampled; /* The flusher's. */
+
+    pthread_t thread;
+    struct reclaim_order order; /* Of the thread. */
+    uint64_t next_at_ms;
+    atomic_uint_fast64_t reclaims;
+    atomic_bool is_done;
+    atomic_bool is_closing;
+    bool has_thread;
+    bool is_paused; /* RocksDB's own compactions are. */
+    char path[];
+};
+
+static uint64_t number_of(const struct reclaimer *reclaimer, const char *property)
+{
+    uint64_t number = 0;
+    return rocksdb_property_int(reclaimer->db, property, &number) == 0 ? number : 0;
+}
+
+uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to)
+{
+    const char *start = (const char *)from.data;
+    const char *limit = (const char *)to.data;
+    uint64_t size = 0;
+    char *error = NULL;
+    rocksdb_approximate_sizes(reclaimer->db, 1, &start, &from.size, &limit, &to.size, &size,
+                              &error);
+    rocksdb_free(error); /* Reads will meet it, too. */
+    return size;
+}
+
+/* ---- estimating ---- */
+
+static bool is_candidate(const struct engine_operation *operation, enum engine_operation_kind kind)
+{
+    return operation->kind == kind && operation->value.size < SMALL_VALUE_SIZE;
+}
+
+static uint64_t freed_by(const struct reclaimer *reclaimer,
+                         const rocksdb_readoptions_t *read,
+                         const struct engine_operation *operation)
+{
+    char *error = NULL;
+    rocksdb_pinnableslice_t *old = rocksdb_get_pinned(
+        reclaimer->db, read, (const char *)operation->key.data, operation->key.size, &error);
+    rocksdb_free(error);
+    size_t size = 0;
+    if (old != NULL) {
+        (void)rocksdb_pinnableslice_value(old, &size);
+    }
+    const size_t key_count = old != NULL ? 2 : 1; /* The tombstone is garbage itself. */
+    rocksdb_pinnableslice_destroy(old);
+    if (operation->kind == ENGINE_DELETE) {
+        return size + key_count * operation->key.size;
+    }
+    return size >= 2 * SMALL_VALUE_SIZE ? size - operation->value.size : 0;
+}
+
+static void sample_rows(struct reclaimer *reclaimer,
+                        const struct engine_operation *operations,
+                        size_t count,
+                        enum engine_operation_kind kind)
+{
+    size_t candidates = 0;
+    for (size_t i = 0; i < count; i++) {
+        candidates += is_candidate(&operations[i], kind);
+    }
+    const size_t stride = candidates / SAMPLES_MAX + 1;
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(read, 0);
+    for (size_t i = 0, seen = 0; i < count; i++) {
+        if (!is_candidate(&operations[i], kind) || seen++ % stride != stride / 2) {
+            continue;
+        }
+        const uint64_t size = freed_by(reclaimer, read, &operations[i]) * stride;
+        const uint64_t prefix = dead_bytes_prefix_of(operations[i].key);
+        if (size > 0) {
+            dead_bytes_add(&reclaimer->sampled, (struct dead_range){prefix, prefix, size});
+        }
+    }
+    rocksdb_readoptions_destroy(read);
+}
+
+void reclaimer_sample(struct reclaimer *reclaimer,
+                      const struct engine_operation *operations,
+                      size_t count)
+{
+    dead_bytes_deinit(&reclaimer->sampled);
+    for (size_t i = 0; i < count && operations[i].kind == ENGINE_DELETE_RANGE; i++) {
+        const struct engine_operation *range = &operations[i];
+        const uint64_t size = reclaimer_size_of(reclaimer, range->key, range->value);
+        if (size > 0) {
+            dead_bytes_add(&reclaimer->sampled,
+                           (struct dead_range){dead_bytes_prefix_of(range->key),
+                                               dead_bytes_prefix_of(range->value), size});
+        }
+    }
+    sample_rows(reclaimer, operations, count, ENGINE_DELETE);
+    sample_rows(reclaimer, operations, count, ENGINE_PUT);
+}
+
+void reclaimer_loaded(struct reclaimer *reclaimer)
+{
+    if (reclaimer->sampled.count == 0) {
+        return;
+    }
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    for (size_t i = 0; i < reclaimer->sampled.count; i++) {
+        dead_bytes_add(&reclaimer->garbage, reclaimer->sampled.ranges[i]);
+    }
+    dead_bytes_save(&reclaimer->garbage, reclaimer->path);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+}
+
+/* ---- compacting ---- */
+
+static uint64_t stored_in(const struct reclaimer *reclaimer, const struct dead_range *range)
+{
+    const struct dead_bounds bounds = dead_bytes_bounds_of(range);
+    return reclaimer_size_of(reclaimer, bytes_of(bounds.from, sizeof bounds.from),
+                             bytes_of(bounds.to, sizeof bounds.to));
+}
+
+static bool is_worth_it(const struct reclaimer *reclaimer, const struct dead_range *range)
+{
+    return range->size >=
+           stored_in(reclaimer, range) / (reclaimer->order.is_eager ? EAGER_PART : BUSY_PART);
+}
+
+/* The first range from `from` on that is worth it, with those behind it that are as well: files
+ * span many ranges, and would be rewritten for each. Its size is 0 when there is none. */
+static struct dead_range choose(const struct reclaimer *reclaimer,
+                                const struct dead_bytes *garbage,
+                                size_t *from)
+{
+    struct dead_range chosen = {0};
+    for (; *from < garbage->count; ++*from) {
+        const struct dead_range *next = &garbage->ranges[*from];
+        const struct dead_range joined = {chosen.size > 0 ? chosen.first : next->first, next->last,
+                                          chosen.size + next->size};
+        if (is_worth_it(reclaimer, &joined)) {
+            chosen = joined;
+        } else if (chosen.size > 0) {
+            break;
+        }
+    }
+    return chosen;
+}
+
+static double property_in(const char *text, const char *name)
+{
+    const char *at = text != NULL ? strstr(text, name) : NULL;
+    return at != NULL ? strtod(at + strlen(name), NULL) : 0;
+}
+
+/* A compaction writes at most what is alive before it frees anything. */
+static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
+{
+    if (reclaimer->order.free >= reclaimer->order.need) {
+        return true;
+    }
+    char *text = rocksdb_property_value(reclaimer->db, "rocksdb.aggregated-table-properties");
+    const double raw = property_in(text, "raw key size=") + property_in(text, "raw value size=");
+    rocksdb_free(text);
+    const double alive = raw > (double)garbage ? 1 - (double)garbage / raw : 0;
+    const double size = (double)number_of(reclaimer, "rocksdb.live-sst-files-size");
+    const double margin = 0.1; /* For the error of the estimate. */
+    return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
+}
+
+static void compact(struct reclaimer *reclaimer, struct dead_range range)
+{
+    const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
+    atomic_store(reclaimer->is_hurried, reclaimer->order.is_eager);
+    rocksdb_compact_range_opt(reclaimer->db, options, (const char *)bounds.from, sizeof bounds.from,
+                              (const char *)bounds.to, sizeof bounds.to);
+    atomic_store(reclaimer->is_hurried, false);
+    rocksdb_compactoptions_destroy(options);
+    if (atomic_load(&reclaimer->is_closing)) {
+        return; /* It was cut short. */
+    }
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    dead_bytes_remove(&reclaimer->garbage, range);
+    dead_bytes_save(&reclaimer->garbage, reclaimer->path);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    atomic_fetch_add(&reclaimer->reclaims, 1);
+}
+
+static uint64_t size_min(struct reclaim_order order)
+{
+    return order.is_eager ? EAGER_SIZE_MIN : BUSY_SIZE_MIN;
+}
+
+/* One compaction: what is free is to be measured anew for the next. */
+static void *run(void *context)
+{
+    struct reclaimer *reclaimer = context;
+    struct dead_bytes garbage = {0};
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    for (size_t i = 0; i < reclaimer->garbage.count; i++) {
+        dead_bytes_add(&garbage, reclaimer->garbage.ranges[i]);
+    }
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    struct dead_range best = {0};
+    for (size_t from = 0; from < garbage.count;) {
+        const struct dead_range range = choose(reclaimer, &garbage, &from);
+        best = range.size > best.size ? range : best;
+    }
+    dead_bytes_deinit(&garbage);
+    if (best.size >= size_min(reclaimer->order) && fits(reclaimer, best.size)) {
+        compact(reclaimer, best);
+    }
+    atomic_store(&reclaimer->is_done, true);
+    return NULL;
+}
+
+static void join(struct reclaimer *reclaimer)
+{
+    Q_CHECK(pthread_join(reclaimer->thread, NULL) == 0);
+    reclaimer->has_thread = false;
+    reclaimer->next_at_ms = clock_monotonic_ms() + LOOK_MS;
+}
+
+static void pause_compactions(struct reclaimer *reclaimer, bool is_paused)
+{
+    const char *const name = "disable_auto_compactions";
+    const char *const value = is_paused ? "true" : "false";
+    char *error = NULL;
+    rocksdb_set_options(reclaimer->db, 1, &name, &value, &error);
+    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
+    reclaimer->is_paused = is_paused;
+}
+
+/* ---- what others call ---- */
+
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, atomic_bool *is_hurried)
+{
+    const size_t path_size = strlen(directory) + sizeof FILE_NAME;
+    struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + path_size);
+    (void)snprintf(reclaimer->path, path_size, "%s" FILE_NAME, directory);
+    reclaimer->db = db;
+    reclaimer->is_hurried = is_hurried;
+    Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);
+    dead_bytes_load(&reclaimer->garbage, reclaimer->path);
+    return reclaimer;
+}
+
+void reclaimer_free(struct reclaimer *reclaimer)
+{
+    if (reclaimer == NULL) {
+        return;
+    }
+    if (reclaimer->has_thread) {
+        atomic_store(&reclaimer->is_closing, true);
+        rocksdb_disable_manual_compaction(reclaimer->db);
+        join(reclaimer);
+    }
+    dead_bytes_deinit(&reclaimer->garbage);
+    dead_bytes_deinit(&reclaimer->sampled);
+    Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
+    heap_free(reclaimer);
+}
+
+struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
+{
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    const uint64_t garbage = dead_bytes_size(&reclaimer->garbage);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    return (struct rocks_usage){.size = number_of(reclaimer, "rocksdb.live-sst-files-size"),
+                                .garbage = garbage,
+                                .reclaims = atomic_load(&reclaimer->reclaims),
+                                .is_compacting =
+                                    number_of(reclaimer, "rocksdb.num-running-compactions") > 0};
+}
+
+void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
+{
+    if (reclaimer->has_thread && atomic_load(&reclaimer->is_done)) {
+        join(reclaimer);
+    }
+    const struct rocks_usage usage = reclaimer_usage(reclaimer);
+    if (reclaimer->has_thread || order.free < FREE_MIN) {
+        return;
+    }
+    const bool is_short = order.free < order.need;
+    if (is_short != reclaimer->is_paused && !usage.is_compacting) {
+        pause_compactions(reclaimer, is_short);
+    }
+    if (usage.garbage < size_min(order) || clock_monotonic_ms() < reclaimer->next_at_ms ||
+        (is_short && usage.is_compacting)) {
+        return;
+    }
+    reclaimer->order = order;
+    atomic_store(&reclaimer->is_done, false);
+    reclaimer->has_thread = pthread_create(&reclaimer->thread, NULL, run, reclaimer) == 0;
+    if (reclaimer->has_thread) {
+        (void)pthread_setname_np(reclaimer->thread, "reclaim"); /* For top and perf. */
+    }
+}

@@ -1,0 +1,28 @@
+/* What store/rocks_space.h is made of. Internal to store/rocks*. */
+#ifndef Q_STORE_ROCKS_RECLAIM_H
+#define Q_STORE_ROCKS_RECLAIM_H
+
+#include "store/rocks_space.h"
+
+#include <rocksdb/c.h>
+
+struct reclaimer;
+
+/* `db` and `is_hurried` are borrowed; the latter is set while a compaction is not to be paced. The
+ * caller owns the result, and frees it before the database is closed. */
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, atomic_bool *is_hurried);
+/* Ends the compaction under way. NULL is fine. */
+void reclaimer_free(struct reclaimer *reclaimer);
+
+/* In the flusher's thread: estimates what a sorted batch frees, before it is loaded, ... */
+void reclaimer_sample(struct reclaimer *reclaimer,
+                      const struct engine_operation *operations,
+                      size_t count);
+/* ... and counts that as garbage when it has been. */
+void reclaimer_loaded(struct reclaimer *reclaimer);
+
+struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer);
+uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to);
+void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order);
+
+#endif

@@ -1,0 +1,36 @@
+/* The disk space of RocksDB below the table: how much it takes, and getting it back.
+ *
+ * RocksDB compacts because of bytes written, so a few small tombstones would keep gigabytes alive.
+ * Each flush therefore samples what its deletions free (store/dead_bytes.h), and ranges with enough
+ * garbage are compacted by a thread of their own (docs/decisions/0068-reclaiming-space.md).
+ *
+ * `engine` is one of rocks_open_below_table. Calls come from the owner's thread.
+ */
+#ifndef Q_STORE_ROCKS_SPACE_H
+#define Q_STORE_ROCKS_SPACE_H
+
+#include "store/engine.h"
+
+/* Input of one compaction, about; less than RocksDB's default, because as much must be free. */
+#define ROCKS_COMPACTION_SIZE_MAX ((uint64_t)512 * 1024 * 1024)
+
+struct rocks_usage {
+    uint64_t size;     /* Bytes of the table files in use. */
+    uint64_t garbage;  /* Estimated, before compression. */
+    uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
+    bool is_compacting;
+};
+struct rocks_usage rocks_usage(struct engine *engine);
+/* Approximate bytes that the keys [from, to) take in files. */
+uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to);
+
+struct reclaim_order {
+    bool is_eager; /* A little garbage is worth it: the node is idle, or space is needed. */
+    uint64_t free; /* Bytes of the disk that a compaction may use. */
+    uint64_t need; /* Bytes that any compaction is content with. */
+};
+/* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
+ * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */
+void rocks_reclaim(struct engine *engine, struct reclaim_order order);
+
+#endif
