@@ -23,9 +23,12 @@
 #define VALUE_SIZE_DEFAULT  ((size_t)2 * 1024 * 1024)
 #define VALUE_SIZE_MAX      ((size_t)16 * 1024 * 1024)
 #define REQUEST_ID_SIZE_MAX ((size_t)56)               /* <unix ms>-<up to 40 characters> */
-#define REQUEST_ARGS_MAX    ((size_t)1 << 16)          /* Arguments of one command, e.g. MSET. */
+#define REQUEST_ARGS_MAX    ((size_t)1 << 20)          /* Arguments of one command, e.g. MSET. */
 #define REQUEST_SIZE_MAX    ((size_t)32 * 1024 * 1024) /* All arguments of one command. */
 #define INLINE_SIZE_MAX     ((size_t)64 * 1024)        /* An inline command, as Redis. */
+/* As many arguments as release 0.1.0 decodes. Also the limit in leaderless keyspaces, where each
+ * key is a request of its own, and the least that a memory budget allows. */
+#define REQUEST_ARGS_FEW ((size_t)1 << 16)
 /* A time to live in ms: added to the largest time there is (2^48 ms) it does not overflow. */
 #define TTL_MS_MAX (INT64_MAX - (INT64_C(1) << 48))
 

@@ -18,7 +18,9 @@
 #include "node/peer/peers.h"
 #include "node/peer/strangers.h"
 #include "node/peer/upgrade.h"
+#include "node/replica/busy.h"
 #include "node/replica/checksum.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/fence.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
@@ -136,6 +138,8 @@ static void receive_by_type(struct node *node,
     case PEER_ABOUT: about_receive(node, from, r); return;
     case PEER_ALIVE: liveness_heard(node, from, r); return;
     case PEER_LINKS: reachability_receive(node, from, header, r); return;
+    case PEER_SPACE: disk_space_receive(node, from, r); return;
+    case PEER_BUSY: busy_receive(node, from); return;
     case PEER_CLOCK: cluster_clock_receive(node, from, r); return;
     case PEER_MAP_ASK: map_asked(node, from, r); return;
     case PEER_MAP: map_answered(node, r); return;

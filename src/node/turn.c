@@ -24,6 +24,7 @@
 #include "node/rebalance/resharding.h"
 #include "node/rebalance/seating.h"
 #include "node/replica/checksum.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/fence.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
@@ -72,6 +73,7 @@ static const struct task MEMBER_TASKS[] = {
     {liveness_tick, liveness_deadline},
     {sight_tick, sight_deadline},
     {reachability_tick, reachability_deadline},
+    {disk_space_tick, disk_space_deadline},
     {schedule_tick, schedule_deadline},
     {snapshot_receive_tick, installing_deadline},
     {snapshot_send_tick, snapshot_send_deadline},

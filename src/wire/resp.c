@@ -13,11 +13,11 @@ static int fail(struct resp_parser *parser, int err, const char *text)
 }
 
 /* The limits appear in the texts below. */
-_Static_assert(REQUEST_ARGS_MAX == 65536, "the text names the limit");
+_Static_assert(REQUEST_ARGS_MAX == 1048576, "the text names the limit");
 _Static_assert(VALUE_SIZE_MAX == (size_t)16 << 20, "the text names the limit");
 _Static_assert(REQUEST_SIZE_MAX == (size_t)32 << 20, "the text names the limit");
 
-#define TEXT_ARGS_MAX    "TOOBIG a command may have at most 65536 arguments"
+#define TEXT_ARGS_MAX    "TOOBIG a command may have at most 1048576 arguments"
 #define TEXT_VALUE_MAX   "TOOBIG an argument may have at most 16777216 bytes"
 #define TEXT_REQUEST_MAX "TOOBIG the arguments of a command may have at most 33554432 bytes"
 

@@ -175,7 +175,7 @@ TEST(announced_lengths_are_judged_before_their_bytes_come)
     snprintf(text, sizeof text, "*%zu\r\n", REQUEST_ARGS_MAX);
     EXPECT(parse(text).result == Q_EAGAIN);
     snprintf(text, sizeof text, "*%zu\r\n", REQUEST_ARGS_MAX + 1);
-    EXPECT(is_refused(text, Q_ETOOBIG, "TOOBIG a command may have at most 65536 arguments"));
+    EXPECT(is_refused(text, Q_ETOOBIG, "TOOBIG a command may have at most 1048576 arguments"));
     snprintf(text, sizeof text, "*1\r\n$%zu\r\n", VALUE_SIZE_MAX);
     EXPECT(parse(text).result == Q_EAGAIN);
     snprintf(text, sizeof text, "*1\r\n$%zu\r\n", VALUE_SIZE_MAX + 1);

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "base/os/pages.h"
 #include "db/collection/rows.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
@@ -96,11 +97,11 @@ int machine_init_with(struct machine *machine,
 
 int machine_init(struct machine *machine, struct engine *engine, group_id group)
 {
-    struct bytes *args = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *args);
+    struct bytes *args = pages_new(REQUEST_ARGS_MAX * sizeof *args);
     *machine = (struct machine){.engine = engine, .group = group, .args = args};
     const int err = load(machine);
     if (err != Q_OK) {
-        heap_free(args);
+        pages_free(args, REQUEST_ARGS_MAX * sizeof *args);
         machine->args = NULL;
     }
     machine->owns_args = err == Q_OK;
@@ -116,7 +117,7 @@ void machine_deinit(struct machine *machine)
     heap_free(machine->past);
     handover_deinit(&machine->handover);
     if (machine->owns_args) {
-        heap_free(machine->args);
+        pages_free(machine->args, REQUEST_ARGS_MAX * sizeof *machine->args);
     }
     *machine = (struct machine){0};
 }

@@ -62,6 +62,7 @@ struct node {
     /* The subsystems, from the lowest up; owned. */
     struct peering *peering;
     struct groups *groups;
+    struct disk_space *disk_space;
     struct requests *requests;
     struct metadata *metadata;
     struct copies *copies;

@@ -16,6 +16,7 @@
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/peer/peers.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/request/requests.h"
 
@@ -396,7 +397,8 @@ static void take_stretch(struct copy *copy,
                          struct origin_operation *operations)
 {
     struct node *node = copy->node;
-    const bool has_no_room = log_is_behind(node) && stretch->count > 0;
+    const bool has_no_room =
+        stretch->count > 0 && (log_is_behind(node) || disk_space_declines(node, copy->group));
     /* A new copy first gets what there is: streams do not say what was deleted before. */
     if (copy->is_new || knows(copy, stretch) || has_no_room || is_held_back(node, from) ||
         !meet_origin(copy, stretch->origin)) {

@@ -7,12 +7,16 @@
  *
  * Both give way to a slow flush and to a follower that needs a snapshot. log_memory_max does not:
  * past it the node waits for the flush, and then gives up what the follower would need.
+ *
+ * When the disk is short of space, or the log is large beside the data of an idle node, all of it
+ * goes that is flushed and that no live follower lacks.
  */
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/lifecycle/private.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
 
@@ -156,13 +160,13 @@ static size_t segments_over(const struct node *node)
     return stats.disk_bytes > most ? (stats.disk_bytes - most) / segment_size + 1 : 0;
 }
 
-/* Cuts the logs of the replicas to half of log_keep_bytes in sum. */
-static void compact_all(struct node *node, bool spares_snapshots)
+/* Cuts the logs of the replicas to `keep` bytes in sum. */
+static void compact_all(struct node *node, uint64_t keep, bool spares_snapshots)
 {
     if (node_replica_count(node) == 0) {
         return;
     }
-    const uint64_t level = find_level(node, node->options.log_keep_bytes / 2);
+    const uint64_t level = find_level(node, keep);
     for (size_t i = 0; i < node_replica_count(node) && node->failure == Q_OK; i++) {
         struct replica *replica = node_replica_at(node, i);
         if (replica->raft.log.bytes > level) {
@@ -172,12 +176,21 @@ static void compact_all(struct node *node, bool spares_snapshots)
     }
 }
 
-/* Of replicas and copies alike. True when that was enough, or the node has failed. */
+/* Of replicas and copies alike. True when that was enough, or the node has failed. Small entries
+ * take several times their size in memory, so less than the usual amount may have to be kept. */
 static bool free_log_memory(struct node *node, bool spares_snapshots)
 {
-    compact_all(node, spares_snapshots);
-    copies_trim(node, node->options.log_keep_bytes / 2);
-    return node->failure != Q_OK || node->log_memory <= node->options.log_memory_max / 8 * 7;
+    const uint64_t max = node->options.log_memory_max;
+    const uint64_t least = max / LOG_ENTRY_MEMORY * RAFT_ENTRY_OVERHEAD / 2;
+    bool is_done = false;
+    uint64_t keep = node->options.log_keep_bytes;
+    do {
+        keep /= 2;
+        compact_all(node, keep, spares_snapshots);
+        copies_trim(node, keep);
+        is_done = node->failure != Q_OK || node->log_memory <= max / 8 * 7;
+    } while (!is_done && keep > least);
+    return is_done;
 }
 
 static void enforce_memory_max(struct node *node)
@@ -199,6 +212,56 @@ static void enforce_memory_max(struct node *node)
     }
 }
 
+/* As compaction_bound, and not past what a follower lacks that is only a little behind. */
+static raft_index shrinking_bound(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const struct node *node = replica->node;
+    raft_index bound = compaction_bound(replica);
+    for (size_t i = 0; i < raft->progress_count && raft->role == RAFT_LEADER; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        if (progress->match_index < bound && progress->match_index >= raft->log.start_index &&
+            node_silent_ms(node, progress->id) < node->options.election_max_ms &&
+            node_disk_level(node, progress->id) != DISK_EXHAUSTED) {
+            bound = progress->match_index;
+        }
+    }
+    return bound;
+}
+
+/* Makes those let go that hold the `count` oldest segments. */
+static void free_segments(struct node *node, size_t count, bool is_shrinking)
+{
+    struct wal_holder holders[HOLDERS_MAX];
+    const size_t found = wal_holders(node->wal, count, holders, HOLDERS_MAX);
+    for (size_t i = 0; i < found && node->failure == Q_OK; i++) {
+        struct replica *replica = node_replica(node, holders[i].stream);
+        struct copy *copy = node_copy(node, holders[i].stream);
+        if (holders[i].stream == GROUP_HINTS) {
+            hint_store_rewrite(hints_store(node), node->wal);
+        }
+        if (copy != NULL) {
+            copy_let_go(copy, holders[i].index);
+        }
+        if (replica != NULL) {
+            Q_MARK(COMPACT_OLDEST_SEGMENT);
+            compact(replica, UINT64_MAX / 2, holders[i].index,
+                    is_shrinking ? shrinking_bound(replica) : compaction_bound(replica));
+        }
+    }
+}
+
+static void shrink_log(struct node *node, uint64_t target)
+{
+    if (node_disk_status(node).usage.free == 0) {
+        wal_shrink(node->wal, UINT64_MAX); /* Neither a flush nor a new segment would fit. */
+        return;
+    }
+    /* Hints are written again in each new segment, which is no reason for another one. */
+    wal_shrink(node->wal, target / 2 + 2 * (uint64_t)hints_store(node)->bytes);
+    free_segments(node, SIZE_MAX, true);
+}
+
 uint64_t compaction_deadline(const struct node *node)
 {
     return memory_is_over(node) ? node->lifecycle->compact_at_ms : UINT64_MAX;
@@ -215,26 +278,14 @@ void compaction_tick(struct node *node)
     }
     node->lifecycle->compact_at_ms = node->now_ms + COMPACT_EVERY_MS;
     if (memory_is_over(node)) {
-        compact_all(node, true);
+        compact_all(node, node->options.log_keep_bytes / 2, true);
     }
     const size_t over = segments_over(node);
-    if (node->failure != Q_OK || over == 0) {
-        return;
+    if (node->failure == Q_OK && over > 0) {
+        free_segments(node, over, false);
     }
-    struct wal_holder holders[HOLDERS_MAX];
-    const size_t count = wal_holders(node->wal, over, holders, HOLDERS_MAX);
-    for (size_t i = 0; i < count && node->failure == Q_OK; i++) {
-        struct replica *replica = node_replica(node, holders[i].stream);
-        struct copy *copy = node_copy(node, holders[i].stream);
-        if (holders[i].stream == GROUP_HINTS) {
-            hint_store_rewrite(hints_store(node), node->wal);
-        }
-        if (copy != NULL) {
-            copy_let_go(copy, holders[i].index);
-        }
-        if (replica != NULL) {
-            Q_MARK(COMPACT_OLDEST_SEGMENT);
-            compact(replica, UINT64_MAX / 2, holders[i].index, compaction_bound(replica));
-        }
+    const uint64_t target = disk_space_log_target(node);
+    if (node->failure == Q_OK && target > 0) {
+        shrink_log(node, target);
     }
 }

@@ -13,6 +13,7 @@
 #include "node/peer/upgrade.h"
 #include "node/rebalance/placing.h"
 #include "node/rebalance/resharding.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
@@ -226,6 +227,7 @@ int groups_start(struct node *node, struct recovery *recovery, char *error, size
 void lifecycle_init(struct node *node)
 {
     node->lifecycle = heap_alloc(sizeof *node->lifecycle);
+    disk_space_init(node);
 }
 
 void lifecycle_deinit(struct node *node)
@@ -234,5 +236,6 @@ void lifecycle_deinit(struct node *node)
         groups_remove(node, node_replica_at(node, node_replica_count(node) - 1));
     }
     retire_deinit(node);
+    disk_space_deinit(node);
     heap_free(node->lifecycle);
 }

@@ -60,6 +60,8 @@ enum peer_message_type {
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,
     PEER_LINKS = 51, /* node/health/link_report.h */
+    PEER_SPACE = 68, /* node/replica/disk_space.h */
+    PEER_BUSY = 69,  /* node/replica/busy.h */
     PEER_CLOCK = 39  /* node/peer/cluster_clock.h */
 };
 

@@ -54,12 +54,14 @@ struct peer {
     bool batch_is_mixed; /* See `batch`. */
     /* Of the leaderless shards that it shares with this node: */
     bool shares_shard;
-    bool is_greeted;  /* It was told once since it connected what the copies here have. */
-    bool has_wall;    /* It has said what its time is, ... */
-    bool is_wall_set; /* ... and that it goes by the nodes' common time already. */
-    bool is_stepping; /* Its time has stepped to cluster time, and the others are to follow. */
+    bool is_greeted;    /* It was told once since it connected what the copies here have. */
+    bool has_wall;      /* It has said what its time is, ... */
+    bool is_wall_set;   /* ... and that it goes by the nodes' common time already. */
+    bool is_stepping;   /* Its time has stepped to cluster time, and the others are to follow. */
+    uint8_t disk_level; /* As it has reported (node/replica/disk_space.h), ... */
     struct cluster_address address;
-    uint64_t incarnation; /* Largest seen; 0 = not heard from. */
+    uint64_t disk_level_until_ms; /* ... which counts until then. */
+    uint64_t incarnation;         /* Largest seen; 0 = not heard from. */
     uint64_t heard_at_ms;
     uint64_t known_at_ms;   /* When it became a peer. */
     uint64_t invite_at_ms;  /* Of a reserved seat: when its address is asked next. */

@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/map/map_change.h"
 #include "node/rebalance/private.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
 #include "node/request/requests.h"
@@ -362,7 +363,8 @@ static bool can_lead(const struct replica *replica, node_id id)
     const struct cluster_node *member = cluster_map_node(replica->node->view.map, id);
     return member != NULL && member->state == CLUSTER_NODE_NORMAL && progress != NULL &&
            raft_configuration_keeps_voter(&raft->configuration, id) &&
-           progress->state == RAFT_REPLICATE && progress->match_index >= raft->commit_index &&
+           node_disk_level(replica->node, id) == DISK_OK && progress->state == RAFT_REPLICATE &&
+           progress->match_index >= raft->commit_index &&
            node_silent_ms(replica->node, id) < replica->node->options.election_min_ms;
 }
 

@@ -7,6 +7,7 @@
 #include "node/context/log_memory.h"
 #include "node/peer/peers.h"
 #include "node/replica/agenda.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/private.h"
 #include "node/replica/resume_driver.h"
@@ -16,6 +17,8 @@
 #define RING_ROOM_SPARE    8                   /* Entries raft may add by itself: its no-op. */
 #define APPLY_LARGE        ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define COLLECT_MS_MAX     20                  /* Of one turn; far below an election timeout. */
+#define APPLY_MS_MAX       10                  /* Of one batch, and one entry more. */
+#define STALL_POLL_MS      2
 #define GROUP_STATE_FORMAT 5 /* 1 had no members, 2 no fence, 3 no promise, 4 no commit index. */
 #define NOTE_COMMIT_MS     1000
 /* ... or after so much of its log: recovery must keep in memory what is not known to be committed.
@@ -246,8 +249,8 @@ static bool is_welcome_while_installing(enum raft_message_kind kind)
 static bool is_applying_backlog(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    return log_is_over_memory(replica->node) && raft->applied_index < raft->commit_index &&
-           !replica->fence.is_up;
+    return (log_is_over_memory(replica->node) || replica->is_stalled) &&
+           raft->applied_index < raft->commit_index && !replica->fence.is_up;
 }
 
 void replica_receive(struct replica *replica, node_id from, struct bytes body)
@@ -262,7 +265,8 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
         resume_driver_note(replica, from, &message);
     }
     if (wanted && message.entry_count > 0 &&
-        (log_is_behind(node) || is_applying_backlog(replica))) {
+        (log_is_behind(node) || is_applying_backlog(replica) ||
+         disk_space_declines(node, replica->group))) {
         heap_free(entries);
         return;
     }
@@ -445,11 +449,12 @@ static void fail_undecodable(struct replica *replica, raft_index index, struct b
               payload.size, (unsigned)CLUSTER_VERSION_MAX);
 }
 
-/* False when the node has failed. */
+/* Stops early when its time is up. False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
     struct node *node = replica->node;
     buf_clear(&node->groups->replies);
+    const uint64_t until_ms = node->env->monotonic_ms(node->env->context) + APPLY_MS_MAX;
     uint64_t began_us = apply_timer_begin(&node->apply_timer);
     for (raft_index i = first; i <= last; i++) {
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
@@ -469,6 +474,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         const bool is_full = buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
                              replica->machine.overlay.bytes > APPLY_WRITES_MAX;
         const bool is_checksum = checksum_is_entry(&entry);
+        last = i < last && node->env->monotonic_ms(node->env->context) > until_ms ? i : last;
         const bool ends_batch = is_full || is_checksum || i == last;
         if (ends_batch && !finish_batch(replica, i, began_us)) {
             return false;
@@ -491,6 +497,10 @@ static void do_apply(struct replica *replica, const struct raft_effect *effect)
     if (snapshot_is_installing(replica) || replica->fence.is_up) {
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
+    replica->is_stalled = disk_is_stalled(node);
+    if (replica->is_stalled) {
+        return; /* The loop must not wait for the flush: heartbeats would. */
+    }
     if (apply_size(replica, effect) >= APPLY_LARGE) {
         raft_batches_send(node); /* What waits there must not wait for this. */
     }
@@ -502,7 +512,7 @@ static void do_apply(struct replica *replica, const struct raft_effect *effect)
         return;
     }
     machine_give_back(&replica->machine, &node->machine_scratch);
-    if (effect->last >= replica->fresh_wanted &&
+    if (replica->raft.applied_index >= replica->fresh_wanted &&
         replica->fresh_wanted_at_ms > replica->fresh_at_ms) {
         Q_MARK(REPLICA_FRESH_BY_APPLYING);
         replica->fresh_at_ms = replica->fresh_wanted_at_ms;
@@ -557,10 +567,22 @@ void replica_collect_output(struct replica *replica)
     do_effects(replica, effects, raft_collect_output(&replica->raft, effects, EFFECTS_MAX));
 }
 
+/* Raft hands out no further entries until those of its last APPLY are applied. */
+static bool has_apply_left(const struct replica *replica)
+{
+    return replica->raft.applied_index < replica->raft.applying_index && !replica->fence.is_up &&
+           !snapshot_is_installing(replica);
+}
+
 bool replica_collect(struct replica *replica)
 {
     const struct node *node = replica->node;
     struct raft_effect effects[EFFECTS_MAX];
+    replica->is_stalled = false;
+    if (has_apply_left(replica)) {
+        do_apply(replica, &(struct raft_effect){.first = replica->raft.applied_index + 1,
+                                                .last = replica->raft.applying_index});
+    }
     replica_make_room(replica, 0);
     size_t count = raft_collect(&replica->raft, effects, EFFECTS_MAX);
     bool in_time = true;
@@ -574,6 +596,10 @@ bool replica_collect(struct replica *replica)
             break;
         }
         count = node->failure == Q_OK ? raft_collect(&replica->raft, effects, EFFECTS_MAX) : 0;
+    }
+    if (has_apply_left(replica) && !replica->is_stalled) {
+        replica_touch(replica);
+        in_time = false;
     }
     replica_note_log(replica);
     return in_time;
@@ -660,6 +686,8 @@ void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
     if (replica_is_running(replica)) {
         at_ms = raft_next_deadline(&replica->raft);
         at_ms = tick_at_ms < at_ms ? tick_at_ms : at_ms;
+        const uint64_t poll_at_ms = replica->node->now_ms + STALL_POLL_MS;
+        at_ms = replica->is_stalled && poll_at_ms < at_ms ? poll_at_ms : at_ms;
     }
     agenda_set(&replica->node->groups->agenda, replica, at_ms);
 }

@@ -64,6 +64,7 @@ struct replica {
     uint64_t read_at_ms; /* Of the last read that could use a lease. */
     /* The newest flush asked for makes the state up to here persistent; 0 = none was needed. */
     raft_index flush_index;
+    bool is_stalled;         /* Applying waits for the engine to flush. */
     bool missed_lease;       /* Reads may be waiting for a round that a lease would do for. */
     bool state_durable;      /* The log on disk has a STATE: a start can tell it from a lost one. */
     raft_index noted_commit; /* That it says is committed, ... */
@@ -117,6 +118,7 @@ struct route {
     node_id hint;          /* Leads it, as another node said; of use where no replica here knows. */
     raft_term leader_term; /* The newest term in which a leader has said that it leads. */
     uint64_t requests;     /* That came to this node for its keys. */
+    uint64_t stored_size;  /* Of one replica, if its keyspace has a quota (disk_space.h). */
     struct list parked;    /* Requests that wait for a leader. */
     struct list forwarded; /* Requests sent to another node. */
 };

@@ -20,6 +20,7 @@
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
 #include "node/replica/checksum.h"
+#include "node/replica/disk_space.h"
 #include "node/replica/fence.h"
 #include "node/replica/groups.h"
 #include "node/replica/private.h"
@@ -419,7 +420,7 @@ void snapshot_receive_tick(struct node *node)
     }
     int err = Q_OK;
     if (receiver->phase == RECEIVE_INSTALL) {
-        err = install_step(node, receiver);
+        err = disk_is_stalled(node) ? Q_OK : install_step(node, receiver);
     } else if (node->now_ms >= receiver->poll_at_ms) {
         bool done = false;
         receiver->poll_at_ms = node->now_ms + PERSIST_POLL_MS;
@@ -531,6 +532,11 @@ static int write_piece(struct node *node,
 static int receive_data(struct node *node, const struct snapshot_chunk *chunk)
 {
     struct snapshot_receiver *receiver = node->groups->receiver;
+    /* What is staged is stored once more when it is installed. */
+    if (receiver->group != CLUSTER_GROUP_ROOT &&
+        !disk_space_fits(node, receiver->offset + 2 * chunk->data.size)) {
+        return Q_ENOSPC;
+    }
     const uint64_t checksum = hash_bytes_seeded(chunk->data, receiver->checksum);
     if (checksum != chunk->checksum) {
         return Q_ECORRUPT;

@@ -20,6 +20,7 @@ struct requests {
     struct lanes lanes;
     struct list *forwarded; /* Owned: ID_BUCKETS lists by id. */
     size_t read_bytes;      /* Replies of reads in this turn. */
+    uint64_t read_ms;       /* The time that they took. */
     struct buf spare_reply; /* Empty; the room of the last read's reply, for the next. */
     size_t parked_count;
     uint64_t parked_retry_at_ms;

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "base/os/pages.h"
 #include "db/fingerprint.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -14,15 +15,19 @@
 #include "node/replica/liveness.h"
 #include "node/replica/replica.h"
 #include "node/replica/shard_clock.h"
+#include "node/request/admission.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
-/* As READ_REPLIES_MAX, for what takes long: SCAN looks at thousands of keys. */
+/* As READ_REPLIES_MAX, for reads that take long whatever the size of their replies. */
 #define READ_MS_MAX 4
 
 void requests_init(struct node *node)
 {
+    heap_free(node->args); /* NEEDSWORK: node_new should take these pages itself. */
+    node->args = pages_new(REQUEST_ARGS_MAX * sizeof *node->args);
+    node->shared.args = node->args;
     node->requests = heap_alloc(sizeof *node->requests);
     list_init(&node->requests->deadlines);
     list_init(&node->requests->counting);
@@ -41,6 +46,8 @@ void requests_deinit(struct node *node)
     buf_deinit(&node->requests->spare_reply);
     heap_free(node->requests->forwarded);
     heap_free(node->requests);
+    pages_free(node->args, REQUEST_ARGS_MAX * sizeof *node->args);
+    node->args = NULL;
 }
 
 static struct node_request *item(struct list *link)
@@ -123,10 +130,12 @@ static void read_now(struct replica *replica, struct node_request *request)
         return;
     }
     uint64_t due_ms = 0;
+    const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
     const int read_err =
         machine_read_at(&replica->machine, &decoded, request->read_now_ms, &reply, &due_ms);
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     node->requests->read_bytes += buf_size(&reply);
+    node->requests->read_ms += node->env->monotonic_ms(node->env->context) - began_ms;
     if (read_err != Q_OK || !expiring_wait(replica, request, due_ms)) {
         request_finish(node, request, buf_bytes(&reply));
     }
@@ -159,6 +168,10 @@ void request_read_local(struct replica *replica, struct node_request *request)
                      "local data may be older than MAXSTALE %llu ms; ask another node, raise "
                      "MAXSTALE or use LEVEL linearizable",
                      (unsigned long long)limit);
+    } else if (node->requests->read_ms > READ_MS_MAX) {
+        request->state = REQUEST_READY; /* In the next turn; its index is 0. */
+        list_append(&replica->ready, &request->link);
+        replica_touch(replica);
     } else {
         Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
         read_now(replica, request);
@@ -204,6 +217,9 @@ static void propose(struct replica *replica, struct node_request *request)
     if (!request_is_remote(request) &&
         request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
         request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
+        return;
+    }
+    if (!admission_takes_write(node, request)) {
         return;
     }
     replica_make_room(replica, 1);
@@ -511,8 +527,8 @@ void node_submit(struct node *node, struct node_request *request)
         node_has_version(node, CLUSTER_VERSION_2)) {
         request->request.fingerprint = request_fingerprint(&request->request, node->args);
     }
-    if (!keyspace_admits(node, request) || scatter_submit(node, request) ||
-        scan_submit(node, request)) {
+    if (!keyspace_admits(node, request) || !admission_takes_arguments(node, request) ||
+        scatter_submit(node, request) || scan_submit(node, request)) {
         return;
     }
     request->is_part = false;
@@ -585,10 +601,7 @@ void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_in
 
 bool node_has_read_enough(const struct node *node)
 {
-    /* What was small was quick. */
-    return node->requests->read_bytes > READ_REPLIES_MAX ||
-           (node->requests->read_bytes > READ_REPLIES_MAX / 64 &&
-            node->env->monotonic_ms(node->env->context) > node->now_ms + READ_MS_MAX);
+    return node->requests->read_bytes > READ_REPLIES_MAX || node->requests->read_ms > READ_MS_MAX;
 }
 
 void requests_serve_ready(struct replica *replica)
@@ -729,6 +742,8 @@ void requests_group_gone(struct node *node, group_id group)
 void requests_begin_turn(struct node *node)
 {
     node->requests->read_bytes = 0;
+    node->requests->read_ms = 0;
+    admission_trim_arguments(node);
     lanes_turn(node);
 }
 

@@ -200,7 +200,7 @@ TEST(a_request_may_have_its_limit_of_arguments_and_not_one_more)
     struct request back;
     EXPECT(request_decode(bytes_of(memory, size), &back, args_out) == Q_OK);
     EXPECT(back.arg_count == REQUEST_ARGS_MAX);
-    memory[4] = 1; /* 65537 arguments, and the bytes for them are there. */
+    memory[4] = 1; /* One argument more, and the bytes for them are there. */
     EXPECT(request_decode(bytes_of(memory, size + 4), &back, args_out) == Q_EPROTO);
     heap_free(memory);
 }

@@ -271,7 +271,7 @@ static void refuse_size(struct http_session *http)
     char text[128];
     (void)snprintf(text, sizeof text,
                    "a list has at most %d strings, a string %zu bytes: the value exceeds a limit",
-                   (int)(REQUEST_ARGS_MAX - ARGS_BESIDE_VALUES),
+                   (int)(REQUEST_ARGS_FEW - ARGS_BESIDE_VALUES),
                    is_of_keyspace ? (size_t)keyspace->value_size_max : front->value_size_max);
     refuse(http, 413, text);
 }
@@ -305,7 +305,7 @@ static void serve_list(struct http_session *http, struct bytes key, const json_t
 /* A list that is too long is refused before its tree is built. */
 static void serve_put(struct http_session *http, struct bytes key, struct bytes value)
 {
-    if (json_scan_array_size(value) > REQUEST_ARGS_MAX - ARGS_BESIDE_VALUES) {
+    if (json_scan_array_size(value) > REQUEST_ARGS_FEW - ARGS_BESIDE_VALUES) {
         refuse_size(http);
         return;
     }

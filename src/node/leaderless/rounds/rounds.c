@@ -10,6 +10,7 @@
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/peer/peers.h"
 #include "node/replica/groups.h"
+#include "node/request/admission.h"
 #include "node/request/requests.h"
 
 #include <stdarg.h>
@@ -343,6 +344,8 @@ void rounds_take(struct node *node, struct node_request *request)
     if (copy != NULL && copy_may_serve(copy)) {
         if (is_feed) {
             copy_feed_read(copy, request);
+        } else if (op_writes(request->request.op) && !admission_takes_write(node, request)) {
+            return;
         } else if (needs_round(node, request)) {
             go_on(round_new(node, request));
         } else {

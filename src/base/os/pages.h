@@ -1,0 +1,14 @@
+/* Large scratch memory that is seldom used in full: it takes only the pages that are written. */
+#ifndef Q_BASE_OS_PAGES_H
+#define Q_BASE_OS_PAGES_H
+
+#include <stddef.h>
+
+/* Zero-filled. The caller owns it: pages_free. Never NULL, as heap_alloc. */
+void *pages_new(size_t size);
+/* Gives the pages of that part back; it reads as zeros again. `offset` is a multiple of 64 KiB. */
+void pages_discard(void *pages, size_t offset, size_t size);
+/* NULL is fine. */
+void pages_free(void *pages, size_t size);
+
+#endif

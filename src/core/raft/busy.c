@@ -1,0 +1,33 @@
+#include "core/raft/busy.h"
+
+#include "core/raft/raft_private.h"
+
+static void keep_following(struct raft *raft, uint64_t now_ms)
+{
+    if (raft->role == RAFT_FOLLOWER && raft->leader != NODE_NONE && !raft->quiet) {
+        raft_observe_time(raft, now_ms);
+        raft_restart_election_timer(raft);
+    }
+}
+
+void raft_peer_is_busy(struct raft *raft, uint64_t now_ms, node_id peer)
+{
+    struct raft_progress *progress = raft_progress_mutable(raft, peer);
+    if (raft->role == RAFT_LEADER && progress != NULL) {
+        progress->recently_active = true;
+    } else if (raft->leader == peer) {
+        keep_following(raft, now_ms);
+    }
+}
+
+void raft_was_busy(struct raft *raft, uint64_t now_ms)
+{
+    if (raft->role != RAFT_LEADER) {
+        keep_following(raft, now_ms);
+        return;
+    }
+    const uint64_t at_ms = now_ms + raft->config.election_min_ms;
+    if (raft->check_quorum_deadline_ms < at_ms) {
+        raft->check_quorum_deadline_ms = at_ms;
+    }
+}

@@ -1,0 +1,113 @@
+#include "node/request/admission.h"
+
+#include "base/check.h"
+#include "base/os/pages.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/replica/disk_space.h"
+#include "node/request/private.h"
+
+/* With less in flight a slow write is no sign of overload, and refusing others would not help. */
+#define OVERLOAD_BYTES ((size_t)32 * 1024 * 1024)
+/* Of the oldest requests, so many are looked at. */
+#define OVERLOAD_LOOK_MAX 16
+
+static bool has_few_arguments(const struct node *node, const struct request *request)
+{
+    return request->arg_count <= REQUEST_ARGS_FEW &&
+           (request->op != OP_EXEC || !transaction_fits(request) ||
+            transaction_is_sound(request, node->args, REQUEST_ARGS_FEW - request->arg_count) ||
+            !transaction_is_sound(request, node->args, REQUEST_ARGS_MAX - request->arg_count));
+}
+
+bool admission_takes_arguments(struct node *node, struct node_request *request)
+{
+    const bool is_finalized = node_has_version(node, CLUSTER_VERSION_2);
+    if (!is_finalized && !has_few_arguments(node, &request->request)) {
+        request_refuse_unsubmitted(request, "TOOBIG",
+                                   "more than 65536 arguments need cluster version 2: run `quorate "
+                                   "upgrade finalize` first");
+        return false;
+    }
+    if (request->request.arg_count > REQUEST_ARGS_FEW &&
+        keyspace_is_leaderless(node, request->request.keyspace)) {
+        request_refuse_unsubmitted(
+            request, "TOOBIG",
+            "in a leaderless keyspace a command may have at most 65536 arguments");
+        return false;
+    }
+    return true;
+}
+
+static bool op_adds_data(enum op op)
+{
+    return (op_infos[op].flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE;
+}
+
+static bool adds_data(struct node *node, const struct node_request *request)
+{
+    const enum op op = request->request.op;
+    struct request decoded;
+    if ((op != OP_EXEC && op != OP_REPLACE) ||
+        request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
+        return op_adds_data(op);
+    }
+    if (op == OP_REPLACE) {
+        return decoded.arg_count == 3; /* Without a value it deletes. */
+    }
+    for (size_t i = 0; i < transaction_command_count(&decoded); i++) {
+        struct request command;
+        const int err = request_decode_inner(transaction_command(&decoded, i), &command,
+                                             node->args + decoded.arg_count,
+                                             REQUEST_ARGS_MAX - decoded.arg_count);
+        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        if (op_adds_data(command.op)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Logged writes have used a third of their time: one behind them might end in doubt. */
+static bool is_overloaded(const struct node *node)
+{
+    if (node->requests->request_bytes < OVERLOAD_BYTES) {
+        return false;
+    }
+    const uint64_t late_ms = node->now_ms + (uint64_t)node->options.request_timeout_ms / 3 * 2;
+    const struct list *all = &node->requests->deadlines;
+    struct list *link = all->next;
+    for (size_t i = 0; i < OVERLOAD_LOOK_MAX && link != all; i++, link = link->next) {
+        const struct node_request *old = LIST_ITEM(link, struct node_request, deadline_link);
+        if (old->deadline_ms < late_ms && request_is_write(old) &&
+            (old->state == REQUEST_PROPOSED || old->state == REQUEST_COORDINATED)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool admission_takes_write(struct node *node, struct node_request *request)
+{
+    char why[DISK_REFUSAL_SIZE];
+    if (disk_space_is_short(node, request->group, why) && adds_data(node, request)) {
+        disk_space_count_refusal(node);
+        request_refuse(node, request, "NOSPACE", why);
+        return false;
+    }
+    if (request->group != CLUSTER_GROUP_ROOT && op_adds_data(request->request.op) &&
+        is_overloaded(node)) {
+        request_refuse(node, request, "BUSY",
+                       "writes arrive faster than they can be stored; nothing was done");
+        return false;
+    }
+    return true;
+}
+
+void admission_trim_arguments(struct node *node)
+{
+    if (node->args[REQUEST_ARGS_FEW].data != NULL) {
+        pages_discard(node->args, REQUEST_ARGS_FEW * sizeof *node->args,
+                      (REQUEST_ARGS_MAX - REQUEST_ARGS_FEW) * sizeof *node->args);
+    }
+}
