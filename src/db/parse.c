@@ -96,7 +96,9 @@ bool command_parse(struct parse *parse)
     if (command->op < OP_FIRST_COMMAND) {
         return encode(parse);
     }
-    return !key_spec_has_keys(&command->keys) || check_arguments(parse);
+    return (command->id != CMD_COPY || parse_copy(parse)) &&
+           ((command->id != CMD_SORT && command->id != CMD_SORT_RO) || parse_sort(parse)) &&
+           (!key_spec_has_keys(&command->keys) || check_arguments(parse));
 }
 
 uint32_t command_request_flags(const struct command *command)

@@ -19,7 +19,11 @@ struct parse {
     uint64_t seed;           /* For COMMAND_RANDOM. */
     struct request *request; /* Gets its operation and operands; borrows `args`. */
     struct buf *error;       /* Empty. */
+    /* For COPY ... DB and the patterns of SORT, which are refused if these are left zero. */
+    const struct cluster_keyspace *keyspace;
+    bool may_read_any_key;
     /* Results. */
+    bool reads_any_key;     /* Besides those that it names. */
     reply_adapter_fn adapt; /* To be applied to the reply; NULL = it is typed already. */
     uint64_t value_size;    /* Of the value it would build from its operands; 0 = none. */
 };

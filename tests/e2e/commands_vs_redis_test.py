@@ -6,6 +6,7 @@ every command with arguments of every kind; its seed is printed. The commands ar
 one module for each family. FAMILY=name in the environment runs only that one.
 """
 # time limit: 300 s
+import contextlib
 import os
 import random
 import time
@@ -28,6 +29,10 @@ DIFFERENCES = [
     (("PUBLISH", "c", "m"), "ERR unknown command 'PUBLISH'", "not a message broker"),
     (("FLUSHALL",), "ERR unknown command 'FLUSHALL'", "no command drops all data at once"),
     (("EVAL", "return 1", "0"), "ERR unknown command 'EVAL'", "no scripts"),
+    (("SORT", "l", "BY", "w_*"), "ERR BY option of SORT denied",
+     "patterns need one shard, as in Redis Cluster"),
+    (("COPY", "{c}a", "{c}b", "DB", "1"), "ERR Copying to another database is not allowed",
+     "each database has its own log"),
     (("GET", "k", "LEVEL", "local"), None, "LEVEL is Quorate's own option"),
 ]
 
@@ -69,10 +74,26 @@ def delete_all():
             connection.ok("DEL", *keys)
 
 
+def needs_one_shard(name):
+    return getattr(FAMILIES[name], "ONE_SHARD", False)
+
+
+@contextlib.contextmanager
+def database_of(name):
+    for connection in servers.values():
+        connection.ok("SELECT", "1" if needs_one_shard(name) else "0")
+    try:
+        yield
+    finally:
+        for connection in servers.values():
+            connection.ok("SELECT", "0")
+
+
 def fixed_commands():
     for name in CHOSEN:
-        delete_all()
-        yield from getattr(FAMILIES[name], "FIXED", [])
+        with database_of(name):
+            delete_all()
+            yield from getattr(FAMILIES[name], "FIXED", [])
 
 
 def fixed_replies():
@@ -160,13 +181,15 @@ def random_by_family():
         own = generators_of(source, [name])
         if own:
             generators = 4 * own + generators_of(source, ["keys"])
-            compare_random(source, generators, 100 if LONG or len(CHOSEN) == 1 else 4, name)
+            with database_of(name):
+                compare_random(source, generators, 100 if LONG or len(CHOSEN) == 1 else 4, name)
 
 
 @case("6,000 random commands of all families are answered alike")
 def random_commands():
     source = random.Random(draw_seed())
-    compare_random(source, generators_of(source, sorted({*CHOSEN, "keys", "strings"})), 60, "mixed")
+    names = [name for name in sorted({*CHOSEN, "keys", "strings"}) if not needs_one_shard(name)]
+    compare_random(source, generators_of(source, names), 60, "mixed")
 
 
 @case("keys vanish at both when their time has come, from reads, counts and SCAN")

@@ -10,6 +10,7 @@
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
 #include "db/transaction.h"
+#include "db/types/work.h"
 
 /* The first watched key that has changed: its place, exec->a when none has, and its version. */
 static int find_changed(struct machine *machine,
@@ -88,6 +89,7 @@ static int run(struct machine *machine,
     struct bytes *spare = machine->args + exec->arg_count;
     const size_t written = machine->overlay.bytes;
     const size_t first = machine->overlay.operation_count;
+    const uint64_t steps = machine->work_steps;
     size_t pops = 0;
     *progress = (struct progress){0};
     reply_array(reply, count);
@@ -116,6 +118,8 @@ static int run(struct machine *machine,
             progress->too_big = "the replies of the transaction would exceed 32 MiB";
         } else if (machine->overlay.bytes - written > TRANSACTION_WRITES_MAX) {
             progress->too_big = "the transaction would write more than 128 MiB";
+        } else if (machine->work_steps - steps > WORK_STEPS_MAX) {
+            progress->too_big = "the transaction would go through too many elements";
         } else if (pops > TRANSACTION_POPS_MAX) {
             progress->too_big = "the transaction has more than 1000 SPOPs";
         }

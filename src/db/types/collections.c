@@ -7,63 +7,48 @@
 /* HSCAN and SSCAN end a page here, whatever COUNT says. */
 #define SCAN_PAGE_SIZE ((size_t)4 * 1024 * 1024)
 
-static int open_fields(struct machine *machine,
-                       const struct request *request,
-                       struct buf *reply,
-                       struct fields *out_fields,
-                       bool *out_usable)
+static bool open_fields(struct fields *fields,
+                        struct machine *machine,
+                        const struct request *request,
+                        struct buf *reply)
 {
-    const bool is_set = request_is_about_set(request->op);
-    return fields_open(machine, request, is_set ? VALUE_FIELDS : VALUE_HASH, reply, out_fields,
-                       out_usable);
+    const struct type *type = request_is_about_set(request->op) ? &type_set : &type_hash;
+    return fields_open(fields, machine, request->args[0], type, reply);
 }
 
 int fields_length(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    bool usable = false;
-    const int err = open_fields(machine, request, reply, &fields, &usable);
-    if (err == Q_OK && usable) {
-        reply_integer(reply, (int64_t)fields.count);
+    if (open_fields(&fields, machine, request, reply)) {
+        reply_integer(reply, (int64_t)fields_count(&fields));
     }
-    return err;
+    return fields_close(&fields);
 }
 
 int fields_has(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    struct field field;
-    bool usable = false;
-    int err = open_fields(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    struct bytes value;
+    if (open_fields(&fields, machine, request, reply)) {
+        reply_integer(reply, fields_get(&fields, request->args[1], &value));
     }
-    err = fields_get(machine, &fields, request->args[1], &field);
-    reply_integer(reply, field.exists);
-    value_release(machine, &field.row);
-    return err;
+    return fields_close(&fields);
 }
 
 int fields_delete(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    bool usable = false;
-    int err = open_fields(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    if (!open_fields(&fields, machine, request, reply)) {
+        return fields_close(&fields);
     }
-    const struct fields before = fields;
-    for (size_t i = 1; i < request->arg_count && err == Q_OK; i++) {
-        bool removed = false;
-        err = fields_remove(machine, &fields, request->args[i], &removed);
+    int64_t removed = 0;
+    for (size_t i = 1; i < request->arg_count; i++) {
+        removed += fields_remove(&fields, request->args[i]);
     }
-    if (err == Q_OK) {
-        if (fields.count < before.count) {
-            fields_close(machine, &fields, &before);
-        }
-        reply_integer(reply, (int64_t)(before.count - fields.count));
+    if (removed == 0 || fields_save(&fields, reply)) {
+        reply_integer(reply, removed);
     }
-    return err;
+    return fields_close(&fields);
 }
 
 /* ---- going through them ---- */
@@ -100,35 +85,33 @@ static bool list_field(void *context, struct bytes name, struct bytes value)
 int fields_list(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    bool usable = false;
-    int err = open_fields(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    if (!open_fields(&fields, machine, request, reply)) {
+        return fields_close(&fields);
     }
     const int64_t parts = request->op == OP_SMEMBERS ? LIST_NAMES : request->a;
-    const uint64_t each = parts == (LIST_NAMES | LIST_VALUES) ? 2 : 1;
-    reply_array(reply, fields.count * each);
+    const uint64_t count = fields_count(&fields) * (parts == (LIST_NAMES | LIST_VALUES) ? 2 : 1);
+    reply_array(reply, count);
     struct listing listing = {.out = reply,
                               .start = buf_size(reply),
                               .size_max = REPLY_SIZE_MAX, /* Then it becomes an error. */
                               .count_max = UINT64_MAX,
                               .parts = parts};
-    uint64_t next = 0;
-    err = fields_walk(machine, &fields, 0, list_field, &listing, &next);
-    return err == Q_OK && next == 0 && listing.count != fields.count * each ? Q_ECORRUPT : err;
+    fields_walk_all(&fields, list_field, &listing);
+    const bool is_sound =
+        listing.count == count || buf_size(reply) - listing.start > listing.size_max;
+    const int err = fields_close(&fields);
+    return err == Q_OK && !is_sound ? Q_ECORRUPT : err;
 }
 
 int fields_scan(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    bool usable = false;
     if (request->a < 0 || (uint64_t)request->a >= FIELD_HASH_END) {
         reply_error(reply, "ERR", "invalid cursor");
         return Q_OK;
     }
-    int err = open_fields(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    if (!open_fields(&fields, machine, request, reply)) {
+        return fields_close(&fields);
     }
     const int64_t count = request->b > SCAN_COUNT_MAX ? SCAN_COUNT_MAX : request->b;
     struct buf found = {0};
@@ -138,8 +121,7 @@ int fields_scan(struct machine *machine, const struct request *request, struct b
                               .parts =
                                   request->op == OP_SSCAN ? LIST_NAMES : LIST_NAMES | LIST_VALUES,
                               .pattern = request->arg_count > 1 ? &request->args[1] : NULL};
-    uint64_t next = 0;
-    err = fields_walk(machine, &fields, (uint64_t)request->a, list_field, &listing, &next);
+    const uint64_t next = fields_walk(&fields, (uint64_t)request->a, list_field, &listing);
     Q_MARK_IF(MACHINE_FIELDS_PAGE, next != 0);
     uint8_t text[20];
     reply_array(reply, 2);
@@ -147,5 +129,5 @@ int fields_scan(struct machine *machine, const struct request *request, struct b
     reply_array(reply, listing.count);
     buf_append(reply, buf_bytes(&found));
     buf_deinit(&found);
-    return err;
+    return fields_close(&fields);
 }

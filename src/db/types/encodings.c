@@ -66,6 +66,17 @@ void adapt_to_set(struct reply_item *head, struct reader *rest)
     }
 }
 
+void adapt_to_untracked(struct reply_item *head, struct reader *rest)
+{
+    adapt_zero_to_nil(head, rest);
+    if (head->kind == REPLY_INTEGER) {
+        *head = (struct reply_item){
+            .kind = REPLY_ERROR,
+            .bytes = bytes_of_text("ERR keys are never evicted, so idle time and access frequency "
+                                   "are not tracked")};
+    }
+}
+
 void adapt_type_to_encoding(struct reply_item *head, struct reader *rest)
 {
     (void)rest;

@@ -31,6 +31,10 @@ bool parse_slot(struct parse *parse);
 bool parse_expire(struct parse *parse);
 bool parse_setex(struct parse *parse);
 
+/* Of commands that travel as their arguments: what only the sender can check. */
+bool parse_copy(struct parse *parse);
+bool parse_sort(struct parse *parse);
+
 /* Appends the error and returns false. */
 bool parse_wrong_arity(struct parse *parse);
 
@@ -50,6 +54,7 @@ void adapt_nil_to_nil_array(struct reply_item *head, struct reader *rest);
 void adapt_ok_to_one(struct reply_item *head, struct reader *rest);  /* And nil to 0. */
 void adapt_to_element(struct reply_item *head, struct reader *rest); /* Of an array of one. */
 void adapt_to_map(struct reply_item *head, struct reader *rest);
+void adapt_to_untracked(struct reply_item *head, struct reader *rest); /* And 0 to nil. */
 void adapt_to_ok(struct reply_item *head, struct reader *rest);
 void adapt_to_set(struct reply_item *head, struct reader *rest);
 void adapt_type_to_encoding(struct reply_item *head, struct reader *rest);

@@ -1,244 +1,205 @@
-/* Fields under a key.
- *
- * The key has {count, bytes}. A field is in the row whose number is a hash of its name, so that one
- * read finds it, however many there are; a walk goes in the order of hashes, and a cursor of HSCAN
- * or SSCAN is one. Whoever has the same hash is in the same row, in order of names: the order
- * depends on nothing but what is there. That hardly ever happens unless somebody tries, who gets no
- * further than a row may be large.
- */
+/* Fields in a tree, and the choice between the two layouts. */
 #include "db/types/fields.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "db/types/elements.h"
+#include "db/types/field_rows.h"
 
-/* A field and its value alone always fit. */
-#define ROW_SIZE_MAX (REQUEST_SIZE_MAX + 8)
+/* Key: the hash of the name, big endian, then the name. Value: that of the field. */
+#define BY_HASH 0
+/* Of a small hash: its names by position, in insertion order. Either all of them, or none. */
+#define BY_AGE 1
+
+#define HASH_SIZE 8
 
 uint64_t field_hash(struct bytes name)
 {
     return hash_bytes(name) >> 2;
 }
 
-int fields_open(struct machine *machine,
-                const struct request *request,
-                uint8_t type,
-                struct buf *reply,
-                struct fields *out_fields,
-                bool *out_usable)
+/* Borrowed until the next call. */
+static struct bytes make_key(struct fields *fields, uint64_t hash, struct bytes name)
 {
+    buf_clear(&fields->tree_key);
+    const size_t size = HASH_SIZE + name.size;
+    struct writer w = writer_of(buf_reserve(&fields->tree_key, size), size);
+    write_u64_ordered(&w, hash);
+    write_bytes(&w, name);
+    buf_added(&fields->tree_key, size);
+    return buf_bytes(&fields->tree_key);
+}
+
+static struct bytes name_in(struct bytes key)
+{
+    return key.size >= HASH_SIZE ? bytes_of(key.data + HASH_SIZE, key.size - HASH_SIZE) : key;
+}
+
+bool fields_open(struct fields *fields,
+                 struct machine *machine,
+                 struct bytes key,
+                 const struct type *type,
+                 struct buf *reply)
+{
+    *fields = (struct fields){.machine = machine, .type = type, .key = key};
     struct value value;
-    const int err = value_read(machine, request->args[0], &value);
-    if (err != Q_OK) {
-        return err;
-    }
-    *out_fields =
-        (struct fields){.key = request->args[0], .type = type, .expires_ms = value.expires_ms};
-    *out_usable = !value.exists || value.type == type;
-    bool is_sound = true;
-    if (!*out_usable) {
-        reply_wrong_type(reply);
-    } else if (value.exists) {
-        struct reader r = reader_of(value.contents);
-        out_fields->count = read_u64(&r);
-        out_fields->bytes = read_u64(&r);
-        is_sound = reader_is_done(&r) && out_fields->count > 0;
-    }
-    value_release(machine, &value);
-    return is_sound ? Q_OK : Q_ECORRUPT;
-}
-
-void fields_close(struct machine *machine, const struct fields *fields, const struct fields *before)
-{
-    uint8_t contents[16];
-    struct writer w = writer_of(contents, sizeof contents);
-    write_u64(&w, fields->count);
-    write_u64(&w, fields->bytes);
-    const struct value value = {.type = fields->type,
-                                .contents = bytes_of(contents, sizeof contents),
-                                .expires_ms = fields->expires_ms};
-    collection_write(machine, fields->key, &value, before->count);
-}
-
-bool fields_size(struct bytes contents, struct extent *out_extent)
-{
-    struct reader r = reader_of(contents);
-    *out_extent = (struct extent){.count = read_u64(&r), .end = ELEMENT_END};
-    (void)read_u64(&r); /* Their bytes. */
-    return reader_is_done(&r);
-}
-
-/* ---- rows ---- */
-
-void fields_refuse_row(struct buf *reply)
-{
-    reply_error(reply, "TOOBIG", "too many fields have the same hash; nothing was done");
-}
-
-static bool next_in_row(struct reader *r, struct bytes *out_name, struct bytes *out_value)
-{
-    if (reader_left(r) == 0) {
+    fields->collection.err = value_read(machine, key, &value);
+    if (fields->collection.err != Q_OK) {
         return false;
     }
-    *out_name = read_sized(r);
-    *out_value = read_sized(r);
-    return !r->failed;
-}
-
-static void add_to_row(struct buf *row, struct bytes name, struct bytes value)
-{
-    buf_append_uint(row, name.size, 4);
-    buf_append(row, name);
-    buf_append_uint(row, value.size, 4);
-    buf_append(row, value);
-}
-
-int fields_get(struct machine *machine,
-               const struct fields *fields,
-               struct bytes name,
-               struct field *out_field)
-{
-    *out_field = (struct field){0};
-    if (fields->count == 0) {
-        return Q_OK;
-    }
-    const int err = element_read(machine, fields->key, field_hash(name), &out_field->row);
-    if (err != Q_OK) {
-        return err;
-    }
-    struct reader r = reader_of(out_field->row.contents);
-    struct bytes found;
-    while (!out_field->exists && next_in_row(&r, &found, &out_field->value)) {
-        out_field->exists = bytes_equal(found, name);
-    }
-    return r.failed ? Q_ECORRUPT : Q_OK;
-}
-
-/* Makes machine->value the row as it is with that value, or, when it is NULL, without the field. */
-static int rebuild(struct machine *machine,
-                   struct bytes old_row,
-                   struct bytes name,
-                   const struct bytes *value,
-                   uint64_t *out_bytes_before,
-                   bool *out_was_there)
-{
-    struct buf *row = &machine->value;
-    struct reader r = reader_of(old_row);
-    struct bytes other;
-    struct bytes other_value;
-    bool is_placed = value == NULL;
-    *out_was_there = false;
-    *out_bytes_before = 0;
-    buf_clear(row);
-    while (next_in_row(&r, &other, &other_value)) {
-        const int order = bytes_compare(other, name);
-        if (order == 0) {
-            *out_was_there = true;
-            *out_bytes_before = other.size + other_value.size;
-            continue;
-        }
-        if (order > 0 && !is_placed) {
-            add_to_row(row, name, *value);
-            is_placed = true;
-        }
-        add_to_row(row, other, other_value);
-    }
-    if (!is_placed) {
-        add_to_row(row, name, *value);
-    }
-    return r.failed ? Q_ECORRUPT : Q_OK;
-}
-
-static int change_row(struct machine *machine,
-                      struct fields *fields,
-                      struct bytes name,
-                      const struct bytes *value,
-                      bool *out_was_there)
-{
-    const uint64_t number = field_hash(name);
-    struct value row = {0};
-    int err = fields->count > 0 ? element_read(machine, fields->key, number, &row) : Q_OK;
-    if (err != Q_OK) {
-        return err;
-    }
-    uint64_t bytes_before = 0;
-    err = rebuild(machine, row.contents, name, value, &bytes_before, out_was_there);
-    value_release(machine, &row);
-    const struct bytes rebuilt = buf_bytes(&machine->value);
-    if (err == Q_OK && rebuilt.size > ROW_SIZE_MAX) {
-        err = Q_ETOOBIG;
-    }
-    if (err != Q_OK || (value == NULL && !*out_was_there)) {
-        return err;
-    }
-    if (rebuilt.size > 0) {
-        element_put(machine, fields->key, number, rebuilt);
+    const bool fits = !value.exists || value.type == type->tag || value.type == type->tree_tag;
+    if (!fits) {
+        reply_wrong_type(reply);
+    } else if (value.exists ? value.type == type->tag : !machine_has_trees(machine)) {
+        field_rows_open(fields, &value);
     } else {
-        element_delete(machine, fields->key, number);
+        collection_open_value(&fields->collection, machine, key, type->tree_tag, &value);
     }
-    fields->bytes -= bytes_before;
-    fields->bytes += value != NULL ? name.size + value->size : 0;
-    return Q_OK;
+    value_release(machine, &value);
+    return fits && fields->collection.err == Q_OK;
 }
 
-int fields_put(struct machine *machine,
-               struct fields *fields,
-               struct bytes name,
-               struct bytes value,
-               bool *out_is_new)
+void fields_open_new(struct fields *fields,
+                     struct machine *machine,
+                     struct bytes key,
+                     const struct type *type)
 {
-    bool was_there = false;
-    const int err = change_row(machine, fields, name, &value, &was_there);
-    *out_is_new = err == Q_OK && !was_there;
-    fields->count += *out_is_new;
-    return err;
+    *fields = (struct fields){.machine = machine, .type = type, .key = key};
+    collection_open_new(&fields->collection, machine, key, type->tree_tag);
 }
 
-int fields_remove(struct machine *machine,
-                  struct fields *fields,
-                  struct bytes name,
-                  bool *out_removed)
+bool fields_save(struct fields *fields, struct buf *reply)
 {
-    *out_removed = false;
-    if (fields->count == 0) {
-        return Q_OK;
+    if (fields->has_rows) {
+        return field_rows_save(fields, reply);
     }
-    const int err = change_row(machine, fields, name, NULL, out_removed);
-    fields->count -= err == Q_OK && *out_removed;
-    return err;
+    collection_save(&fields->collection);
+    return fields->collection.err == Q_OK;
 }
 
-int fields_walk(struct machine *machine,
-                const struct fields *fields,
-                uint64_t from,
-                fields_visit_fn visit,
-                void *context,
-                uint64_t *out_next)
+int fields_close(struct fields *fields)
 {
-    struct element_walk walk;
-    struct bytes row;
-    uint64_t number = 0;
-    bool goes_on = true;
-    bool is_sound = true;
-    *out_next = 0;
-    if (fields->count == 0) {
-        return Q_OK;
+    value_release(fields->machine, &fields->rows.row);
+    buf_deinit(&fields->tree_key);
+    return collection_close(&fields->collection);
+}
+
+uint64_t fields_count(const struct fields *fields)
+{
+    if (!fields->has_rows) {
+        return tree_count(&fields->collection.trees[BY_HASH]);
     }
-    element_walk_begin(&walk, machine, fields->key, from, ELEMENT_END);
-    while (is_sound && element_walk_next(&walk, &number, &row)) {
-        if (!goes_on) {
-            *out_next = number;
+    return fields->collection.err == Q_OK ? fields->rows.count : 0;
+}
+
+bool fields_get(struct fields *fields, struct bytes name, struct bytes *out_value)
+{
+    if (fields->has_rows) {
+        return field_rows_get(fields, name, out_value);
+    }
+    struct tree_entry entry = {0};
+    const struct bytes key = make_key(fields, field_hash(name), name);
+    const bool exists = tree_find(&fields->collection.trees[BY_HASH], key, NULL, &entry);
+    *out_value = entry.value;
+    return exists;
+}
+
+bool fields_put(struct fields *fields, struct bytes name, struct bytes value)
+{
+    if (fields->has_rows) {
+        return !field_rows_change(fields, name, &value);
+    }
+    struct tree *by_age = &fields->collection.trees[BY_AGE];
+    const uint64_t count = fields_count(fields);
+    const struct bytes key = make_key(fields, field_hash(name), name);
+    const bool is_new = tree_put(&fields->collection.trees[BY_HASH], key, value);
+    if (!is_new || fields->type != &type_hash || tree_count(by_age) != count) {
+        return is_new;
+    }
+    if (count < ORDERED_FIELDS_MAX && name.size <= ORDERED_NAME_SIZE_MAX) {
+        tree_insert_at(by_age, count, name);
+    } else {
+        tree_remove_range(by_age, 0, count);
+    }
+    return true;
+}
+
+bool fields_remove(struct fields *fields, struct bytes name)
+{
+    if (fields->has_rows) {
+        return field_rows_change(fields, name, NULL);
+    }
+    const struct bytes key = make_key(fields, field_hash(name), name);
+    if (!tree_remove(&fields->collection.trees[BY_HASH], key)) {
+        return false;
+    }
+    struct tree *by_age = &fields->collection.trees[BY_AGE];
+    struct tree_entry entry;
+    for (uint64_t rank = 0; tree_at(by_age, rank, &entry); rank++) {
+        if (bytes_equal(entry.value, name)) {
+            tree_remove_range(by_age, rank, rank + 1);
             break;
         }
-        struct reader r = reader_of(row);
-        struct bytes name;
-        struct bytes value;
-        while (next_in_row(&r, &name, &value)) {
-            goes_on = visit(context, name, value) && goes_on;
-        }
-        is_sound = !r.failed;
     }
-    const int err = element_walk_end(&walk);
-    return err == Q_OK && !is_sound ? Q_ECORRUPT : err;
+    return true;
+}
+
+bool fields_at(struct fields *fields, uint64_t rank, struct tree_entry *out_field)
+{
+    if (!tree_at(&fields->collection.trees[BY_HASH], rank, out_field)) {
+        return false;
+    }
+    if (out_field->key.size < HASH_SIZE) {
+        fields->collection.err = Q_ECORRUPT;
+        return false;
+    }
+    out_field->key = name_in(out_field->key);
+    return true;
+}
+
+uint64_t fields_walk(struct fields *fields, uint64_t from, fields_visit_fn visit, void *context)
+{
+    if (fields->has_rows) {
+        return field_rows_walk(fields, from, visit, context);
+    }
+    uint64_t rank = 0;
+    if (from > 0) {
+        const struct bytes first = make_key(fields, from, (struct bytes){0});
+        (void)tree_find(&fields->collection.trees[BY_HASH], first, &rank, NULL);
+    }
+    struct tree_entry field;
+    do {
+        if (!fields_at(fields, rank++, &field)) {
+            return 0;
+        }
+    } while (visit(context, field.key, field.value));
+    const uint64_t last = field_hash(field.key);
+    while (fields_at(fields, rank++, &field)) {
+        const uint64_t hash = field_hash(field.key);
+        if (hash != last) {
+            return hash;
+        }
+        (void)visit(context, field.key, field.value);
+    }
+    return 0;
+}
+
+void fields_walk_all(struct fields *fields, fields_visit_fn visit, void *context)
+{
+    struct tree *by_age = &fields->collection.trees[BY_AGE];
+    if (fields->has_rows || tree_count(by_age) == 0) {
+        (void)fields_walk(fields, 0, visit, context);
+        return;
+    }
+    struct tree_entry entry;
+    struct bytes value;
+    bool goes_on = true;
+    for (uint64_t rank = 0; goes_on && tree_at(by_age, rank, &entry); rank++) {
+        goes_on = fields_get(fields, entry.value, &value) && visit(context, entry.value, value);
+    }
+}
+
+struct bytes fields_dump_entry(const struct tree_entry *entry, size_t part, struct buf *scratch)
+{
+    (void)scratch;
+    return part == 0 ? name_in(entry->key) : entry->value;
 }

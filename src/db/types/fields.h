@@ -1,84 +1,79 @@
-/* What holds fields: a hash, whose fields have values, and a set, whose members have none. */
+/* What holds fields: a hash, whose fields have values, and a set, whose members have none.
+ *
+ * They are in a tree (db/collection/collection.h), or in the rows of release 0.1.0 until the key is
+ * converted. Both layouts are ordered by the hash of a name, so a cursor of HSCAN or SSCAN is such
+ * a hash, and outlasts changes and the conversion.
+ *
+ * Errors are sticky, as in a collection. Changes to rows are written at once, so a command must
+ * save a key that it has changed, unless fields_open_new opened it.
+ */
 #ifndef Q_DB_TYPES_FIELDS_H
 #define Q_DB_TYPES_FIELDS_H
 
-#include "db/machine/machine_private.h"
+#include "db/collection/collection.h"
 
-/* A key that holds fields, or will. */
+/* A hash keeps its insertion order until it has had more fields, or a longer name. */
+#define ORDERED_FIELDS_MAX    128
+#define ORDERED_NAME_SIZE_MAX 64
+
+struct field_rows {
+    uint64_t count;
+    uint64_t count_read;
+    uint64_t bytes;    /* Names and values in sum. */
+    size_t operations; /* Of the overlay, before any change. */
+    struct value row;  /* That was read last. */
+    bool is_refused;   /* A row had no room for a field. */
+};
+
+/* Must not be copied or moved while it is open. */
 struct fields {
+    struct collection collection; /* Has the error and the expiry time in either layout. */
+    struct machine *machine;
+    const struct type *type; /* type_hash or type_set. */
     struct bytes key;
-    uint8_t type;   /* VALUE_HASH or VALUE_FIELDS. */
-    uint64_t count; /* Of fields; 0 = there is no such key. */
-    uint64_t bytes; /* Fields and values in sum. */
-    uint64_t expires_ms;
+    struct buf tree_key; /* Owned: scratch. */
+    struct field_rows rows;
+    bool has_rows;
 };
 
-/* Reads the key of a request. `out_usable` false: it holds something else, and was answered. Q_OK
- * or the engine's error. */
-int fields_open(struct machine *machine,
-                const struct request *request,
-                uint8_t type,
-                struct buf *reply,
-                struct fields *out_fields,
-                bool *out_usable);
-/* Writes what fields_put and fields_remove have changed; the last field gone, the key is, too.
- * `before`: as it was read. */
-void fields_close(struct machine *machine,
-                  const struct fields *fields,
-                  const struct fields *before);
-/* For struct type. */
-bool fields_size(struct bytes contents, struct extent *out_extent);
+/* An absent key opens without fields. False: WRONGTYPE was replied, or the read failed. Close it in
+ * either case. */
+bool fields_open(struct fields *fields,
+                 struct machine *machine,
+                 struct bytes key,
+                 const struct type *type,
+                 struct buf *reply);
+/* An empty one in memory. Saving it replaces whatever the key holds then. */
+void fields_open_new(struct fields *fields,
+                     struct machine *machine,
+                     struct bytes key,
+                     const struct type *type);
+/* Writes the changes, and removes the key if it has no fields. False: they were undone and an error
+ * was replied, or there is a sticky one. */
+bool fields_save(struct fields *fields, struct buf *reply);
+/* Q_OK, or the first error. A zeroed one may be closed. */
+int fields_close(struct fields *fields);
 
-/* One field with its value (empty in a set), in a row that is pinned until value_release. */
-struct field {
-    bool exists;
-    struct bytes value;
-    struct value row;
-};
-int fields_get(struct machine *machine,
-               const struct fields *fields,
-               struct bytes name,
-               struct field *out_field);
-/* `out_is_new`: there was no such field. Q_OK, the engine's error, or Q_ETOOBIG: nothing was
- * changed, the row that it belongs to has no room. */
-int fields_put(struct machine *machine,
-               struct fields *fields,
-               struct bytes name,
-               struct bytes value,
-               bool *out_is_new);
-int fields_remove(struct machine *machine,
-                  struct fields *fields,
-                  struct bytes name,
-                  bool *out_removed);
-
-/* Answers Q_ETOOBIG. */
-void fields_refuse_row(struct buf *reply);
+uint64_t fields_count(const struct fields *fields);
+/* False: there is no such field. The value is borrowed until the next call. */
+bool fields_get(struct fields *fields, struct bytes name, struct bytes *out_value);
+/* True: the field is new. */
+bool fields_put(struct fields *fields, struct bytes name, struct bytes value);
+/* True: the field was there. */
+bool fields_remove(struct fields *fields, struct bytes name);
 
 /* Visits fields in the order of their hashes, from that one on, until `visit` returns false or the
- * end. *out_next is where to go on, 0 = all were visited: fields of one hash go together. */
+ * end. Fields of one hash go together. Returns where to go on; 0 = all were visited. */
 typedef bool (*fields_visit_fn)(void *context, struct bytes name, struct bytes value);
-int fields_walk(struct machine *machine,
-                const struct fields *fields,
-                uint64_t from,
-                fields_visit_fn visit,
-                void *context,
-                uint64_t *out_next);
+uint64_t fields_walk(struct fields *fields, uint64_t from, fields_visit_fn visit, void *context);
+/* The same from the beginning, in insertion order if that is known. */
+void fields_walk_all(struct fields *fields, fields_visit_fn visit, void *context);
+/* Only for a tree: the field of a rank in the order of hashes, borrowed until the next read. */
+bool fields_at(struct fields *fields, uint64_t rank, struct tree_entry *out_field);
 
-/* Replies with fields that the seed chooses (pick.c): an array of at most `wanted` different ones;
- * of exactly -wanted that may repeat; or for PICK_ONE one name or nil. With LIST_VALUES among
- * `parts` the array is of pairs. */
-int fields_pick(struct machine *machine,
-                const struct fields *fields,
-                uint64_t seed,
-                int64_t wanted,
-                int64_t parts,
-                struct buf *reply);
-/* Appends the names of `count` different fields, which there are, without an array around them. */
-int fields_pick_distinct(struct machine *machine,
-                         const struct fields *fields,
-                         uint64_t seed,
-                         uint64_t count,
-                         struct buf *reply);
+/* For struct type. */
+bool fields_size(struct bytes contents, struct extent *out_extent);
+struct bytes fields_dump_entry(const struct tree_entry *entry, size_t part, struct buf *scratch);
 
 /* Where a field is in that order; below FIELD_HASH_END, which a cursor of SCAN can say. */
 #define FIELD_HASH_END ((uint64_t)1 << 62)

@@ -3,8 +3,10 @@
 #include "base/err.h"
 #include "db/parse.h"
 #include "db/types/fields.h"
+#include "db/types/pick.h"
 
 const struct type type_hash = {.tag = VALUE_HASH,
+                               .tree_tag = VALUE_HASH_TREE,
                                .leaderless_tag = VALUE_MAP,
                                .name = "hash",
                                .encoding = "hashtable",
@@ -12,140 +14,74 @@ const struct type type_hash = {.tag = VALUE_HASH,
                                .record = RECORD_HASH,
                                .size = fields_size,
                                .dump = read_sized,
+                               .dump_entry = fields_dump_entry,
                                .dump_width = 2,
                                .restore = "HSET"};
 
-static int open_hash(struct machine *machine,
-                     const struct request *request,
-                     struct buf *reply,
-                     struct fields *out_fields,
-                     bool *out_usable)
+static bool open_hash(struct fields *fields,
+                      struct machine *machine,
+                      const struct request *request,
+                      struct buf *reply)
 {
-    return fields_open(machine, request, VALUE_HASH, reply, out_fields, out_usable);
-}
-
-/* HSETNX: whether the field is there, and was answered. */
-static int is_taken(struct machine *machine,
-                    const struct request *request,
-                    const struct fields *fields,
-                    struct buf *reply,
-                    bool *out_is_taken)
-{
-    *out_is_taken = false;
-    if ((request->flags & REQUEST_NX) == 0) {
-        return Q_OK;
-    }
-    struct field field;
-    const int err = fields_get(machine, fields, request->args[1], &field);
-    *out_is_taken = field.exists;
-    value_release(machine, &field.row);
-    if (*out_is_taken) {
-        reply_integer(reply, 0);
-    }
-    return err;
+    return fields_open(fields, machine, request->args[0], &type_hash, reply);
 }
 
 int hash_set(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    bool usable = false;
-    int err = open_hash(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    struct bytes value;
+    if (!open_hash(&fields, machine, request, reply)) {
+        return fields_close(&fields);
     }
-    bool taken = false;
-    err = is_taken(machine, request, &fields, reply, &taken);
-    if (err != Q_OK || taken) {
-        return err;
+    if ((request->flags & REQUEST_NX) != 0 && fields_get(&fields, request->args[1], &value)) {
+        reply_integer(reply, 0);
+        return fields_close(&fields);
     }
-    const struct fields before = fields;
-    const size_t operations = machine->overlay.operation_count;
     int64_t added = 0;
-    for (size_t i = 1; i + 1 < request->arg_count && err == Q_OK; i += 2) {
-        bool is_new = false;
-        err = fields_put(machine, &fields, request->args[i], request->args[i + 1], &is_new);
-        added += is_new;
+    for (size_t i = 1; i + 1 < request->arg_count; i += 2) {
+        added += fields_put(&fields, request->args[i], request->args[i + 1]);
     }
-    if (err == Q_ETOOBIG) {
-        overlay_rewind(&machine->overlay, operations);
-        fields_refuse_row(reply);
-        return Q_OK;
-    }
-    if (err == Q_OK) {
-        fields_close(machine, &fields, &before);
+    if (fields_save(&fields, reply)) {
         reply_integer(reply, added);
     }
-    return err;
+    return fields_close(&fields);
 }
 
 int hash_get_many(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    bool usable = false;
-    int err = open_hash(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    if (!open_hash(&fields, machine, request, reply)) {
+        return fields_close(&fields);
     }
     reply_array(reply, request->arg_count - 1);
-    const size_t start = buf_size(reply);
-    for (size_t i = 1; i < request->arg_count && err == Q_OK; i++) {
-        struct field field;
-        err = fields_get(machine, &fields, request->args[i], &field);
-        if (field.exists) {
-            reply_bulk(reply, field.value);
+    const size_t limit = buf_size(reply) + REPLY_SIZE_MAX; /* Then it becomes an error. */
+    for (size_t i = 1; i < request->arg_count && buf_size(reply) <= limit; i++) {
+        struct bytes value;
+        if (fields_get(&fields, request->args[i], &value)) {
+            reply_bulk(reply, value);
         } else {
             reply_nil(reply);
         }
-        value_release(machine, &field.row);
-        if (buf_size(reply) - start > REPLY_SIZE_MAX) {
-            return Q_OK; /* machine_read replaces the reply by an error. */
-        }
     }
-    return err;
+    return fields_close(&fields);
 }
 
 int hash_value_size(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    struct field field;
-    bool usable = false;
-    int err = open_hash(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    struct bytes value;
+    if (open_hash(&fields, machine, request, reply)) {
+        const bool exists = fields_get(&fields, request->args[1], &value);
+        reply_integer(reply, exists ? (int64_t)value.size : 0);
     }
-    err = fields_get(machine, &fields, request->args[1], &field);
-    reply_integer(reply, field.exists ? (int64_t)field.value.size : 0);
-    value_release(machine, &field.row);
-    return err;
-}
-
-/* Puts the new text of a number in its place. False in *out_is_done: that was refused. */
-static int put_number(struct machine *machine,
-                      struct fields *fields,
-                      struct bytes name,
-                      struct bytes text,
-                      struct buf *reply,
-                      bool *out_is_done)
-{
-    const struct fields before = *fields;
-    bool is_new = false;
-    const int err = fields_put(machine, fields, name, text, &is_new);
-    *out_is_done = err == Q_OK;
-    if (err == Q_ETOOBIG) {
-        fields_refuse_row(reply);
-        return Q_OK;
-    }
-    if (err == Q_OK) {
-        fields_close(machine, fields, &before);
-    }
-    return err;
+    return fields_close(&fields);
 }
 
 /* The sum as an integer, or why there is none. */
-static const char *add_integer(const struct field *field, int64_t delta, int64_t *out_sum)
+static const char *add_integer(struct bytes text, int64_t delta, int64_t *out_sum)
 {
     int64_t number = 0;
-    if (field->exists && !bytes_to_int64(field->value, &number)) {
+    if (!bytes_to_int64(text, &number)) {
         return "hash value is not an integer";
     }
     return __builtin_add_overflow(number, delta, out_sum) ? "increment or decrement would overflow"
@@ -155,54 +91,45 @@ static const char *add_integer(const struct field *field, int64_t delta, int64_t
 int hash_increment(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct fields fields;
-    struct field field;
-    bool usable = false;
-    int err = open_hash(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    if (!open_hash(&fields, machine, request, reply)) {
+        return fields_close(&fields);
     }
     const struct bytes name = request->args[1];
-    err = fields_get(machine, &fields, name, &field);
+    struct bytes number;
+    if (!fields_get(&fields, name, &number)) {
+        number = bytes_of_text("0");
+    }
     uint8_t text[DECIMAL_TEXT_MAX];
     struct bytes sum = {.data = text};
     int64_t integer = 0;
     const char *refusal = NULL;
     const bool is_decimal = request->op == OP_HINCRBYFLOAT;
     if (is_decimal) {
-        const struct bytes number = field.exists ? field.value : bytes_of_text("0");
         refusal =
             decimal_sum(number, request->args[2], "hash value is not a float", text, &sum.size);
     } else {
-        refusal = add_integer(&field, request->a, &integer);
+        refusal = add_integer(number, request->a, &integer);
         sum.size = bytes_from_int64(integer, text);
     }
-    value_release(machine, &field.row);
-    if (err != Q_OK || refusal != NULL) {
-        if (refusal != NULL) {
-            reply_error(reply, "ERR", "%s", refusal);
-        }
-        return err;
+    if (refusal != NULL) {
+        reply_error(reply, "ERR", "%s", refusal);
+        return fields_close(&fields);
     }
-    bool is_done = false;
-    err = put_number(machine, &fields, name, sum, reply, &is_done);
-    if (is_done && is_decimal) {
-        reply_bulk(reply, sum);
-    } else if (is_done) {
-        reply_integer(reply, integer);
+    (void)fields_put(&fields, name, sum);
+    if (fields_save(&fields, reply)) {
+        reply_write(reply, is_decimal
+                               ? (struct reply_item){.kind = REPLY_BULK, .bytes = sum}
+                               : (struct reply_item){.kind = REPLY_INTEGER, .integer = integer});
     }
-    return err;
+    return fields_close(&fields);
 }
 
 /* The arguments after the key. */
 static bool read_pick(const struct request *request, int64_t *out_count, struct buf *reply)
 {
     const bool has_values = request->arg_count > 2;
-    if (!parse_integer(request->args[1], out_count, reply)) {
+    if (!pick_read_count(request->args[1], out_count, reply)) {
         return false;
-    }
-    if (*out_count == INT64_MIN) {
-        return parse_refuse(reply, "value is out of range, value must between "
-                                   "-9223372036854775807 and 9223372036854775807");
     }
     if (request->arg_count > 3 ||
         (has_values && !bytes_equal_word(request->args[2], "WITHVALUES"))) {
@@ -219,11 +146,8 @@ int hash_random_field(struct machine *machine, const struct request *request, st
         return Q_OK;
     }
     struct fields fields;
-    bool usable = false;
-    const int err = open_hash(machine, request, reply, &fields, &usable);
-    if (err != Q_OK || !usable) {
-        return err;
+    if (open_hash(&fields, machine, request, reply)) {
+        pick_reply(&fields, (uint64_t)request->b, count, request->arg_count > 2, reply);
     }
-    const int64_t parts = request->arg_count > 2 ? LIST_NAMES | LIST_VALUES : LIST_NAMES;
-    return fields_pick(machine, &fields, (uint64_t)request->b, count, parts, reply);
+    return fields_close(&fields);
 }

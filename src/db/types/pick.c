@@ -1,20 +1,28 @@
-/* Random fields of a hash, and members of a set: those that follow a random place in their order.
- */
+/* In a tree, fields are drawn by rank, so every sample and every order of it is equally likely.
+ * Rows have no ranks: there a pick takes the fields that follow a random hash, as in release 0.1.0,
+ * whose log entries must replay as they did. */
+#include "db/types/pick.h"
+
 #include "base/err.h"
 #include "base/hash.h"
-#include "db/types/fields.h"
+#include "base/os/heap.h"
+#include "db/parse.h"
 
-/* With a negative count: as many looks into the engine. */
-#define PICKS_MAX 10000
+#include <stdlib.h>
+
+/* Tag and size of a reply item. */
+#define ITEM_SIZE_MIN 5
+/* A sample of at least this share of the fields is drawn by going through all ranks. */
+#define DENSE_ONE_IN 8
 
 struct pick {
     struct buf *out;
     size_t start; /* Size of `out` at the beginning. */
-    bool has_values;
     uint64_t left;
+    bool has_values;
+    bool repeats;
 };
 
-/* The caller of the command replaces such a reply by an error. */
 static bool is_too_large(const struct pick *pick)
 {
     return buf_size(pick->out) - pick->start > REPLY_SIZE_MAX;
@@ -33,63 +41,123 @@ static bool pick_field(void *context, struct bytes name, struct bytes value)
     return pick->left > 0 && !is_too_large(pick);
 }
 
-/* Appends pick->left fields that follow each other, from the place that this draw chooses. */
-static int pick_run(struct machine *machine,
-                    const struct fields *fields,
-                    uint64_t seed,
-                    uint64_t draw,
-                    struct pick *pick)
+/* ---- rows ---- */
+
+static void pick_from_rows(struct fields *fields, uint64_t seed, struct pick *pick)
 {
-    const uint64_t both[] = {seed, draw};
-    const uint64_t from = hash_bytes(bytes_of(both, sizeof both)) % FIELD_HASH_END;
-    uint64_t next = 0;
-    int err = fields_walk(machine, fields, from, pick_field, pick, &next);
-    if (err == Q_OK && pick->left > 0 && next == 0) {
-        err = fields_walk(machine, fields, 0, pick_field, pick, &next);
+    const uint64_t count = pick->left;
+    for (uint64_t draw = 0; draw < (pick->repeats ? count : 1) && !is_too_large(pick); draw++) {
+        const uint64_t both[] = {seed, draw};
+        const uint64_t from = hash_bytes(bytes_of(both, sizeof both)) % FIELD_HASH_END;
+        pick->left = pick->repeats ? 1 : count;
+        if (fields_walk(fields, from, pick_field, pick) == 0 && pick->left > 0) {
+            (void)fields_walk(fields, 0, pick_field, pick);
+        }
+        if (pick->left > 0 && !is_too_large(pick) && fields->collection.err == Q_OK) {
+            fields->collection.err = Q_ECORRUPT;
+        }
     }
-    return err == Q_OK && pick->left > 0 && !is_too_large(pick) ? Q_ECORRUPT : err;
 }
 
-int fields_pick_distinct(struct machine *machine,
-                         const struct fields *fields,
-                         uint64_t seed,
-                         uint64_t count,
-                         struct buf *reply)
+/* ---- trees ---- */
+
+static int compare_ranks(const void *a, const void *b)
 {
-    struct pick pick = {.out = reply, .start = buf_size(reply), .left = count};
-    return pick_run(machine, fields, seed, 0, &pick);
+    const uint64_t left = *(const uint64_t *)a;
+    const uint64_t right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
 }
 
-int fields_pick(struct machine *machine,
-                const struct fields *fields,
-                uint64_t seed,
-                int64_t wanted,
-                int64_t parts,
-                struct buf *reply)
+void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks, size_t count)
 {
-    if (wanted == PICK_ONE && fields->count == 0) {
+    size_t drawn = 0;
+    if (!repeats && count > 1 && count >= total / DENSE_ONE_IN) {
+        for (uint64_t rank = 0; drawn < count; rank++) {
+            ranks[drawn] = rank;
+            drawn += prng_chance(prng, count - drawn, total - rank) ? 1 : 0;
+        }
+    }
+    while (drawn < count) {
+        for (size_t i = drawn; i < count; i++) {
+            ranks[i] = prng_below(prng, total);
+        }
+        qsort(ranks, count, sizeof *ranks, compare_ranks);
+        drawn = 1;
+        for (size_t i = 1; i < count; i++) {
+            if (repeats || ranks[i] != ranks[drawn - 1]) {
+                ranks[drawn++] = ranks[i];
+            }
+        }
+    }
+}
+
+/* Reads in the order of ranks, so that no page is loaded twice, and shuffles afterwards. */
+static void pick_from_tree(struct fields *fields, uint64_t seed, struct pick *pick)
+{
+    const size_t count = (size_t)pick->left;
+    struct prng prng;
+    prng_init(&prng, seed);
+    uint64_t *slots = heap_alloc_raw(count * sizeof *slots);
+    pick_ranks(&prng, fields_count(fields), pick->repeats, slots, count);
+    struct buf items = {0};
+    struct pick sorted = {.out = &items, .left = count, .has_values = pick->has_values};
+    struct tree_entry field;
+    size_t read = 0;
+    while (read < count && !is_too_large(&sorted) && fields_at(fields, slots[read], &field)) {
+        /* From now on the slot says where the items are: offset << 32 | size. */
+        const uint64_t offset = buf_size(&items);
+        (void)pick_field(&sorted, field.key, field.value);
+        slots[read++] = offset << 32 | (buf_size(&items) - offset);
+    }
+    for (; read > 0; read--) {
+        uint64_t *slot = &slots[prng_below(&prng, read)];
+        buf_append(pick->out, bytes_of(buf_bytes(&items).data + (*slot >> 32), (uint32_t)*slot));
+        *slot = slots[read - 1];
+    }
+    buf_deinit(&items);
+    heap_free(slots);
+}
+
+bool pick_read_count(struct bytes text, int64_t *out_count, struct buf *error)
+{
+    return parse_integer(text, out_count, error) &&
+           (*out_count != PICK_ONE ||
+            parse_refuse(error, "value is out of range, value must between "
+                                "-9223372036854775807 and 9223372036854775807"));
+}
+
+void pick_reply(
+    struct fields *fields, uint64_t seed, int64_t wanted, bool has_values, struct buf *reply)
+{
+    const uint64_t total = fields_count(fields);
+    const bool is_one = wanted == PICK_ONE;
+    const int repeats_max = fields->has_rows ? PICKS_ROWS_MAX : PICKS_MAX;
+    if (is_one && total == 0) {
         reply_nil(reply);
-        return Q_OK;
+        return;
     }
-    if (wanted == PICK_ONE) {
-        return fields_pick_distinct(machine, fields, seed, 1, reply);
+    if (!is_one && wanted < -repeats_max && (total > 0 || fields->has_rows)) {
+        reply_error(reply, "ERR", "at most %d %s can be had at a time that may repeat", repeats_max,
+                    fields->type == &type_hash ? "fields" : "members");
+        return;
     }
-    if (wanted < -PICKS_MAX) {
-        reply_error(reply, "ERR", "at most %d %s can be had at a time that may repeat", PICKS_MAX,
-                    fields->type == VALUE_HASH ? "fields" : "members");
-        return Q_OK;
+    const bool repeats = !is_one && wanted < 0 && total > 0;
+    const uint64_t most = is_one ? 1 : (uint64_t)(wanted < 0 ? -wanted : wanted);
+    const uint64_t count = repeats || most < total ? most : total;
+    if (!fields->has_rows && count > REPLY_SIZE_MAX / ITEM_SIZE_MIN) {
+        reply_error(reply, "TOOBIG", "the reply would exceed 64 MiB; ask for fewer");
+        return;
     }
-    const bool repeats = wanted < 0 && fields->count > 0;
-    const uint64_t most = (uint64_t)(wanted < 0 ? -wanted : wanted);
-    const uint64_t count = repeats || most < fields->count ? most : fields->count;
-    const bool has_values = (parts & LIST_VALUES) != 0;
-    reply_write(reply, (struct reply_item){.kind = has_values ? REPLY_PAIRS : REPLY_ARRAY,
-                                           .integer = (int64_t)count});
-    struct pick pick = {.out = reply, .start = buf_size(reply), .has_values = has_values};
-    int err = Q_OK;
-    for (uint64_t i = 0; i < (repeats ? count : 1) && err == Q_OK && !is_too_large(&pick); i++) {
-        pick.left = repeats ? 1 : count;
-        err = pick_run(machine, fields, seed, i, &pick);
+    if (!is_one) {
+        reply_write(reply, (struct reply_item){.kind = has_values ? REPLY_PAIRS : REPLY_ARRAY,
+                                               .integer = (int64_t)count});
     }
-    return err;
+    struct pick pick = {.out = reply,
+                        .start = buf_size(reply),
+                        .left = count,
+                        .has_values = has_values,
+                        .repeats = repeats};
+    if (count > 0) {
+        (fields->has_rows ? pick_from_rows : pick_from_tree)(fields, seed, &pick);
+    }
 }

@@ -1,6 +1,7 @@
 /* The checks that a command on data passes on its way to becoming a request. */
 #include "base/mark.h"
 #include "db/parse.h"
+#include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_cluster.h"
 #include "front/resp/resp_handlers.h"
@@ -79,6 +80,7 @@ bool call_find_keyspace(struct call *call)
 static bool parse_arguments(struct call *call)
 {
     const struct command *command = call->command;
+    struct session *session = call->resp->session;
     struct buf error = {0};
     struct parse parse = {
         .command = command,
@@ -86,13 +88,18 @@ static bool parse_arguments(struct call *call)
         .arg_count = call->arg_count,
         .seed = (command->flags & COMMAND_RANDOM) != 0 ? resp_session_random(call->resp) : 0,
         .request = &call->request,
-        .error = &error};
+        .error = &error,
+        .keyspace = call->keyspace,
+        .may_read_any_key = !session->front->checks_access || session_user(session)->has_all_keys};
     if (!command_parse(&parse)) {
         resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
         buf_deinit(&error);
         return false;
     }
     call->adapt = parse.adapt;
+    if (parse.reads_any_key) {
+        keyspace_note_cross_slot(session->front->node, call->keyspace->id);
+    }
     const bool is_whole = key_spec_has_many(&command->keys) && !request_splits(&call->request);
     return call_value_fits(call, parse.value_size) && (!is_whole || call_one_slot(call));
 }

@@ -3,6 +3,7 @@
 FIXED                    command lines, run in order on an empty database
 generators(draw)         a list of functions, each of which returns a random command line
 normalize(reply, words)  the reply with what may differ taken out; it sees every family's replies
+ONE_SHARD                true: it runs in database 1, which has one shard, and not in the mixed run
 """
 import importlib
 import pkgutil

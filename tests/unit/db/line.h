@@ -26,12 +26,15 @@ static inline bool line_parse(struct bench *bench, const char *text, struct line
         text += size + (text[size] == ' ' ? 1 : 0);
     }
     buf_clear(&bench->reply);
+    static const struct cluster_keyspace keyspace = {.shard_count = 1};
     struct parse parse = {.command = commands_find_line(out_line->words, count),
                           .args = out_line->words,
                           .arg_count = count,
                           .seed = 2 * bench->ms,
                           .request = &out_line->request,
-                          .error = &bench->reply};
+                          .error = &bench->reply,
+                          .keyspace = &keyspace,
+                          .may_read_any_key = true};
     const bool is_good = command_parse(&parse);
     out_line->adapt = parse.adapt;
     return is_good;

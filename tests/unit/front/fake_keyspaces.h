@@ -78,6 +78,12 @@ const char *node_keyspace_missing(const struct node *node, keyspace_id id, const
     return id == KEYSPACE_NONE ? "no keyspace 0" : "the keyspace was dropped";
 }
 
+void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+{
+    (void)node;
+    (void)id;
+}
+
 /* In slots as it should be; elsewhere the first letter says where a key is. */
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
 {

@@ -1,0 +1,23 @@
+/* Random fields of a hash, and members of a set. */
+#ifndef Q_DB_TYPES_PICK_H
+#define Q_DB_TYPES_PICK_H
+
+#include "base/prng.h"
+#include "db/types/fields.h"
+
+/* Picks that may repeat, by one command; and of a key that is still in the layout of 0.1.0. */
+#define PICKS_MAX      1000000
+#define PICKS_ROWS_MAX 10000
+
+/* Fills `ranks` with a uniform sample of `count` ranks below `total`, in ascending order. Unless
+ * they may repeat, `count` is at most `total`. */
+void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks, size_t count);
+/* Reads the count of SRANDMEMBER or HRANDFIELD. False after appending an error reply. */
+bool pick_read_count(struct bytes text, int64_t *out_count, struct buf *error);
+/* Replies with fields that the seed chooses: an array of at most `wanted` different ones; of
+ * exactly -wanted that may repeat; or for PICK_ONE one name or nil. With values the array is of
+ * pairs. It stops beyond REPLY_SIZE_MAX, and the caller replaces such a reply by an error. */
+void pick_reply(
+    struct fields *fields, uint64_t seed, int64_t wanted, bool has_values, struct buf *reply);
+
+#endif

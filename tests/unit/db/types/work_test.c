@@ -1,0 +1,71 @@
+/* Commands stop at the work limit, and then change nothing. */
+#include "db/types/work.h"
+#include "unit/db/line.h"
+
+static const char TOO_MUCH[] =
+    "-TOOBIG the command would go through too many elements at once; nothing was done";
+
+#define OPERANDS_MAX (WORK_STEPS_MAX / WORK_OPEN)
+
+/* Runs a command whose arguments are `first` and then `word`, `count` in all. */
+static struct reply_item repeat(
+    struct bench *bench, enum command_id id, const char *first, const char *word, size_t count)
+{
+    struct bytes *args = heap_alloc(count * sizeof *args);
+    for (size_t i = 0; i < count; i++) {
+        args[i] = T(i == 0 ? first : word);
+    }
+    const struct request request = {.op = command_rows[id].op, .args = args, .arg_count = count};
+    const struct reply_item item = (op_writes(request.op) ? write_one : read_one)(bench, request);
+    heap_free(args);
+    return item;
+}
+
+TEST(set_algebra_stops_at_the_limit_and_keeps_the_destination)
+{
+    struct bench bench;
+    bench_open(&bench);
+    bench_use_trees(&bench);
+    EXPECT(repeat(&bench, CMD_SUNION, "none", "none", OPERANDS_MAX).kind == REPLY_SET);
+    EXPECT(repeat(&bench, CMD_SUNION, "none", "none", OPERANDS_MAX + 1).kind == REPLY_ERROR);
+    EXPECT(reply_prints(&bench, RESP2, NULL, TOO_MUCH));
+    EXPECT(line_says(&bench, RESP2, "SET result kept", "+OK"));
+    EXPECT(line_says(&bench, RESP2, "SADD s 0123456789abcdef0123456789abcdef", ":1"));
+    static const enum command_id stores[] = {CMD_SUNIONSTORE, CMD_SINTERSTORE};
+    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++) {
+        (void)repeat(&bench, stores[i], "result", "s", OPERANDS_MAX);
+        EXPECT(reply_prints(&bench, RESP2, NULL, TOO_MUCH));
+        EXPECT(line_says(&bench, RESP2, "GET result", "$4 kept"));
+    }
+    bench_close(&bench);
+}
+
+TEST(searches_and_copies_count_the_elements_that_they_meet)
+{
+    static const struct {
+        const char *line;
+        uint64_t steps;
+    } rows[] = {
+        {"LPOS l x", 1000 * WORK_READ},
+        {"LPOS l a", WORK_READ},
+        {"LINSERT l AFTER x y", 1000 * WORK_READ},
+        {"LREM l 0 x", 1000 * WORK_READ},
+        {"COPY l m", 1000 * WORK_LOOKUP},
+        {"SORT l BY nosort LIMIT 500 1", 3 * WORK_LOOKUP},
+        {"LREM l -1 a", WORK_READ + WORK_LOOKUP},
+        {"RPOPLPUSH l m", 0},
+    };
+    struct bench bench;
+    bench_open(&bench);
+    bench_use_trees(&bench);
+    EXPECT(repeat(&bench, CMD_RPUSH, "l", "a", 1001).integer == 1000);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const uint64_t before = bench.machine.work_steps;
+        (void)line_run(&bench, rows[i].line);
+        EXPECT(bench.machine.work_steps - before == rows[i].steps);
+    }
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(set_algebra_stops_at_the_limit_and_keeps_the_destination),
+          CASE(searches_and_copies_count_the_elements_that_they_meet))
