@@ -99,6 +99,16 @@ static const struct odd_line ODD[][6] = {
 #define ODD_COUNT  (sizeof ODD / sizeof ODD[0])
 #define ODD_LEAVES (ODD_COUNT - 1)
 
+/* One shard has no slot rule, and the steward's reshards may lead to one shard or away from it. */
+static uint8_t draw_oddity(struct teller *teller)
+{
+    const struct sim_options *options = &teller->world->options;
+    const size_t drawn = prng_below(&teller->prng, ODD_COUNT);
+    const bool needs_slot_rule = drawn == 1 || drawn == 4;
+    const bool has_slot_rule = options->shard_count > 1 && options->steward_every_us == 0;
+    return (uint8_t)(needs_slot_rule && !has_slot_rule ? drawn - 1 : drawn);
+}
+
 static void say_odd(struct teller *teller)
 {
     char number[16];
@@ -202,7 +212,7 @@ void teller_draw(struct teller *teller)
     teller->ticket = bank_begin(&world->bank, line);
     if (kind == 0) {
         teller->deed = DEED_ODD;
-        teller->oddity = (uint8_t)prng_below(&teller->prng, ODD_COUNT);
+        teller->oddity = draw_oddity(teller);
     } else if (kind < 5) {
         teller->deed = DEED_AUDIT;
         teller->is_local = kind == 1;

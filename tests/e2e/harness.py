@@ -512,7 +512,7 @@ class Dev(Ports):
     def start(self):
         self.process = Process([QUORATE, "dev", "--nodes", self.nodes, "--dir",
                                 self.directory / "data", "--base-port", self.base,
-                                *sharded(self.options)],
+                                *sharded(self.options + ["--"] * ("--" not in self.options))],
                                self.directory, "dev")
         self.process.more_logs = [self.directory / "data" / "nodes" / str(node) / "log"
                                   for node in self.all_nodes()]
