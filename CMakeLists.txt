@@ -8,7 +8,15 @@ set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-option(QUORATE_TESTS "build unit tests and the simulator's tests" ON)
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
+  set(CMAKE_C_FLAGS_RELEASE -O2 CACHE STRING "" FORCE)
+endif()
+
+# The presets turn these two on.
+option(QUORATE_TESTS "build unit tests and the simulator's tests" OFF)
+option(QUORATE_WERROR "treat warnings as errors" OFF)
+set(QUORATE_LIBDIR lib CACHE STRING "where libquorate is installed, below the prefix")
 option(QUORATE_PLANTS "compile the planted bugs in (never in a release binary)" OFF)
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined or thread")
@@ -41,13 +49,19 @@ target_compile_definitions(q_flags INTERFACE _GNU_SOURCE QUORATE_VERSION="${PROJ
 target_include_directories(q_flags INTERFACE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/include)
 target_compile_options(q_flags INTERFACE
   -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-prototypes
-  -Wswitch-enum -Wundef -Wvla -Wcast-qual -Wwrite-strings -Werror -g -fno-omit-frame-pointer)
+  -Wswitch-enum -Wundef -Wvla -Wcast-qual -Wwrite-strings $<$<BOOL:${QUORATE_WERROR}>:-Werror> -g
+  -fno-omit-frame-pointer)
 if(QUORATE_SANITIZE)
   target_compile_options(q_flags INTERFACE -fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(q_flags INTERFACE -fsanitize=${QUORATE_SANITIZE})
 else()
+  if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64)$")
+    set(branch_protection -fcf-protection)
+  elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm64)$")
+    set(branch_protection -mbranch-protection=standard)
+  endif()
   target_compile_options(q_flags INTERFACE
-    -fstack-protector-strong -fstack-clash-protection -fcf-protection -fPIE)
+    -fstack-protector-strong -fstack-clash-protection ${branch_protection} -fPIE)
   if(CMAKE_BUILD_TYPE STREQUAL "Release")
     target_compile_options(q_flags INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
   endif()
@@ -119,14 +133,20 @@ function(cold)
   endif()
 endfunction()
 
-# llhttp: Debian ships its C sources; they are compiled here with their own flags and never copied.
-add_library(llhttp STATIC
-  /usr/share/llhttp/api.c /usr/share/llhttp/http.c /usr/share/llhttp/llhttp.c)
-target_include_directories(llhttp SYSTEM PUBLIC /usr/share/include/llhttp)
-# Strict: bare line feeds and odd URLs are refused (request smuggling).
-target_compile_definitions(llhttp PUBLIC LLHTTP_STRICT_MODE=1)
-target_compile_options(llhttp PRIVATE -w -fPIE)
-set_target_properties(llhttp PROPERTIES C_CLANG_TIDY "")
+# llhttp: Debian 12 ships its C sources, which are compiled here with their own flags and never
+# copied. Other systems have a library, which is strict by default from version 9 on.
+if(EXISTS /usr/share/llhttp/llhttp.c)
+  add_library(llhttp STATIC
+    /usr/share/llhttp/api.c /usr/share/llhttp/http.c /usr/share/llhttp/llhttp.c)
+  target_include_directories(llhttp SYSTEM PUBLIC /usr/share/include/llhttp)
+  # Strict: bare line feeds and odd URLs are refused (request smuggling).
+  target_compile_definitions(llhttp PUBLIC LLHTTP_STRICT_MODE=1)
+  target_compile_options(llhttp PRIVATE -w -fPIE)
+  set_target_properties(llhttp PROPERTIES C_CLANG_TIDY "")
+else()
+  pkg_check_modules(LLHTTP REQUIRED IMPORTED_TARGET GLOBAL libllhttp>=9)
+  add_library(llhttp ALIAS PkgConfig::LLHTTP)
+endif()
 
 room(q_base src/base)
 target_include_directories(q_base SYSTEM PUBLIC ${XXHASH_INCLUDE_DIRS})

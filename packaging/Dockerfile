@@ -10,7 +10,7 @@ ARG BASE=debian:bookworm-slim
 FROM ${BASE} AS build
 WORKDIR /quorate
 COPY scripts/install_deps.sh scripts/
-RUN scripts/install_deps.sh run && rm -rf /var/lib/apt/lists /var/cache/apt
+RUN scripts/install_deps.sh build && rm -rf /var/lib/apt/lists /var/cache/apt
 COPY . .
 RUN scripts/build.sh release quorate && cmake --install build/release --prefix /usr/local --strip --component program
 

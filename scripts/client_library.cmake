@@ -37,8 +37,9 @@ add_custom_command(OUTPUT ${client_archive}
 add_custom_target(libquorate ALL DEPENDS libquorate_shared ${client_archive})
 
 # It finds the rest from where it is itself, so a tree that was installed may be moved.
-file(WRITE ${CMAKE_BINARY_DIR}/libquorate.pc "prefix=\${pcfiledir}/../..
-libdir=\${prefix}/lib
+string(REGEX REPLACE "[^/]+" ".." to_prefix ${QUORATE_LIBDIR}/pkgconfig)
+file(WRITE ${CMAKE_BINARY_DIR}/libquorate.pc "prefix=\${pcfiledir}/${to_prefix}
+libdir=\${prefix}/${QUORATE_LIBDIR}
 includedir=\${prefix}/include
 
 Name: libquorate
@@ -48,8 +49,9 @@ Cflags: -I\${includedir}
 Libs: -L\${libdir} -lquorate
 ")
 
-install(TARGETS libquorate_shared LIBRARY DESTINATION lib COMPONENT library
+install(TARGETS libquorate_shared LIBRARY DESTINATION ${QUORATE_LIBDIR} COMPONENT library
   NAMELINK_COMPONENT library)
-install(FILES ${client_archive} DESTINATION lib COMPONENT library)
-install(FILES ${CMAKE_BINARY_DIR}/libquorate.pc DESTINATION lib/pkgconfig COMPONENT library)
+install(FILES ${client_archive} DESTINATION ${QUORATE_LIBDIR} COMPONENT library)
+install(FILES ${CMAKE_BINARY_DIR}/libquorate.pc DESTINATION ${QUORATE_LIBDIR}/pkgconfig
+  COMPONENT library)
 install(DIRECTORY include/quorate DESTINATION include COMPONENT library)

@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that a set of targets needs; does nothing when they are all there.
 #
-# usage: scripts/install_deps.sh run|runtime|test|test-long|bench|cover [--list]
+# usage: scripts/install_deps.sh run|build|runtime|deb|test|test-long|bench|cover [--list]
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
 set -euo pipefail
 
-run_packages=(
+build_packages=(
     gcc libc6-dev make cmake ninja-build pkg-config ccache
     librocksdb-dev libuv1-dev node-llhttp libjansson-dev libxxhash-dev libjemalloc-dev libinih-dev
     libedit-dev libssl-dev libcurl4-openssl-dev
 )
+# The clients that the README uses.
+run_packages=(redis-tools curl)
+deb_packages=(build-essential debhelper lintian git)
 # What the built program needs, and no more: the image of containers has these.
 runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4)
 test_packages=(
@@ -36,12 +39,15 @@ usage() {
     exit 2
 }
 
-packages=("${run_packages[@]}")
+packages=("${build_packages[@]}")
 case ${1:-} in
-    run) ;;
+    build) ;;
+    run) packages+=("${run_packages[@]}") ;;
+    deb) packages+=("${deb_packages[@]}") ;;
     runtime) packages=("${runtime_packages[@]}") ;;
     test) packages+=("${test_packages[@]}") ;;
-    test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
+    test-long)
+        packages+=("${test_packages[@]}" "${test_long_packages[@]}" "${deb_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
     *) usage ;;
@@ -74,8 +80,9 @@ fail() {
 }
 
 if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
-    missing=("${packages[@]}")
-    fail "this is not a Debian system; its packages cannot be installed from here"
+    printf 'quorate: this is not a Debian system; assuming that it has the equivalents of:\n' >&2
+    printf '  %s\n' "${packages[*]}" >&2
+    exit 0
 fi
 mapfile -t missing < <(missing_of "${packages[@]}")
 [ ${#missing[@]} -gt 0 ] || exit 0
