@@ -6,9 +6,10 @@
 
 #include <stdalign.h>
 
-#define BLOCK_SIZE_MIN ((size_t)1024)
-#define BLOCK_SIZE_MAX ((size_t)256 * 1024)
-#define SLOTS_MIN      16
+#define GROWING_SIZE_MAX ((size_t)4 * 1024)
+#define BLOCK_SIZE_MIN   ((size_t)1024)
+#define BLOCK_SIZE_MAX   ((size_t)256 * 1024)
+#define SLOTS_MIN        16
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
 #define PREFETCH_COUNT 16
 /* Rows of a range whose sizes are looked at. */
@@ -84,10 +85,12 @@ static void set_value(struct row *row, enum row_kind kind, struct bytes value, u
 static struct row *new_row(struct memtable *memtable,
                            enum row_kind kind,
                            struct bytes key,
-                           struct bytes value)
+                           struct bytes value,
+                           size_t spare)
 {
-    Q_CHECK(key.size + value.size <= INT32_MAX);
-    const size_t size = (key.size + value.size + alignof(struct row) - 1) & -alignof(struct row);
+    Q_CHECK(key.size + value.size + spare <= INT32_MAX);
+    const size_t size =
+        (key.size + value.size + spare + alignof(struct row) - 1) & -alignof(struct row);
     struct row *row = allocate(memtable, sizeof *row + size);
     *row = (struct row){.key_size = (uint32_t)key.size, .value_room = (uint32_t)(size - key.size)};
     if (key.size > 0) {
@@ -162,7 +165,10 @@ static const struct row *put(struct memtable *memtable,
     if (old != NULL && value.size <= old->value_room && !may_be_read(memtable, old)) {
         set_value(old, kind, value, memtable->epoch);
     } else {
-        struct row *row = new_row(memtable, kind, key, value);
+        /* What has grown, such as a page of a collection, is likely to grow again. */
+        const bool grows = was_written && old->value_size > 0 && value.size > old->value_room &&
+                           value.size <= GROWING_SIZE_MAX;
+        struct row *row = new_row(memtable, kind, key, value, grows ? value.size / 2 : 0);
         row->older = was_written ? old : NULL;
         *slot = (struct slot){.hash = hash, .row = row};
         memtable->key_count += old == NULL;
@@ -192,7 +198,7 @@ static void hide_range(struct memtable *memtable, struct bytes from, struct byte
         const bool overlaps = next != NULL && bytes_compare(row_value(next), to) < 0;
         const struct bytes gap_end = overlaps ? row_value(next) : to;
         if (bytes_compare(from, gap_end) < 0) {
-            row_order_put(&memtable->ranges, new_row(memtable, ROW_TOMBSTONE, gap_end, from));
+            row_order_put(&memtable->ranges, new_row(memtable, ROW_TOMBSTONE, gap_end, from, 0));
         }
         from = overlaps ? row_key(next) : to;
     }
