@@ -28,6 +28,7 @@
 #include "node/replica/fence.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
+#include "node/replica/maintenance.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
 #include "node/request/requests.h"
@@ -147,6 +148,14 @@ static void give_head_start(struct node *node)
     }
 }
 
+/* When a leader next has an entry of its own to propose. */
+static uint64_t proposal_deadline(struct replica *replica)
+{
+    const uint64_t expiring_ms = expiring_deadline(replica);
+    const uint64_t maintenance_ms = maintenance_deadline(replica);
+    return expiring_ms < maintenance_ms ? expiring_ms : maintenance_ms;
+}
+
 /* Does what the touched replicas want, in the order in which they were touched; when the time is
  * up, the others first in the next turn. */
 static void collect(struct node *node)
@@ -159,11 +168,12 @@ static void collect(struct node *node)
         struct replica *replica = schedule_take(node);
         replica_tick(replica);
         expiring_turn(replica);
+        maintenance_turn(replica);
         leasing_turn(replica);
         requests_go_on_reading(replica);
         in_time = replica_collect(replica) && !node_has_read_enough(node);
         replica_schedule(replica,
-                         replica_is_running(replica) ? expiring_deadline(replica) : UINT64_MAX);
+                         replica_is_running(replica) ? proposal_deadline(replica) : UINT64_MAX);
     }
     if (node->failure == Q_OK) {
         raft_batches_send(node);

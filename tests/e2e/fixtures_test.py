@@ -4,7 +4,7 @@ import signal
 import tarfile
 
 import released
-from harness import QUORATE, Serve, case, equal, main, run
+from harness import QUORATE, Serve, case, equal, main, run, settled, wait_until
 
 
 def unpack(name, directory):
@@ -18,6 +18,12 @@ def quorate(server, *words):
     equal(code, 0, output + errors)
 
 
+def collection_sizes(server):
+    """They tell the layouts apart: a small tree is one row."""
+    return [settled(server.resp(1), "MEMORY", "USAGE", f"{generation}:{name}")
+            for generation in released.GENERATIONS for name in ("list", "hash", "set")]
+
+
 @case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
 def data_directory():
     with released.Mixed(1) as server:
@@ -25,7 +31,10 @@ def data_directory():
         server.start_all()
         released.check(server.resp(1))
         equal(server.data_version(1), "quorate-data 1")
+        before = collection_sizes(server)
         quorate(server, "upgrade", "finalize")
+        wait_until(lambda: all(new < old for new, old in zip(collection_sizes(server), before)),
+                   60, "the collections are converted")
         equal(server.data_version(1), "quorate-data 2")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):

@@ -203,7 +203,7 @@ void key_row_delete(struct machine *machine, struct bytes key)
 
 static bool may_convert(const struct machine *machine)
 {
-    return machine->meta.list_count > 0 && keys_are_in_place(machine) && convert_is_possible();
+    return machine->meta.list_count > 0 && keys_are_in_place(machine);
 }
 
 bool machine_needs_maintenance(const struct machine *machine)

@@ -33,11 +33,6 @@ static void spend(struct budget *budget, size_t bytes)
     budget->bytes -= bytes < budget->bytes ? bytes : budget->bytes;
 }
 
-bool convert_is_possible(void)
-{
-    return type_list.tree_tag != 0 && type_hash.tree_tag != 0 && type_set.tree_tag != 0;
-}
-
 /* ---- the conversion row ---- */
 
 /* To be closed, also after an error. */

@@ -9,8 +9,6 @@
 
 #include "db/machine/machine_private.h"
 
-/* Whether all three types have a tree form. */
-bool convert_is_possible(void);
 /* The engine must hold the rows of all earlier entries. Q_OK, Q_ECORRUPT or the engine's error. */
 int convert_step(struct machine *machine);
 

@@ -15,6 +15,7 @@
 #include "node/rebalance/resharding.h"
 #include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
+#include "node/replica/maintenance.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
 #include "node/request/requests.h"
@@ -152,6 +153,7 @@ void groups_follow_map(struct node *node)
     follow_replicas(node);
     copies_follow_map(node);
     resume_driver_follow_map(node);
+    maintenance_follow_map(node);
 }
 
 void groups_forget_guess(struct node *node)

@@ -11,6 +11,7 @@
 #include "node/replica/checksum.h"
 #include "node/replica/fence.h"
 #include "node/replica/liveness.h"
+#include "node/replica/maintenance.h"
 #include "node/replica/shard_clock.h"
 #include "store/wal.h"
 
@@ -48,6 +49,7 @@ struct replica {
     struct machine machine;
     struct hlc clock;
     struct shard_clock shard_clock;
+    struct maintenance maintenance;
     struct save_ticket saves[RAFT_SAVES_MAX];
     size_t save_first;
     size_t save_count;

@@ -13,6 +13,7 @@
 #include "node/replica/changes.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
+#include "node/replica/maintenance.h"
 #include "node/replica/replica.h"
 #include "node/replica/shard_clock.h"
 #include "node/request/admission.h"
@@ -230,7 +231,11 @@ static void propose(struct replica *replica, struct node_request *request)
         shard_clock_observe_giver(replica, &request->request);
     }
     const hlc_time hlc = shard_clock_stamp(replica);
-    const int err = raft_propose(&replica->raft, hlc, payload_bytes(request->payload), &index);
+    struct payload *entry = maintenance_entry(replica, request->payload);
+    const int err = raft_propose(&replica->raft, hlc, payload_bytes(entry), &index);
+    if (err != Q_OK) {
+        payload_unref(entry);
+    }
     if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
         Q_MARK(REQUEST_PARKED_IN_TRANSFER);
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
@@ -242,7 +247,7 @@ static void propose(struct replica *replica, struct node_request *request)
     }
     replica_touch(replica);
     replica_sync_payloads(replica);
-    replica_set_payload(replica, index, payload_ref(request->payload));
+    replica_set_payload(replica, index, entry);
     request->state = REQUEST_PROPOSED;
     request->index = index;
     request->term = replica->raft.hard.term;
