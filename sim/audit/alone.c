@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "db/machine/machine.h"
+#include "sim/audit/layout.h"
 #include "sim/world/world.h"
 
 /* A group of a node before it lost power; its hash is 0 when there is nothing to compare. */
@@ -48,6 +49,7 @@ static void replay(struct host *host, group_id group, const struct before *befor
     if (hash != before->hash) {
         report(host, group, "its state", hash, before->hash);
     }
+    layout_judge(host, &machine);
     machine_deinit(&machine);
     buf_deinit(&reply);
 }

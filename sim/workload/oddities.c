@@ -57,6 +57,7 @@ static const struct oddity ODDITIES[] = {
     {"WAIT 9 50", NULL, false},
     {"KEYS o*", NULL, false},
     {"RANDOMKEY", NULL, false},
+    {"LTRIM o1 3 -14", "WRONGTYPE ", false},
 };
 #define ODDITY_COUNT (sizeof ODDITIES / sizeof ODDITIES[0])
 #define FIRST_ONES   22

@@ -1,0 +1,107 @@
+/* The end of a run: once its background work is done, a shard stores no row that nothing refers to,
+ * lacks no page, has no key in the old layout, and has counted its keys. */
+#include "sim/audit/layout.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "db/collection/rows.h"
+#include "sim/world/world.h"
+
+#define ENTRIES_MAX 100000
+
+struct census {
+    uint64_t rows[SPACE_END];
+    uint64_t pages; /* That keys refer to. */
+    uint64_t old_keys;
+    bool is_broken;
+};
+
+static void finish_maintenance(struct machine *machine)
+{
+    uint8_t payload[16];
+    struct writer w = writer_of(payload, sizeof payload);
+    request_encode(&(struct request){.op = OP_MAINTAIN}, &w);
+    struct buf reply = {0};
+    for (int i = 0; i < ENTRIES_MAX && machine_needs_maintenance(machine); i++) {
+        const struct raft_entry entry = {.term = machine->meta.applied_term,
+                                         .hlc = machine->meta.shard_time + 1,
+                                         .kind = RAFT_ENTRY_COMMAND,
+                                         .payload = bytes_of(payload, writer_size(&w))};
+        buf_clear(&reply);
+        Q_CHECK(machine_apply(machine, machine->meta.applied_index + 1, &entry, &reply) == Q_OK);
+    }
+    Q_CHECK(machine_commit(machine) == Q_OK);
+    buf_deinit(&reply);
+}
+
+static void count_page(void *context, uint64_t number, struct bytes row)
+{
+    (void)number;
+    (void)row;
+    ((struct census *)context)->pages++;
+}
+
+static void count_key(struct machine *machine, struct bytes value, struct census *census)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    census->old_keys += value_has_elements(header.type);
+    if (!value_is_tree(header.type)) {
+        return;
+    }
+    struct collection collection;
+    collection_open_contents(&collection, machine, read_bytes(&r, reader_left(&r)));
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        struct tree *tree = &collection.trees[i];
+        for (uint64_t rank = 0; rank < tree_count(tree);) {
+            rank = tree_visit_pages(tree, rank, count_page, census);
+        }
+    }
+    census->is_broken |= collection_close(&collection) != Q_OK;
+}
+
+static struct census take_census(struct machine *machine)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, machine->group, SPACE_KEY);
+    storage_key_space(&to, machine->group, SPACE_END);
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct census census = {0};
+    while (ops->iterator_next(iterator)) {
+        const uint8_t space = ops->iterator_key(iterator).data[sizeof(group_id)];
+        census.rows[space]++;
+        if (space == SPACE_KEY) {
+            count_key(machine, ops->iterator_value(iterator), &census);
+        }
+    }
+    ops->iterator_free(iterator);
+    return census;
+}
+
+void layout_judge(struct host *host, struct machine *machine)
+{
+    /* While keys move, parts of them may be missing, and none is converted. */
+    if (!machine_has_trees(machine) || !handover_is_settled(&machine->handover)) {
+        return;
+    }
+    finish_maintenance(machine);
+    const struct census census = take_census(machine);
+    const char *fault = NULL;
+    if (census.is_broken) {
+        fault = "a collection lacks a page";
+    } else if (census.rows[SPACE_PAGE] != census.pages || census.rows[SPACE_WORK] > 0) {
+        fault = "pages that no collection refers to are left";
+    } else if (census.old_keys > 0) {
+        fault = "a key is left in the old layout";
+    } else if (census.rows[SPACE_KEY] != machine->meta.layout.key_count) {
+        fault = "the key count is wrong";
+    }
+    if (fault != NULL) {
+        oracle_report(&host->world->oracles[machine->group], "layout", "node %u: %s", host->id,
+                      fault);
+    }
+}
