@@ -143,6 +143,12 @@ bench-away: ## what a leaderless replica has missed in ten minutes, and how soon
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/away.py
 
+.PHONY: bench-churn
+bench-churn: ## CPU time of collections under churn, mass expiry and large deletes, beside Redis
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/churn.py
+
 .PHONY: bench-memory
 bench-memory: ## write rates of a container limited to 256 MB and of an unlimited one (needs root)
 	@scripts/install_deps.sh test-long
