@@ -40,6 +40,7 @@ set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-st
 pkg_check_modules(INIH REQUIRED inih)
 pkg_check_modules(EDIT REQUIRED libedit)
 pkg_check_modules(CRYPTO REQUIRED libcrypto)
+pkg_check_modules(LUA REQUIRED lua5.1-cjson lua5.1-bitop lua5.1 libmd)
 # Its headers only: src/cli/http_client.c loads it when it is needed.
 pkg_check_modules(CURL REQUIRED libcurl)
 
@@ -157,7 +158,7 @@ target_link_libraries(q_wire PUBLIC q_base llhttp)
 room(q_store src/store)
 target_link_libraries(q_store PUBLIC q_base ${ROCKSDB_LIBRARIES} Threads::Threads)
 room(q_db src/db)
-target_link_libraries(q_db PUBLIC q_core q_store q_base)
+target_link_libraries(q_db PUBLIC q_core q_store q_base ${LUA_LIBRARIES})
 room(q_node src/node)
 target_link_libraries(q_node PUBLIC q_db q_core q_store q_base)
 room(q_front src/front src/compat/*/front)

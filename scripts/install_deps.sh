@@ -11,12 +11,16 @@ build_packages=(
     gcc libc6-dev make cmake ninja-build pkg-config ccache
     librocksdb-dev libuv1-dev node-llhttp libjansson-dev libxxhash-dev libjemalloc-dev libinih-dev
     libedit-dev libssl-dev libcurl4-openssl-dev
+    liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev
 )
 # The clients that the README uses.
 run_packages=(redis-tools curl)
 deb_packages=(build-essential debhelper lintian git)
 # What the built program needs, and no more: the image of containers has these.
-runtime_packages=(librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4)
+runtime_packages=(
+    librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4
+    liblua5.1-0 lua-cjson lua-bitop libmd0
+)
 test_packages=(
     libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils lld
     flake8 mypy shellcheck git patch

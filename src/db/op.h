@@ -31,7 +31,8 @@ enum command_flag {
     COMMAND_BLOCKING = 1 << 15,  /* May wait for another client's write. */
     COMMAND_NO_SCRIPT = 1 << 16, /* Scripts cannot call it. */
     COMMAND_DANGEROUS = 1 << 17, /* In the ACL category of that name, like all of COMMAND_ADMIN. */
-    COMMAND_FREES = 1 << 18      /* A write that adds no data: accepted on a full disk. */
+    COMMAND_FREES = 1 << 18,     /* A write that adds no data: accepted on a full disk. */
+    COMMAND_IN_MULTI = 1 << 20   /* Names no keys, but can be part of a transaction or script. */
 };
 
 /* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is

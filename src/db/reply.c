@@ -117,6 +117,7 @@ void reply_write(struct buf *out, struct reply_item item)
     case REPLY_BULK:
     case REPLY_STATUS:
     case REPLY_ERROR:
+    case REPLY_SCRIPT_ERROR:
     case REPLY_VERBATIM:
     case REPLY_BIG_NUMBER:
     case REPLY_PUBLICATION:
@@ -161,6 +162,7 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
     case REPLY_BULK:
     case REPLY_STATUS:
     case REPLY_ERROR:
+    case REPLY_SCRIPT_ERROR:
     case REPLY_VERBATIM:
     case REPLY_BIG_NUMBER:
     case REPLY_PUBLICATION:

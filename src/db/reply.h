@@ -19,6 +19,8 @@
  * and takes them out (db/publication.h):
  *
  *   'U' u32 size, bytes (publication) | 'W' u32 count, then so many 'U' and one more item
+ *
+ * An error that a script made is 'R', otherwise as 'E': the node must not act on its prefix.
  */
 #ifndef Q_DB_REPLY_H
 #define Q_DB_REPLY_H
@@ -45,6 +47,7 @@ enum reply_kind {
     REPLY_ENTRIES = 'K',
     REPLY_ENTRY = 'Y',
     REPLY_PUBLICATION = 'U',
+    REPLY_SCRIPT_ERROR = 'R',
     REPLY_PUBLISHING = 'W'
 };
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/slot.h"
+#include "db/effects.h"
 #include "db/transaction.h"
 
 /* Layout: op u8, or from 128 on u16 big endian with the top bit set | level u8 | flags u8 | present
@@ -252,12 +253,13 @@ static int decode(struct bytes in, struct request *out_request, struct bytes *ar
 int request_decode(struct bytes in, struct request *out_request, struct bytes *args)
 {
     const int err = decode(in, out_request, args, REQUEST_ARGS_MAX);
-    if (err != Q_OK || out_request->op != OP_EXEC) {
+    if (err != Q_OK || (out_request->op != OP_EXEC && out_request->op != OP_EFFECTS)) {
         return err;
     }
     const size_t count = out_request->arg_count;
-    return transaction_is_sound(out_request, args + count, REQUEST_ARGS_MAX - count) ? Q_OK
-                                                                                     : Q_EPROTO;
+    const bool is_sound = (out_request->op == OP_EXEC ? transaction_is_sound : effects_are_sound)(
+        out_request, args + count, REQUEST_ARGS_MAX - count);
+    return is_sound ? Q_OK : Q_EPROTO;
 }
 
 int request_decode_inner(struct bytes in,

@@ -3,9 +3,31 @@
 #include "base/check.h"
 #include "base/err.h"
 
+/* Bits 10, then the low 14 bits of the group, then the index. No stamp has the highest bit. */
+#define ABSENT_MARK       (UINT64_C(2) << 62)
+#define ABSENT_INDEX_BITS 48
+
+uint64_t version_absent_since(group_id group, uint64_t index)
+{
+    return ABSENT_MARK | (uint64_t)(group & 0x3fff) << ABSENT_INDEX_BITS | index;
+}
+
+bool version_is_absent_since(uint64_t version)
+{
+    return version >> 62 == ABSENT_MARK >> 62;
+}
+
+bool absent_since_read(uint64_t version, group_id group, uint64_t *out_index)
+{
+    *out_index = version & ((UINT64_C(1) << ABSENT_INDEX_BITS) - 1);
+    return version == version_absent_since(group, *out_index);
+}
+
 bool transaction_takes(enum op op)
 {
-    return key_spec_has_keys(&op_infos[op].keys) && (op_infos[op].flags & COMMAND_NO_MULTI) == 0;
+    const unsigned flags = op_infos[op].flags;
+    return key_spec_has_keys(&op_infos[op].keys) ? (flags & COMMAND_NO_MULTI) == 0
+                                                 : (flags & COMMAND_IN_MULTI) != 0;
 }
 
 bool transaction_fits(const struct request *exec)

@@ -21,7 +21,16 @@
 
 #define VERSION_SIZE 8
 
-/* True for operations that may be queued by MULTI: those on keys that are named. */
+/* WATCH gets this instead of version 0 if `a` of OP_VERSIONS asks for it: the key was absent at
+ * that entry of that group. Only the leader can tell whether it has existed since, so it evaluates
+ * such a transaction (db/script/evaluate.h). Cluster version 2. */
+#define VERSIONS_SAY_ABSENT_SINCE 1
+uint64_t version_absent_since(group_id group, uint64_t index);
+bool version_is_absent_since(uint64_t version);
+/* False when it is of another group. */
+bool absent_since_read(uint64_t version, group_id group, uint64_t *out_index);
+
+/* True for operations that may be queued by MULTI: those on named keys, and a few without keys. */
 bool transaction_takes(enum op op);
 
 /* Enough arguments, and versions of the right size. */

@@ -93,10 +93,11 @@ struct front {
     struct view_change *view_change;
     /* Borrowed; NULL = no dialect wants it. */
     struct going_alone *going_alone;
-    struct list sessions;        /* The front's own: all zero before the first session. */
-    struct slow_log slow_log;    /* Its least_us is a setting. */
-    struct list feed_hubs;       /* Likewise (front/watch/feed_hub.c). */
-    struct directory *directory; /* Of users. Borrowed; NULL = there are none, ever. */
+    struct list sessions;          /* The front's own: all zero before the first session. */
+    struct slow_log slow_log;      /* Its least_us is a setting. */
+    struct list feed_hubs;         /* Likewise (front/watch/feed_hub.c). */
+    struct front_scripts *scripts; /* Owned while there are sessions; NULL = none yet. */
+    struct directory *directory;   /* Of users. Borrowed; NULL = there are none, ever. */
     struct settings settings;
     struct channels *channels; /* Owned (front/pubsub/channels.h); NULL = nobody is subscribed. */
     struct list monitors;      /* Sessions in MONITOR; all zero before the first. */

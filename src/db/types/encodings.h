@@ -16,6 +16,7 @@ bool parse_delex(struct parse *parse);
 bool parse_float(struct parse *parse); /* The last argument is a decimal number. */
 bool parse_getex(struct parse *parse);
 bool parse_memory_usage(struct parse *parse);
+bool parse_eval(struct parse *parse);
 bool parse_outcome(struct parse *parse);
 bool parse_pairs(struct parse *parse);
 bool parse_pick(struct parse *parse);

@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "db/collection/rows.h"
 #include "db/inspection.h"
+#include "db/transaction.h"
 #include "db/types/chunks.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
@@ -93,7 +94,9 @@ int key_versions(struct machine *machine, const struct request *request, struct 
         if (err != Q_OK) {
             return err;
         }
-        reply_integer(reply, (int64_t)value.hlc);
+        const bool is_dated = !value.exists && request->a == VERSIONS_SAY_ABSENT_SINCE;
+        const uint64_t absent = version_absent_since(machine->group, machine->meta.applied_index);
+        reply_integer(reply, (int64_t)(is_dated ? absent : value.hlc));
         value_release(machine, &value);
     }
     return Q_OK;

@@ -151,6 +151,7 @@ static void print_item(struct buf *out, int protocol, const struct reply_item *i
     case REPLY_INTEGER: resp_print_integer(out, item->integer); break;
     case REPLY_BULK: resp_print_bulk(out, item->bytes); break;
     case REPLY_STATUS: resp_print_status(out, item->bytes); break;
+    case REPLY_SCRIPT_ERROR:
     case REPLY_ERROR: resp_print_error(out, item->bytes); break;
     case REPLY_ARRAY: resp_print_array(out, count); break;
     case REPLY_NIL_ARRAY: resp_print_nil_array(out, protocol); break;

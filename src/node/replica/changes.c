@@ -7,6 +7,8 @@
 #include "node/replica/private.h"
 #include "node/replica/replica.h"
 
+#include <stdlib.h>
+
 /* A block is full then. Small ones, because the oldest is forgotten as a whole. */
 #define BLOCK_SIZE ((size_t)32 * 1024)
 /* What a block takes besides its records. */
@@ -263,6 +265,55 @@ static void fill_page(const struct changes *changes,
         }
     }
     page->next = changes->last + 1;
+}
+
+static int compare_absent(const void *a, const void *b)
+{
+    return bytes_compare(((const struct absent_key *)a)->key, ((const struct absent_key *)b)->key);
+}
+
+static bool block_touches(const struct change_block *block,
+                          const struct absent_key *keys,
+                          size_t count)
+{
+    struct reader r = reader_of(buf_bytes(&block->records));
+    struct change change;
+    while (next_record(&r, &change)) {
+        const struct absent_key wanted = {.key = change.key};
+        const struct absent_key *found =
+            bsearch(&wanted, keys, count, sizeof *keys, compare_absent);
+        if (found != NULL && change.index > found->since) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool changes_may_have_touched(const struct replica *replica, struct absent_key *keys, size_t count)
+{
+    const struct changes *changes = &replica->changes;
+    const raft_index applied = replica->machine.meta.applied_index;
+    raft_index oldest = applied;
+    for (size_t i = 0; i < count; i++) {
+        oldest = keys[i].since < oldest ? keys[i].since : oldest;
+    }
+    if (oldest == applied) {
+        return false;
+    }
+    if (changes->last != applied || changes->first > oldest + 1) {
+        return true;
+    }
+    qsort(keys, count, sizeof *keys, compare_absent);
+    for (struct list *link = changes->blocks.previous; link != &changes->blocks;
+         link = link->previous) {
+        if (block_touches(block_at(link), keys, count)) {
+            return true;
+        }
+        if (block_at(link)->first_index <= oldest) {
+            break;
+        }
+    }
+    return false;
 }
 
 void changes_skip_to(struct node *node, struct changes *changes, raft_index applied)

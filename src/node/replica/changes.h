@@ -73,6 +73,13 @@ void changes_add(struct node *node, struct changes *changes, const struct change
 void changes_note(struct replica *replica, raft_index index);
 /* Starts anew behind `applied` if the state got there without entries, as by a snapshot. */
 void changes_skip_to(struct node *node, struct changes *changes, raft_index applied);
+struct absent_key {
+    struct bytes key;
+    raft_index since;
+};
+/* Whether an applied entry after its `since` changed one of the keys, or too little is remembered
+ * to rule that out. Reorders the keys. */
+bool changes_may_have_touched(const struct replica *replica, struct absent_key *keys, size_t count);
 /* The page that OP_CHANGES asks for. It borrows from `out_events`, which the caller then owns. */
 struct change_page changes_page(const struct changes *changes,
                                 const struct request *asked,

@@ -28,6 +28,7 @@ struct requests {
     uint64_t unsettled_at_ms;   /* ... and the next try. */
     struct list scan_snapshots; /* Held, or about to be taken. */
     size_t scan_snapshot_count;
+    struct scripting *scripting; /* Owned; NULL until it is needed. */
 };
 
 /* requests.c */

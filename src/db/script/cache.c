@@ -1,0 +1,88 @@
+#include "db/script/cache.h"
+
+#include "base/hash.h"
+#include "base/os/heap.h"
+
+/* The newest item stays, whatever its size. */
+#define BYTES_MAX ((size_t)16 * 1024 * 1024)
+#define COUNT_MAX 2048
+
+struct item {
+    struct list bucket_link;
+    struct list use_link;
+    struct script_sha sha;
+    size_t size;
+    uint8_t contents[];
+};
+
+static struct list *bucket_of(struct script_cache *cache, const struct script_sha *sha)
+{
+    return &cache->buckets[hash_bytes(script_sha_bytes(sha)) % SCRIPT_CACHE_BUCKETS];
+}
+
+static void drop_oldest(struct script_cache *cache)
+{
+    struct item *item = LIST_ITEM(cache->by_use.next, struct item, use_link);
+    list_remove(&item->bucket_link);
+    list_remove(&item->use_link);
+    cache->count--;
+    cache->bytes -= item->size;
+    heap_free(item);
+}
+
+void script_cache_init(struct script_cache *cache)
+{
+    *cache = (struct script_cache){0};
+    list_init(&cache->by_use);
+    for (size_t i = 0; i < SCRIPT_CACHE_BUCKETS; i++) {
+        list_init(&cache->buckets[i]);
+    }
+}
+
+void script_cache_clear(struct script_cache *cache)
+{
+    while (cache->count > 0) {
+        drop_oldest(cache);
+    }
+}
+
+bool script_cache_get(struct script_cache *cache,
+                      const struct script_sha *sha,
+                      struct bytes *out_contents)
+{
+    struct list *bucket = bucket_of(cache, sha);
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct item *item = LIST_ITEM(link, struct item, bucket_link);
+        if (memcmp(&item->sha, sha, sizeof *sha) == 0) {
+            list_remove(&item->use_link);
+            list_append(&cache->by_use, &item->use_link);
+            *out_contents = bytes_of(item->contents, item->size);
+            return true;
+        }
+    }
+    return false;
+}
+
+void script_cache_put(struct script_cache *cache,
+                      const struct script_sha *sha,
+                      struct bytes contents)
+{
+    struct bytes known;
+    if (script_cache_get(cache, sha, &known)) {
+        return;
+    }
+    while (cache->count == COUNT_MAX ||
+           (cache->count > 0 && cache->bytes + contents.size > BYTES_MAX)) {
+        drop_oldest(cache);
+    }
+    struct item *item = heap_alloc_raw(sizeof *item + contents.size);
+    item->sha = *sha;
+    item->size = contents.size;
+    if (contents.size > 0) {
+        memcpy(item->contents, contents.data, contents.size);
+    }
+    list_append(bucket_of(cache, sha), &item->bucket_link);
+    list_append(&cache->by_use, &item->use_link);
+    cache->count++;
+    cache->bytes += contents.size;
+}

@@ -1,0 +1,28 @@
+/* Bytes by the SHA-1 of a script, within a memory limit; the least recently used go first. */
+#ifndef Q_DB_SCRIPT_CACHE_H
+#define Q_DB_SCRIPT_CACHE_H
+
+#include "base/list.h"
+#include "db/script/source.h"
+
+#define SCRIPT_CACHE_BUCKETS 256
+
+struct script_cache {
+    struct list buckets[SCRIPT_CACHE_BUCKETS];
+    struct list by_use; /* Owns the items. */
+    size_t count;
+    size_t bytes;
+};
+
+void script_cache_init(struct script_cache *cache);
+void script_cache_clear(struct script_cache *cache);
+/* *out_contents is borrowed until the next script_cache_put or script_cache_clear. */
+bool script_cache_get(struct script_cache *cache,
+                      const struct script_sha *sha,
+                      struct bytes *out_contents);
+/* Copies the contents, unless the cache has that script already. */
+void script_cache_put(struct script_cache *cache,
+                      const struct script_sha *sha,
+                      struct bytes contents);
+
+#endif

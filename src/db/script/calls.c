@@ -1,0 +1,301 @@
+#include "db/script/calls.h"
+
+#include "base/err.h"
+#include "core/cluster/slot.h"
+#include "db/machine/machine_private.h"
+#include "db/parse.h"
+#include "db/transaction.h"
+
+/* Roughly what a row costs; a write is executed again by every replica. */
+#define WORK_STEPS      1
+#define READ_ROW_STEPS  50
+#define WRITE_ROW_STEPS 100
+
+void calls_deinit(struct calls *calls)
+{
+    buf_deinit(&calls->reply);
+    buf_deinit(&calls->publications);
+}
+
+bool command_is_about_all_keys(const struct command *command)
+{
+    return !key_spec_has_keys(&command->keys) && strcmp(command->group, "pubsub") != 0 &&
+           (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0;
+}
+
+/* ---- checks; each returns false after appending an error to calls->reply ---- */
+
+static bool refuse(struct calls *calls, const char *text)
+{
+    return parse_refuse(&calls->reply, text);
+}
+
+static bool is_served_here(const struct command *command)
+{
+    const enum command_id id = command->id;
+    return id == CMD_PING || id == CMD_ECHO || id == CMD_TIME || id == CMD_SELECT ||
+           id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_DBSIZE || id == CMD_SCAN;
+}
+
+static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
+{
+    const unsigned flags = command != NULL ? command->flags : 0;
+    /* XREAD and XREADGROUP wait only when asked to. */
+    const bool always_blocks =
+        (flags & COMMAND_BLOCKING) != 0 && command->keys.search != KEY_SEARCH_STREAMS;
+    if (command == NULL) {
+        return refuse(calls, "Unknown Redis command called from script");
+    }
+    if (!command_arity_fits(command, arg_count)) {
+        return refuse(calls, "Wrong number of args calling Redis command from script");
+    }
+    if (!is_served_here(command) &&
+        (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0 || always_blocks)) {
+        return refuse(calls, "This Redis command is not allowed from script");
+    }
+    return true;
+}
+
+static bool does_not_block(struct calls *calls,
+                           const struct command *command,
+                           const struct bytes *args,
+                           size_t arg_count)
+{
+    for (size_t i = 1; command->keys.search == KEY_SEARCH_STREAMS && i < arg_count;) {
+        if (bytes_equal_word(args[i], "STREAMS")) {
+            break;
+        }
+        if (bytes_equal_word(args[i], "BLOCK")) {
+            reply_error(&calls->reply, "ERR",
+                        "%s command is not allowed with BLOCK option from scripts", command->name);
+            return false;
+        }
+        i += bytes_equal_word(args[i], "GROUP") ? 3 : 1;
+    }
+    return true;
+}
+
+static bool is_permitted(struct calls *calls,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count)
+{
+    const char *refusal = script_rights_refusal(calls->script, command, args, arg_count);
+    if (refusal != NULL) {
+        reply_error(&calls->reply, "ERR", "The user executing the script %s", refusal);
+        return false;
+    }
+    if (calls->is_read_only && command->op != OP_NOTHING && op_writes(command->op)) {
+        return refuse(calls, "Write commands are not allowed from read-only scripts.");
+    }
+    if (command_is_about_all_keys(command) && calls->evaluation->host->are_together != NULL) {
+        reply_error(&calls->reply, "ERR", "'%s' in a script needs a keyspace of one shard",
+                    command->name);
+        return false;
+    }
+    return true;
+}
+
+static bool key_is_reachable(void *context, struct bytes key)
+{
+    struct calls *calls = context;
+    const struct evaluation_host *host = calls->evaluation->host;
+    if (key.size > KEY_SIZE_MAX) {
+        reply_error(&calls->reply, "TOOBIG", "a key may have at most %zu bytes", KEY_SIZE_MAX);
+        return false;
+    }
+    if (host->are_together != NULL &&
+        (!calls->has_home || !host->are_together(host->context, calls->home_key, key))) {
+        reply_error(&calls->reply, "CROSSSLOT",
+                    "in a keyspace of several shards a script can use only the hash slot of the "
+                    "keys that it declares");
+        return false;
+    }
+    const uint16_t slot = slot_of_key(key);
+    calls->evaluation->is_cross_slot |= calls->has_slot && slot != calls->slot;
+    calls->has_slot = true;
+    calls->slot = slot;
+    return true;
+}
+
+static bool value_fits(struct calls *calls, uint64_t size)
+{
+    const uint64_t limit = calls->evaluation->host->value_size_max;
+    if (size > limit) {
+        reply_error(&calls->reply, "TOOBIG", "a value may have at most %llu bytes",
+                    (unsigned long long)limit);
+    }
+    return size <= limit;
+}
+
+static bool arguments_fit(struct calls *calls,
+                          const struct command *command,
+                          const struct bytes *args,
+                          size_t arg_count)
+{
+    bool do_fit = command_each_key(command, args, arg_count, key_is_reachable, calls);
+    for (size_t i = 1; i < arg_count && do_fit; i++) {
+        do_fit = value_fits(calls, args[i].size);
+    }
+    return do_fit;
+}
+
+/* ---- execution ---- */
+
+bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply)
+{
+    struct evaluation *evaluation = calls->evaluation;
+    struct machine *machine = evaluation->machine;
+    const size_t before = buf_size(reply);
+    const size_t operations = machine->overlay.operation_count;
+    /* A read is not repeated by the entry, so it must not remove the expired keys that it meets. */
+    machine->is_applying = op_writes(request->op);
+    calls->err = machine_operate(machine, request, reply);
+    calls->err = calls->err == Q_OK ? machine->failure : calls->err;
+    machine->is_applying = false;
+    if (calls->err != Q_OK) {
+        return false;
+    }
+    const struct bytes own = bytes_of(buf_bytes(reply).data + before, buf_size(reply) - before);
+    if (op_writes(request->op) && machine->overlay.operation_count > operations) {
+        effects_add(&evaluation->writes, request, own);
+        overlay_recycle(&machine->overlay, 0);
+    }
+    if (buf_size(&evaluation->writes) > REQUEST_SIZE_MAX || own.size > REPLY_SIZE_MAX ||
+        machine->overlay.bytes > TRANSACTION_WRITES_MAX) {
+        buf_chop_to(reply, before);
+        reply_error(reply, "TOOBIG",
+                    "a script or its transaction reads or writes too much; "
+                    "nothing was done");
+        return false;
+    }
+    return true;
+}
+
+static void select_database(struct calls *calls, struct bytes text)
+{
+    int64_t number = 0;
+    if (!parse_integer(text, &number, &calls->reply)) {
+        return;
+    }
+    const struct cluster_keyspace *keyspace = calls->evaluation->host->keyspace;
+    if (keyspace != NULL && number == keyspace->number) {
+        reply_status(&calls->reply, "OK");
+    } else if (number < 0 || number > 15) {
+        (void)refuse(calls, "DB index is out of range");
+    } else {
+        (void)refuse(calls, "a script cannot SELECT another database");
+    }
+}
+
+/* The commands that have no operation. */
+static void serve_here(struct calls *calls, enum command_id id, struct bytes *args, size_t count)
+{
+    if (id == CMD_TIME) {
+        (void)calls_operate(calls, &(struct request){.op = OP_TIME}, &calls->reply);
+    } else if (id == CMD_SELECT) {
+        select_database(calls, args[1]);
+    } else if (id == CMD_KEYS) {
+        calls_list_keys(calls, args[1]);
+    } else if (id == CMD_RANDOMKEY) {
+        calls_random_key(calls);
+    } else if (id == CMD_DBSIZE) {
+        calls_count_keys(calls);
+    } else if (count == 1) {
+        reply_status(&calls->reply, "PONG");
+    } else if (count == 2) {
+        reply_bulk(&calls->reply, args[1]);
+    } else {
+        (void)refuse(calls, "wrong number of arguments for 'ping' command");
+    }
+}
+
+/* The message leaves with the script's reply, so the number of receivers is not known yet. */
+static void keep_publication(struct calls *calls)
+{
+    if (buf_size(&calls->reply) > 0 && buf_bytes(&calls->reply).data[0] == REPLY_PUBLICATION) {
+        buf_append(&calls->publications, buf_bytes(&calls->reply));
+        calls->publication_count++;
+        calls->steps += buf_size(&calls->reply);
+        buf_clear(&calls->reply);
+        reply_integer(&calls->reply, 0);
+    }
+}
+
+/* False when the script must end. */
+static bool execute(struct calls *calls, struct parse *parse)
+{
+    const enum command_id id = parse->command->id;
+    if (is_served_here(parse->command) && id != CMD_SCAN) {
+        serve_here(calls, id, parse->args, parse->arg_count);
+        return calls->err == Q_OK;
+    }
+    if (!command_parse(parse) || !value_fits(calls, parse->value_size)) {
+        parse->adapt = NULL;
+        return true;
+    }
+    if (!machine_admits(calls->evaluation->machine, parse->request, &calls->reply)) {
+        buf_clear(&calls->reply);
+        reply_error(&calls->reply, "CROSSSLOT",
+                    "a key of the script is being moved to another shard; nothing was done");
+        return false;
+    }
+    if (id == CMD_SCAN) {
+        calls_scan(calls, parse->request);
+        return calls->err == Q_OK;
+    }
+    const bool goes_on = calls_operate(calls, parse->request, &calls->reply);
+    keep_publication(calls);
+    return goes_on;
+}
+
+static uint64_t steps_so_far(const struct machine *machine)
+{
+    return WORK_STEPS * machine->work_steps + READ_ROW_STEPS * machine->rows_read +
+           WRITE_ROW_STEPS * machine->overlay.operation_count;
+}
+
+struct script_reply calls_run(void *context, struct bytes *args, size_t arg_count)
+{
+    struct calls *calls = context;
+    const struct machine *machine = calls->evaluation->machine;
+    const struct command *command = commands_find_line(args, arg_count);
+    const uint64_t before = steps_so_far(machine);
+    struct request request = {0};
+    struct parse parse = {.command = command,
+                          .args = args,
+                          .arg_count = arg_count,
+                          .seed = prng_next(&calls->random),
+                          .request = &request,
+                          .error = &calls->reply,
+                          .keyspace = calls->evaluation->host->keyspace,
+                          .may_read_any_key =
+                              calls->script->args[SCRIPT_ARG_KEY_PATTERNS].size == 0};
+    buf_clear(&calls->reply);
+    calls->steps = calls->script->args[SCRIPT_ARG_COMMANDS].size / 8;
+    const bool is_valid = is_callable(calls, command, arg_count) &&
+                          does_not_block(calls, command, args, arg_count) &&
+                          is_permitted(calls, command, args, arg_count) &&
+                          arguments_fit(calls, command, args, arg_count);
+    const bool ends_script = is_valid && !execute(calls, &parse);
+    return (struct script_reply){.reply = buf_bytes(&calls->reply),
+                                 .adapt = parse.adapt,
+                                 .steps = calls->steps + steps_so_far(machine) - before,
+                                 .ends_script = ends_script};
+}
+
+struct script_reply calls_check(void *context, struct bytes *args, size_t arg_count)
+{
+    struct calls *calls = context;
+    const struct command *command = commands_find_line(args, arg_count);
+    buf_clear(&calls->reply);
+    if (command == NULL) {
+        (void)refuse(calls, "Invalid command passed to redis.acl_check_cmd()");
+    } else if (!command_arity_fits(command, arg_count)) {
+        (void)refuse(calls, "Wrong number of args for redis.acl_check_cmd()");
+    } else {
+        reply_integer(&calls->reply,
+                      script_rights_refusal(calls->script, command, args, arg_count) == NULL);
+    }
+    return (struct script_reply){.reply = buf_bytes(&calls->reply)};
+}

@@ -1,0 +1,51 @@
+/* The commands of one script: checks, execution, and the record of its writes. */
+#ifndef Q_DB_SCRIPT_CALLS_H
+#define Q_DB_SCRIPT_CALLS_H
+
+#include "base/prng.h"
+#include "db/command.h"
+#include "db/script/evaluate.h"
+
+/* Of one request, which may have several scripts. Zeroed but for the first three fields. */
+struct calls {
+    struct evaluation *evaluation;
+    struct bytes home_key; /* Under the slot rule, all keys are beside this one, ... */
+    bool has_home;         /* ... and there are none without it. */
+
+    const struct request *script; /* That is running. */
+    bool is_read_only;
+    struct prng random;
+    struct buf reply;        /* Of the last command. */
+    struct buf publications; /* Of the running script. */
+    size_t publication_count;
+    bool has_slot; /* Of the last key. */
+    uint16_t slot;
+    uint64_t steps; /* Of the last command, besides what the machine counts. */
+    int err;        /* The engine's. */
+};
+
+void calls_deinit(struct calls *calls);
+/* The functions of struct script_host; the context is a struct calls. */
+struct script_reply calls_run(void *context, struct bytes *args, size_t arg_count);
+struct script_reply calls_check(void *context, struct bytes *args, size_t arg_count);
+/* Executes a command, and records it if it is a write. False when the request must end with nothing
+ * written: calls->err is set, or the reply is the error. */
+bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply);
+
+/* Whether it reads or writes keys without naming any. */
+bool command_is_about_all_keys(const struct command *command);
+
+/* rights.c: NULL if the ACL that came with the script allows the command, else why not. */
+const char *script_rights_refusal(const struct request *script,
+                                  const struct command *command,
+                                  const struct bytes *args,
+                                  size_t arg_count);
+
+/* whole_shard.c: KEYS, RANDOMKEY and DBSIZE, and the SCAN that `scan` asks for. They see the
+ * script's own writes. The reply goes to calls->reply. */
+void calls_list_keys(struct calls *calls, struct bytes pattern);
+void calls_random_key(struct calls *calls);
+void calls_count_keys(struct calls *calls);
+void calls_scan(struct calls *calls, const struct request *scan);
+
+#endif

@@ -1,0 +1,264 @@
+#include "db/script/evaluate.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "db/machine/machine_private.h"
+#include "db/parse.h"
+#include "db/script/calls.h"
+#include "db/transaction.h"
+#include "db/types/encodings.h"
+#include "db/types/work.h"
+
+static bool is_script(size_t op)
+{
+    return op == OP_SCRIPT || op == OP_SCRIPT_RO;
+}
+
+void evaluation_deinit(struct evaluation *evaluation)
+{
+    buf_deinit(&evaluation->reply);
+    buf_deinit(&evaluation->writes);
+}
+
+bool request_has_script(const struct request *request)
+{
+    for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
+        const struct bytes command = transaction_command(request, i);
+        if (command.size > 0 && is_script(command.data[0])) {
+            return true;
+        }
+    }
+    return is_script(request->op);
+}
+
+bool request_needs_evaluation(const struct request *request)
+{
+    for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
+        if (version_is_absent_since(transaction_watched(request, i).version)) {
+            return true;
+        }
+    }
+    return request_has_script(request);
+}
+
+/* ---- one script ---- */
+
+static bool read_key_count(struct bytes text, size_t left, size_t *out_count, struct buf *error)
+{
+    int64_t count = 0;
+    if (!parse_integer(text, &count, error)) {
+        return false;
+    }
+    if (count > (int64_t)left) {
+        return parse_refuse(error, "Number of keys can't be greater than number of args");
+    }
+    if (count < 0) {
+        return parse_refuse(error, "Number of keys can't be negative");
+    }
+    *out_count = (size_t)count;
+    return true;
+}
+
+/* The front adds what only it knows: front/resp/resp_scripts.h. */
+bool parse_eval(struct parse *parse)
+{
+    size_t count = 0;
+    return read_key_count(parse->args[2], parse->arg_count - 3, &count, parse->error);
+}
+
+static void log_line(void *context, int level, struct bytes text)
+{
+    const struct calls *calls = context;
+    const struct evaluation_host *host = calls->evaluation->host;
+    host->log(host->context, level, text);
+}
+
+/* False after appending an error. */
+static bool describe_run(struct calls *calls, struct script_run *run, struct buf *error)
+{
+    const struct request *script = calls->script;
+    struct script_source source;
+    run->args = script->args + SCRIPT_ARG_KEYS;
+    run->arg_count = script->arg_count - SCRIPT_ARG_KEYS;
+    if (!script_sha_read(script->args[SCRIPT_ARG_SHA], &run->sha)) {
+        return parse_refuse(error, "this request is malformed; nothing was done");
+    }
+    if (!read_key_count(script->args[SCRIPT_ARG_KEY_COUNT], run->arg_count, &run->key_count,
+                        error) ||
+        !script_source_read(script->args[SCRIPT_ARG_BODY], &source, error)) {
+        return false;
+    }
+    if (script->op == OP_SCRIPT_RO && source.has_shebang && !source.is_read_only) {
+        return parse_refuse(error, "Can not execute a script with write flag using *_ro command.");
+    }
+    run->code = source.code;
+    calls->is_read_only = script->op == OP_SCRIPT_RO || source.is_read_only;
+    return true;
+}
+
+/* Puts the messages that the script has published before its reply, which starts at `start`. */
+static void add_publications(struct calls *calls, size_t start, struct buf *reply)
+{
+    const struct bytes all = buf_bytes(reply);
+    buf_append(&calls->publications, bytes_of(all.data + start, all.size - start));
+    buf_chop_to(reply, start);
+    reply_write(reply, (struct reply_item){.kind = REPLY_PUBLISHING,
+                                           .integer = (int64_t)calls->publication_count});
+    buf_append(reply, buf_bytes(&calls->publications));
+    buf_clear(&calls->publications);
+    calls->publication_count = 0;
+}
+
+/* As calls_operate. */
+static bool run_script(struct calls *calls, const struct request *script, struct buf *reply)
+{
+    struct evaluation *evaluation = calls->evaluation;
+    const struct script_host host = {calls_run, calls_check, log_line, calls};
+    struct script_run run = {
+        .seed = (uint64_t)script->b, .host = &host, .usage = &evaluation->usage};
+    const size_t start = buf_size(reply);
+    calls->script = script;
+    prng_init(&calls->random, ~run.seed);
+    if (!describe_run(calls, &run, reply)) {
+        return true;
+    }
+    if (!sandbox_run(evaluation->sandbox, &run, reply)) {
+        return false;
+    }
+    if (calls->publication_count > 0) {
+        add_publications(calls, start, reply);
+    }
+    return true;
+}
+
+/* ---- a transaction ---- */
+
+static bool watches_hold(struct calls *calls, const struct request *exec)
+{
+    const struct evaluation_host *host = calls->evaluation->host;
+    for (size_t i = 0; i < (size_t)exec->a; i++) {
+        const struct watched watched = transaction_watched(exec, i);
+        const bool was_absent = version_is_absent_since(watched.version);
+        hlc_time version = 0;
+        calls->err = key_read_version(calls->evaluation->machine, watched.key, &version);
+        if (calls->err != Q_OK ||
+            !version_fits(version, was_absent ? VERSION_NONE : (int64_t)watched.version)) {
+            return false;
+        }
+    }
+    return !host->has_watch_failed(host->context, exec);
+}
+
+/* As calls_operate: a command that must end takes the whole transaction with it. */
+static bool run_transaction(struct calls *calls, const struct request *exec, struct buf *reply)
+{
+    struct machine *machine = calls->evaluation->machine;
+    if (!watches_hold(calls, exec)) {
+        reply_nil(reply);
+        return calls->err == Q_OK;
+    }
+    const size_t count = transaction_command_count(exec);
+    const uint64_t work_before = machine->work_steps;
+    reply_array(reply, count);
+    for (size_t i = 0; i < count && buf_size(reply) <= REQUEST_SIZE_MAX; i++) {
+        struct request command;
+        const int err = request_decode_inner(transaction_command(exec, i), &command,
+                                             machine->args + exec->arg_count,
+                                             REQUEST_ARGS_MAX - exec->arg_count);
+        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        const size_t start = buf_size(reply);
+        if (machine->work_steps - work_before > WORK_STEPS_MAX) {
+            buf_clear(reply);
+            reply_error(reply, "TOOBIG", "the transaction would take too long; nothing was done");
+            return false;
+        }
+        if (!(is_script(command.op) ? run_script : calls_operate)(calls, &command, reply)) {
+            buf_trim(reply, start);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- requests ---- */
+
+static struct calls calls_of(struct evaluation *evaluation, const struct request *request)
+{
+    const bool is_keyless_script =
+        request->op != OP_EXEC &&
+        bytes_equal(request->args[SCRIPT_ARG_KEY_COUNT], bytes_of("0", 1));
+    return (struct calls){.evaluation = evaluation,
+                          .home_key = request_first_key(request),
+                          .has_home = !is_keyless_script};
+}
+
+/* What the entry will do besides its writes (purging keys, recording ids) is not visible to
+ * commands, so it is left out here. */
+int evaluate_write(struct evaluation *evaluation,
+                   const struct request *request,
+                   hlc_time stamp,
+                   struct request *out_entry)
+{
+    struct machine *machine = evaluation->machine;
+    struct buf *reply = &evaluation->reply;
+    const struct shard_meta meta = machine->meta;
+    Q_CHECK(machine->overlay.operation_count == 0 && stamp > meta.shard_time);
+    struct calls calls = calls_of(evaluation, request);
+    machine->meta.applied_index++;
+    machine->meta.shard_time = stamp;
+    machine->entry_hlc = stamp;
+    machine->entry_start = 0;
+    machine->meta.layout.is_on = true; /* As the entry will say. */
+    effects_clear(&evaluation->writes);
+    bool is_kept = machine_admits(machine, request, reply) &&
+                   (request->op == OP_EXEC ? run_transaction : run_script)(&calls, request, reply);
+    if (buf_size(reply) + buf_size(&evaluation->writes) > REQUEST_SIZE_MAX && is_kept) {
+        is_kept = false;
+        buf_clear(reply);
+        reply_error(reply, "TOOBIG", "the writes and the reply exceed 32 MiB; nothing was done");
+    }
+    if (!is_kept) {
+        effects_clear(&evaluation->writes);
+    }
+    machine->meta = meta;
+    machine->failure = Q_OK;
+    overlay_clear(&machine->overlay);
+    calls_deinit(&calls);
+    evaluation->entry_args[EFFECTS_KEY] = calls.home_key;
+    evaluation->entry_args[EFFECTS_REPLY] = buf_bytes(reply);
+    evaluation->entry_args[EFFECTS_WRITES] = buf_bytes(&evaluation->writes);
+    *out_entry = *request;
+    out_entry->op = OP_EFFECTS;
+    out_entry->flags |= meta.layout.is_on ? 0 : REQUEST_USE_TREES;
+    out_entry->a = (int64_t)meta.applied_index + 1;
+    out_entry->b = (int64_t)stamp;
+    out_entry->args = evaluation->entry_args;
+    out_entry->arg_count = EFFECTS_ARG_COUNT;
+    return calls.err;
+}
+
+int evaluate_read(struct evaluation *evaluation,
+                  const struct request *request,
+                  uint64_t now_ms,
+                  uint64_t *out_due_ms)
+{
+    struct machine *machine = evaluation->machine;
+    Q_CHECK(machine->overlay.operation_count == 0 && request->op == OP_SCRIPT_RO);
+    struct calls calls = calls_of(evaluation, request);
+    machine->read_now_ms = now_ms;
+    machine->read_due_ms = 0;
+    if (machine_admits(machine, request, &evaluation->reply)) {
+        (void)run_script(&calls, request, &evaluation->reply); /* There is nothing to undo. */
+    }
+    *out_due_ms = machine->read_due_ms;
+    machine->read_now_ms = 0;
+    machine->read_due_ms = 0;
+    machine->met_hlc = 0;
+    machine->failure = Q_OK;
+    calls_deinit(&calls);
+    if (calls.err != Q_OK) {
+        buf_clear(&evaluation->reply);
+        reply_error(&evaluation->reply, "ERR", "storage: %s", err_text(calls.err));
+    }
+    return calls.err;
+}

@@ -1,0 +1,71 @@
+/* Runs the scripts of a request against a state machine, without changing it.
+ *
+ * A write request (OP_SCRIPT, or OP_EXEC) yields the OP_EFFECTS entry that stands for it in the log
+ * (db/effects.h). A read request (OP_SCRIPT_RO) yields its reply.
+ */
+#ifndef Q_DB_SCRIPT_EVALUATE_H
+#define Q_DB_SCRIPT_EVALUATE_H
+
+#include "db/effects.h"
+#include "db/machine/machine.h"
+#include "db/script/sandbox.h"
+
+/* The arguments of OP_SCRIPT and OP_SCRIPT_RO. Keys and other arguments follow; b = a random seed.
+ */
+enum {
+    SCRIPT_ARG_SHA,
+    SCRIPT_ARG_BODY,
+    /* The caller's ACL. Each is empty if it allows all, else words that each end in a space: */
+    SCRIPT_ARG_COMMANDS,
+    SCRIPT_ARG_KEY_PATTERNS,
+    SCRIPT_ARG_CHANNEL_PATTERNS,
+    SCRIPT_ARG_KEY_COUNT,
+    SCRIPT_ARG_KEYS
+};
+
+/* What the node decides. */
+struct evaluation_host {
+    /* Under the slot rule, whether two keys are always in one shard; NULL = no slot rule. */
+    bool (*are_together)(void *context, struct bytes key, struct bytes other);
+    /* Whether a key that the transaction watched as absent may have existed since. */
+    bool (*has_watch_failed)(void *context, const struct request *exec);
+    void (*log)(void *context, int level, struct bytes text);
+    void *context;
+    uint64_t value_size_max;
+    const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
+};
+
+/* One request. The caller fills the first three fields, and zeroes the rest. */
+struct evaluation {
+    struct sandbox *sandbox; /* May be NULL if the request has no script. */
+    struct machine *machine; /* With an empty overlay; the request was decoded into its `args`. */
+    const struct evaluation_host *host;
+
+    /* Results. */
+    struct script_usage usage;
+    bool is_cross_slot; /* Its commands named keys of several hash slots. */
+    struct buf reply;
+    struct buf writes;
+    struct bytes entry_args[EFFECTS_ARG_COUNT];
+};
+
+void evaluation_deinit(struct evaluation *evaluation);
+
+/* Whether the request has a script, itself or in its transaction. */
+bool request_has_script(const struct request *request);
+/* Whether the leader must evaluate the request, instead of logging it as it is. */
+bool request_needs_evaluation(const struct request *request);
+
+/* For the entry that follows the machine's last one, with that stamp. *out_entry borrows from the
+ * evaluation and the request. Q_OK or the engine's error. */
+int evaluate_write(struct evaluation *evaluation,
+                   const struct request *request,
+                   hlc_time stamp,
+                   struct request *out_entry);
+/* As machine_read_at; the reply is in the evaluation. */
+int evaluate_read(struct evaluation *evaluation,
+                  const struct request *request,
+                  uint64_t now_ms,
+                  uint64_t *out_due_ms);
+
+#endif

@@ -1,0 +1,312 @@
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "db/script/sandbox_private.h"
+
+#define REGISTRY_SCRIPT "script"
+
+/* Between two looks at the clock. */
+#define CHECK_STEPS 256
+/* One instruction may read a whole string or table, so the hook runs more often once a script has a
+ * large one: about once for so many bytes. */
+#define HOOK_BYTES            ((size_t)2 * 1024 * 1024)
+#define HOOK_INSTRUCTIONS_MIN 8
+#define ALLOCATION_STEPS      8
+#define SCRATCH_KEEP          ((size_t)64 * 1024)
+
+/* ---- limits ---- */
+
+struct sandbox *sandbox_of(lua_State *lua)
+{
+    void *sandbox = NULL;
+    (void)lua_getallocf(lua, &sandbox);
+    return sandbox;
+}
+
+_Noreturn void sandbox_stop(struct sandbox *sandbox, enum stop why)
+{
+    sandbox->stop = why;
+    longjmp(sandbox->exit, 1);
+}
+
+_Noreturn void sandbox_stop_with(struct sandbox *sandbox, struct bytes reply)
+{
+    buf_chop_to(sandbox->reply, sandbox->reply_start);
+    buf_append(sandbox->reply, reply);
+    sandbox_stop(sandbox, STOP_REPLIED);
+}
+
+static void pass_limit(struct sandbox *sandbox, enum stop why)
+{
+    if (!sandbox->defers_stop) {
+        sandbox_stop(sandbox, why);
+    }
+    if (sandbox->stop == STOP_NONE && sandbox->deferred_input.size > 0) {
+        /* The parser then meets the end of its input. Nothing reads this Lua state again. */
+        memset((void *)(uintptr_t)sandbox->deferred_input.data, 0, sandbox->deferred_input.size);
+    }
+    sandbox->stop = why;
+}
+
+static uint64_t read_clock(const struct sandbox *sandbox)
+{
+    const struct script_limits *limits = &sandbox->limits;
+    return limits->clock_ms != NULL ? limits->clock_ms(limits->clock_context) : 0;
+}
+
+/* A gap counts as a quarter of the limit at most, so that a pause of the process ends no script. */
+static void count_time(struct sandbox *sandbox)
+{
+    const uint64_t now_ms = read_clock(sandbox);
+    const uint64_t gap_ms = now_ms - sandbox->checked_ms;
+    const uint64_t gap_max_ms = (sandbox->limits.time_ms + 3) / 4;
+    sandbox->run->usage->ms += gap_ms < gap_max_ms ? gap_ms : gap_max_ms;
+    sandbox->checked_ms = now_ms;
+}
+
+static void check_time(struct sandbox *sandbox)
+{
+    const struct script_usage *usage = sandbox->run->usage;
+    count_time(sandbox);
+    sandbox->check_at_steps = usage->steps + CHECK_STEPS;
+    if (usage->ms > sandbox->limits.time_ms ||
+        usage->steps > (uint64_t)sandbox->limits.time_ms * SCRIPT_STEPS_PER_MS) {
+        pass_limit(sandbox, STOP_TIME);
+    }
+}
+
+void sandbox_charge(struct sandbox *sandbox, uint64_t steps)
+{
+    sandbox->run->usage->steps += steps;
+    if (sandbox->run->usage->steps >= sandbox->check_at_steps) {
+        check_time(sandbox);
+    }
+}
+
+void sandbox_need(struct sandbox *sandbox, size_t size)
+{
+    const size_t memory = sandbox->limits.memory;
+    if (size > memory || arena_size(&sandbox->arena) > memory - size) {
+        pass_limit(sandbox, STOP_MEMORY);
+    }
+}
+
+void sandbox_append(struct sandbox *sandbox, struct bytes bytes)
+{
+    sandbox_need(sandbox, buf_size(&sandbox->scratch) + bytes.size);
+    sandbox_charge(sandbox, 4 + bytes.size / 32);
+    buf_append(&sandbox->scratch, bytes);
+}
+
+static void on_instructions(lua_State *lua, lua_Debug *event);
+
+static void set_hook(const struct sandbox *sandbox, lua_State *lua)
+{
+    size_t count = HOOK_BYTES / (sandbox->largest + 1);
+    count = count < HOOK_INSTRUCTIONS_MIN ? HOOK_INSTRUCTIONS_MIN : count;
+    count = count > CHECK_STEPS ? CHECK_STEPS : count;
+    (void)lua_sethook(lua, on_instructions, LUA_MASKCOUNT, (int)count); /* It cannot fail. */
+}
+
+static void on_instructions(lua_State *lua, lua_Debug *event)
+{
+    (void)event;
+    struct sandbox *sandbox = sandbox_of(lua);
+    sandbox->run->usage->steps += (uint64_t)lua_gethookcount(lua);
+    check_time(sandbox);
+    set_hook(sandbox, lua);
+}
+
+static void *allocate(void *context, void *memory, size_t old_size, size_t size)
+{
+    struct sandbox *sandbox = context;
+    if (sandbox->run != NULL && size > old_size) {
+        sandbox_need(sandbox, size - old_size);
+        sandbox_charge(sandbox, ALLOCATION_STEPS + size / 32);
+        if (size > sandbox->largest) {
+            sandbox->largest = size;
+            set_hook(sandbox, sandbox->lua);
+        }
+    }
+    return arena_resize(&sandbox->arena, memory, old_size, size);
+}
+
+/* ---- running ---- */
+
+int sandbox_load(lua_State *lua, struct bytes code, const char *name)
+{
+    if (code.size > 0 && code.data[0] == (uint8_t)LUA_SIGNATURE[0]) {
+        lua_pushliteral(lua, "binary chunks are not allowed");
+        return LUA_ERRSYNTAX;
+    }
+    sandbox_charge(sandbox_of(lua), code.size);
+    /* Lua 5.1's parser does not protect the name from the collector (CVE-2025-49844). Strings are
+     * interned, so this copy does. */
+    lua_pushstring(lua, name);
+    const int status = luaL_loadbuffer(lua, (const char *)code.data, code.size, name);
+    lua_remove(lua, -2);
+    return status;
+}
+
+/* Ends the script with the error text on top of the stack. */
+static _Noreturn void stop_with_error(lua_State *lua, const char *context)
+{
+    struct sandbox *sandbox = sandbox_of(lua);
+    const char *text = lua_tostring(lua, -1);
+    buf_chop_to(sandbox->reply, sandbox->reply_start);
+    reply_error(sandbox->reply, "ERR", "%s: %s", context, text != NULL ? text : "unknown error");
+    sandbox_stop(sandbox, STOP_REPLIED);
+}
+
+static int compile(lua_State *lua)
+{
+    if (sandbox_load(lua, sandbox_of(lua)->run->code, "@user_script") != 0) {
+        stop_with_error(lua, "Error compiling script (new function)");
+    }
+    lua_setfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    return 0;
+}
+
+/* Turns what a script has raised into an error table whose text says where. */
+static int describe_error(lua_State *lua)
+{
+    if (!lua_istable(lua, 1)) {
+        const char *text = lua_tostring(lua, 1);
+        text = lua_isboolean(lua, 1) ? (lua_toboolean(lua, 1) ? "true" : "false") : text;
+        lua_pushfstring(lua, "ERR %s", text != NULL ? text : luaL_typename(lua, 1));
+    } else if (push_raw_field(lua, 1, "err") != LUA_TSTRING) {
+        lua_pushliteral(lua, "ERR unknown error");
+    }
+    lua_Debug place;
+    for (int level = 1; lua_getstack(lua, level, &place) && level <= 2; level++) {
+        if (lua_getinfo(lua, "Sl", &place) && place.currentline >= 0) {
+            lua_pushliteral(lua, " script: ");
+            push_bytes(lua, script_sha_bytes(&sandbox_of(lua)->run->sha));
+            lua_pushfstring(lua, ", on %s:%d.", place.source, place.currentline);
+            lua_concat(lua, 4);
+            break;
+        }
+    }
+    lua_createtable(lua, 0, 1);
+    lua_insert(lua, -2);
+    lua_setfield(lua, -2, "err");
+    return 1;
+}
+
+static void set_array(lua_State *lua, const char *name, const struct bytes *items, size_t count)
+{
+    lua_createtable(lua, (int)count, 0);
+    for (size_t i = 0; i < count; i++) {
+        push_bytes(lua, items[i]);
+        lua_rawseti(lua, -2, (int)i + 1);
+    }
+    lua_setfield(lua, -2, name);
+}
+
+static int execute(lua_State *lua)
+{
+    const struct script_run *run = sandbox_of(lua)->run;
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
+    set_array(lua, "KEYS", run->args, run->key_count);
+    set_array(lua, "ARGV", run->args + run->key_count, run->arg_count - run->key_count);
+    lua_pushcfunction(lua, describe_error);
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    const int status = lua_pcall(lua, 0, 1, -2);
+    if (status != 0 && status != LUA_ERRRUN) {
+        return lua_error(lua);
+    }
+    convert_to_reply(lua);
+    return 0;
+}
+
+static void call_protected(lua_State *lua, lua_CFunction function)
+{
+    if (lua_cpcall(lua, function, NULL) != 0) {
+        stop_with_error(lua, "Error running script");
+    }
+}
+
+static void load_and_execute(struct sandbox *sandbox)
+{
+    const struct script_run *run = sandbox->run;
+    struct bytes image = buf_bytes(&sandbox->pristine);
+    const bool is_compiled = script_cache_get(&sandbox->compiled, &run->sha, &image);
+    arena_restore(&sandbox->arena, image);
+    if (!is_compiled) {
+        call_protected(sandbox->lua, compile);
+        image = arena_image(&sandbox->arena);
+        if (image.size > 0 && run->host != NULL) {
+            script_cache_put(&sandbox->compiled, &run->sha, image);
+        }
+    }
+    sandbox->largest = run->code.size;
+    set_hook(sandbox, sandbox->lua);
+    if (run->host != NULL) {
+        check_time(sandbox);
+        call_protected(sandbox->lua, execute);
+    }
+}
+
+static void run_until_stopped(struct sandbox *sandbox)
+{
+    if (setjmp(sandbox->exit) == 0) {
+        load_and_execute(sandbox);
+    }
+}
+
+struct sandbox *sandbox_new(const struct script_limits *limits)
+{
+    struct sandbox *sandbox = heap_alloc(sizeof *sandbox);
+    sandbox->limits = *limits;
+    arena_init(&sandbox->arena);
+    script_cache_init(&sandbox->compiled);
+    sandbox->lua = lua_newstate(allocate, sandbox);
+    Q_CHECK(sandbox->lua != NULL);
+    const int status = lua_cpcall(sandbox->lua, library_open, NULL);
+    Q_CHECK(status == 0);
+    (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0); /* It returns nothing of use. */
+    buf_append(&sandbox->pristine, arena_image(&sandbox->arena));
+    return sandbox;
+}
+
+void sandbox_free(struct sandbox *sandbox)
+{
+    if (sandbox == NULL) {
+        return;
+    }
+    arena_deinit(&sandbox->arena);
+    script_cache_clear(&sandbox->compiled);
+    buf_deinit(&sandbox->pristine);
+    buf_deinit(&sandbox->scratch);
+    heap_free(sandbox);
+}
+
+bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply)
+{
+    Q_CHECK(sandbox->run == NULL && run->key_count <= run->arg_count);
+    sandbox->run = run;
+    sandbox->reply = reply;
+    sandbox->reply_start = buf_size(reply);
+    sandbox->check_at_steps = 0;
+    sandbox->checked_ms = read_clock(sandbox);
+    sandbox->stop = STOP_NONE;
+    sandbox->protocol = 2;
+    sandbox->defers_stop = false;
+    prng_init(&sandbox->random, run->seed);
+    run_until_stopped(sandbox);
+    count_time(sandbox);
+    sandbox->run = NULL;
+    arena_discard(&sandbox->arena);
+    if (sandbox->scratch.capacity > SCRATCH_KEEP) {
+        buf_deinit(&sandbox->scratch);
+    }
+    if (sandbox->stop == STOP_TIME) {
+        buf_chop_to(reply, sandbox->reply_start);
+        reply_error(reply, "ERR", "the script exceeded script-time-ms (%u); it wrote nothing",
+                    sandbox->limits.time_ms);
+    } else if (sandbox->stop == STOP_MEMORY) {
+        buf_chop_to(reply, sandbox->reply_start);
+        reply_error(reply, "ERR", "the script exceeded script-memory-max (%zu); it wrote nothing",
+                    sandbox->limits.memory);
+    }
+    return sandbox->stop == STOP_NONE;
+}

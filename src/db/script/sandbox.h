@@ -1,0 +1,73 @@
+/* Runs Lua scripts within limits. It knows no data: commands go to its host.
+ *
+ * DESIGN
+ *
+ * Every run starts from an image of a new Lua state (arena.h), so scripts share nothing. A script
+ * that passes a limit is abandoned by a long jump that no pcall can catch.
+ *
+ * Work is counted in steps: VM instructions, and charges for allocation, library functions and
+ * commands. Steps are deterministic. The clock is a second limit, for work that steps undercount.
+ */
+#ifndef Q_DB_SCRIPT_SANDBOX_H
+#define Q_DB_SCRIPT_SANDBOX_H
+
+#include "db/reply.h"
+#include "db/script/source.h"
+
+#define SCRIPT_TIME_DEFAULT_MS 200
+#define SCRIPT_MEMORY_DEFAULT  ((size_t)64 * 1024 * 1024)
+/* About what a current CPU does; a step is one simple VM instruction. */
+#define SCRIPT_STEPS_PER_MS 200000
+
+struct sandbox;
+
+struct script_limits {
+    uint32_t time_ms;
+    size_t memory;                       /* Below 2 GiB: Lua and cjson count bytes in an int. */
+    uint64_t (*clock_ms)(void *context); /* Monotonic. NULL = only steps count. */
+    void *clock_context;
+};
+
+/* What one request has used. All scripts of a transaction share it. Zeroed at first. */
+struct script_usage {
+    uint64_t steps;
+    uint64_t ms;
+};
+
+/* The result of a command. */
+struct script_reply {
+    struct bytes reply; /* Borrowed until the next command. */
+    reply_adapter_fn adapt;
+    uint64_t steps;
+    bool ends_script; /* With this reply, and nothing written. */
+};
+
+/* The functions may reorder `args`, which begin with the command's name. */
+struct script_host {
+    struct script_reply (*call)(void *context, struct bytes *args, size_t arg_count);
+    /* 1 if the caller's ACL allows it, or 0, or an error. */
+    struct script_reply (*check)(void *context, struct bytes *args, size_t arg_count);
+    void (*log)(void *context, int level, struct bytes text); /* Levels as redis.LOG_*. */
+    void *context;
+};
+
+struct script_run {
+    struct script_sha sha;
+    struct bytes code;
+    const struct bytes *args; /* The keys, then the other arguments. */
+    size_t arg_count;
+    size_t key_count;
+    uint64_t seed;
+    const struct script_host *host; /* NULL = compile it only, and reply nothing on success. */
+    struct script_usage *usage;
+};
+
+/* The caller owns the result. */
+struct sandbox *sandbox_new(const struct script_limits *limits);
+/* NULL is fine. */
+void sandbox_free(struct sandbox *sandbox);
+/* Appends the script's reply, which may be an error that it raised. False: it did not compile or
+ * was ended, the reply says why, and its writes are to be undone. */
+bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply);
+
+#endif

@@ -1,0 +1,98 @@
+/* What the sandbox shares with the libraries that it gives to scripts.
+ *
+ * Any Lua call that allocates, and sandbox_charge, may jump out of the script. So these libraries
+ * hold no memory of their own: they use Lua's, or the sandbox's buffers.
+ */
+#ifndef Q_DB_SCRIPT_SANDBOX_PRIVATE_H
+#define Q_DB_SCRIPT_SANDBOX_PRIVATE_H
+
+#include "base/prng.h"
+#include "db/script/arena.h"
+#include "db/script/cache.h"
+#include "db/script/sandbox.h"
+
+#include <lua5.1/lauxlib.h>
+#include <lua5.1/lua.h>
+#include <setjmp.h>
+
+/* Of tables within tables, wherever they are encoded or decoded. */
+#define NESTING_MAX 1000
+/* In the Lua registry: the table behind the read-only globals. */
+#define REGISTRY_GLOBALS "globals"
+
+enum stop { STOP_NONE, STOP_TIME, STOP_MEMORY, STOP_REPLIED };
+
+struct sandbox {
+    struct script_limits limits;
+    struct arena arena;
+    lua_State *lua;
+    struct buf pristine;          /* Owned: the image of a state without a script. */
+    struct script_cache compiled; /* Images of states with one. */
+    struct buf scratch;           /* Owned: what a library function is building. */
+
+    /* Of the script that is running. */
+    const struct script_run *run; /* NULL = none, and no limit applies. */
+    struct buf *reply;
+    size_t reply_start;
+    struct prng random;
+    uint64_t check_at_steps;
+    uint64_t checked_ms;
+    size_t largest; /* Allocation. */
+    jmp_buf exit;
+    enum stop stop;
+    int protocol; /* redis.setresp. */
+    /* cjson holds memory of its own, so it must return by itself. On a stop its input is erased. */
+    bool defers_stop;
+    struct bytes deferred_input;
+};
+
+/* sandbox.c */
+struct sandbox *sandbox_of(lua_State *lua);
+/* Counts work, and ends the script if it is past its time. */
+void sandbox_charge(struct sandbox *sandbox, uint64_t steps);
+/* Ends the script unless it has room for so many more bytes. */
+void sandbox_need(struct sandbox *sandbox, size_t size);
+/* Appends to `scratch`, within the limits. */
+void sandbox_append(struct sandbox *sandbox, struct bytes bytes);
+_Noreturn void sandbox_stop(struct sandbox *sandbox, enum stop why);
+/* Ends the script with a reply. */
+_Noreturn void sandbox_stop_with(struct sandbox *sandbox, struct bytes reply);
+/* As luaL_loadbuffer, for source text only. */
+int sandbox_load(lua_State *lua, struct bytes code, const char *name);
+
+static inline void push_bytes(lua_State *lua, struct bytes bytes)
+{
+    lua_pushlstring(lua, bytes.size > 0 ? (const char *)bytes.data : "", bytes.size);
+}
+
+/* A string, or a number that becomes one. */
+static inline struct bytes check_bytes(lua_State *lua, int index)
+{
+    size_t size = 0;
+    const char *text = luaL_checklstring(lua, index, &size);
+    return bytes_of(text, size);
+}
+
+/* library.c: builds the globals. A lua_CFunction. */
+int library_open(lua_State *lua);
+/* Replaces a C function of the table on top by `guard`, which finds it with library_original. */
+void library_guard(lua_State *lua, const char *name, lua_CFunction guard);
+int library_original(lua_State *lua);
+
+/* Each adds its functions to the table on top. */
+void patterns_open(lua_State *lua);
+void msgpack_open(lua_State *lua);
+void struct_pack_open(lua_State *lua);
+void redis_api_open(lua_State *lua);
+/* Pushes the cjson table. */
+void json_open(lua_State *lua);
+
+/* convert.c */
+/* Pushes the reply of a command, as Redis converts it. */
+void convert_from_reply(lua_State *lua, struct bytes reply, reply_adapter_fn adapt);
+/* Pops a value, and appends it to the script's reply. */
+void convert_to_reply(lua_State *lua);
+/* Pushes table[name] without metamethods, and returns its type. */
+int push_raw_field(lua_State *lua, int table, const char *name);
+
+#endif

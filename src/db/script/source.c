@@ -1,0 +1,113 @@
+#include "db/script/source.h"
+
+#include "db/reply.h"
+
+#include <sha1.h>
+
+#define QUOTED_MAX 128
+
+struct script_sha script_sha_of(struct bytes text)
+{
+    char digits[SHA1_DIGEST_STRING_LENGTH];
+    (void)SHA1Data(text.data, text.size, digits); /* It returns `digits`. */
+    struct script_sha sha;
+    memcpy(sha.digits, digits, sizeof sha.digits);
+    return sha;
+}
+
+bool script_sha_read(struct bytes text, struct script_sha *out_sha)
+{
+    struct script_sha sha;
+    if (text.size != SCRIPT_SHA_SIZE) {
+        return false;
+    }
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t c = text.data[i];
+        sha.digits[i] = c >= 'A' && c <= 'F' ? (uint8_t)(c - 'A' + 'a') : c;
+        if (memchr("0123456789abcdef", sha.digits[i], 16) == NULL) {
+            return false;
+        }
+    }
+    *out_sha = sha;
+    return true;
+}
+
+/* Takes the next nonempty word off `text`; an empty one at the end. */
+static struct bytes take_word(struct bytes *text, const char *separators)
+{
+    size_t start = 0;
+    while (start < text->size && strchr(separators, text->data[start]) != NULL) {
+        start++;
+    }
+    size_t end = start;
+    while (end < text->size && strchr(separators, text->data[end]) == NULL) {
+        end++;
+    }
+    const struct bytes word = bytes_of(text->data + start, end - start);
+    *text = bytes_of(text->data + end, text->size - end);
+    return word;
+}
+
+static bool refuse(struct buf *error, const char *what, struct bytes word)
+{
+    reply_error(error, "ERR", "%s: %.*s", what,
+                (int)(word.size < QUOTED_MAX ? word.size : QUOTED_MAX), (const char *)word.data);
+    return false;
+}
+
+/* The other flags lift restrictions that Quorate does not have, or depend on Redis's modes. */
+static bool read_flags(struct bytes flags, struct script_source *source, struct buf *error)
+{
+    for (struct bytes flag = take_word(&flags, ","); flag.size > 0; flag = take_word(&flags, ",")) {
+        if (bytes_equal(flag, bytes_of_text("no-writes"))) {
+            source->is_read_only = true;
+        } else if (!bytes_equal(flag, bytes_of_text("allow-oom")) &&
+                   !bytes_equal(flag, bytes_of_text("allow-stale")) &&
+                   !bytes_equal(flag, bytes_of_text("no-cluster")) &&
+                   !bytes_equal(flag, bytes_of_text("allow-cross-slot-keys"))) {
+            return refuse(error, "Unexpected flag in script shebang", flag);
+        }
+    }
+    return true;
+}
+
+static bool read_shebang(struct bytes line, struct script_source *source, struct buf *error)
+{
+    static const char FLAGS[] = "flags=";
+    static const char SPACE[] = " \t\r";
+    const size_t prefix = sizeof FLAGS - 1;
+    const struct bytes engine = take_word(&line, SPACE);
+    if (!bytes_equal(engine, bytes_of_text("#!lua"))) {
+        return refuse(error, "Unexpected engine in script shebang", engine);
+    }
+    for (struct bytes word = take_word(&line, SPACE); word.size > 0;
+         word = take_word(&line, SPACE)) {
+        if (word.size < prefix || memcmp(word.data, FLAGS, prefix) != 0) {
+            return refuse(error, "Unknown lua shebang option", word);
+        }
+        if (!read_flags(bytes_of(word.data + prefix, word.size - prefix), source, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool script_source_read(struct bytes body, struct script_source *out_source, struct buf *error)
+{
+    struct script_source source = {.code = body};
+    source.has_shebang = body.size >= 2 && memcmp(body.data, "#!", 2) == 0;
+    if (source.has_shebang) {
+        const uint8_t *end = memchr(body.data, '\n', body.size);
+        if (end == NULL) {
+            reply_error(error, "ERR", "Invalid script shebang");
+            return false;
+        }
+        const size_t size = (size_t)(end - body.data);
+        if (!read_shebang(bytes_of(body.data, size), &source, error)) {
+            return false;
+        }
+        source.code = bytes_of(end, body.size - size);
+    }
+    *out_source = source;
+    return true;
+}

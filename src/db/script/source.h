@@ -1,0 +1,32 @@
+/* The text of a script: its SHA-1, and the flags in its first line. */
+#ifndef Q_DB_SCRIPT_SOURCE_H
+#define Q_DB_SCRIPT_SOURCE_H
+
+#include "base/os/buf.h"
+
+#define SCRIPT_SHA_SIZE 40
+
+/* In lower-case hexadecimal digits. */
+struct script_sha {
+    uint8_t digits[SCRIPT_SHA_SIZE];
+};
+
+struct script_sha script_sha_of(struct bytes text);
+/* Accepts either case. False when the text is no SHA-1. */
+bool script_sha_read(struct bytes text, struct script_sha *out_sha);
+
+static inline struct bytes script_sha_bytes(const struct script_sha *sha)
+{
+    return bytes_of(sha->digits, sizeof sha->digits);
+}
+
+struct script_source {
+    struct bytes code; /* Borrowed: from the end of the shebang line, so that line numbers hold. */
+    bool has_shebang;
+    bool is_read_only; /* flags=no-writes. */
+};
+
+/* False after appending an error reply. */
+bool script_source_read(struct bytes body, struct script_source *out_source, struct buf *error);
+
+#endif

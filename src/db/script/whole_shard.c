@@ -1,0 +1,113 @@
+/* Commands about all keys, inside a script. The front serves them with many requests; here the
+ * shard is the whole keyspace, and is walked at once. */
+#include "base/err.h"
+#include "db/machine/layered.h"
+#include "db/machine/machine_private.h"
+#include "db/script/calls.h"
+
+#define KEY_STEPS 40
+/* More keys than this would outlast the default time limit several times. */
+#define WALK_KEYS_MAX 200000
+#define PAGE_KEYS     1000
+
+/* SCAN reads the engine, so the overlay is laid over it for as long as the walk takes. */
+static struct engine *begin_walk(struct calls *calls)
+{
+    struct machine *machine = calls->evaluation->machine;
+    struct engine *engine = machine->engine;
+    const struct overlay *overlay = &machine->overlay;
+    machine->engine = layered_new(engine);
+    (void)machine->engine->ops->write(machine->engine, overlay->operations,
+                                      overlay->operation_count); /* It cannot fail. */
+    calls->steps += KEY_STEPS * overlay->operation_count + overlay->bytes / 32;
+    return engine;
+}
+
+static void end_walk(struct calls *calls, struct engine *engine)
+{
+    struct machine *machine = calls->evaluation->machine;
+    machine->engine->ops->close(machine->engine);
+    machine->engine = engine;
+}
+
+/* Appends the keys of one page to `keys`, and moves the cursor on. Returns how many there were. */
+static size_t read_page(struct calls *calls, struct request *scan, struct buf *keys)
+{
+    struct buf page = {0};
+    calls->err = machine_operate(calls->evaluation->machine, scan, &page);
+    calls->steps += KEY_STEPS * (uint64_t)scan->b;
+    struct reader r = reader_of(buf_bytes(&page));
+    struct reply_item item = {0};
+    scan->a = 0;
+    const bool has_keys = calls->err == Q_OK && reply_read(&r, &item) && reply_read(&r, &item) &&
+                          bytes_to_int64(item.bytes, &scan->a) && reply_read(&r, &item);
+    buf_append(keys, read_bytes(&r, reader_left(&r)));
+    buf_deinit(&page);
+    return has_keys ? (size_t)item.integer : 0;
+}
+
+void calls_scan(struct calls *calls, const struct request *scan)
+{
+    struct engine *engine = begin_walk(calls);
+    calls->err = machine_operate(calls->evaluation->machine, scan, &calls->reply);
+    calls->steps += KEY_STEPS * (uint64_t)scan->b;
+    end_walk(calls, engine);
+}
+
+void calls_list_keys(struct calls *calls, struct bytes pattern)
+{
+    struct engine *engine = begin_walk(calls);
+    struct request scan = {.op = OP_SCAN, .b = PAGE_KEYS, .args = &pattern, .arg_count = 1};
+    struct buf keys = {0};
+    size_t count = 0;
+    size_t pages = 0;
+    do {
+        count += read_page(calls, &scan, &keys);
+    } while (scan.a != 0 && ++pages < WALK_KEYS_MAX / PAGE_KEYS &&
+             buf_size(&keys) <= REPLY_SIZE_MAX);
+    end_walk(calls, engine);
+    if (scan.a != 0) {
+        reply_error(&calls->reply, "TOOBIG",
+                    "KEYS in a script looks at %d keys at most; use SCAN over several scripts",
+                    WALK_KEYS_MAX);
+    } else {
+        reply_array(&calls->reply, count);
+        buf_append(&calls->reply, buf_bytes(&keys));
+    }
+    buf_deinit(&keys);
+}
+
+void calls_random_key(struct calls *calls)
+{
+    struct engine *engine = begin_walk(calls);
+    struct request scan = {
+        .op = OP_SCAN, .a = (int64_t)prng_below(&calls->random, KEY_PLACE_END), .b = 16};
+    struct buf keys = {0};
+    size_t count = 0;
+    size_t ends = 0; /* It starts in the middle, so it passes the end twice at most. */
+    for (size_t pages = 0; count == 0 && ends < 2 && pages < PAGE_KEYS; pages++) {
+        count = read_page(calls, &scan, &keys);
+        ends += calls->err != Q_OK ? 2 : scan.a == 0 ? 1 : 0;
+    }
+    end_walk(calls, engine);
+    struct reader r = reader_of(buf_bytes(&keys));
+    struct reply_item item = {.kind = REPLY_NIL};
+    for (uint64_t i = count > 0 ? 1 + prng_below(&calls->random, count) : 0; i > 0; i--) {
+        (void)reply_read(&r, &item); /* There are `count` of them. */
+    }
+    reply_write(&calls->reply, item);
+    buf_deinit(&keys);
+}
+
+void calls_count_keys(struct calls *calls)
+{
+    struct engine *engine = begin_walk(calls);
+    uint64_t count = 0;
+    uint64_t expiring = 0;
+    if (machine_count_keys(calls->evaluation->machine, &count, &expiring)) {
+        reply_integer(&calls->reply, (int64_t)count);
+    } else {
+        reply_error(&calls->reply, "ERR", "the number of keys is not known at the moment");
+    }
+    end_walk(calls, engine);
+}

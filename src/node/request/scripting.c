@@ -1,0 +1,394 @@
+#include "node/request/scripting.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "db/script/evaluate.h"
+#include "db/script/registry.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/replica/groups.h"
+#include "node/replica/speculation.h"
+#include "node/request/private.h"
+
+#define LOG_TEXT_MAX ((size_t)512)
+/* No script starts once others have taken this part of the time limit since the last turn. */
+#define TURN_SHARE 4
+/* For applying pending entries to a speculation. */
+#define CATCH_UP_MS 20
+
+#define OFF_TEXT "scripts are switched off on this node (setting `scripts`)"
+
+/* Made when a node first needs it. */
+struct scripting {
+    struct sandbox *sandbox; /* Owned; NULL until a script runs. */
+    struct list speculations;
+    struct script_usage used; /* Since the node last had time for its heartbeats. */
+    bool was_spent;           /* When this turn began. */
+};
+
+/* The context of an evaluation's host. */
+struct asking {
+    const struct replica *replica;
+    const struct speculation *speculation;
+    keyspace_id keyspace;
+};
+
+static struct scripting *scripting_of(struct node *node)
+{
+    if (node->requests->scripting == NULL) {
+        node->requests->scripting = heap_alloc(sizeof *node->requests->scripting);
+        list_init(&node->requests->scripting->speculations);
+    }
+    return node->requests->scripting;
+}
+
+static uint32_t time_limit_ms(const struct node *node)
+{
+    return node->options.script_time_ms > 0 ? node->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
+}
+
+static struct sandbox *sandbox_for(struct node *node)
+{
+    struct scripting *scripting = scripting_of(node);
+    if (scripting->sandbox == NULL) {
+        const size_t memory = node->options.script_memory_max;
+        scripting->sandbox = sandbox_new(
+            &(struct script_limits){.time_ms = time_limit_ms(node),
+                                    .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
+                                    .clock_ms = node->env->monotonic_ms,
+                                    .clock_context = node->env->context});
+    }
+    return scripting->sandbox;
+}
+
+static struct speculation *speculation_at(struct list *link)
+{
+    return LIST_ITEM(link, struct speculation, link);
+}
+
+void scripting_free(struct scripting *scripting)
+{
+    if (scripting == NULL) {
+        return;
+    }
+    while (!list_is_empty(&scripting->speculations)) {
+        speculation_free(speculation_at(list_first(&scripting->speculations)));
+    }
+    sandbox_free(scripting->sandbox);
+    heap_free(scripting);
+}
+
+/* ---- the share of a turn ---- */
+
+static bool is_spent(const struct node *node)
+{
+    const struct script_usage *used = &node->requests->scripting->used;
+    return used->ms * TURN_SHARE > time_limit_ms(node) ||
+           used->steps * TURN_SHARE > (uint64_t)time_limit_ms(node) * SCRIPT_STEPS_PER_MS;
+}
+
+static void note_usage(struct node *node, const struct script_usage *usage)
+{
+    scripting_of(node)->used.ms += usage->ms;
+    scripting_of(node)->used.steps += usage->steps;
+}
+
+static void put_off(struct node *node, struct node_request *request)
+{
+    (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+    requests_retry_parked(node);
+}
+
+void scripting_begin_turn(struct node *node)
+{
+    if (node->requests->scripting != NULL) {
+        node->requests->scripting->was_spent = is_spent(node);
+    }
+}
+
+/* A turn that ran long scripts itself has sent its heartbeats by an old clock, so the next one
+ * runs none. */
+void scripting_end_turn(struct node *node)
+{
+    struct scripting *scripting = node->requests->scripting;
+    if (scripting == NULL) {
+        return;
+    }
+    if (scripting->was_spent || !is_spent(node)) {
+        scripting->used = (struct script_usage){0};
+    }
+    struct list *link = scripting->speculations.next;
+    while (link != &scripting->speculations) {
+        struct speculation *speculation = speculation_at(link);
+        const struct replica *replica = node_replica(node, speculation->machine.group);
+        link = link->next;
+        if (!speculation_is_usable(speculation, replica) ||
+            replica->raft.applied_index == replica->raft.log.last_index) {
+            speculation_free(speculation);
+        }
+    }
+}
+
+/* ---- the host of an evaluation ---- */
+
+static bool are_together(void *context, struct bytes key, struct bytes other)
+{
+    const struct asking *asking = context;
+    const struct node *node = asking->replica->node;
+    return asking->keyspace != KEYSPACE_NONE &&
+           node_point_of_key(node, asking->keyspace, key) ==
+               node_point_of_key(node, asking->keyspace, other);
+}
+
+/* The applied entries are in the replica's changes, and the others in the speculation. Where the
+ * changes do not reach back far enough, the watch fails. */
+static bool has_watch_failed(void *context, const struct request *exec)
+{
+    const struct asking *asking = context;
+    const struct replica *replica = asking->replica;
+    struct absent_key *keys = heap_alloc_raw(((size_t)exec->a + 1) * sizeof *keys);
+    size_t count = 0;
+    bool has_failed = false;
+    for (size_t i = 0; i < (size_t)exec->a && !has_failed; i++) {
+        const struct watched watched = transaction_watched(exec, i);
+        raft_index since = 0;
+        if (version_is_absent_since(watched.version)) {
+            has_failed = !absent_since_read(watched.version, replica->group, &since) ||
+                         speculation_has_changed(asking->speculation, watched.key, since);
+            keys[count++] = (struct absent_key){watched.key, since};
+        }
+    }
+    has_failed = has_failed || changes_may_have_touched(replica, keys, count);
+    heap_free(keys);
+    return has_failed;
+}
+
+static void log_line(void *context, int level, struct bytes text)
+{
+    (void)context;
+    static const enum log_level LEVELS[] = {LOG_DEBUG, LOG_DEBUG, LOG_INFO, LOG_WARN};
+    char line[LOG_TEXT_MAX];
+    const size_t size = text.size < sizeof line ? text.size : sizeof line;
+    for (size_t i = 0; i < size; i++) {
+        const uint8_t c = text.data[i];
+        line[i] = (char)(c < ' ' || c > '~' || c == '"' || c == '\\' ? '?' : c);
+    }
+    log_event(LEVELS[level], "script_log", "text=\"%.*s\"", (int)size, line);
+}
+
+static struct evaluation_host host_of(struct asking *asking)
+{
+    const struct node *node = asking->replica->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, asking->replica->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
+    struct evaluation_host host = {.are_together = are_together,
+                                   .has_watch_failed = has_watch_failed,
+                                   .log = log_line,
+                                   .context = asking,
+                                   .value_size_max = node->options.value_size_max};
+    if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
+        keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);
+    }
+    if (keyspace != NULL && view_placement(&node->view, keyspace->id) != NULL) {
+        asking->keyspace = keyspace->id;
+        host.keyspace = keyspace;
+        host.are_together = keyspace_has_slot_rule(keyspace) ? are_together : NULL;
+        if (keyspace->value_size_max < host.value_size_max) {
+            host.value_size_max = keyspace->value_size_max;
+        }
+    }
+    return host;
+}
+
+/* ---- requests ---- */
+
+/* False after refusing it. */
+static bool compiles(struct node *node, struct node_request *request)
+{
+    struct script_usage usage = {0};
+    struct script_source source;
+    struct script_run run = {.usage = &usage};
+    struct buf error = {0};
+    bool is_good = script_source_read(request->request.args[1], &source, &error) &&
+                   script_sha_read(request->request.args[0], &run.sha);
+    run.code = is_good ? source.code : run.code;
+    is_good = is_good && sandbox_run(sandbox_for(node), &run, &error);
+    note_usage(node, &usage);
+    if (!is_good) {
+        request->state = REQUEST_DONE;
+        request->done(request, buf_bytes(&error));
+    }
+    buf_deinit(&error);
+    return is_good;
+}
+
+bool scripting_submit(struct node *node, struct node_request *request)
+{
+    if (request->request.op == OP_VERSIONS && !node_has_version(node, CLUSTER_VERSION_2)) {
+        request->request.a = 0;
+    }
+    if (node->options.scripts_off && request_has_script(&request->request)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        return true;
+    }
+    if (!op_is_of_script_registry(request->request.op)) {
+        return false;
+    }
+    request->is_part = false;
+    if (node->options.scripts_off) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+    } else if (!node->booted) {
+        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+                                   "the cluster has not formed yet; see /status");
+    } else if (!node_has_version(node, CLUSTER_VERSION_2)) {
+        request_refuse_unsubmitted(
+            request, "ERR", "scripts need cluster version 2: run `quorate upgrade finalize` first");
+    } else if (request->request.op != OP_SCRIPT_STORE || compiles(node, request)) {
+        request_submit(node, request, CLUSTER_GROUP_ROOT);
+    }
+    return true;
+}
+
+/* False after refusing the request, or putting it off. */
+static bool may_run(struct node *node, struct node_request *request, const struct request *decoded)
+{
+    (void)scripting_of(node);
+    if (!request_has_script(decoded)) {
+        return true;
+    }
+    if (node->options.scripts_off) {
+        request_refuse(node, request, "ERR",
+                       "scripts are switched off on the shard's leader (setting `scripts`)");
+        return false;
+    }
+    if (is_spent(node)) {
+        put_off(node, request);
+        return false;
+    }
+    return true;
+}
+
+/* The replica's speculation, at the end of its log. */
+static int speculate(struct replica *replica, struct speculation **out_speculation)
+{
+    struct node *node = replica->node;
+    struct list *all = &scripting_of(node)->speculations;
+    struct speculation *speculation = NULL;
+    for (struct list *link = all->next; link != all && speculation == NULL; link = link->next) {
+        speculation =
+            speculation_at(link)->machine.group == replica->group ? speculation_at(link) : NULL;
+    }
+    if (speculation != NULL && !speculation_is_usable(speculation, replica)) {
+        speculation_free(speculation);
+        speculation = NULL;
+    }
+    if (speculation == NULL) {
+        const int err = speculation_new(replica, &speculation);
+        if (err != Q_OK) {
+            return err;
+        }
+        list_append(all, &speculation->link);
+    }
+    const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
+    const int err = speculation_catch_up(speculation, replica, began_ms + CATCH_UP_MS);
+    if (err == Q_EAGAIN) {
+        note_usage(node, &(struct script_usage){.ms = CATCH_UP_MS});
+    } else if (err != Q_OK) {
+        speculation_free(speculation);
+        return err;
+    }
+    *out_speculation = speculation;
+    return err;
+}
+
+static void decode(struct node *node, const struct node_request *request, struct request *out)
+{
+    const int err = request_decode(payload_bytes(request->payload), out, node->args);
+    Q_CHECK(err == Q_OK);
+}
+
+/* NULL when a replica could not decode it. */
+static struct payload *encode_entry(struct node *node, const struct request *entry)
+{
+    struct payload *payload = payload_new(request_encoded_size(entry));
+    struct writer w = writer_of(payload->data, payload->size);
+    request_encode(entry, &w);
+    struct request decoded;
+    if (request_decode(payload_bytes(payload), &decoded, node->args) != Q_OK) {
+        payload_unref(payload);
+        return NULL;
+    }
+    return payload;
+}
+
+static void note_evaluation(struct node *node, const struct evaluation *evaluation)
+{
+    const struct asking *asking = evaluation->host->context;
+    note_usage(node, &evaluation->usage);
+    if (evaluation->is_cross_slot && evaluation->host->are_together == NULL) {
+        keyspace_note_cross_slot(node, asking->keyspace);
+    }
+}
+
+struct payload *scripting_evaluate(struct replica *replica,
+                                   struct node_request *request,
+                                   const struct request *decoded,
+                                   hlc_time *stamp)
+{
+    struct node *node = replica->node;
+    if (!may_run(node, request, decoded)) {
+        return NULL;
+    }
+    struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(node) : NULL;
+    struct speculation *speculation = NULL;
+    int err = speculate(replica, &speculation);
+    struct payload *payload = NULL;
+    if (err == Q_OK) {
+        struct asking asking = {.replica = replica, .speculation = speculation};
+        const struct evaluation_host host = host_of(&asking);
+        struct evaluation evaluation = {
+            .sandbox = sandbox, .machine = &speculation->machine, .host = &host};
+        struct request again; /* Catching up has used the room of its arguments. */
+        struct request entry;
+        *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
+        decode(node, request, &again);
+        err = evaluate_write(&evaluation, &again, *stamp, &entry);
+        payload = err == Q_OK ? encode_entry(node, &entry) : NULL;
+        note_evaluation(node, &evaluation);
+        evaluation_deinit(&evaluation);
+    }
+    if (err == Q_EAGAIN) {
+        put_off(node, request);
+    } else if (payload == NULL) {
+        request_refuse(node, request, "ERR",
+                       err == Q_OK ? "this request is malformed; nothing was done"
+                                   : "storage: a read failed; nothing was done");
+        node_judge_read(node, err);
+    }
+    return payload;
+}
+
+void scripting_read(struct replica *replica,
+                    struct node_request *request,
+                    const struct request *decoded)
+{
+    struct node *node = replica->node;
+    if (!may_run(node, request, decoded)) {
+        return;
+    }
+    struct asking asking = {.replica = replica};
+    const struct evaluation_host host = host_of(&asking);
+    struct evaluation evaluation = {
+        .sandbox = sandbox_for(node), .machine = &replica->machine, .host = &host};
+    uint64_t due_ms = 0;
+    const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
+    note_evaluation(node, &evaluation);
+    node->requests->read_bytes += buf_size(&evaluation.reply);
+    if (err != Q_OK || !expiring_wait(replica, request, due_ms)) {
+        request_finish(node, request, buf_bytes(&evaluation.reply));
+    }
+    evaluation_deinit(&evaluation);
+    node_judge_read(node, err);
+}

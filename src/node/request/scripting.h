@@ -1,0 +1,32 @@
+/* Scripts in the request path (docs/internals/scripts.md).
+ *
+ * A leader runs a script when it would propose it, on a speculation of its shard, and proposes the
+ * effects instead. So scripts and other writes keep their order, and none waits for a commit.
+ */
+#ifndef Q_NODE_REQUEST_SCRIPTING_H
+#define Q_NODE_REQUEST_SCRIPTING_H
+
+#include "node/request/requests.h"
+
+struct scripting;
+
+/* NULL is fine. */
+void scripting_free(struct scripting *scripting);
+/* First and last in a turn. */
+void scripting_begin_turn(struct node *node);
+void scripting_end_turn(struct node *node);
+
+/* Takes a request for the script registry; false for any other. */
+bool scripting_submit(struct node *node, struct node_request *request);
+/* The entry for a write that needs evaluation, to be proposed at once with *stamp, which
+ * may be raised. The caller owns it. NULL: the request was refused, or will be tried again. */
+struct payload *scripting_evaluate(struct replica *replica,
+                                   struct node_request *request,
+                                   const struct request *decoded,
+                                   hlc_time *stamp);
+/* Serves OP_SCRIPT_RO from the applied state, or has it tried again. */
+void scripting_read(struct replica *replica,
+                    struct node_request *request,
+                    const struct request *decoded);
+
+#endif
