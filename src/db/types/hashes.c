@@ -124,25 +124,10 @@ int hash_increment(struct machine *machine, const struct request *request, struc
     return fields_close(&fields);
 }
 
-/* The arguments after the key. */
-static bool read_pick(const struct request *request, int64_t *out_count, struct buf *reply)
-{
-    const bool has_values = request->arg_count > 2;
-    if (!pick_read_count(request->args[1], out_count, reply)) {
-        return false;
-    }
-    if (request->arg_count > 3 ||
-        (has_values && !bytes_equal_word(request->args[2], "WITHVALUES"))) {
-        return parse_syntax_error(reply);
-    }
-    return !has_values || (*out_count >= -(INT64_MAX / 2) && *out_count <= INT64_MAX / 2) ||
-           parse_refuse(reply, "value is out of range");
-}
-
 int hash_random_field(struct machine *machine, const struct request *request, struct buf *reply)
 {
     int64_t count = PICK_ONE;
-    if (request->arg_count > 1 && !read_pick(request, &count, reply)) {
+    if (!pick_read_options(request, "WITHVALUES", &count, reply)) {
         return Q_OK;
     }
     struct fields fields;

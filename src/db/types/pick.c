@@ -92,22 +92,21 @@ void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks
 }
 
 /* Reads in the order of ranks, so that no page is loaded twice, and shuffles afterwards. */
-static void pick_from_tree(struct fields *fields, uint64_t seed, struct pick *pick)
+static void pick_from_ranks(const struct pick_source *source, uint64_t seed, struct pick *pick)
 {
     const size_t count = (size_t)pick->left;
     struct prng prng;
     prng_init(&prng, seed);
     uint64_t *slots = heap_alloc_raw(count * sizeof *slots);
-    pick_ranks(&prng, fields_count(fields), pick->repeats, slots, count);
+    pick_ranks(&prng, source->total, pick->repeats, slots, count);
     struct buf items = {0};
-    struct pick sorted = {.out = &items, .left = count, .has_values = pick->has_values};
-    struct tree_entry field;
     size_t read = 0;
-    while (read < count && !is_too_large(&sorted) && fields_at(fields, slots[read], &field)) {
+    uint64_t offset = 0;
+    while (read < count && offset <= REPLY_SIZE_MAX &&
+           source->append(source->context, slots[read], pick->has_values, &items)) {
         /* From now on the slot says where the items are: offset << 32 | size. */
-        const uint64_t offset = buf_size(&items);
-        (void)pick_field(&sorted, field.key, field.value);
         slots[read++] = offset << 32 | (buf_size(&items) - offset);
+        offset = buf_size(&items);
     }
     for (; read > 0; read--) {
         uint64_t *slot = &slots[prng_below(&prng, read)];
@@ -118,6 +117,53 @@ static void pick_from_tree(struct fields *fields, uint64_t seed, struct pick *pi
     heap_free(slots);
 }
 
+static bool append_field(void *fields, uint64_t rank, bool has_value, struct buf *out)
+{
+    struct tree_entry field;
+    if (!fields_at(fields, rank, &field)) {
+        return false;
+    }
+    reply_bulk(out, field.key);
+    if (has_value) {
+        reply_bulk(out, field.value);
+    }
+    return true;
+}
+
+/* ---- both ---- */
+
+/* Replies up to the picks, and sets how many they are: none after an error. */
+static void begin_reply(const struct pick_source *source,
+                        bool has_rows,
+                        int64_t wanted,
+                        struct pick *pick)
+{
+    const uint64_t total = source->total;
+    const bool is_one = wanted == PICK_ONE;
+    const int repeats_max = has_rows ? PICKS_ROWS_MAX : PICKS_MAX;
+    if (is_one && total == 0) {
+        reply_nil(pick->out);
+        return;
+    }
+    if (!is_one && wanted < -repeats_max && (total > 0 || has_rows)) {
+        reply_error(pick->out, "ERR", "at most %d %s can be had at a time that may repeat",
+                    repeats_max, source->noun);
+        return;
+    }
+    pick->repeats = !is_one && wanted < 0 && total > 0;
+    const uint64_t most = is_one ? 1 : (uint64_t)(wanted < 0 ? -wanted : wanted);
+    const uint64_t count = pick->repeats || most < total ? most : total;
+    if (!has_rows && count > REPLY_SIZE_MAX / ITEM_SIZE_MIN) {
+        reply_error(pick->out, "TOOBIG", "the reply would exceed 64 MiB; ask for fewer");
+        return;
+    }
+    if (!is_one) {
+        (pick->has_values ? reply_pairs : reply_array)(pick->out, count);
+    }
+    pick->start = buf_size(pick->out);
+    pick->left = count;
+}
+
 bool pick_read_count(struct bytes text, int64_t *out_count, struct buf *error)
 {
     return parse_integer(text, out_count, error) &&
@@ -126,38 +172,50 @@ bool pick_read_count(struct bytes text, int64_t *out_count, struct buf *error)
                                 "-9223372036854775807 and 9223372036854775807"));
 }
 
+bool pick_read_options(const struct request *request,
+                       const char *word,
+                       int64_t *out_count,
+                       struct buf *error)
+{
+    const bool has_values = request->arg_count > 2;
+    *out_count = PICK_ONE;
+    if (request->arg_count > 1 && !pick_read_count(request->args[1], out_count, error)) {
+        return false;
+    }
+    if (request->arg_count > 3 || (has_values && !bytes_equal_word(request->args[2], word))) {
+        return parse_syntax_error(error);
+    }
+    return !has_values || (*out_count >= -(INT64_MAX / 2) && *out_count <= INT64_MAX / 2) ||
+           parse_refuse(error, "value is out of range");
+}
+
 void pick_reply(
     struct fields *fields, uint64_t seed, int64_t wanted, bool has_values, struct buf *reply)
 {
-    const uint64_t total = fields_count(fields);
-    const bool is_one = wanted == PICK_ONE;
-    const int repeats_max = fields->has_rows ? PICKS_ROWS_MAX : PICKS_MAX;
-    if (is_one && total == 0) {
-        reply_nil(reply);
+    const struct pick_source source = {.total = fields_count(fields),
+                                       .noun = fields->type == &type_hash ? "fields" : "members",
+                                       .append = append_field,
+                                       .context = fields};
+    if (!fields->has_rows) {
+        pick_by_rank(&source, seed, wanted, has_values, reply);
         return;
     }
-    if (!is_one && wanted < -repeats_max && (total > 0 || fields->has_rows)) {
-        reply_error(reply, "ERR", "at most %d %s can be had at a time that may repeat", repeats_max,
-                    fields->type == &type_hash ? "fields" : "members");
-        return;
+    struct pick pick = {.out = reply, .has_values = has_values};
+    begin_reply(&source, true, wanted, &pick);
+    if (pick.left > 0) {
+        pick_from_rows(fields, seed, &pick);
     }
-    const bool repeats = !is_one && wanted < 0 && total > 0;
-    const uint64_t most = is_one ? 1 : (uint64_t)(wanted < 0 ? -wanted : wanted);
-    const uint64_t count = repeats || most < total ? most : total;
-    if (!fields->has_rows && count > REPLY_SIZE_MAX / ITEM_SIZE_MIN) {
-        reply_error(reply, "TOOBIG", "the reply would exceed 64 MiB; ask for fewer");
-        return;
-    }
-    if (!is_one) {
-        reply_write(reply, (struct reply_item){.kind = has_values ? REPLY_PAIRS : REPLY_ARRAY,
-                                               .integer = (int64_t)count});
-    }
-    struct pick pick = {.out = reply,
-                        .start = buf_size(reply),
-                        .left = count,
-                        .has_values = has_values,
-                        .repeats = repeats};
-    if (count > 0) {
-        (fields->has_rows ? pick_from_rows : pick_from_tree)(fields, seed, &pick);
+}
+
+void pick_by_rank(const struct pick_source *source,
+                  uint64_t seed,
+                  int64_t wanted,
+                  bool has_values,
+                  struct buf *reply)
+{
+    struct pick pick = {.out = reply, .has_values = has_values};
+    begin_reply(source, false, wanted, &pick);
+    if (pick.left > 0) {
+        pick_from_ranks(source, seed, &pick);
     }
 }

@@ -1,4 +1,4 @@
-/* Random fields of a hash, and members of a set. */
+/* Random fields of a hash, and members of a set or a sorted set. */
 #ifndef Q_DB_TYPES_PICK_H
 #define Q_DB_TYPES_PICK_H
 
@@ -14,10 +14,32 @@
 void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks, size_t count);
 /* Reads the count of SRANDMEMBER or HRANDFIELD. False after appending an error reply. */
 bool pick_read_count(struct bytes text, int64_t *out_count, struct buf *error);
+/* The same for "key [count [WORD]]", where the word asks for values. Without a count it gives
+ * PICK_ONE. */
+bool pick_read_options(const struct request *request,
+                       const char *word,
+                       int64_t *out_count,
+                       struct buf *error);
 /* Replies with fields that the seed chooses: an array of at most `wanted` different ones; of
  * exactly -wanted that may repeat; or for PICK_ONE one name or nil. With values the array is of
  * pairs. It stops beyond REPLY_SIZE_MAX, and the caller replaces such a reply by an error. */
 void pick_reply(
     struct fields *fields, uint64_t seed, int64_t wanted, bool has_values, struct buf *reply);
+
+/* Anything that has ranks. */
+struct pick_source {
+    uint64_t total;
+    const char *noun; /* What it holds, for errors. */
+    /* Appends the name at a rank, and its value if wanted. False after a storage error. */
+    bool (*append)(void *context, uint64_t rank, bool has_value, struct buf *out);
+    void *context;
+};
+
+/* As pick_reply. */
+void pick_by_rank(const struct pick_source *source,
+                  uint64_t seed,
+                  int64_t wanted,
+                  bool has_values,
+                  struct buf *reply);
 
 #endif

@@ -9,6 +9,7 @@
 #include "db/types/fields.h"
 #include "db/types/list_store.h"
 #include "db/types/work.h"
+#include "db/types/zset.h"
 
 #include <stdlib.h>
 
@@ -180,21 +181,33 @@ static bool take_element(void *context, struct bytes element, struct bytes value
     return work_write(&sort->work, element.size);
 }
 
+static bool take_from_list(struct sort *sort, void *source, uint64_t index)
+{
+    struct list_store *list = source;
+    struct bytes element;
+    return list_store_at(list, index, &element) &&
+           work_read(&sort->work, list->has_rows ? WORK_ROW : 0, 0) &&
+           take_element(sort, element, element);
+}
+
+static bool take_from_zset(struct sort *sort, void *zset, uint64_t rank)
+{
+    struct zset_member member;
+    return zset_at(zset, rank, &member) && take_element(sort, member.name, member.name);
+}
+
 /* Without sorting, only the window is read, and it comes in its order. */
-static void take_in_order(struct sort *sort, struct list_store *list)
+static void take_in_order(struct sort *sort,
+                          uint64_t total,
+                          bool (*take)(struct sort *, void *, uint64_t),
+                          void *source)
 {
     struct options *options = &sort->options;
-    const uint64_t total = list_store_count(list);
     const struct window window =
         options->keeps_order ? window_of(options, total) : (struct window){0, total};
     const bool is_backwards = options->keeps_order && options->is_descending;
     for (uint64_t i = window.from; i < window.end; i++) {
-        const uint64_t index = is_backwards ? total - 1 - i : i;
-        struct bytes element;
-        const bool is_read = list_store_at(list, index, &element);
-        const uint64_t steps = list->has_rows ? WORK_ROW : 0;
-        if (!is_read || !work_read(&sort->work, steps, 0) ||
-            !take_element(sort, element, element)) {
+        if (!take(sort, source, is_backwards ? total - 1 - i : i)) {
             break;
         }
     }
@@ -226,10 +239,15 @@ static bool take_elements(struct sort *sort, struct bytes key, struct buf *reply
             sort->options.is_alpha = true;
             sort->options.by = NULL;
         }
+    } else if (type == &type_zset) {
+        struct zset zset;
+        is_open = zset_open(&zset, machine, key, reply);
+        take_in_order(sort, zset_count(&zset), take_from_zset, &zset);
+        sort->err = zset_close(&zset);
     } else {
         struct list_store list;
         is_open = list_store_open(&list, machine, key, 0, reply);
-        take_in_order(sort, &list);
+        take_in_order(sort, list_store_count(&list), take_from_list, &list);
         sort->err = list_store_close(&list);
     }
     return is_open;

@@ -2,8 +2,8 @@
 
 #include "base/glob.h"
 
-const struct type *const types[] = {&type_string, &type_list,   &type_hash,
-                                    &type_set,    &type_stream, NULL};
+const struct type *const types[] = {&type_string, &type_list,   &type_hash, &type_set,
+                                    &type_zset,   &type_stream, NULL};
 
 const struct type *type_of(uint8_t tag)
 {

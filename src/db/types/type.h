@@ -57,6 +57,7 @@ extern const struct type type_string;
 extern const struct type type_list;
 extern const struct type type_hash;
 extern const struct type type_set;
+extern const struct type type_zset;
 extern const struct type type_stream;
 
 /* All types, and NULL behind them. */

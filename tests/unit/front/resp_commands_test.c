@@ -113,8 +113,10 @@ TEST(keys_become_requests)
     EXPECT(bench_says(bench, "scan 0 count 0\r\n", "-ERR syntax error\r\n"));
     EXPECT(bench_says(bench, "scan 0 match\r\n", "-ERR syntax error\r\n"));
     EXPECT(sent(bench, "scan 0 type hash\r\n")->flags == REQUEST_SCAN_HASH);
-    EXPECT(bench_says(bench, "scan 0 type zset\r\n",
-                      "-ERR unknown type; possible are: string, list, hash, set\r\n"));
+    EXPECT(sent(bench, "scan 0 type zset\r\n")->flags == REQUEST_SCAN_ZSET);
+    EXPECT(
+        bench_says(bench, "scan 0 type graph\r\n",
+                   "-ERR unknown type; possible are: string, list, hash, set, zset, stream\r\n"));
     bench_free(bench);
 }
 
