@@ -4,8 +4,8 @@ import base64
 import codecs
 import json
 
-from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, free_base_port,
-                     main, need, new_directory, resp, run, wait_until)
+from harness import (QUORATE, Process, Resp, Serve, case, contains, encode, equal, expect,
+                     free_base_port, main, need, new_directory, resp, run, wait_until)
 
 node = Serve(1, options=["--shards", "2"])
 HEADER = {"cluster_id": 14841639068965178418, "revision": 7, "raft_term": 2}
@@ -111,6 +111,88 @@ def redis_cluster():
     equal(result["not_imported"], [{"master": f"127.0.0.1:{first}"}])
     equal(ask(target, "MGET", "a", "b"), [b"2", b"1"])
     equal(ask(target, "PEXPIRETIME", "a"), resp(second, "PEXPIRETIME", "a"))
+    equal(ask(target, "DEL", "a", "b"), 2)
+    results = json.loads(from_redis(first, *target, "--all", "-o", "json")[0])
+    equal([(each["same"], each["others"], each["not_imported"]) for each in results],
+          2 * [(1, 0, [])])
+    equal(ask(target, "MGET", "a", "b"), [b"2", b"1"])
+
+
+@case("--all imports every database, or nothing if one of the keyspaces has keys")
+def all_databases():
+    first, second = keyspace(21), keyspace(22)
+    port = start_redis("--databases", "32")
+    with Resp(port) as connection:
+        for database in 0, 22:
+            connection.ok("SELECT", database)
+            connection.ok("SET", "k", database)
+    ask(second, "SET", "other", "1")
+    contains(from_redis(port, *first, "--all", code=6)[1], "keyspace 22 has 1 keys")
+    equal(ask(first, "DBSIZE"), 0)
+    contains(from_redis(port, *second, "--all", code=1)[1], "database 22 cannot have the keyspace")
+    contains(from_redis(port, *first, "--all", "--db", "22", code=2)[1], "only one of")
+    equal(len(from_redis(port, *first, "--all", "--skip")[0].splitlines()), 2)
+    equal((ask(first, "GET", "k"), ask(second, "GET", "k")), (b"0", b"22"))
+
+
+def fill_with_new_types(connection):
+    connection.ok("ZADD", "scores", 0.1, "LEVEL", "-inf", "", "1e18", "big", "5e-324", b"\xff")
+    connection.ok("PEXPIREAT", "scores", 4_000_000_000_000)
+    connection.ok("ZADD", "wide", *[word for n in range(4000) for word in (n / 7, f"{n:050}")])
+    connection.send(b"".join(encode("XADD", "log", f"{n}-1", "n", n, "", "\r\n")
+                             for n in range(1, 1201)))
+    for _ in range(1200):
+        connection.read()
+    connection.ok("XGROUP", "CREATE", "log", "workers", "0")
+    connection.ok("XGROUP", "CREATECONSUMER", "log", "workers", "idle")
+    for consumer, count in ("ann", 30), ("bob", 5):
+        connection.ok("XREADGROUP", "GROUP", "workers", consumer, "COUNT", count, "STREAMS", "log",
+                      ">")
+    connection.ok("XCLAIM", "log", "workers", "bob", 0, "3-1", "RETRYCOUNT", 9, "IDLE", 10**9)
+    connection.ok("XDEL", "log", "2-1", "1200-1")  # One is pending, and one is the last.
+    connection.ok("XGROUP", "CREATE", "empty", "g", "$", "MKSTREAM")
+    connection.ok("XADD", "full", f"{2**64 - 1}-{2**64 - 1}", "a", "b")
+
+
+def new_types_of(command):
+    """What fill_with_new_types has made, without ages."""
+    pending = command("XPENDING", "log", "workers", "-", "+", 100)
+    return [command("ZRANGE", "scores", 0, -1, "WITHSCORES"), command("PEXPIRETIME", "scores"),
+            command("ZRANGE", "wide", 0, -1, "WITHSCORES"), command("XRANGE", "full", "-", "+"),
+            command("XRANGE", "log", "-", "+"), command("XINFO", "STREAM", "log")[6:],
+            command("XINFO", "GROUPS", "log"), command("XINFO", "GROUPS", "empty"),
+            [(entry, owner, age > 10**8, count) for entry, owner, age, count in pending]]
+
+
+@case("sorted sets and streams are imported, verified, backed up and restored")
+def new_types():
+    target = keyspace(23)
+    port = start_redis()
+    with Resp(port) as connection:
+        fill_with_new_types(connection)
+        wanted = new_types_of(connection.ok)
+    contains(from_redis(port, *target)[0], "all 5 keys")
+    equal(new_types_of(lambda *words: ask(target, *words)), wanted)
+    backups = new_directory()
+    for name, flags in ("whole", []), ("later", ["--since", backups / "whole"]):
+        code, out, err = run([QUORATE, "backup", backups / name, "--keyspace", "k23", *flags,
+                              "--http", f"127.0.0.1:{node.http(1)}"])
+        equal(code, 0, out + err)
+    with Serve(1) as other:
+        other.start_all()
+        code, out, err = run([QUORATE, "restore", backups / "later", "--port", other.resp(1),
+                              "--http", f"127.0.0.1:{other.http(1)}"])
+        equal(code, 0, out + err)
+        with Resp(other.resp(1)) as connection:
+            connection.ok("SELECT", 23)
+            equal(new_types_of(connection.ok), wanted)
+    ask(target, "ZINCRBY", "wide", "1e-9", f"{3000:050}")
+    ask(target, "XACK", "log", "workers", "33-1")
+    ask(target, "DEL", "empty")
+    result = json.loads(from_redis(port, *target, "--verify-only", "-o", "json", code=1)[0])
+    equal((result["different"]["examples"], result["missing"]["examples"]),
+          (["log", "wide"], ["empty"]))
+    contains(from_redis(port, *target, "--replace")[0], "all 5 keys")
 
 
 @case("words that read like options are imported as data, and a refused key leaves nothing")

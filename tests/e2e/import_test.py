@@ -176,18 +176,17 @@ def left_out():
     create("picky", 3, "--value-size-max", "1000")
     with Resp(REDIS_PORT) as there:
         there.ok("SELECT", 4)
-        there.ok("ZADD", "board", 1, "a")
-        there.ok("ZADD", "board 2", 1, "a")
-        there.ok("XADD", "events", "*", "a", "b")
+        there.ok("ZADD", "board", 1, "a", 2, "x" * 1001)
+        there.ok("XADD", "events", "*", "a", "x" * 1001)
         there.ok("SET", "fits", "x" * 1000)
         there.ok("SET", "large", "x" * 1001)
         there.ok("RPUSH", "list", *["y"] * 3000, "x" * 1001, *["z"] * 3000)
         there.ok("SET", "huge", "x" * 16_777_217)
         there.ok("SET", "k" * 17_000, "1")
     found = told(["redis", ADDRESS], "--db", "4", "--keyspace", "3", code=1)
-    equal({(left["type"], left["count"]) for left in found["left_out"]},
-          {("zset", 2), ("stream", 1), ("string over 16 MiB", 1)})
-    equal((found["same"], found["refused"], found["missing"]["count"]), (1, 3, 3))
+    equal([(left["type"], left["count"]) for left in found["left_out"]],
+          [("string over 16 MiB", 1)])
+    equal((found["same"], found["refused"], found["missing"]["count"]), (1, 5, 5))
     with keyspace(3) as here:
         equal(here.ok("DBSIZE"), 1)
         equal(here.ok("EXISTS", "list"), 0)  # Nothing is half there.

@@ -171,6 +171,7 @@ static bool link_old(struct backup *backup,
     return true;
 }
 
+/* Q_EAGAIN: the shard has a record that the table's format has not. */
 static int write_file(struct backup *backup,
                       struct backup_shard *shard,
                       const struct shard_table *table)
@@ -194,9 +195,25 @@ static int write_file(struct backup *backup,
         shard_file_name(number, name);
         (void)unlinkat(backup->directory_fd, name, 0);
         errno = reason;
+        result = writer.scan.needs_format_2 ? Q_EAGAIN : result;
     }
     shard_writer_deinit(&writer);
     return result;
+}
+
+/* A shard is written in format 1, which release 0.1.0 can restore, unless it turns out to hold a
+ * sorted set or a stream. */
+static int store_shard(struct backup *backup, struct backup_shard *shard, struct shard_table *table)
+{
+    const uint64_t reused = backup->reused;
+    const int result = link_old(backup, shard, table) ? Q_OK : write_file(backup, shard, table);
+    if (result != Q_EAGAIN) {
+        return result;
+    }
+    table->is_format_2 = true;
+    backup->format = RECORD_FORMAT_2;
+    backup->reused = reused;
+    return link_old(backup, shard, table) ? Q_OK : write_file(backup, shard, table);
 }
 
 /* Q_EGONE: the cut is lost. */
@@ -209,9 +226,7 @@ static int try_copy(struct backup *backup, struct backup_shard *shard)
         return result;
     }
     backup_old_turn_to(&backup->old, shard->keyspace, shard->index);
-    if (!link_old(backup, shard, &table)) {
-        result = write_file(backup, shard, &table);
-    }
+    result = store_shard(backup, shard, &table);
     shard_table_deinit(&table);
     return result;
 }

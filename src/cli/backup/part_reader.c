@@ -13,7 +13,7 @@ static void begin_part(struct part_reader *reader, const struct record *record)
         part->kind = RECORD_STRING;
         part->expires_ms = record->is_last ? reader->expires_ms : 0; /* Of the newest sibling. */
     }
-    reader->values_due = part->kind == RECORD_HASH ? 2 : 1;
+    reader->values_due = part_has_name(part->kind) ? 2 : 1;
 }
 
 bool part_reader_take(struct part_reader *reader,

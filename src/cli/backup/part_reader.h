@@ -16,6 +16,12 @@ struct part_reader {
     struct buf name;   /* Owned. */
 };
 
+/* Whether a part of that kind is two elements. The name of a sorted set's part is its score. */
+static inline bool part_has_name(enum record_kind kind)
+{
+    return kind == RECORD_HASH || kind == RECORD_ZSET || kind == RECORD_STREAM;
+}
+
 /* Takes each record of a key in turn. True when it completes a part, which borrows from the record
  * and the reader until the next call. */
 bool part_reader_take(struct part_reader *reader,

@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "cli/backup/restore.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* Left out is what expires so soon; more when the cluster takes longer to be asked. */
@@ -204,14 +205,16 @@ static bool check_keyspace(struct restore *restore, struct cut_client *cuts, con
     return false;
 }
 
-/* Visits a record: Q_EINVAL when it takes Q.RESTORE to write it. */
+/* Visits a record: Q_EINVAL when it takes cluster version 2 to write it. */
 static int refuse_new_states(void *context, const struct record *record)
 {
     (void)context;
     const bool is_beyond_replace =
         record->kind == RECORD_SIBLINGS &&
         (record->count > REPLACE_SIBLINGS_MAX || record->expires_ms != 0);
-    return record->kind == RECORD_COMPOUND || is_beyond_replace ? Q_EINVAL : Q_OK;
+    const bool is_new = record->kind == RECORD_COMPOUND || record->kind == RECORD_ZSET ||
+                        record->kind == RECORD_STREAM;
+    return is_new || is_beyond_replace ? Q_EINVAL : Q_OK;
 }
 
 static bool is_keyspace_supported(const struct restore *restore, const json_t *keyspace)
@@ -220,8 +223,9 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
     char scratch[24];
     char error[400] = "";
     int result = Q_OK;
-    if (strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0 ||
-        cut_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2) {
+    const bool is_raft = strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
+    if (cluster_number(restore->cluster, "cluster_version") >= 2 ||
+        (is_raft && cluster_number(restore->manifest, "format") == RECORD_FORMAT_1)) {
         return true;
     }
     for (size_t i = 0; i < json_array_size(data) && result == Q_OK; i++) {
@@ -231,12 +235,17 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
                                  sizeof error);
     }
     if (result == Q_EINVAL) {
+        char what[100] = "a sorted set or a stream";
+        if (!is_raft) {
+            (void)snprintf(what, sizeof what,
+                           "a key with expiring siblings, more than %d siblings or several types",
+                           REPLACE_SIBLINGS_MAX);
+        }
         cluster_complain(
             &restore->request->client,
-            "keyspace %s has a key with expiring siblings, more than %d siblings or "
-            "several types, which needs cluster version 2. Nothing was changed: "
+            "keyspace %s has %s, which needs cluster version 2. Nothing was changed: "
             "restore into a new cluster of this release, or run `quorate upgrade finalize`",
-            cluster_field(keyspace, "name", scratch), REPLACE_SIBLINGS_MAX);
+            cluster_field(keyspace, "name", scratch), what);
     } else if (result != Q_OK) {
         cluster_complain(&restore->request->client, "%s", error);
     }

@@ -147,9 +147,9 @@ static int push_and_go_on(struct restore_writer *writer)
  * element that reads like an option, and such a member or field has a command to itself. */
 static int take_element(struct restore_writer *writer, const struct record_part *part, bool is_last)
 {
-    const bool is_hash = part->kind == RECORD_HASH;
+    const bool has_name = part_has_name(part->kind);
     const bool is_ambiguous = !writer->target->has_option_prefix &&
-                              resp_is_like_option(is_hash ? part->name : part->value);
+                              resp_is_like_option(has_name ? part->name : part->value);
     const size_t size = buf_size(&writer->elements) + part->name.size + part->value.size;
     const bool begins_command = part->kind != writer->kind || size > ELEMENTS_SIZE ||
                                 writer->element_count >= ELEMENTS_MAX ||
@@ -159,11 +159,11 @@ static int take_element(struct restore_writer *writer, const struct record_part 
         return result;
     }
     writer->kind = part->kind;
-    if (is_hash) {
+    if (has_name) {
         resp_word(&writer->elements, part->name);
     }
     resp_word(&writer->elements, part->value);
-    writer->element_count += is_hash ? 2 : 1;
+    writer->element_count += has_name ? 2 : 1;
     return is_ambiguous && !is_last ? push_and_go_on(writer) : Q_OK;
 }
 
@@ -188,7 +188,7 @@ void restore_writer_parse(struct bytes command, struct bytes *out_name, struct b
 
 /* ---- keys ---- */
 
-/* Of a list, set or hash. Strings carry their own. */
+/* Of a collection. Strings carry their own. */
 static uint64_t collection_expiry(const struct restore_writer *writer)
 {
     const enum record_kind kind = writer->parts.kind;

@@ -86,8 +86,13 @@ int shard_scan_add(struct shard_scan *scan, struct bytes bytes)
         if (result == Q_EAGAIN) {
             return Q_OK;
         }
-        if (result != Q_OK || record.kind == RECORD_SLOT || record.kind == RECORD_END ||
-            (record.kind == RECORD_COMPOUND && !scan->table->is_format_2)) {
+        if (result != Q_OK || record.kind == RECORD_SLOT || record.kind == RECORD_END) {
+            return Q_ECORRUPT;
+        }
+        const bool is_new = record.kind == RECORD_COMPOUND || record.kind == RECORD_ZSET ||
+                            record.kind == RECORD_STREAM;
+        if (is_new && !scan->table->is_format_2) {
+            scan->needs_format_2 = true;
             return Q_ECORRUPT;
         }
         result = count_record(scan, &record, size);

@@ -32,7 +32,7 @@ struct shard_table {
     uint64_t keys; /* Of all. */
     uint64_t size;
     uint64_t digest;
-    bool is_format_2; /* Its records may be compound ones. */
+    bool is_format_2; /* It may have compound records, sorted sets and streams. */
 };
 
 void shard_table_deinit(struct shard_table *table);
@@ -45,6 +45,7 @@ struct shard_scan {
     /* Called for each record, if not NULL; not Q_OK ends the scan with that. */
     int (*visit)(void *context, const struct record *record);
     void *context;
+    bool needs_format_2; /* Out: it failed at a record that format 1 does not have. */
     /* Private. */
     struct buf bytes;
     struct record_reader reader;

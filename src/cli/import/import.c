@@ -1,6 +1,7 @@
 #include "cli/import/import.h"
 
 #include "base/err.h"
+#include "base/os/heap.h"
 
 /* Sends all of the source to a sink, whose own error is `error`. */
 static bool pass(struct import *import,
@@ -65,7 +66,7 @@ static bool is_source_distinct(struct import *import)
     const struct import_request *request = import->request;
     const struct import_source *source = import->source;
     char id[CLUSTER_ID_TEXT_SIZE] = "";
-    if (source->cluster_id[0] == '\0' || source->keyspace != request->keyspace) {
+    if (source->cluster_id[0] == '\0' || source->keyspace != import->reader.keyspace) {
         return true;
     }
     if (import_reader_ask(&import->reader, bytes_of_text("INFO quorate\r\n"), 1, take_cluster_id,
@@ -80,7 +81,7 @@ static bool is_source_distinct(struct import *import)
     cluster_complain(&request->client,
                      "source and target are both keyspace %u of cluster %s, and nothing was done. "
                      "--host, --port and --keyspace name the target",
-                     request->keyspace, id);
+                     import->reader.keyspace, id);
     return false;
 }
 
@@ -89,6 +90,13 @@ static enum cli_exit may_begin(struct import *import)
 {
     const struct import_request *request = import->request;
     uint64_t count = 0;
+    if (import_reader_open(&import->reader) != Q_OK) {
+        cluster_complain(&request->client, "%s: %s", request->resp, import->reader.error);
+        return CLI_ERROR;
+    }
+    if (request->verify_only) {
+        return CLI_OK;
+    }
     if (!is_source_distinct(import)) {
         return CLI_ERROR;
     }
@@ -105,7 +113,7 @@ static enum cli_exit may_begin(struct import *import)
                      "keyspace %u has %llu keys, and nothing was done. --replace lets the "
                      "source's keys take the place of those of the same name, also to go on after "
                      "an import that broke off; --skip leaves every key that is there as it is",
-                     request->keyspace, (unsigned long long)count);
+                     import->reader.keyspace, (unsigned long long)count);
     return CLI_CONDITION_FAILED;
 }
 
@@ -141,39 +149,63 @@ static bool compare_all(struct import *import)
                                      .take = import_check_take,
                                      .end_page = import_check_end_page,
                                      .progress = &import->progress};
-    uint64_t count = 0;
     (void)import_reader_ask(&import->reader, bytes_of_text("SMISMEMBER a a\r\n"), 1, take_ability,
                             &check->has_whole_sets); /* In trouble the next question tells. */
-    if (!pass(import, "verify", &sink, import->reader.error) || !ask_size(import, &count)) {
-        return false;
-    }
-    const uint64_t known = check->same + check->different.count;
-    import->others = count > known ? count - known : 0;
-    return true;
+    return pass(import, "verify", &sink, import->reader.error) && ask_size(import, &import->others);
 }
 
-enum cli_exit import_run(const struct import_request *request, struct import_source *source)
+/* Each import's `others` is the size of its keyspace so far. */
+static enum cli_exit report_all(const struct import_request *request,
+                                struct import *imports,
+                                size_t count)
 {
-    struct import import = {.request = request,
-                            .source = source,
-                            .reader = {.address = request->resp,
-                                       .keyspace = request->keyspace,
-                                       .timeout_ms = request->client.timeout_ms}};
     enum cli_exit code = CLI_OK;
-    if (import_reader_open(&import.reader) != Q_OK) {
-        cluster_complain(&request->client, "%s: %s", request->resp, import.reader.error);
-        code = CLI_ERROR;
+    json_t *reports = json_array();
+    for (struct import *import = imports; import < imports + count; import++) {
+        uint64_t known = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (imports[i].reader.keyspace == import->reader.keyspace) {
+                known += imports[i].check.same + imports[i].check.different.count;
+            }
+        }
+        import->others = import->others > known ? import->others - known : 0;
+        code = import_report(import, reports) != CLI_OK ? CLI_ERROR : code;
     }
-    if (code == CLI_OK && !request->verify_only) {
-        code = may_begin(&import);
-        code = code == CLI_OK && !write_all(&import) ? CLI_ERROR : code;
+    if (request->client.output == CLI_JSON) {
+        cluster_print_json(request->is_of_many ? reports : json_array_get(reports, 0),
+                           request->client.out);
     }
-    if (code == CLI_OK) {
-        code = compare_all(&import) ? import_report(&import) : CLI_ERROR;
+    json_decref(reports);
+    return code;
+}
+
+enum cli_exit import_run(const struct import_request *request,
+                         const struct import_job *jobs,
+                         size_t count)
+{
+    struct import *imports = heap_alloc(count * sizeof *imports);
+    enum cli_exit code = CLI_OK;
+    for (size_t i = 0; i < count; i++) {
+        imports[i].request = request;
+        imports[i].source = jobs[i].source;
+        imports[i].reader = (struct import_reader){.address = request->resp,
+                                                   .keyspace = jobs[i].keyspace,
+                                                   .timeout_ms = request->client.timeout_ms};
+        code = code == CLI_OK ? may_begin(&imports[i]) : code;
     }
-    import_writer_deinit(&import.writer);
-    import_check_deinit(&import.check);
-    import_reader_deinit(&import.reader);
-    source->close(source);
+    for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {
+        code = write_all(&imports[i]) ? CLI_OK : CLI_ERROR;
+    }
+    for (size_t i = 0; i < count && code == CLI_OK; i++) {
+        code = compare_all(&imports[i]) ? CLI_OK : CLI_ERROR;
+    }
+    code = code == CLI_OK ? report_all(request, imports, count) : code;
+    for (size_t i = 0; i < count; i++) {
+        import_writer_deinit(&imports[i].writer);
+        import_check_deinit(&imports[i].check);
+        import_reader_deinit(&imports[i].reader);
+        jobs[i].source->close(jobs[i].source);
+    }
+    heap_free(imports);
     return code;
 }

@@ -14,30 +14,38 @@
 struct import_request {
     struct cluster_client client; /* Without `http`. */
     const char *resp;             /* host:port of any node. */
-    uint16_t keyspace;            /* Its number. */
     /* What becomes of keys that are there; with none of them the keyspace must be empty. */
     bool replaces;
     bool skips;
     bool verify_only;
+    bool is_of_many; /* --all: JSON output is an array, with an object for each source. */
 };
 
-/* Takes over `source`. */
-enum cli_exit import_run(const struct import_request *request, struct import_source *source);
+/* A source, and the number of the keyspace that it fills. Several may fill one. */
+struct import_job {
+    struct import_source *source;
+    uint16_t keyspace;
+};
+
+/* Writes nothing unless every job may begin. Takes over the sources. */
+enum cli_exit import_run(const struct import_request *request,
+                         const struct import_job *jobs,
+                         size_t count);
 
 /* ---- for the files of import ---- */
 
 struct import {
     const struct import_request *request;
     struct import_source *source;
-    struct import_reader reader;
+    struct import_reader reader; /* Has the number of the keyspace. */
     struct import_writer writer;
     struct import_check check;
-    uint64_t others; /* Keys of the keyspace that the source has not. */
+    uint64_t others; /* Keys of the keyspace that no source has. */
     struct progress progress;
 };
 
 /* import_report.c: says what the comparison has found. CLI_OK: the keyspace has all that the source
- * has, but for keys that were to be skipped. */
-enum cli_exit import_report(const struct import *import);
+ * has, but for keys that were to be skipped. JSON is appended to the array `reports`. */
+enum cli_exit import_report(const struct import *import, json_t *reports);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/import/import_stream.h"
 #include "cli/resp_batch.h"
 
 #include <stdio.h>
@@ -187,6 +188,23 @@ static int ask_if_full(struct import_check *check)
 
 /* ---- records ---- */
 
+/* The commands that ask a collection for its size, and for elements by name. */
+static const char *count_command(enum record_kind kind)
+{
+    if (kind == RECORD_LIST || kind == RECORD_ZSET) {
+        return kind == RECORD_LIST ? "LLEN" : "ZCARD";
+    }
+    return kind == RECORD_HASH ? "HLEN" : "SCARD";
+}
+
+static const char *lookup_command(enum record_kind kind)
+{
+    if (kind == RECORD_ZSET) {
+        return "ZMSCORE";
+    }
+    return kind == RECORD_HASH ? "HMGET" : "SMISMEMBER";
+}
+
 static int take_string(struct import_check *check, const struct record *record)
 {
     begin_key(check, record->key, record->expires_ms);
@@ -219,8 +237,7 @@ static void ask_part(struct import_check *check)
         resp_command(&check->commands, words, 4);
     } else {
         buf_append_format(&check->commands, "*%zu\r\n", check->part_count + 2);
-        resp_word(&check->commands,
-                  bytes_of_text(check->kind == RECORD_HASH ? "HMGET" : "SMISMEMBER"));
+        resp_word(&check->commands, bytes_of_text(lookup_command(check->kind)));
         resp_word(&check->commands, key);
         buf_append(&check->commands, buf_bytes(&check->part_names));
     }
@@ -289,18 +306,31 @@ static void take_name(struct import_check *check, struct bytes name)
     resp_word(&check->part_names, name);
 }
 
+/* Versions of Redis print scores with different numbers of digits. */
+static void take_score(struct import_check *check, struct bytes text)
+{
+    char given[128];
+    (void)snprintf(given, sizeof given, "%.*s", (int)text.size,
+                   text.size > 0 ? (const char *)text.data : "");
+    const double score = strtod(given, NULL);
+    (void)snprintf(check->score, sizeof check->score, "%.17g", score != 0 ? score : 0);
+}
+
 static int take_element(struct import_check *check, const struct record *record)
 {
     if (check->kind == RECORD_SET && check->has_whole_sets) {
         return take_whole_set(check, record);
     }
-    const bool is_field = check->kind == RECORD_HASH && !check->has_field;
-    check->has_field = is_field;
-    if (is_field) {
-        take_name(check, record->value);
+    const bool is_zset = check->kind == RECORD_ZSET;
+    check->has_field = (check->kind == RECORD_HASH || is_zset) && !check->has_field;
+    if (check->has_field) {
+        (is_zset ? take_score : take_name)(check, record->value);
         return Q_OK;
     }
-    if (check->kind == RECORD_SET) {
+    if (is_zset) {
+        take_name(check, record->value);
+        resp_word(&check->part, bytes_of_text(check->score));
+    } else if (check->kind == RECORD_SET) {
         take_name(check, record->value);
         buf_append_text(&check->part, ":1\r\n");
     } else {
@@ -316,12 +346,69 @@ static int take_element(struct import_check *check, const struct record *record)
     }
     if (record->is_last) {
         const bool is_list = check->kind == RECORD_LIST;
-        const char *command = is_list ? "LLEN" : check->kind == RECORD_HASH ? "HLEN" : "SCARD";
         /* SSCAN and HSCAN may have named something twice. */
-        ask_number(check, command, is_list ? check->asked : check->count);
+        ask_number(check, count_command(check->kind), is_list ? check->asked : check->count);
         check->keys[check->key_count - 1].is_whole = true;
     }
     return ask_if_full(check);
+}
+
+/* An import_answer_fn: the answer stays in the connection. */
+static bool keep_answer(void *context, size_t place, const struct resp_connection *connection)
+{
+    (void)context;
+    (void)place;
+    (void)connection;
+    return true;
+}
+
+static int ask_target(void *context,
+                      const struct bytes *words,
+                      size_t count,
+                      const struct resp_connection **out_answer)
+{
+    struct import_check *check = context;
+    resp_command(&check->commands, words, count);
+    const int result =
+        import_reader_ask(check->reader, buf_bytes(&check->commands), 1, keep_answer, NULL);
+    buf_clear(&check->commands);
+    const struct resp_connection *connection = check->reader->connection;
+    *out_answer =
+        result == Q_OK && connection->items[0].type != RESP_TYPE_ERROR ? connection : NULL;
+    return result;
+}
+
+static int subtract_pair(void *context, struct bytes name, struct bytes value)
+{
+    struct import_check *check = context;
+    check->digest -= import_stream_digest(name, value);
+    return Q_OK;
+}
+
+/* Answers about a stream contain ages, so they are not known to the byte. */
+static int take_stream_element(struct import_check *check, const struct record *record)
+{
+    check->has_field = !check->has_field;
+    if (check->has_field) {
+        buf_append(&check->part_names, record->value);
+        return Q_OK;
+    }
+    check->digest += import_stream_digest(buf_bytes(&check->part_names), record->value);
+    buf_clear(&check->part_names);
+    if (!record->is_last) {
+        return Q_OK;
+    }
+    int result = check->question_count > 0 ? ask_all(check) : Q_OK; /* It is the only key then. */
+    if (result == Q_OK && check->keys[0].verdict == SAME) {
+        const struct stream_reader reader = {
+            .context = check, .ask = ask_target, .take = subtract_pair};
+        result = import_stream_read(&reader, name_of(check, 0));
+        check->keys[0].verdict = check->digest == 0 ? SAME : DIFFERENT;
+    }
+    check->digest = 0;
+    check->keys[check->key_count - 1].is_whole = true;
+    count_keys(check);
+    return result;
 }
 
 int import_check_take(void *context, const struct record *record)
@@ -331,7 +418,7 @@ int import_check_take(void *context, const struct record *record)
         return take_string(check, record);
     }
     if (record->kind == RECORD_ELEMENT) {
-        return take_element(check, record);
+        return (check->kind == RECORD_STREAM ? take_stream_element : take_element)(check, record);
     }
     begin_key(check, record->key, record->expires_ms);
     check->kind = record->kind;

@@ -48,8 +48,10 @@ struct import_check {
     struct buf part_names; /* Members and fields that wait, ... */
     struct buf part;       /* ... and the answers for these elements; of a whole set its members. */
     size_t part_count;
-    bool has_field; /* The next element is its value. */
-    bool is_alone;  /* The last name is asked for without others. */
+    uint64_t digest; /* Of a stream's pairs: the source's, less the target's. */
+    bool has_field;  /* The next element is its value; in a sorted set, the member of that score. */
+    char score[32];  /* As ZMSCORE prints it. */
+    bool is_alone;   /* The last name is asked for without others. */
 };
 
 void import_check_deinit(struct import_check *check);

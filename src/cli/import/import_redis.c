@@ -206,6 +206,8 @@ struct import_source *import_redis_open(const struct import_redis_options *optio
 {
     struct redis *redis = heap_alloc(sizeof *redis);
     redis->options = *options;
+    (void)snprintf(redis->address, sizeof redis->address, "%s", options->address);
+    redis->options.address = redis->address;
     redis->source.read = read_all;
     redis->source.close = close_source;
     redis->source.not_imported = json_array();
@@ -223,4 +225,68 @@ struct import_source *import_redis_open(const struct import_redis_options *optio
         return NULL;
     }
     return &redis->source;
+}
+
+/* An item of the first source's `not_imported`. False: `error` says why not. */
+static bool open_other(const struct import_redis_options *first,
+                       const json_t *other,
+                       uint16_t first_keyspace,
+                       struct import_job *out_job,
+                       char error[IMPORT_ERROR_SIZE])
+{
+    struct import_redis_options options = *first;
+    const char *master = json_string_value(json_object_get(other, "master"));
+    const int64_t database = master != NULL ? 0 : cluster_number(other, "database");
+    if (master == NULL && (database == first_keyspace || database < 0 || database >= UINT16_MAX)) {
+        (void)snprintf(
+            error, IMPORT_ERROR_SIZE,
+            "database %lld cannot have the keyspace of its number, and nothing was done: "
+            "import it by itself, with --db and --keyspace",
+            (long long)database);
+        return false;
+    }
+    options.address = master != NULL ? master : first->address;
+    options.database = (unsigned)database;
+    *out_job =
+        (struct import_job){.source = import_redis_open(&options, error),
+                            .keyspace = master != NULL ? first_keyspace : (uint16_t)database};
+    return out_job->source != NULL;
+}
+
+struct import_job *import_redis_open_all(const struct import_redis_options *options,
+                                         uint16_t first_keyspace,
+                                         size_t *out_count,
+                                         char error[IMPORT_ERROR_SIZE])
+{
+    struct import_source *first = import_redis_open(options, error);
+    if (first == NULL) {
+        return NULL;
+    }
+    const size_t wanted = 1 + json_array_size(first->not_imported);
+    struct import_job *jobs = heap_alloc(wanted * sizeof *jobs);
+    jobs[0] = (struct import_job){.source = first, .keyspace = first_keyspace};
+    size_t count = 1;
+    bool is_open = ((struct redis *)first)->is_surveyed;
+    if (!is_open) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE,
+                       "%.300s refuses INFO, which --all needs to find its databases: allow +info",
+                       options->address);
+    }
+    while (is_open && count < wanted) {
+        is_open = open_other(options, json_array_get(first->not_imported, count - 1),
+                             first_keyspace, &jobs[count], error);
+        count += is_open ? 1 : 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_clear(jobs[i].source->not_imported);
+        if (!is_open) {
+            close_source(jobs[i].source);
+        }
+    }
+    if (!is_open) {
+        heap_free(jobs);
+        return NULL;
+    }
+    *out_count = count;
+    return jobs;
 }

@@ -4,7 +4,7 @@
 #ifndef Q_CLI_IMPORT_IMPORT_REDIS_H
 #define Q_CLI_IMPORT_IMPORT_REDIS_H
 
-#include "cli/import/import_source.h"
+#include "cli/import/import.h"
 
 struct import_redis_options {
     const char *address; /* host:port */
@@ -17,5 +17,12 @@ struct import_redis_options {
 /* NULL: `error` says why. The caller owns the result: source->close. */
 struct import_source *import_redis_open(const struct import_redis_options *options,
                                         char error[IMPORT_ERROR_SIZE]);
+/* Opens database 0, each other one that has keys, and each other master of a Redis Cluster.
+ * Database 0 fills `first_keyspace`, the others the keyspaces of their numbers. NULL: `error` says
+ * why. The caller owns the *out_count jobs (heap_free) and their sources. */
+struct import_job *import_redis_open_all(const struct import_redis_options *options,
+                                         uint16_t first_keyspace,
+                                         size_t *out_count,
+                                         char error[IMPORT_ERROR_SIZE]);
 
 #endif

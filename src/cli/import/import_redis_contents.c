@@ -1,6 +1,8 @@
 /* Contents of the keys of a page: small ones together, large collections in parts. */
 #include "base/err.h"
+#include "cli/backup/part_reader.h"
 #include "cli/import/import_redis_private.h"
+#include "cli/import/import_stream.h"
 #include "cli/resp_batch.h"
 
 #include <stdio.h>
@@ -17,7 +19,7 @@
 static const struct {
     const char *type;
     enum record_kind kind;
-    const char *whole; /* The command for all of it. */
+    const char *whole; /* The command for all of it; NULL: there is none. */
     const char *count;
     const char *scan; /* NULL: it has places, and is read by them. */
 } TYPES[] = {
@@ -25,6 +27,8 @@ static const struct {
     {"list", RECORD_LIST, "LRANGE", "LLEN", NULL},
     {"set", RECORD_SET, "SMEMBERS", "SCARD", "SSCAN"},
     {"hash", RECORD_HASH, "HGETALL", "HLEN", "HSCAN"},
+    {"zset", RECORD_ZSET, "ZRANGE", "ZCARD", "ZSCAN"},
+    {"stream", RECORD_STREAM, NULL, "XLEN", NULL},
 };
 #define TYPE_COUNT (sizeof TYPES / sizeof TYPES[0])
 
@@ -132,7 +136,11 @@ static int take_elements(struct redis *redis,
 {
     int result = Q_OK;
     for (size_t i = from; i < redis->connection->item_count && result == Q_OK; i++) {
-        result = take_element(redis, sink, key, count, redis->connection->items[i].bytes);
+        /* A reply has each score behind its member, a record before it. */
+        const size_t at = key->kind == RECORD_ZSET ? from + ((i - from) ^ 1) : i;
+        result = at < redis->connection->item_count
+                     ? take_element(redis, sink, key, count, redis->connection->items[at].bytes)
+                     : redis_fail(redis, Q_EPROTO, "");
     }
     return result;
 }
@@ -153,7 +161,7 @@ static int take_whole(struct redis *redis,
         return Q_OK;
     }
     const uint64_t items = (uint64_t)first->number;
-    const uint64_t count = key->kind == RECORD_HASH ? items / 2 : items;
+    const uint64_t count = part_has_name(key->kind) ? items / 2 : items;
     const int result = take_elements(redis, sink, key, count, 1);
     return result == Q_OK ? end_elements(redis, sink) : result;
 }
@@ -161,8 +169,11 @@ static int take_whole(struct redis *redis,
 static void add_whole(struct redis *redis, const struct redis_key *key)
 {
     const struct bytes words[] = {bytes_of_text(TYPES[type_of(key->kind)].whole), key->key,
-                                  bytes_of_text("0"), bytes_of_text("-1")};
-    resp_command(&redis->commands, words, key->kind == RECORD_LIST ? 4 : 2);
+                                  bytes_of_text("0"), bytes_of_text("-1"),
+                                  bytes_of_text("WITHSCORES")};
+    const size_t range_count = key->kind == RECORD_ZSET ? 5 : 4;
+    resp_command(&redis->commands, words,
+                 key->kind == RECORD_LIST || key->kind == RECORD_ZSET ? range_count : 2);
 }
 
 /* One command about a key. *out_is_there: false when the key is something else by now. */
@@ -251,10 +262,64 @@ static int read_in_parts(struct redis *redis,
     return result == Q_OK ? end_elements(redis, sink) : result;
 }
 
+/* A stream that is being read. */
+struct stream_source {
+    struct redis *redis;
+    const struct import_sink *sink;
+    const struct redis_key *key;
+    bool has_failed; /* A function below has, and the reason is known. */
+};
+
+static int ask_stream(void *context,
+                      const struct bytes *words,
+                      size_t count,
+                      const struct resp_connection **out_answer)
+{
+    struct stream_source *stream = context;
+    struct redis *redis = stream->redis;
+    resp_command(&redis->commands, words, count);
+    int result = redis_send(redis);
+    result = result == Q_OK ? redis_next(redis) : result;
+    const bool is_gone = result == Q_OK && import_stream_is_gone(redis->connection);
+    if (result == Q_OK && !is_gone && redis_reply(redis)->type == RESP_TYPE_ERROR) {
+        result = redis_fail(redis, Q_OK, "to tell of a stream");
+    }
+    *out_answer = is_gone ? NULL : redis->connection;
+    stream->has_failed = result != Q_OK;
+    progress_tell(stream->sink->progress, redis->source.part, redis->source.bytes);
+    return result;
+}
+
+static int take_pair(void *context, struct bytes name, struct bytes value)
+{
+    struct stream_source *stream = context;
+    int result = take_element(stream->redis, stream->sink, stream->key, 1, name);
+    result =
+        result == Q_OK ? take_element(stream->redis, stream->sink, stream->key, 1, value) : result;
+    stream->has_failed = result != Q_OK;
+    return result;
+}
+
+static int read_stream(struct redis *redis,
+                       const struct import_sink *sink,
+                       const struct redis_key *key)
+{
+    struct stream_source stream = {.redis = redis, .sink = sink, .key = key};
+    const struct stream_reader reader = {.context = &stream, .ask = ask_stream, .take = take_pair};
+    const int result = import_stream_read(&reader, key->key);
+    if (result == Q_OK) {
+        return end_elements(redis, sink);
+    }
+    return stream.has_failed ? result : redis_fail(redis, result, "");
+}
+
 static int read_large(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *key)
 {
+    if (key->kind == RECORD_STREAM) {
+        return read_stream(redis, sink, key);
+    }
     const struct bytes words[] = {bytes_of_text(TYPES[type_of(key->kind)].count), key->key};
     bool is_there = false;
     int result = ask_about(redis, words, 2, &is_there);
@@ -280,7 +345,8 @@ static size_t ask_group(struct redis *redis, size_t from)
 {
     uint64_t size = 0;
     size_t at = from;
-    while (at < redis->count && size < GROUP_SIZE && redis->keys[at].size <= SMALL_SIZE) {
+    while (at < redis->count && size < GROUP_SIZE && redis->keys[at].size <= SMALL_SIZE &&
+           redis->keys[at].kind != RECORD_STREAM) {
         if (redis->keys[at].kind != 0) {
             add_whole(redis, &redis->keys[at]);
             size += redis->keys[at].size;

@@ -179,6 +179,7 @@ int redis_survey(struct redis *redis)
         const struct bytes info = redis_reply(redis)->bytes;
         is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
         survey_databases(redis, info);
+        redis->is_surveyed = true;
         result = judge_replication(redis, info);
     } else if (result == Q_OK && !resp_connection_failed(redis->connection, "NOAUTH")) {
         result = survey_without_info(redis);

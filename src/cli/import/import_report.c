@@ -37,7 +37,7 @@ static void write_verdict(const struct import *import, struct buf *out)
 {
     const struct import_check *check = &import->check;
     const struct import_source *source = import->source;
-    const unsigned keyspace = import->request->keyspace;
+    const unsigned keyspace = import->reader.keyspace;
     const wide keys = key_count(import);
     if (check->same == keys) {
         buf_append_format(out, "all %llu keys of %s are in keyspace %u, with the same contents",
@@ -85,7 +85,7 @@ static void set_found(json_t *json, const char *name, const struct import_found 
     (void)json_object_set_new(json, name, part);
 }
 
-static void print_json(const struct import *import, const char *verdict)
+static json_t *make_json(const struct import *import, const char *verdict)
 {
     const struct import_source *source = import->source;
     json_t *json = json_object();
@@ -98,6 +98,8 @@ static void print_json(const struct import *import, const char *verdict)
         (void)json_array_append_new(left, kind);
     }
     (void)json_object_set_new(json, "verdict", json_string(verdict));
+    (void)json_object_set_new(json, "source", json_string(source->name));
+    set_number(json, "keyspace", import->reader.keyspace);
     set_number(json, "keys", key_count(import));
     if (!import->request->verify_only) {
         set_number(json, "skipped", import->writer.kept);
@@ -114,8 +116,7 @@ static void print_json(const struct import *import, const char *verdict)
     if (source->note[0] != '\0') {
         (void)json_object_set_new(json, "note", json_string(source->note));
     }
-    cluster_print_json(json, import->request->client.out);
-    json_decref(json);
+    return json;
 }
 
 static void print_plain(const struct import *import, const char *verdict)
@@ -150,7 +151,7 @@ static void print_notes(const struct import *import)
     }
 }
 
-enum cli_exit import_report(const struct import *import)
+enum cli_exit import_report(const struct import *import, json_t *reports)
 {
     const struct cluster_client *client = &import->request->client;
     const struct import_check *check = &import->check;
@@ -161,7 +162,7 @@ enum cli_exit import_report(const struct import *import)
     print_notes(import);
     switch (client->output) {
     case CLI_TABLE: (void)fprintf(client->out, "%s\n", text); break;
-    case CLI_JSON: print_json(import, text); break;
+    case CLI_JSON: (void)json_array_append_new(reports, make_json(import, text)); break;
     case CLI_PLAIN: print_plain(import, text); break;
     }
     buf_deinit(&verdict);

@@ -25,7 +25,7 @@
 
 /* Keys of a kind that Quorate cannot take. */
 struct import_left {
-    char kind[IMPORT_LEFT_SIZE];       /* "zset" */
+    char kind[IMPORT_LEFT_SIZE];       /* "ReJSON-RL" */
     char example[IMPORT_EXAMPLE_SIZE]; /* One of them, as import_print_key writes it. */
     uint64_t count;
 };

@@ -1,4 +1,5 @@
 /* `quorate import ...`: flags. The work is done in cli/import. */
+#include "base/os/heap.h"
 #include "cli/import/import.h"
 #include "cli/import/import_etcd.h"
 #include "cli/import/import_redis.h"
@@ -21,6 +22,9 @@
 static const struct option_spec redis_specs[] = {
     IMPORT_OPTIONS,
     {"db", OPTION_NUMBER, false, "0", "database of the source", 0, 65535, NULL},
+    {"all", OPTION_SWITCH, false, "false",
+     "every database, into the keyspace of its number, and every master of a Redis Cluster", 0, 0,
+     NULL},
     {"user", OPTION_TEXT, false, "", "of the source", 0, 0, NULL},
     {"password", OPTION_TEXT, false, "",
      "of the source; REDISCLI_AUTH in the environment is not seen by others", 0, 0, NULL},
@@ -35,6 +39,7 @@ static const struct option_table redis_options = {
     .command = "import redis",
     .purpose = "Copies the keys of a live Redis or Valkey server, and compares the two.",
     .examples = "  quorate import redis 10.0.0.9:6379\n"
+                "  quorate import redis 10.0.0.9:6379 --all\n"
                 "  quorate import redis 10.0.0.9:6379 --db 2 --keyspace 1 --replace\n",
     .specs = redis_specs,
     .count = sizeof redis_specs / sizeof redis_specs[0],
@@ -57,28 +62,59 @@ static const struct option_table etcd_options = {
     .operands_max = 1,
 };
 
+static enum cli_exit run_jobs(const struct options *options,
+                              const struct cluster_client *client,
+                              const struct import_job *jobs,
+                              size_t count,
+                              bool is_of_many)
+{
+    char resp[300];
+    (void)snprintf(resp, sizeof resp, "%.250s:%u", options_text(options, "host"),
+                   (unsigned)options_number(options, "port"));
+    const struct import_request request = {
+        .client = *client,
+        .resp = resp,
+        .replaces = options_switch(options, "replace"),
+        .skips = options_switch(options, "skip"),
+        .verify_only = options_switch(options, "verify-only"),
+        .is_of_many = is_of_many,
+    };
+    return import_run(&request, jobs, count);
+}
+
 /* `source` is NULL when it cannot be read; then `error` says why. */
 static enum cli_exit run(const struct options *options,
                          const struct cluster_client *client,
                          struct import_source *source,
                          const char *error)
 {
-    char resp[300];
-    (void)snprintf(resp, sizeof resp, "%.250s:%u", options_text(options, "host"),
-                   (unsigned)options_number(options, "port"));
     if (source == NULL) {
         cluster_complain(client, "%s", error);
         return CLI_ERROR;
     }
-    const struct import_request request = {
-        .client = *client,
-        .resp = resp,
-        .keyspace = (uint16_t)options_number(options, "keyspace"),
-        .replaces = options_switch(options, "replace"),
-        .skips = options_switch(options, "skip"),
-        .verify_only = options_switch(options, "verify-only"),
-    };
-    return import_run(&request, source);
+    const struct import_job job = {source, (uint16_t)options_number(options, "keyspace")};
+    return run_jobs(options, client, &job, 1, false);
+}
+
+static enum cli_exit run_all(const struct options *options,
+                             const struct cluster_client *client,
+                             const struct import_redis_options *source)
+{
+    if (options_number(options, "db") != 0) {
+        cluster_complain(client, "only one of --all and --db can be meant");
+        return CLI_USAGE;
+    }
+    char error[IMPORT_ERROR_SIZE] = "";
+    size_t count = 0;
+    struct import_job *jobs =
+        import_redis_open_all(source, (uint16_t)options_number(options, "keyspace"), &count, error);
+    if (jobs == NULL) {
+        cluster_complain(client, "%s", error);
+        return CLI_ERROR;
+    }
+    const enum cli_exit code = run_jobs(options, client, jobs, count, true);
+    heap_free(jobs);
+    return code;
 }
 
 static bool is_sound(const struct options *options, const struct cluster_client *client)
@@ -108,6 +144,9 @@ static enum cli_exit run_redis(const struct options *options, const struct clust
     char error[IMPORT_ERROR_SIZE] = "";
     if (!is_sound(options, client)) {
         return CLI_USAGE;
+    }
+    if (options_switch(options, "all")) {
+        return run_all(options, client, &source);
     }
     return run(options, client, import_redis_open(&source, error), error);
 }

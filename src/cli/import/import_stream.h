@@ -1,0 +1,31 @@
+/* Reads a stream from any Redis-compatible server as the pairs of its backup record
+ * (docs/formats/backup.md): its state, entries, groups, consumers and pending entries.
+ *
+ * An import writes these pairs, and verifies by reading the target in the same way.
+ */
+#ifndef Q_CLI_IMPORT_IMPORT_STREAM_H
+#define Q_CLI_IMPORT_IMPORT_STREAM_H
+
+#include "cli/resp_connection.h"
+
+/* Both functions return Q_OK, or an error that ends the reading. */
+struct stream_reader {
+    void *context;
+    /* Has a command answered. *out_answer is NULL if the key or the group is gone. */
+    int (*ask)(void *context,
+               const struct bytes *words,
+               size_t count,
+               const struct resp_connection **out_answer);
+    /* It must not use the connection. */
+    int (*take)(void *context, struct bytes name, struct bytes value);
+};
+
+/* Q_OK, also for a key that is gone; what a function returned; or Q_EPROTO for a malformed answer.
+ */
+int import_stream_read(const struct stream_reader *reader, struct bytes key);
+/* Of one pair, without its times: servers tell those only as ages. */
+uint64_t import_stream_digest(struct bytes name, struct bytes value);
+/* Whether the last reply says that the stream or its group is no longer there. */
+bool import_stream_is_gone(const struct resp_connection *connection);
+
+#endif
