@@ -53,7 +53,8 @@ static int delete_page(struct machine *machine, struct buf *row)
 {
     const struct bytes all = buf_bytes(row);
     struct reader first = reader_of(all);
-    struct reader last = reader_of(bytes_of(all.data + all.size - REFERENCE_SIZE, REFERENCE_SIZE));
+    struct reader last = reader_of(all);
+    (void)read_bytes(&last, all.size - REFERENCE_SIZE);
     const uint64_t number = read_uint(&last, PAGE_NUMBER_BITS / 8);
     const uint8_t level = read_u8(&last);
     struct storage_key key;
