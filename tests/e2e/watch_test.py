@@ -290,5 +290,14 @@ def keys():
         equal(connection.ok("KEYS", "nothing*"), [])
 
 
+@case("RANDOMKEY draws each of a few keys, however they are spaced")
+def random_key():
+    with Resp(dev.resp(1)) as connection:
+        connection.ok("SELECT", "7")
+        connection.ok("MSET", *[word for i in range(12) for word in (f"{{one slot}}{i}", "x")])
+        # Uniform draws miss a key with a probability below 1e-13.
+        equal(len({connection.ok("RANDOMKEY") for _ in range(400)}), 12)
+
+
 if __name__ == "__main__":
     main()

@@ -1,6 +1,7 @@
 /* KEYS and RANDOMKEY: one SCAN after the other. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/prng.h"
 #include "db/reply.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_errand.h"
@@ -13,6 +14,11 @@
 #define PAGE_COUNT        1000
 #define PAGES_MAX         1000
 #define ALL_KEYS_SIZE_MAX ((size_t)64 * 1024 * 1024)
+/* RANDOMKEY draws among so many keys that follow a random place. The first of them alone would be
+ * as likely as the gap before it is wide. */
+#define SAMPLE_COUNT 256
+/* ... or among those of so many requests, which each shard needs one of. */
+#define SAMPLE_PAGES_MAX 64
 
 struct key_walk {
     struct resp_errand base;
@@ -22,7 +28,7 @@ struct key_walk {
     struct token *token; /* Borrowed: the session's. */
     struct buf pattern;  /* Owned; RANDOMKEY has none. */
     bool wants_one;
-    bool begins_anew; /* RANDOMKEY came to the end without a key: once more from the beginning. */
+    bool begins_anew; /* At the end RANDOMKEY goes on from the beginning. */
     int protocol;
     int64_t cursor;
     struct buf found; /* Printed. */
@@ -30,6 +36,10 @@ struct key_walk {
     size_t pages;
     bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
     struct buf answer;
+    /* Of RANDOMKEY. `found` is the pick among the first SAMPLE_COUNT keys that it met. */
+    struct prng prng;
+    struct buf lap_pick; /* Printed: the pick among the keys met since the beginning, ... */
+    size_t lap_count;    /* ... which are so many. */
 };
 
 static void free_walk(struct key_walk *walk)
@@ -37,6 +47,7 @@ static void free_walk(struct key_walk *walk)
     buf_deinit(&walk->pattern);
     buf_deinit(&walk->found);
     buf_deinit(&walk->answer);
+    buf_deinit(&walk->lap_pick);
     heap_free(walk);
 }
 
@@ -74,6 +85,39 @@ static void end_with_keys(struct key_walk *walk)
     buf_deinit(&out);
 }
 
+/* Reservoir sampling: the nth key replaces the pick with probability 1/n. */
+static void offer(struct prng *prng, struct buf *pick, size_t *count, struct bytes key)
+{
+    if (prng_below(prng, ++*count) == 0) {
+        buf_clear(pick);
+        resp_print_bulk(pick, key);
+    }
+}
+
+/* True when RANDOMKEY has its answer. A walk that wraps around few keys meets some twice, so it
+ * goes on to the end and picks from that lap alone. */
+static bool sample_page(struct key_walk *walk, struct reader *keys)
+{
+    struct reply_item item;
+    while (reply_read(keys, &item)) {
+        if (walk->count < SAMPLE_COUNT) {
+            offer(&walk->prng, &walk->found, &walk->count, item.bytes);
+        }
+        if (!walk->begins_anew) {
+            offer(&walk->prng, &walk->lap_pick, &walk->lap_count, item.bytes);
+        }
+    }
+    if (!walk->begins_anew && walk->cursor == 0) {
+        buf_clear(&walk->found);
+        buf_append(&walk->found, buf_bytes(&walk->lap_pick));
+        walk->count = walk->lap_count;
+        return true;
+    }
+    const bool is_enough = (walk->begins_anew ? walk->count : walk->lap_count) >= SAMPLE_COUNT;
+    walk->begins_anew = walk->begins_anew && walk->cursor != 0;
+    return is_enough || (walk->count > 0 && walk->pages >= SAMPLE_PAGES_MAX);
+}
+
 /* [cursor, keys], or an error. False: the walk has ended. */
 static bool take_page(struct key_walk *walk)
 {
@@ -88,13 +132,11 @@ static bool take_page(struct key_walk *walk)
     const bool is_sound = bytes_to_int64(item.bytes, &walk->cursor);
     Q_CHECK(is_sound);
     (void)reply_read(&r, &item);
-    while (reply_read(&r, &item) && !(walk->wants_one && walk->count > 0)) {
+    while (!walk->wants_one && reply_read(&r, &item)) {
         resp_print_bulk(&walk->found, item.bytes);
         walk->count++;
     }
-    const bool is_at_end = walk->cursor == 0 && !walk->begins_anew;
-    walk->begins_anew = walk->begins_anew && walk->cursor != 0;
-    if (is_at_end || (walk->wants_one && walk->count > 0)) {
+    if (walk->wants_one ? sample_page(walk, &r) : walk->cursor == 0) {
         end_with_keys(walk);
         return false;
     }
@@ -111,15 +153,16 @@ static void on_page(struct node_request *request, struct bytes reply);
 static void ask_once(struct key_walk *walk)
 {
     const struct bytes pattern = buf_bytes(&walk->pattern);
-    walk->request = (struct node_request){.request = {.op = OP_SCAN,
-                                                      .keyspace = walk->keyspace,
-                                                      .a = walk->cursor,
-                                                      .b = PAGE_COUNT,
-                                                      .args = &pattern,
-                                                      .arg_count = !walk->wants_one},
-                                          .token = walk->token,
-                                          .done = on_page,
-                                          .owner = walk};
+    walk->request =
+        (struct node_request){.request = {.op = OP_SCAN,
+                                          .keyspace = walk->keyspace,
+                                          .a = walk->cursor,
+                                          .b = walk->wants_one ? SAMPLE_COUNT : PAGE_COUNT,
+                                          .args = &pattern,
+                                          .arg_count = !walk->wants_one},
+                              .token = walk->token,
+                              .done = on_page,
+                              .owner = walk};
     buf_clear(&walk->answer);
     walk->is_asking = true;
     node_submit(walk->node, &walk->request);
@@ -176,6 +219,7 @@ struct resp_errand *start_randomkey(struct call *call)
     struct key_walk *walk = begin(call);
     walk->wants_one = true;
     walk->begins_anew = true;
+    prng_init(&walk->prng, resp_session_random(call->resp));
     walk->cursor = node_random_cursor(walk->node, walk->keyspace, resp_session_random(call->resp));
     return &walk->base;
 }
