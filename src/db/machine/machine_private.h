@@ -3,7 +3,6 @@
 #ifndef Q_DB_MACHINE_MACHINE_PRIVATE_H
 #define Q_DB_MACHINE_MACHINE_PRIVATE_H
 
-#include "base/decimal.h"
 #include "db/machine/machine.h"
 
 /* A value read through the overlay; release with value_release. */
@@ -91,13 +90,6 @@ typedef int (*operation_fn)(struct machine *, const struct request *, struct buf
 
 /* What GETRANGE means of a value. */
 struct bytes string_part(struct bytes value, const struct request *range);
-/* The sum of two decimal numbers, printed; or why there is none: `not_a_number` is said of the
- * first one. */
-const char *decimal_sum(struct bytes number,
-                        struct bytes delta,
-                        const char *not_a_number,
-                        uint8_t text[DECIMAL_TEXT_MAX],
-                        size_t *out_size);
 /* `operation` of a request with REQUEST_IF_VERSION or REQUEST_SAY_VERSION. */
 int condition_operate(struct machine *machine,
                       operation_fn operation,

@@ -1,8 +1,8 @@
 /* Operations on hashes alone; what sets have as well is in collections.c. */
-#include "base/decimal.h"
 #include "base/err.h"
 #include "db/parse.h"
 #include "db/types/fields.h"
+#include "db/types/float_sum.h"
 #include "db/types/pick.h"
 
 const struct type type_hash = {.tag = VALUE_HASH,
@@ -99,14 +99,14 @@ int hash_increment(struct machine *machine, const struct request *request, struc
     if (!fields_get(&fields, name, &number)) {
         number = bytes_of_text("0");
     }
-    uint8_t text[DECIMAL_TEXT_MAX];
+    uint8_t text[FLOAT_SUM_TEXT_MAX];
     struct bytes sum = {.data = text};
     int64_t integer = 0;
     const char *refusal = NULL;
     const bool is_decimal = request->op == OP_HINCRBYFLOAT;
     if (is_decimal) {
-        refusal =
-            decimal_sum(number, request->args[2], "hash value is not a float", text, &sum.size);
+        refusal = float_sum(machine, number, request->args[2], "hash value is not a float", text,
+                            &sum.size);
     } else {
         refusal = add_integer(number, request->a, &integer);
         sum.size = bytes_from_int64(integer, text);

@@ -1,8 +1,8 @@
 /* Operations that make a new string of the one that is there. */
-#include "base/decimal.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/types/encodings.h"
+#include "db/types/float_sum.h"
 #include "db/types/string_value.h"
 
 static int write_part(struct string *string, uint64_t offset, struct bytes part, struct buf *reply)
@@ -70,25 +70,6 @@ int string_increment(struct machine *machine, const struct request *request, str
     return string_run(machine, request->args[0], increment, request, reply);
 }
 
-const char *decimal_sum(struct bytes number,
-                        struct bytes delta,
-                        const char *not_a_number,
-                        uint8_t text[DECIMAL_TEXT_MAX],
-                        size_t *out_size)
-{
-    decimal a = 0;
-    decimal b = 0;
-    decimal sum = 0;
-    if (!decimal_read(number, &a)) {
-        return not_a_number;
-    }
-    if (!decimal_read(delta, &b) || !decimal_add(a, b, &sum)) {
-        return "the sum would have more than 20 digits before the point";
-    }
-    *out_size = decimal_print(sum, text);
-    return NULL;
-}
-
 static int increment_float(struct string *string, const void *parsed, struct buf *reply)
 {
     const struct request *request = parsed;
@@ -97,10 +78,10 @@ static int increment_float(struct string *string, const void *parsed, struct buf
     if (err != Q_OK) {
         return err;
     }
-    uint8_t text[DECIMAL_TEXT_MAX];
+    uint8_t text[FLOAT_SUM_TEXT_MAX];
     struct bytes sum = {.data = text};
-    const char *refusal =
-        decimal_sum(number, request->args[1], "value is not a valid float", text, &sum.size);
+    const char *refusal = float_sum(string->machine, number, request->args[1],
+                                    "value is not a valid float", text, &sum.size);
     if (refusal != NULL) {
         reply_error(reply, "ERR", "%s", refusal);
         return Q_OK;
@@ -130,11 +111,4 @@ bool parse_decrby(struct parse *parse)
 {
     return !__builtin_sub_overflow(0, parse->request->a, &parse->request->a) ||
            parse_refuse(parse->error, "decrement would overflow");
-}
-
-bool parse_float(struct parse *parse)
-{
-    decimal delta = 0;
-    return decimal_read(parse->args[parse->arg_count - 1], &delta) ||
-           parse_refuse(parse->error, "value is not a valid float");
 }

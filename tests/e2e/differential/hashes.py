@@ -1,6 +1,8 @@
 """Hashes."""
 
 FIXED = [
+    ("HINCRBYFLOAT", "f", "f", "inf"), ("HINCRBYFLOAT", "f", "f", "nan"),
+    ("INCRBYFLOAT", "s", "-inf"),
     # Three levels of pages.
     ("HSET", "h", *[word for i in range(3000) for word in (f"field {i}", "v" * (i % 50))]),
     ("HDEL", "h", *[f"field {i}" for i in range(0, 3000, 3)]), ("HSET", "h", "field 1", "w" * 5000),

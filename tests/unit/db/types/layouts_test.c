@@ -193,6 +193,21 @@ TEST(a_small_hash_keeps_its_insertion_order)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(random_commands_are_answered_alike_in_every_layout),
+TEST(floats_pass_twenty_digits_only_after_the_switch)
+{
+    struct bench bench;
+    open_as(&bench, ROWS);
+    EXPECT(line_says(&bench, RESP2, "INCRBYFLOAT f 1e20",
+                     "-ERR the sum would have more than 20 digits before the point"));
+    bench_use_trees(&bench);
+    EXPECT(line_says(&bench, RESP2, "INCRBYFLOAT f 1e20", "$21 100000000000000000000"));
+    EXPECT(line_says(&bench, RESP2, "INCRBYFLOAT f -0.5", "$22 99999999999999999999.5"));
+    EXPECT(line_says(&bench, RESP2, "HINCRBYFLOAT h f -2e20", "$22 -200000000000000000000"));
+    EXPECT(line_is_refused(&bench, "HINCRBYFLOAT h f +inf", "-ERR value is NaN or Infinity"));
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(floats_pass_twenty_digits_only_after_the_switch),
+          CASE(random_commands_are_answered_alike_in_every_layout),
           CASE(churn_costs_no_more_rows_after_ten_times_as_much),
           CASE(a_small_hash_keeps_its_insertion_order))
