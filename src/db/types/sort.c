@@ -13,8 +13,8 @@
 
 #include <stdlib.h>
 
-/* Steps of the work limit for comparing one element with others. */
-#define WORK_COMPARE 8
+/* Steps of the work limit for each of copying, comparing and printing an element. */
+#define WORK_SORT 8
 
 struct options {
     const struct bytes *by; /* NULL = the elements themselves. */
@@ -178,7 +178,7 @@ static bool take_element(void *context, struct bytes element, struct bytes value
     struct sort *sort = context;
     (void)value;
     reply_bulk(&sort->elements, element);
-    return work_write(&sort->work, element.size);
+    return work_read(&sort->work, WORK_SORT + element.size / 4, 0);
 }
 
 static bool take_from_list(struct sort *sort, void *source, uint64_t index)
@@ -298,7 +298,7 @@ static void make_items(struct sort *sort)
             sort->refusal = "One or more scores can't be converted into double";
         }
         buf_append(&sort->items, bytes_of(&item, sizeof item));
-        (void)work_read(&sort->work, WORK_COMPARE, 0);
+        (void)work_read(&sort->work, WORK_SORT, 0);
     }
 }
 
@@ -320,7 +320,7 @@ static uint64_t print_items(struct sort *sort, struct buf *out)
             const struct reply_item item =
                 look_up(sort, options->get_count > 0 ? gets[k] : bytes_of_text("#"), element);
             reply_write(out, item);
-            (void)work_write(&sort->work, item.bytes.size);
+            (void)work_read(&sort->work, WORK_SORT + item.bytes.size / 4, 0);
         }
     }
     return (window.end - window.from) * each;

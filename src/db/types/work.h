@@ -14,6 +14,7 @@
 /* Steps for one element, besides those for its size. */
 #define WORK_READ   2   /* The next one in order. */
 #define WORK_LOOKUP 8   /* By its name. */
+#define WORK_WRITE  16  /* Stored or removed. */
 #define WORK_ROW    64  /* In a row of its own. */
 #define WORK_OPEN   512 /* A collection that is one of many. */
 
@@ -39,7 +40,7 @@ static inline bool work_read(struct work *work, uint64_t steps, size_t size)
 /* Counts storing or removing an element. */
 static inline bool work_write(struct work *work, size_t size)
 {
-    return work_read(work, WORK_LOOKUP + size / 4, 0);
+    return work_read(work, WORK_WRITE + size / 4, 0);
 }
 
 static inline void work_refuse(struct buf *reply)

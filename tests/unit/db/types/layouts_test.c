@@ -158,7 +158,7 @@ TEST(churn_costs_no_more_rows_after_ten_times_as_much)
         const uint64_t first = rows_of_churn(&bench, pair, 0, 100);
         (void)rows_of_churn(&bench, pair, 100, 1000);
         const uint64_t later = rows_of_churn(&bench, pair, 1100, 100);
-        EXPECT(first >= 200 && later <= 200 * 8);
+        EXPECT(first >= 200 && later <= (uint64_t)200 * 8);
         EXPECT(later <= first + first / 4 || pair[1][1] == 'T'); /* The trimmed list grows first. */
         bench_close(&bench);
     }

@@ -46,13 +46,13 @@ TEST(searches_and_copies_count_the_elements_that_they_meet)
         const char *line;
         uint64_t steps;
     } rows[] = {
-        {"LPOS l x", 1000 * WORK_READ},
+        {"LPOS l x", (uint64_t)1000 * WORK_READ},
         {"LPOS l a", WORK_READ},
-        {"LINSERT l AFTER x y", 1000 * WORK_READ},
-        {"LREM l 0 x", 1000 * WORK_READ},
-        {"COPY l m", 1000 * WORK_LOOKUP},
-        {"SORT l BY nosort LIMIT 500 1", 3 * WORK_LOOKUP},
-        {"LREM l -1 a", WORK_READ + WORK_LOOKUP},
+        {"LINSERT l AFTER x y", (uint64_t)1000 * WORK_READ},
+        {"LREM l 0 x", (uint64_t)1000 * WORK_READ},
+        {"COPY l m", (uint64_t)1000 * WORK_WRITE},
+        {"SORT l BY nosort LIMIT 500 1", 24},
+        {"LREM l -1 a", WORK_READ + WORK_WRITE},
         {"RPOPLPUSH l m", 0},
     };
     struct bench bench;
