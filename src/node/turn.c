@@ -32,6 +32,7 @@
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
 #include "node/request/requests.h"
+#include "node/request/scripting.h"
 
 /* The map has just been stored: the groups can start, from an empty log. */
 static void start_groups(struct node *node)
@@ -210,7 +211,9 @@ static void run_turn(struct node *node)
 
 void node_turn(struct node *node)
 {
+    scripting_begin_turn(node);
     run_turn(node);
+    scripting_end_turn(node);
     seating_end_own_removal(node);
 }
 

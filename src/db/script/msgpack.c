@@ -307,7 +307,7 @@ static int unpack_part(lua_State *lua, lua_Integer limit, lua_Integer offset)
     for (lua_Integer i = 0; i < limit && reader_left(&r) > 0; i++) {
         unpack_value(lua, &r);
     }
-    lua_pushinteger(lua, reader_left(&r) > 0 ? r.at - input.data : -1);
+    lua_pushinteger(lua, reader_left(&r) > 0 ? (lua_Integer)(input.size - reader_left(&r)) : -1);
     lua_replace(lua, 2);
     return lua_gettop(lua) - 1;
 }

@@ -248,7 +248,7 @@ static int unpack(lua_State *lua)
         luaL_checkstack(lua, 2, "too many results");
         unpack_field(lua, &r, field, format.is_big_endian);
     }
-    lua_pushinteger(lua, r.at - data.data + 1);
+    lua_pushinteger(lua, (lua_Integer)(data.size - reader_left(&r)) + 1);
     return lua_gettop(lua) - 2;
 }
 

@@ -7,6 +7,7 @@
 #include "base/os/pages.h"
 #include "db/fingerprint.h"
 #include "db/reply.h"
+#include "db/script/evaluate.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/peer/peers.h"
@@ -19,6 +20,7 @@
 #include "node/request/admission.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
+#include "node/request/scripting.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* As READ_REPLIES_MAX, for reads that take long whatever the size of their replies. */
@@ -44,6 +46,7 @@ void requests_init(struct node *node)
 void requests_deinit(struct node *node)
 {
     lanes_deinit(node);
+    scripting_free(node->requests->scripting);
     buf_deinit(&node->requests->spare_reply);
     heap_free(node->requests->forwarded);
     heap_free(node->requests);
@@ -117,6 +120,10 @@ static void read_now(struct replica *replica, struct node_request *request)
     if (decoded.op == OP_CHANGES || decoded.op == OP_ACKNOWLEDGED) {
         const bool is_watch = decoded.op == OP_CHANGES;
         (is_watch ? changes_read : acknowledged_read)(replica, request, &decoded);
+        return;
+    }
+    if (decoded.op == OP_SCRIPT_RO) {
+        scripting_read(replica, request, &decoded);
         return;
     }
     /* Taken away, not shared: whoever is answered may read again at once. */
@@ -214,8 +221,9 @@ static void propose(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
     /* Once committed, it would stop every replica. A forwarded request was decoded on arrival. */
+    const bool may_have_script = request->request.op == OP_SCRIPT || request->request.op == OP_EXEC;
     struct request decoded;
-    if (!request_is_remote(request) &&
+    if ((may_have_script || !request_is_remote(request)) &&
         request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
         request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
         return;
@@ -230,8 +238,13 @@ static void propose(struct replica *replica, struct node_request *request)
         /* Keys that have expired where they come from must not come back here. */
         shard_clock_observe_giver(replica, &request->request);
     }
-    const hlc_time hlc = shard_clock_stamp(replica);
-    struct payload *entry = maintenance_entry(replica, request->payload);
+    hlc_time hlc = shard_clock_stamp(replica);
+    struct payload *entry = may_have_script && request_needs_evaluation(&decoded)
+                                ? scripting_evaluate(replica, request, &decoded, &hlc)
+                                : maintenance_entry(replica, request->payload);
+    if (entry == NULL) {
+        return;
+    }
     const int err = raft_propose(&replica->raft, hlc, payload_bytes(entry), &index);
     if (err != Q_OK) {
         payload_unref(entry);
@@ -526,6 +539,9 @@ void node_submit(struct node *node, struct node_request *request)
             return;
         }
         request_submit(node, request, request->only_group);
+        return;
+    }
+    if (scripting_submit(node, request)) {
         return;
     }
     if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&

@@ -1,0 +1,185 @@
+/* From a script to its entry, what that entry does, and the registry. */
+#include "core/cluster/slot.h"
+#include "db/script/evaluate.h"
+#include "db/script/registry.h"
+#include "unit/db/line.h"
+
+struct scripted {
+    struct bench bench;
+    struct sandbox *sandbox;
+    struct evaluation_host host;
+    struct evaluation evaluation;
+    struct request entry;
+    const char *rights[3];
+};
+
+static void scripted_open(struct scripted *s)
+{
+    *s = (struct scripted){.host = {.value_size_max = 1000}, .rights = {"", "", ""}};
+    bench_open(&s->bench);
+    s->sandbox = sandbox_new(&(struct script_limits){.time_ms = 5, .memory = (size_t)1 << 22});
+}
+
+static void scripted_close(struct scripted *s)
+{
+    evaluation_deinit(&s->evaluation);
+    sandbox_free(s->sandbox);
+    bench_close(&s->bench);
+}
+
+/* For the bench's next entry. Its one declared key is {t}a. */
+static void evaluate(struct scripted *s, const char *code)
+{
+    const struct script_sha sha = script_sha_of(T(code));
+    const struct request request = {.op = OP_SCRIPT,
+                                    ARGS(script_sha_bytes(&sha), T(code), T(s->rights[0]),
+                                         T(s->rights[1]), T(s->rights[2]), T("1"), T("{t}a"))};
+    const uint64_t before = machine_hash(&s->bench.machine);
+    evaluation_deinit(&s->evaluation);
+    s->evaluation =
+        (struct evaluation){.sandbox = s->sandbox, .machine = &s->bench.machine, .host = &s->host};
+    const hlc_time stamp = (s->bench.ms << HLC_COUNTER_BITS) + s->bench.index + 1;
+    REQUIRE(evaluate_write(&s->evaluation, &request, stamp, &s->entry) == Q_OK);
+    REQUIRE(machine_hash(&s->bench.machine) == before);
+}
+
+static bool entry_says(struct scripted *s, const char *part)
+{
+    (void)write_one(&s->bench, s->entry);
+    struct buf printed = {0};
+    resp_print_reply(&printed, RESP2, NULL, buf_bytes(&s->bench.reply));
+    const bool has = memmem(printed.data, printed.end, part, strlen(part)) != NULL;
+    if (!has) {
+        print_message("replied: %.*s\n", (int)printed.end, printed.data);
+    }
+    buf_deinit(&printed);
+    return has;
+}
+
+static bool says(struct scripted *s, const char *code, const char *part)
+{
+    evaluate(s, code);
+    return entry_says(s, part);
+}
+
+TEST(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads)
+{
+    struct scripted s;
+    scripted_open(&s);
+    EXPECT(says(&s,
+                "redis.call('sadd', 's', 'x', 'y', 'z') redis.call('get', 'unwritten') "
+                "local m = redis.call('spop', 's') redis.call('set', 'm', m, 'px', 50) "
+                "return redis.call('sismember', 's', m)",
+                ":0"));
+    const struct bytes writes = s.entry.args[EFFECTS_WRITES];
+    EXPECT(memmem(writes.data, writes.size, "unwritten", 9) == NULL);
+    EXPECT(says(&s, "return redis.call('sismember', 's', redis.call('get', 'm'))", ":0"));
+    s.bench.ms += 50;
+    EXPECT(says(&s, "return {redis.call('exists', 'm'), redis.call('scard', 's')}", ":0\r\n:2"));
+    EXPECT(says(&s, "return redis.call('time')", "1700000000\r\n$5\r\n50004"));
+    scripted_close(&s);
+}
+
+TEST(an_entry_does_nothing_at_another_place_time_or_state)
+{
+    static const char CODE[] = "redis.call('set', 'b', 1) return redis.call('incr', 'a')";
+    struct scripted s;
+    scripted_open(&s);
+    evaluate(&s, CODE);
+    (void)write_one(&s.bench, (struct request){.op = OP_TICK});
+    EXPECT(entry_says(&s, "-TRYAGAIN"));
+    evaluate(&s, CODE);
+    s.bench.ms++;
+    EXPECT(entry_says(&s, "-TRYAGAIN"));
+    evaluate(&s, CODE);
+    EXPECT(line_says(&s.bench, RESP2, "SET a 5", "+OK"));
+    s.entry.a++;
+    s.entry.b++;
+    EXPECT(entry_says(&s, "-TRYAGAIN"));
+    EXPECT(line_says(&s.bench, RESP2, "MGET a b", "*2 $1 5 $-1"));
+    scripted_close(&s);
+}
+
+TEST(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes)
+{
+    struct scripted s;
+    scripted_open(&s);
+    EXPECT(says(&s, "redis.call('set', 'a', 1) while true do end", "script-time-ms"));
+    EXPECT(says(&s, "redis.call('set', 'a', 1) string.rep('x', 1e8)", "script-memory-max"));
+    EXPECT(line_says(&s.bench, RESP2, "EXISTS a", ":0"));
+    EXPECT(says(&s, "redis.call('set', 'a', 1) error({err = 'ELSEWHERE 1'})", "-ELSEWHERE 1"));
+    EXPECT(reply_error_text(buf_bytes(&s.bench.reply)).size == 0); /* Not the node's own. */
+    EXPECT(line_says(&s.bench, RESP2, "EXISTS a", ":1"));
+    EXPECT(says(&s, "redis.call('set', 'a', ('x'):rep(1001))", "-TOOBIG a value"));
+    EXPECT(says(&s, "redis.call('setrange', 'a', 1000, 'x')", "-TOOBIG a value"));
+    EXPECT(says(&s, "redis.call('get', ('x'):rep(20000))", "-TOOBIG a key"));
+    scripted_close(&s);
+}
+
+static bool share_a_slot(void *context, struct bytes key, struct bytes other)
+{
+    (void)context;
+    return slot_of_key(key) == slot_of_key(other);
+}
+
+TEST(the_slot_rule_and_the_acl_hold_inside_a_script)
+{
+    struct scripted s;
+    scripted_open(&s);
+    EXPECT(says(&s, "return redis.call('mset', 'a', 1, 'b', 2)", "+OK"));
+    EXPECT(s.evaluation.is_cross_slot);
+    s.host.are_together = share_a_slot;
+    EXPECT(says(&s, "return redis.call('incr', '{t}undeclared')", ":1"));
+    EXPECT(says(&s, "return redis.call('get', 'a')", "-CROSSSLOT"));
+    EXPECT(says(&s, "return redis.call('keys', '*')", "needs a keyspace of one shard"));
+    s.host.are_together = NULL;
+    s.rights[0] = "getset mget keys sort xinfo|stream ";
+    s.rights[1] = "~a* ~c ";
+    EXPECT(says(&s, "return redis.call('mget', 'a', 'c')", "*2"));
+    EXPECT(says(&s, "return redis.call('get', 'a')", "can't run this command"));
+    EXPECT(says(&s, "return redis.call('xinfo', 'stream', 'c')", "no such key"));
+    EXPECT(says(&s, "return redis.call('xinfo', 'groups', 'c')", "can't run this command"));
+    EXPECT(says(&s, "return redis.call('mget', 'a', 'b')", "can't access"));
+    EXPECT(says(&s, "return redis.call('keys', '*')", "can't access"));
+    EXPECT(says(&s, "return redis.call('sort', 'c', 'get', '*')", "denied"));
+    scripted_close(&s);
+}
+
+static void store_numbered(struct bench *bench, int64_t number, enum script_queue queue)
+{
+    uint8_t text[20];
+    const struct bytes body = bytes_of(text, bytes_from_int64(number, text));
+    const struct script_sha sha = script_sha_of(body);
+    (void)apply(bench, &(struct request){
+                           .op = OP_SCRIPT_STORE, .a = queue, ARGS(script_sha_bytes(&sha), body)});
+}
+
+static bool fetch_says(struct bench *bench, const char *body, const char *wanted)
+{
+    const struct script_sha sha = script_sha_of(T(body));
+    REQUIRE(machine_commit(&bench->machine) == Q_OK);
+    (void)read_one(bench, (struct request){.op = OP_SCRIPT_FETCH, ARGS(script_sha_bytes(&sha))});
+    return reply_prints(bench, RESP2, NULL, wanted);
+}
+
+TEST(evaluated_scripts_displace_only_each_other_and_a_flush_takes_all)
+{
+    struct bench bench;
+    bench_open(&bench);
+    store_numbered(&bench, -1, SCRIPT_QUEUE_LOADED);
+    for (int64_t i = 0; i <= SCRIPT_QUEUE_COUNT_MAX; i++) {
+        store_numbered(&bench, i, SCRIPT_QUEUE_EVALUATED);
+        store_numbered(&bench, i, SCRIPT_QUEUE_EVALUATED);
+    }
+    EXPECT(fetch_says(&bench, "-1", "*2 :0 $2 -1") && fetch_says(&bench, "1", "*2 :0 $1 1"));
+    EXPECT(fetch_says(&bench, "0", "*2 :0 $-1"));
+    (void)write_one(&bench, (struct request){.op = OP_SCRIPT_FLUSH});
+    EXPECT(fetch_says(&bench, "-1", "*2 :1 $-1") && fetch_says(&bench, "1", "*2 :1 $-1"));
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
+          CASE(an_entry_does_nothing_at_another_place_time_or_state),
+          CASE(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes),
+          CASE(the_slot_rule_and_the_acl_hold_inside_a_script),
+          CASE(evaluated_scripts_displace_only_each_other_and_a_flush_takes_all))

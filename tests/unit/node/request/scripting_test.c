@@ -1,0 +1,223 @@
+/* Scripts among other requests: order, group commit, failover, request ids and WATCH. */
+#include "db/script/evaluate.h"
+#include "db/transaction.h"
+#include "harness/node_inside.h"
+#include "harness/node_world.h"
+
+#define T(text) bytes_of_text(text)
+#define RUN     30
+
+/* Reads and writes apart, so that a stale state would lose an update. */
+static const char ADD_ONE[] = "local n = (redis.call('get', KEYS[1]) or 0) + 1 "
+                              "redis.call('set', KEYS[1], n) return n";
+
+static void run_script(struct world *world,
+                       node_id id,
+                       struct answer *answer,
+                       const char *code,
+                       struct request request)
+{
+    const struct script_sha sha = script_sha_of(T(code));
+    const struct bytes args[] = {
+        script_sha_bytes(&sha), T(code), T(""), T(""), T(""), T("1"), T("n")};
+    request.op = request.op == OP_SCRIPT_RO ? OP_SCRIPT_RO : OP_SCRIPT;
+    request.args = args;
+    request.arg_count = sizeof args / sizeof args[0];
+    answer_ask(world, id, answer, request, 0);
+}
+
+static node_id open_world(struct world *world)
+{
+    world_prepare(world, 3);
+    world->options.script_time_ms = 1;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(world, id);
+    }
+    const node_id leader = world_settle(world);
+    for (node_id id = 1; id <= 3; id++) {
+        struct answer answer = {0};
+        answer_set(world, id, &answer, "warm", "up");
+        answer_wait(world, &answer);
+        REQUIRE(node_has_version(world->places[id].node, CLUSTER_VERSION_2));
+        answer_deinit(&answer);
+    }
+    return leader;
+}
+
+static bool says_number(struct world *world, struct answer *answer, int64_t wanted)
+{
+    answer_wait(world, answer);
+    const bool is_right = answer->item.kind == REPLY_INTEGER && answer->item.integer == wanted;
+    if (!is_right) {
+        print_message("wanted %lld, got %lld %.*s\n", (long long)wanted,
+                      (long long)answer->item.integer, (int)answer->item.bytes.size,
+                      answer->item.bytes.data);
+    }
+    answer_deinit(answer);
+    return is_right;
+}
+
+static raft_index last_index(const struct world *world, node_id id)
+{
+    return node_replica(world->places[id].node, GROUP_FIRST)->raft.log.last_index;
+}
+
+TEST(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit)
+{
+    struct world world;
+    const node_id leader = open_world(&world);
+    const raft_index before = last_index(&world, leader);
+    struct answer answers[RUN] = {0};
+    for (size_t i = 0; i < RUN; i++) {
+        if (i % 3 == 0) {
+            answer_increment(&world, leader, &answers[i], "n", "");
+        } else {
+            run_script(&world, leader, &answers[i], ADD_ONE, (struct request){0});
+        }
+        EXPECT(answers[i].count == 0);
+    }
+    EXPECT(last_index(&world, leader) == before + RUN);
+    for (size_t i = 0; i < RUN; i++) {
+        EXPECT(says_number(&world, &answers[i], (int64_t)i + 1));
+    }
+    world_close(&world);
+}
+
+TEST(a_speculation_stays_right_while_the_real_state_catches_up_behind_it)
+{
+    struct world world;
+    const node_id leader = open_world(&world);
+    world.delay_max_ms = 3;
+    static struct answer answers[400];
+    for (size_t i = 0; i < 400; i++) {
+        if (i % 7 < 3) {
+            answer_increment(&world, leader, &answers[i], "n", "");
+        } else {
+            run_script(&world, leader, &answers[i], ADD_ONE, (struct request){0});
+        }
+        world_run_for(&world, i % 3 == 0 ? 1 : 0);
+    }
+    for (size_t i = 0; i < 400; i++) {
+        EXPECT(says_number(&world, &answers[i], (int64_t)i + 1));
+    }
+    world_close(&world);
+}
+
+TEST(long_scripts_take_turns_and_keep_the_order_of_their_connection)
+{
+    static const char SLOW[] = "for i = 1, 60000 do end return redis.call('incr', KEYS[1])";
+    struct world world;
+    const node_id leader = open_world(&world);
+    const node_id askers[] = {leader, world_other(&world, leader, leader)};
+    for (size_t round = 0; round < 2; round++) {
+        struct pipeline pipeline = {0};
+        struct answer answers[8] = {0};
+        const raft_index before = last_index(&world, leader);
+        for (size_t i = 0; i < 8; i++) {
+            answers[i].request.pipeline = &pipeline;
+            if (i % 2 == 0) {
+                run_script(&world, askers[round], &answers[i], SLOW, (struct request){0});
+            } else {
+                answer_increment(&world, askers[round], &answers[i], "n", "");
+            }
+        }
+        EXPECT(last_index(&world, leader) <= before + 2);
+        for (size_t i = 0; i < 8; i++) {
+            EXPECT(says_number(&world, &answers[i], (int64_t)(8 * round + i + 1)));
+        }
+        pipeline_deinit(&pipeline, world.places[askers[round]].node);
+    }
+    world_close(&world);
+}
+
+TEST(a_deposed_leader_runs_its_script_again_on_the_state_of_the_next_one)
+{
+    struct world world;
+    const node_id old = open_world(&world);
+    const node_id a = world_other(&world, old, old);
+    const node_id b = world_other(&world, old, a);
+    world_cut(&world, old, a, true);
+    world_cut(&world, old, b, true);
+    struct answer lost = {0};
+    struct answer other = {0};
+    run_script(&world, old, &lost, ADD_ONE, (struct request){0});
+    while (world_leader(&world) == old || world_leader(&world) == NODE_NONE) {
+        world_step(&world);
+    }
+    run_script(&world, world_leader(&world), &other, ADD_ONE, (struct request){0});
+    EXPECT(says_number(&world, &other, 1) && lost.count == 0);
+    world_cut(&world, old, a, false);
+    world_cut(&world, old, b, false);
+    EXPECT(says_number(&world, &lost, 2));
+    world_close(&world);
+}
+
+TEST(a_request_id_makes_a_script_take_effect_once)
+{
+    struct world world;
+    const node_id leader = open_world(&world);
+    struct answer answers[4] = {0};
+    for (node_id id = 1; id <= 3; id++) {
+        run_script(&world, id, &answers[id], ADD_ONE,
+                   (struct request){.request_id = T("1700000000000-a")});
+    }
+    for (node_id id = 1; id <= 3; id++) {
+        EXPECT(says_number(&world, &answers[id], 1));
+    }
+    run_script(&world, world_other(&world, leader, leader), &answers[0],
+               "return 0 + redis.call('get', KEYS[1])", (struct request){.op = OP_SCRIPT_RO});
+    EXPECT(says_number(&world, &answers[0], 1));
+    world_close(&world);
+}
+
+/* Watches an absent key, creates and removes `touched`, and tells whether EXEC then did anything.
+ */
+static bool exec_succeeds(struct world *world, node_id leader, const char *touched, bool waits)
+{
+    struct answer answers[4] = {0};
+    const struct bytes key = T("absent");
+    const struct bytes other = T(touched);
+    answer_ask(world, leader, &answers[0],
+               (struct request){
+                   .op = OP_VERSIONS, .a = VERSIONS_SAY_ABSENT_SINCE, .args = &key, .arg_count = 1},
+               0);
+    answer_wait(world, &answers[0]);
+    const struct bytes reply = buf_bytes(&answers[0].reply);
+    answer_set(world, leader, &answers[1], touched, "1");
+    answer_ask(world, leader, &answers[2],
+               (struct request){.op = OP_DEL, .args = &other, .arg_count = 1}, 0);
+    if (waits) {
+        answer_wait(world, &answers[2]);
+        world_run_for(world, 5);
+    }
+    const struct bytes args[] = {key, key,
+                                 bytes_of(reply.data + reply.size - VERSION_SIZE, VERSION_SIZE)};
+    answer_ask(world, leader, &answers[3],
+               (struct request){.op = OP_EXEC, .a = 1, .args = args, .arg_count = 3}, 0);
+    answer_wait(world, &answers[3]);
+    const enum reply_kind kind = answers[3].item.kind;
+    REQUIRE(kind == REPLY_ARRAY || kind == REPLY_NIL);
+    for (size_t i = 0; i < 4; i++) {
+        answer_deinit(&answers[i]);
+    }
+    return kind == REPLY_ARRAY;
+}
+
+TEST(watch_notices_a_key_that_came_and_went_whether_that_is_applied_or_pending)
+{
+    struct world world;
+    const node_id leader = open_world(&world);
+    for (int waits = 0; waits < 2; waits++) {
+        EXPECT(!exec_succeeds(&world, leader, "absent", waits));
+        EXPECT(exec_succeeds(&world, leader, "another", waits));
+    }
+    world_close(&world);
+}
+
+TEST_MAIN(
+    CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
+    CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
+    CASE(long_scripts_take_turns_and_keep_the_order_of_their_connection),
+    CASE(a_deposed_leader_runs_its_script_again_on_the_state_of_the_next_one),
+    CASE(a_request_id_makes_a_script_take_effect_once),
+    CASE(watch_notices_a_key_that_came_and_went_whether_that_is_applied_or_pending))
