@@ -37,7 +37,7 @@ ROOMS = {
 # The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
 # include and call those before it. docs/internals/node.md says what they do.
 SUBSYSTEMS = ["context", "peer", "replica", "request", "map", "leaderless", "health", "rebalance",
-              "lifecycle", "disaster", "membership", "backup", "", "offline"]
+              "lifecycle", "disaster", "membership", "backup", "broadcast", "", "offline"]
 NODE_API = ("node/node.h", "node/env.h", "node/node_status.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
 NOT_OF_ROOM = {

@@ -145,7 +145,8 @@ bool command_takes_options(const struct command *command)
 
 bool command_takes_trailing_options(const struct command *command)
 {
-    return command_takes_options(command) &&
+    return command_takes_options(command) && command->id != CMD_PUBLISH &&
+           command->id != CMD_SPUBLISH &&
            (command->arity > 0 || (command->flags & COMMAND_TRAILING) != 0);
 }
 

@@ -1,6 +1,8 @@
 #include "front/commands.h"
 
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_info.h"
+#include "front/resp/resp_publish.h"
 
 const struct handler command_handlers[CMD_LIMIT] = {
     [CMD_COMMAND] = {.answer = answer_command},
@@ -8,6 +10,21 @@ const struct handler command_handlers[CMD_LIMIT] = {
     [CMD_##id] = {.how = (function)},
 #include "db/commands.def"
 };
+
+start_fn call_start(const struct call *call)
+{
+    const struct command *command = call->command;
+    if (command->id == CMD_FLUSHDB) {
+        return start_flush;
+    }
+    if (command->id == CMD_INFO && info_counts_keys(call)) {
+        return start_info;
+    }
+    if (command->id == CMD_PUBLISH || command->id == CMD_SPUBLISH) {
+        return start_publish;
+    }
+    return command_handlers[command->id].start;
+}
 
 void command_print_syntax(const struct command *command, struct buf *out)
 {
@@ -32,6 +49,14 @@ bool call_integer(struct call *call, struct bytes text, int64_t *out_value)
         return false;
     }
     return true;
+}
+
+bool call_has_no_options(struct call *call)
+{
+    if (call->prefix != NULL) {
+        resp_print_error_format(call->out, "ERR", "'%s' takes no options", call->command->name);
+    }
+    return call->prefix == NULL;
 }
 
 bool call_syntax_error(struct call *call)

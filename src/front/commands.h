@@ -30,20 +30,30 @@ struct call {
     const struct cluster_keyspace *keyspace;
     struct request request;
     bool wants_meta; /* WITHMETA. */
+    bool is_push;    /* What it has printed is sent whatever CLIENT REPLY says. */
     reply_adapter_fn adapt;
 };
 
 /* The version of Quorate that a command came with, unless a flag names a later one. */
 #define COMMANDS_SINCE "0.1.0"
 
+/* NULL after printing an error to call->out. Its keyspace is there, if it has to do with one. */
+typedef struct resp_errand *(*start_fn)(struct call *call);
+
 struct handler {
     void (*answer)(struct call *call);
-    /* NULL after printing an error to call->out. Its keyspace is there. */
-    struct resp_errand *(*start)(struct call *call);
+    start_fn start;
 };
 
 /* By command id; all NULL for commands on data. */
 extern const struct handler command_handlers[CMD_LIMIT];
+
+/* What begins the command outside a transaction; NULL = it is not an errand. Some operations are
+ * requests only inside one. */
+start_fn call_start(const struct call *call);
+
+/* For such an operation: false after refusing its Q.WITH. */
+bool call_has_no_options(struct call *call);
 
 /* The arguments with the trailing options the command takes; the caller owns `out`. */
 void command_print_syntax(const struct command *command, struct buf *out);

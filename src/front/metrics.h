@@ -7,6 +7,7 @@
 #include "base/histogram.h"
 #include "base/os/buf.h"
 #include "db/request.h"
+#include "front/command_stats.h"
 
 #define METRICS_OPS    OP_LIMIT
 #define METRICS_LEVELS (CLUSTER_LEVEL_ALL + 1)
@@ -15,6 +16,15 @@
 
 struct front;
 
+/* For INFO; of the whole process. */
+struct process_usage {
+    uint64_t allocated_bytes;
+    uint64_t resident_bytes;
+    uint64_t resident_peak_bytes;
+    uint64_t user_us;
+    uint64_t system_us;
+};
+
 struct metrics {
     uint64_t (*now_us)(void); /* Monotonic. */
     struct histogram requests[METRICS_OPS][METRICS_LEVELS];
@@ -22,6 +32,9 @@ struct metrics {
     struct histogram log_writes;     /* By whoever writes the log. */
     struct histogram turns;          /* By whoever drives the node. */
     struct histogram applies;        /* By the node (node/context/apply_timer.h). */
+    struct command_stats commands;
+    struct latency_spikes spikes;
+    struct process_usage (*process_usage)(void); /* NULL = not known. */
     /* Appends what only the process knows. */
     void (*print_process)(void *context, struct buf *out);
     void *context;

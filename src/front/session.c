@@ -6,6 +6,7 @@
 #include "front/acl/resp_access.h"
 #include "front/http/http_session.h"
 #include "front/http/long_poll.h"
+#include "front/resp/resp_observe.h"
 #include "front/resp/resp_session.h"
 #include "front/session_private.h"
 #include "node/context/causal.h"
@@ -236,7 +237,8 @@ bool session_is_busy(const struct session *session)
     switch (session->kind) {
     case SESSION_RESP:
         return session->resp->slot_count > 0 ||
-               (!session->is_finishing && subscriptions_are_there(session->resp));
+               (!session->is_finishing &&
+                (subscriptions_are_there(session->resp) || monitor_is_on(session->resp)));
     case SESSION_HTTP: return session->http->is_waiting;
     case SESSION_RING: return session->ring->is_waiting;
     }

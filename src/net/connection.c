@@ -268,6 +268,9 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
         /* "printf ... | nc" ends its side at once and still wants the answers. */
         connection->is_finished = true;
         stop_reading(connection);
+        if (limits_of(connection)->finishes_at_eof) {
+            connection_finish(connection);
+        }
         connection_wake(connection);
         return;
     }

@@ -24,6 +24,7 @@ struct connection_limits {
     /* While the listener drains, a connection is read until it was inactive for so long: a client
      * that is about to send a request gets an answer, which tells it of the end. */
     uint32_t linger_ms;
+    bool finishes_at_eof; /* When the client ends its side, the owner's `finish` is called. */
 };
 
 /* What a server for many small requests wants. */

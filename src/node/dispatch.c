@@ -1,5 +1,6 @@
 /* Messages and connection changes from peers, passed to the subsystem that they are for. */
 #include "base/mark.h"
+#include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
 #include "node/disaster/rescued.h"
 #include "node/health/reachability.h"
@@ -135,6 +136,8 @@ static void receive_by_type(struct node *node,
     case PEER_RESUME_ANSWER: resume_driver_answer(node, from, r); return;
     case PEER_FORWARD:
     case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
+    case PEER_BROADCAST: broadcasts_receive(node, from, header, r); return;
+    case PEER_BROADCAST_ACK: broadcasts_acknowledged(node, from, header, r); return;
     case PEER_ABOUT: about_receive(node, from, r); return;
     case PEER_ALIVE: liveness_heard(node, from, r); return;
     case PEER_LINKS: reachability_receive(node, from, header, r); return;

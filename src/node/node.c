@@ -1,6 +1,7 @@
 /* Builds a node from its subsystems, connects their events, and frees it. */
 #include "base/os/heap.h"
 #include "node/backup/cut.h"
+#include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
 #include "node/disaster/rescued.h"
 #include "node/health/sight.h"
@@ -109,6 +110,7 @@ static struct node *node_new(const struct node_options *options, const struct en
     rebalance_init(node);
     lifecycle_init(node);
     membership_init(node);
+    broadcasts_init(node);
     return node;
 }
 
@@ -174,6 +176,7 @@ void node_free(struct node *node)
     lifecycle_deinit(node);
     wal_close(node->wal);
 
+    broadcasts_deinit(node);
     membership_deinit(node);
     rescued_free(node);
     rebalance_deinit(node);

@@ -1,6 +1,7 @@
 #include "node/node_status.h"
 
 #include "base/check.h"
+#include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/copy_time.h"
@@ -211,6 +212,11 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->divergences = node->counters.divergences;
     out_status->splits = node->counters.splits;
     out_status->fences = node->counters.fences_total;
+    out_status->messages_dropped = broadcasts_dropped(node);
+    for (size_t place = 0; place < node_group_count(node); place++) {
+        out_status->stored_keys +=
+            node_replica(node, node_group_at(node, place))->machine.meta.layout.key_count;
+    }
     out_status->wal = wal_stats(node->wal);
     peer_statuses(node, out_status);
     node_clock_status(node, &out_status->clock);

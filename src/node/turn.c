@@ -2,6 +2,7 @@
 #include "base/mark.h"
 #include "base/os/log.h"
 #include "node/backup/cut.h"
+#include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
 #include "node/health/reachability.h"
 #include "node/health/sight.h"
@@ -95,6 +96,7 @@ static const struct task MEMBER_TASKS[] = {
     {map_rebuild_turn, map_rebuild_deadline},
     {copies_turn, copies_deadline},
     {hints_turn, hints_deadline},
+    {broadcasts_turn, broadcasts_deadline},
     {NULL, compaction_deadline}, /* It ticks last in the turn. */
 };
 

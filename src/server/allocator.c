@@ -5,6 +5,7 @@
 #include <jemalloc/jemalloc.h>
 #include <stdio.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 /* Null in builds with a sanitizer, which brings its own allocator. */
@@ -91,4 +92,28 @@ uint64_t allocator_resident_size(void)
     const int found = fscanf(file, "%llu %llu", &all, &resident);
     (void)fclose(file);
     return found == 2 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
+static uint64_t microseconds_of(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
+}
+
+struct process_usage allocator_process_usage(void)
+{
+    struct rusage used = {0};
+    (void)getrusage(RUSAGE_SELF, &used); /* It cannot fail for this process. */
+    const uint64_t resident = allocator_resident_size();
+    const uint64_t peak = (uint64_t)used.ru_maxrss * 1024;
+    ssize_t epoch = 1;
+    control("epoch", &epoch); /* Refreshes the statistics. */
+    size_t allocated = 0;
+    size_t size = sizeof allocated;
+    const bool is_known =
+        mallctl != NULL && mallctl("stats.allocated", &allocated, &size, NULL, 0) == 0;
+    return (struct process_usage){.allocated_bytes = is_known ? allocated : resident,
+                                  .resident_bytes = resident,
+                                  .resident_peak_bytes = peak > resident ? peak : resident,
+                                  .user_us = microseconds_of(used.ru_utime),
+                                  .system_us = microseconds_of(used.ru_stime)};
 }

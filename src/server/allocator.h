@@ -6,6 +6,7 @@
 #ifndef Q_SERVER_ALLOCATOR_H
 #define Q_SERVER_ALLOCATOR_H
 
+#include "front/metrics.h"
 #include "net/loop.h"
 
 struct allocator_trimmer;
@@ -21,5 +22,7 @@ void allocator_trimmer_free(struct allocator_trimmer *trimmer);
 
 /* Bytes of the process that are in memory; 0 when the kernel does not tell. */
 uint64_t allocator_resident_size(void);
+/* For INFO. */
+struct process_usage allocator_process_usage(void);
 
 #endif

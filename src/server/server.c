@@ -7,9 +7,11 @@
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
 #include "front/http/http_overflow.h"
+#include "front/pubsub/notifier.h"
 #include "node/context/apply_timer.h"
 #include "node/membership/joining.h"
 #include "node/offline/rescue_alone.h"
+#include "server/allocator.h"
 #include "server/config/cell_config.h"
 #include "server/notify.h"
 #include "server/server_private.h"
@@ -69,6 +71,7 @@ static void turn(void *context)
     const uint64_t began_us = clock_monotonic_us();
     node_turn(server->node);
     directory_turn(server->front.directory);
+    notifiers_turn(&server->front);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
     const char *reason = NULL;
@@ -152,6 +155,7 @@ static void fill_front(struct server *server)
     front->slow_log.least_us = server->config.slow_log_us;
     server->metrics.now_us = clock_monotonic_us;
     server->metrics.print_process = server_print_process;
+    server->metrics.process_usage = allocator_process_usage;
     server->metrics.context = server;
     front->metrics = &server->metrics;
     front->data_directory = server->config.data_directory;

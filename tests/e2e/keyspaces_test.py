@@ -151,7 +151,7 @@ def settings():
                      "TOOBIG a value in keyspace 'strict' may have at most 100 bytes")
     with selected(1, 8) as connection:
         contains(str(connection.command("INFO", "keyspace")), "db8:name=strict,engine=raft")
-        equal(connection.command("CONFIG", "GET", "databases"), [b"databases", b"9"])
+        equal(connection.command("CONFIG", "GET", "databases"), [b"databases", b"16"])
 
 
 @case("redis-py and redis-cli select by number as they do with Redis")

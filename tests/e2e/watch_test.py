@@ -198,7 +198,7 @@ def subscribe():
         equal(old.ok("SUBSCRIBE", "__keyspace@0__:s1", "__keyevent@0__:del"),
               [b"subscribe", b"__keyspace@0__:s1", 1])
         equal(old.read(), [b"subscribe", b"__keyevent@0__:del", 2])
-        contains(str(old.command("GET", "x")), "only (P)SUBSCRIBE")
+        contains(str(old.command("GET", "x")), "only (P|S)SUBSCRIBE")
         equal(old.ok("PING"), [b"pong", b""])
         new.command("HELLO", "3")
         equal(new.ok("PSUBSCRIBE", "__key*__:s[12]"), [b"psubscribe", b"__key*__:s[12]", 1])
@@ -213,7 +213,7 @@ def subscribe():
         equal(old.ok("UNSUBSCRIBE"), [b"unsubscribe", b"__keyspace@0__:s1", 0])
         equal(old.ok("GET", "s3"), None)
         equal(old.ok("PUNSUBSCRIBE"), [b"punsubscribe", None, 0])
-        contains(str(old.command("SUBSCRIBE", "news")), "messages about changes")
+        equal(old.ok("SUBSCRIBE", "news"), [b"subscribe", b"news", 1])
 
 
 @case("a subscriber that does not read costs no memory, and goes on or is told")

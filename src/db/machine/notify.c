@@ -99,6 +99,7 @@ struct notifications {
     struct buf records; /* Of the entry. */
     size_t last;        /* Where the last record begins; SIZE_MAX = it takes no more events. */
     size_t covered;     /* The overlay's operations before this one have their events. */
+    uint64_t expired_count;
     /* Of the running command. */
     struct buf created;
     struct buf named;
@@ -285,6 +286,7 @@ static bool add_expired(const struct machine *machine)
         }
         if (write.has_expired) {
             add_event(machine->notifications, EVENT_EXPIRED, write.key);
+            machine->notifications->expired_count++;
         }
         has_others |= !write.has_expired;
     }
@@ -379,6 +381,11 @@ void notifications_free(struct notifications *notifications)
     buf_deinit(&notifications->created);
     buf_deinit(&notifications->named);
     heap_free(notifications);
+}
+
+uint64_t notifications_expired_count(const struct notifications *notifications)
+{
+    return notifications->expired_count;
 }
 
 struct reader notifications_take(struct machine *machine)

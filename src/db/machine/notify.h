@@ -50,6 +50,8 @@ void notifications_free(struct notifications *notifications);
 /* Takes the notifications of the entry that was just applied, for notification_read. Borrowed until
  * the next entry. */
 struct reader notifications_take(struct machine *machine);
+/* The `expired` events so far. */
+uint64_t notifications_expired_count(const struct notifications *notifications);
 bool notification_read(struct reader *r, struct notification *out_notification);
 
 /* The default events of an operation on a key. */

@@ -25,7 +25,8 @@ static const char *subject_of(const struct command *row, const struct command *c
             return "connection";
         }
     }
-    if (is(command->group, "generic") || is(row->name, "dbsize")) {
+    if (is(command->group, "generic") || is(row->name, "dbsize") || is(row->name, "flushdb") ||
+        is(row->name, "flushall")) {
         return "keyspace";
     }
     return is(command->group, "transactions") ? "transaction" : command->group;

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/acl/rules.h"
 #include "front/acl/user_change.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/http_answer.h"
@@ -32,7 +33,11 @@ static json_t *make_user(const struct cluster_user *user)
     (void)json_object_set_new(json, "passwords", json_integer(user->password_count));
     (void)json_object_set_new(
         json, "level", json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
-    (void)json_object_set_new(json, "keys", json_text_of(bytes_of_text(user->keys)));
+    char patterns[USER_RULES_SIZE];
+    rules_print_patterns(user, '~', patterns);
+    (void)json_object_set_new(json, "keys", json_text_of(bytes_of_text(patterns)));
+    rules_print_patterns(user, '&', patterns);
+    (void)json_object_set_new(json, "channels", json_text_of(bytes_of_text(patterns)));
     (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
     return json;
 }

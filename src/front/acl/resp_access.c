@@ -2,7 +2,9 @@
 
 #include "base/err.h"
 #include "front/acl/directory.h"
+#include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_observe.h"
 
 /* ---- logging in ---- */
 
@@ -53,7 +55,8 @@ static bool log_in(struct call *call, struct bytes name)
                                 "default user. Are you sure your configuration is correct?");
         return false;
     }
-    if (subscriptions_are_there(call->resp) && user != session_user(session)) {
+    if ((subscriptions_are_there(call->resp) || monitor_is_on(call->resp)) &&
+        user != session_user(session)) {
         resp_print_error_format(call->out, "ERR", "unsubscribe before you log in as another user");
         return false;
     }
@@ -105,8 +108,8 @@ static bool refuse_listing(const struct call *call)
     return false;
 }
 
-/* Of "__keyspace@<number>__:<key>". Any other channel may tell of every key. */
-static bool has_channel(const struct user *user, struct bytes channel, bool is_pattern)
+/* Of "__keyspace@<number>__:<key>". Any other notification may tell of every key. */
+static bool has_notified_keys(const struct user *user, struct bytes channel, bool is_pattern)
 {
     static const char head[] = "__keyspace@";
     size_t at = sizeof head - 1;
@@ -123,10 +126,20 @@ static bool has_channel(const struct user *user, struct bytes channel, bool is_p
     return is_pattern ? user_has_matches(user, key) : user_has_key(user, key);
 }
 
+static bool has_channel(const struct user *user, struct bytes channel, bool is_pattern)
+{
+    return user_has_channel(user, channel, is_pattern) &&
+           (user->has_all_keys || !is_notification_channel(channel) ||
+            has_notified_keys(user, channel, is_pattern));
+}
+
 static bool has_channels(const struct call *call, const struct user *user)
 {
-    for (size_t i = 1; i < call->arg_count; i++) {
-        if (!has_channel(user, call->args[i], call->command->id == CMD_PSUBSCRIBE)) {
+    const enum command_id id = call->command->id;
+    const bool publishes = id == CMD_PUBLISH || id == CMD_SPUBLISH;
+    const bool subscribes = id == CMD_SUBSCRIBE || id == CMD_PSUBSCRIBE || id == CMD_SSUBSCRIBE;
+    for (size_t i = 1; i < call->arg_count && (subscribes || (publishes && i == 1)); i++) {
+        if (!has_channel(user, call->args[i], id == CMD_PSUBSCRIBE)) {
             resp_print_error_format(call->out, "NOPERM",
                                     "this user has no permissions to access one of the channels "
                                     "used as arguments");
@@ -151,8 +164,11 @@ static bool has_unnamed_keys(const struct call *call, const struct user *user)
 {
     const struct command *command = call->command;
     const bool has_argument = call->arg_count > 1; /* Else its arity is refused next. */
-    if (command->id == CMD_SUBSCRIBE || command->id == CMD_PSUBSCRIBE) {
-        return has_channels(call, user);
+    if (strcmp(command->group, "pubsub") == 0) {
+        return true; /* has_channels has looked. */
+    }
+    if (command->id == CMD_MONITOR) {
+        return refuse_listing(call);
     }
     if (command->id == CMD_KEYS) {
         return !has_argument || user_has_matches(user, call->args[1]) || refuse_listing(call);
@@ -185,10 +201,10 @@ static enum access_verdict judge_without_map(struct call *call, bool logs_in)
         call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;
     const bool changes_node =
         sub != NULL && (sub->id == CMD_CONFIG_SET || sub->id == CMD_CLIENT_KILL);
-    const bool needs_map = logs_in || changes_node || command_takes_options(command) ||
-                           command_handlers[command->id].start != NULL ||
-                           command->id == CMD_Q_EXPLAIN || strcmp(command->group, "pubsub") == 0 ||
-                           strcmp(command->name, "acl") == 0;
+    const bool needs_map =
+        logs_in || changes_node || command->id == CMD_MONITOR || command_takes_options(command) ||
+        command_handlers[command->id].start != NULL || command->id == CMD_Q_EXPLAIN ||
+        strcmp(command->group, "pubsub") == 0 || strcmp(command->name, "acl") == 0;
     if (!needs_map) {
         return ACCESS_GRANTED;
     }
@@ -229,9 +245,10 @@ static enum access_verdict judge(struct call *call)
         resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
         return refuse(call);
     }
-    const bool is_granted =
-        may_run(call, user) && (user->has_all_keys || command_takes_options(call->command) ||
-                                has_unnamed_keys(call, user));
+    /* What becomes a request is checked by resp_access_has_keys. */
+    const bool is_request = command_takes_options(call->command) && call_start(call) == NULL;
+    const bool is_granted = may_run(call, user) && has_channels(call, user) &&
+                            (user->has_all_keys || is_request || has_unnamed_keys(call, user));
     return is_granted ? ACCESS_GRANTED : refuse(call);
 }
 
@@ -271,6 +288,15 @@ bool resp_access_has_keys(struct call *call)
     return has_all;
 }
 
+bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel)
+{
+    if (!resp->session->front->checks_access) {
+        return true;
+    }
+    const struct user *user = session_user(resp->session);
+    return user != NULL && has_channel(user, channel, false);
+}
+
 void resp_access_limit_input(struct resp_session *resp)
 {
     struct session *session = resp->session;
@@ -284,9 +310,9 @@ void resp_access_limit_input(struct resp_session *resp)
 
 void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
 {
-    const bool was_subscribed = subscriptions_are_there(resp);
-    subscriptions_free(resp->subscriptions);
-    resp->subscriptions = NULL;
+    const bool was_subscribed = subscriptions_are_there(resp) || monitor_is_on(resp);
+    subscriptions_end(resp);
+    monitor_end(resp);
     resp->transaction.is_aborted |= resp->transaction.queued_count > 0;
     for (size_t i = 0; i < resp->slot_capacity; i++) {
         struct resp_errand *errand = resp->slots[i] != NULL ? resp->slots[i]->errand : NULL;

@@ -21,6 +21,8 @@ enum access_verdict {
 enum access_verdict resp_access_judge(const struct call *call);
 /* False after printing an error to call->out. */
 bool resp_access_has_keys(struct call *call);
+/* Whether it may publish there. This one whether access is checked or not. */
+bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel);
 /* Closes a connection that sends much before it has logged in. */
 void resp_access_limit_input(struct resp_session *resp);
 /* Its user has lost rights, or the login is void: ends what was begun with them. */

@@ -1,6 +1,7 @@
 /* ACL and its subcommands. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/acl/rules.h"
 #include "front/acl/user_change.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
@@ -41,9 +42,12 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
         buf_append_text(&text, " #");
         append_hash(&text, &user->passwords[i]);
     }
-    buf_append_text(&text, user->keys[0] != '\0' ? " " : "");
-    buf_append_text(&text, user->keys);
-    buf_append_text(&text, " &* ");
+    char patterns[USER_RULES_SIZE];
+    rules_print_patterns(user, '~', patterns);
+    buf_append_format(&text, "%s%s ", patterns[0] != '\0' ? " " : "", patterns);
+    rules_print_patterns(user, '&', patterns);
+    buf_append_format(&text, "%s%s%s", rules_limit_channels(user) ? "resetchannels " : "", patterns,
+                      patterns[0] != '\0' ? " " : "");
     buf_append_text(&text, user->commands);
     if (user->level != 0) {
         buf_append_format(&text, " level=%s", cluster_level_text(user->level));
@@ -104,9 +108,12 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
     resp_print_text(out, "commands");
     resp_print_text(out, user->commands);
     resp_print_text(out, "keys");
-    resp_print_text(out, user->keys);
+    char patterns[USER_RULES_SIZE];
+    rules_print_patterns(user, '~', patterns);
+    resp_print_text(out, patterns);
     resp_print_text(out, "channels");
-    resp_print_text(out, "&*");
+    rules_print_patterns(user, '&', patterns);
+    resp_print_text(out, patterns);
     resp_print_text(out, "selectors");
     resp_print_array(out, 0);
     if (user->level != 0) {

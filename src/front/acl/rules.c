@@ -12,7 +12,8 @@ static const char *append(char text[USER_RULES_SIZE], struct bytes rule)
 {
     size_t used = strlen(text);
     if (used + (used > 0 ? 1 : 0) + rule.size >= USER_RULES_SIZE) {
-        return "The rules of a user may have 511 bytes for keys and as many for commands; use "
+        return "The rules of a user may have 511 bytes for keys and channels and as many for "
+               "commands; use "
                "wider patterns, or categories";
     }
     if (used > 0) {
@@ -54,28 +55,50 @@ static const char *apply_command(struct cluster_user *user, struct bytes rule)
     return refusal;
 }
 
-static const char *apply_pattern(struct cluster_user *user, struct bytes rule)
+/* Removes the rules that begin with `sign`; keys and channels share a text. */
+static void remove_patterns(struct cluster_user *user, char sign)
+{
+    char kept[USER_RULES_SIZE] = "";
+    const char *rest = user->keys;
+    struct bytes rule;
+    while (rules_take(&rest, &rule)) {
+        if (rule.data[0] != (uint8_t)sign) {
+            (void)append(kept, rule); /* It did fit. */
+        }
+    }
+    memcpy(user->keys, kept, sizeof kept);
+}
+
+static const char *add_pattern(struct cluster_user *user, struct bytes rule)
 {
     for (size_t i = 0; i < rule.size; i++) {
         if (rule.data[i] <= ' ') {
             return "Syntax error";
         }
     }
+    return rules_have(user->keys, rule) ? NULL : append(user->keys, rule);
+}
+
+static const char *apply_pattern(struct cluster_user *user, struct bytes rule)
+{
     if (bytes_equal(rule, bytes_of_text("~*"))) {
-        user->keys[0] = '\0';
+        remove_patterns(user, '~');
     }
-    if (strcmp(user->keys, "~*") == 0) {
+    if (rules_have(user->keys, bytes_of_text("~*"))) {
         return "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does "
                "not have any effect. Try 'resetkeys' to start with an empty list of patterns";
     }
-    const char *rest = user->keys;
-    struct bytes earlier;
-    while (rules_take(&rest, &earlier)) {
-        if (bytes_equal(earlier, rule)) {
-            return NULL;
-        }
+    return add_pattern(user, rule);
+}
+
+/* No rule stands for all channels, as in release 0.1.0, and a lone `&` for none. */
+static const char *apply_channel(struct cluster_user *user, struct bytes rule)
+{
+    const bool is_all = bytes_equal(rule, bytes_of_text("&*"));
+    if (is_all || rule.size == 1 || rules_have(user->keys, bytes_of_text("&"))) {
+        remove_patterns(user, '&');
     }
-    return append(user->keys, rule);
+    return is_all ? NULL : add_pattern(user, rule);
 }
 
 static bool remove_password(struct cluster_user *user, const struct password_hash *hash)
@@ -117,7 +140,10 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         user->takes_any_password = bytes_equal_word(rule, "NOPASS");
         user->password_count = 0;
     } else if (bytes_equal_word(rule, "RESETKEYS")) {
-        user->keys[0] = '\0';
+        remove_patterns(user, '~');
+    } else if (bytes_equal_word(rule, "RESETCHANNELS") || bytes_equal_word(rule, "ALLCHANNELS")) {
+        return apply_channel(user,
+                             bytes_of_text(bytes_equal_word(rule, "ALLCHANNELS") ? "&*" : "&"));
     } else if (bytes_equal_word(rule, "RESET")) {
         /* The salt stays: who is given the same password again is not logged out. */
         const struct password_salt salt = user->salt;
@@ -131,7 +157,7 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         return apply_command(user, bytes_of_text("-@all"));
     } else if (rule.size >= prefix && memcmp(rule.data, level_prefix, prefix) == 0) {
         return apply_level(user, bytes_of(rule.data + prefix, rule.size - prefix));
-    } else if (!bytes_equal_word(rule, "ALLCHANNELS") && !bytes_equal_word(rule, "&*")) {
+    } else {
         return "Syntax error";
     }
     return NULL;
@@ -149,10 +175,6 @@ static const char *why_unsupported(struct bytes rule)
     }
     if (sign == '(' || bytes_equal_word(rule, "CLEARSELECTORS")) {
         return "Selectors are not supported; use a user for each";
-    }
-    if ((sign == '&' && !bytes_equal_word(rule, "&*")) || bytes_equal_word(rule, "RESETCHANNELS")) {
-        return "Channel patterns are not supported; channels follow the key patterns, and -@pubsub "
-               "forbids all";
     }
     return NULL;
 }
@@ -182,6 +204,7 @@ const char *rule_apply(struct cluster_user *user,
     case '+':
     case '-': return apply_command(user, rule);
     case '~': return apply_pattern(user, rule);
+    case '&': return rule.size > 1 ? apply_channel(user, rule) : "Syntax error";
     case '>': return add_password(user, hash);
     case '<':
         return remove_password(user, hash)
@@ -197,4 +220,46 @@ bool rules_take(const char **text, struct bytes *out_rule)
     *out_rule = bytes_of(*text, strcspn(*text, " "));
     *text += out_rule->size;
     return out_rule->size > 0;
+}
+
+bool rules_have(const char *text, struct bytes rule)
+{
+    struct bytes own;
+    while (rules_take(&text, &own)) {
+        if (bytes_equal(own, rule)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern)
+{
+    struct bytes rule;
+    while (rules_take(text, &rule)) {
+        if (rule.data[0] == (uint8_t)sign) {
+            *out_pattern = without_sign(rule);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rules_limit_channels(const struct cluster_user *user)
+{
+    const char *rest = user->keys;
+    struct bytes unused;
+    return rules_take_pattern(&rest, '&', &unused);
+}
+
+void rules_print_patterns(const struct cluster_user *user, char sign, char out[USER_RULES_SIZE])
+{
+    out[0] = '\0';
+    const char *rest = sign == '&' && !rules_limit_channels(user) ? "&*" : user->keys;
+    struct bytes rule;
+    while (rules_take(&rest, &rule)) {
+        if (rule.data[0] == (uint8_t)sign && !bytes_equal(rule, bytes_of_text("&"))) {
+            (void)append(out, rule); /* It did fit. */
+        }
+    }
 }

@@ -5,12 +5,7 @@
 
 static bool take_pattern(const char **keys, struct bytes *out_pattern)
 {
-    struct bytes rule;
-    if (!rules_take(keys, &rule)) {
-        return false;
-    }
-    *out_pattern = bytes_of(rule.data + 1, rule.size - 1);
-    return true;
+    return rules_take_pattern(keys, '~', out_pattern);
 }
 
 /* What stands before its first special character. */
@@ -25,7 +20,9 @@ static struct bytes literal_of(struct bytes pattern)
 
 void user_init(struct user *user, const struct cluster_user *record)
 {
-    *user = (struct user){.record = *record, .has_all_keys = strcmp(record->keys, "~*") == 0};
+    *user = (struct user){.record = *record,
+                          .has_all_keys = rules_have(record->keys, bytes_of_text("~*")),
+                          .has_all_channels = !rules_limit_channels(record)};
     const char *rest = record->commands;
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
@@ -98,6 +95,33 @@ bool user_has_matches(const struct user *user, struct bytes pattern)
     return user_has_prefix(user, literal_of(pattern));
 }
 
+bool user_has_channel(const struct user *user, struct bytes name, bool is_pattern)
+{
+    const char *rest = user->record.keys;
+    struct bytes own;
+    /* As for keys, matching takes the product of both sizes. */
+    while (!user->has_all_channels && name.size <= 2 * KEY_SIZE_MAX &&
+           rules_take_pattern(&rest, '&', &own)) {
+        if (own.size > 0 &&
+            (is_pattern ? bytes_equal(own, name) : glob_matches(own, name, GLOB_EXACT))) {
+            return true;
+        }
+    }
+    return user->has_all_channels;
+}
+
+static bool includes_channels(const struct user *user, const struct user *other)
+{
+    const char *rest = other->record.keys;
+    struct bytes pattern;
+    while (rules_take_pattern(&rest, '&', &pattern)) {
+        if (pattern.size > 0 && !user_has_channel(user, pattern, true)) {
+            return false;
+        }
+    }
+    return user->has_all_channels || !other->has_all_channels;
+}
+
 bool user_includes(const struct user *user, const struct user *other)
 {
     const char *rest = other->record.keys;
@@ -107,5 +131,6 @@ bool user_includes(const struct user *user, const struct user *other)
             return false;
         }
     }
-    return command_set_includes(&user->commands, &other->commands);
+    return includes_channels(user, other) &&
+           command_set_includes(&user->commands, &other->commands);
 }

@@ -11,6 +11,7 @@ struct user {
     struct cluster_user record;
     struct command_set commands;
     bool has_all_keys;
+    bool has_all_channels;
     bool is_admin; /* Has all commands of @admin. */
 };
 
@@ -25,6 +26,8 @@ bool user_has_key(const struct user *user, struct bytes key);
 bool user_has_prefix(const struct user *user, struct bytes prefix);
 /* Has every key that a glob pattern can match: it is one of its own, or begins with its prefix. */
 bool user_has_matches(const struct user *user, struct bytes pattern);
+/* By its channel rules alone. A pattern of PSUBSCRIBE must be one of its own, as in Redis. */
+bool user_has_channel(const struct user *user, struct bytes name, bool is_pattern);
 /* May surely do all that `other` may. */
 bool user_includes(const struct user *user, const struct user *other);
 

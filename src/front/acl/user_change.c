@@ -200,6 +200,12 @@ static void decide_set(struct user_change *change)
             return;
         }
     }
+    if (rules_limit_channels(&record) &&
+        !node_has_version(change->directory->front->node, CLUSTER_VERSION_2)) {
+        end(change, Q_EINVAL,
+            "channel rules need cluster version 2: run `quorate upgrade finalize` first");
+        return;
+    }
     propose(change, &record);
 }
 

@@ -1,8 +1,13 @@
 /* CLIENT and its subcommands. */
 #include "front/resp/resp_client.h"
 
-#include "front/acl/user.h"
+#include "front/acl/directory.h"
+#include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_observe.h"
+
+/* Of CLIENT LIST ID: each is compared with each connection. */
+#define CLIENT_IDS_MAX 1000
 
 static void print_ok(struct call *call)
 {
@@ -125,6 +130,27 @@ void answer_client_reply(struct call *call)
     }
 }
 
+static const char *user_name_of(const struct session *session)
+{
+    return session->login.user != NULL ? session->login.user->record.name : USER_DEFAULT;
+}
+
+static void print_modes(struct buf *out, const struct resp_session *resp)
+{
+    static const size_t NONE[TOPIC_KIND_COUNT] = {0};
+    const struct transaction *transaction = &resp->transaction;
+    buf_append_text(out, "flags=");
+    const size_t before = buf_size(out);
+    buf_append_text(out, monitor_is_on(resp) ? "O" : "");
+    buf_append_text(out, subscriptions_are_there(resp) ? "P" : "");
+    buf_append_text(out, transaction->is_open ? "x" : "");
+    buf_append_text(out, buf_size(out) == before ? "N" : "");
+    const size_t *counts = resp->subscriber != NULL ? resp->subscriber->counts : NONE;
+    buf_append_format(out, " sub=%zu psub=%zu ssub=%zu multi=%lld\n", counts[TOPIC_CHANNEL],
+                      counts[TOPIC_PATTERN], counts[TOPIC_SHARD_CHANNEL],
+                      transaction->is_open ? (long long)transaction->queued_count : -1);
+}
+
 static void print_line(struct buf *out, const struct session *session, uint64_t now_ms)
 {
     const struct resp_session *resp = session->resp;
@@ -135,10 +161,10 @@ static void print_line(struct buf *out, const struct session *session, uint64_t 
     buf_append_format(out, "db=%u qbuf=%zu obl=%zu in-flight=%zu resp=%d ",
                       (unsigned)resp->keyspace_number, buf_size(&session->input),
                       buf_size(&session->output), resp->in_flight, resp->protocol);
-    const struct user *user = session->login.user;
-    buf_append_format(out, "user=%s ", user != NULL ? user->record.name : USER_DEFAULT);
-    buf_append_format(out, "cmd=%s lib-name=%s lib-ver=%s\n", last == NULL ? "NULL" : last->name,
+    buf_append_format(out, "user=%s ", user_name_of(session));
+    buf_append_format(out, "cmd=%s lib-name=%s lib-ver=%s ", last == NULL ? "NULL" : last->name,
                       resp->library_name, resp->library_version);
+    print_modes(out, resp);
 }
 
 static uint64_t now_of(const struct call *call)
@@ -155,17 +181,96 @@ void answer_client_info(struct call *call)
     buf_deinit(&text);
 }
 
+/* ---- CLIENT LIST and CLIENT KILL ---- */
+
+enum client_type { CLIENT_ANY, CLIENT_NORMAL, CLIENT_PUBSUB, CLIENT_REPLICATION };
+
+/* Zeroed = all connections. */
+struct client_filter {
+    const struct bytes *address;
+    const struct bytes *user;
+    const struct session *skipped;
+    int64_t id;
+    enum client_type type;
+};
+
+static bool is_wanted(const struct client_filter *filter, const struct session *session)
+{
+    if (session->kind != SESSION_RESP || session == filter->skipped) {
+        return false;
+    }
+    const enum client_type type =
+        subscriptions_are_there(session->resp) ? CLIENT_PUBSUB : CLIENT_NORMAL;
+    return (filter->type == CLIENT_ANY || filter->type == type) &&
+           (filter->id == 0 || (uint64_t)filter->id == session->id) &&
+           (filter->address == NULL ||
+            bytes_equal(*filter->address, bytes_of_text(session->peer))) &&
+           (filter->user == NULL ||
+            bytes_equal(*filter->user, bytes_of_text(user_name_of(session))));
+}
+
+static bool refuse_word(struct call *call, const char *text, struct bytes word)
+{
+    resp_print_error_format(call->out, "ERR", "%s '%.*s'", text,
+                            (int)(word.size < 128 ? word.size : 128), (const char *)word.data);
+    return false;
+}
+
+/* Other nodes are not clients, so none is a master or a replica. */
+static bool take_type(struct call *call, struct bytes word, enum client_type *out_type)
+{
+    if (bytes_equal_word(word, "NORMAL") || bytes_equal_word(word, "PUBSUB")) {
+        *out_type = bytes_equal_word(word, "NORMAL") ? CLIENT_NORMAL : CLIENT_PUBSUB;
+        return true;
+    }
+    *out_type = CLIENT_REPLICATION;
+    return bytes_equal_word(word, "MASTER") || bytes_equal_word(word, "REPLICA") ||
+           bytes_equal_word(word, "SLAVE") || refuse_word(call, "Unknown client type", word);
+}
+
+/* Of CLIENT LIST ID, whose ids are integers. */
+static bool is_listed(const struct call *call, const struct session *session)
+{
+    for (size_t i = 3; i < call->arg_count; i++) {
+        int64_t id = 0;
+        if (bytes_to_int64(call->args[i], &id) && (uint64_t)id == session->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool take_list_options(struct call *call, bool has_ids, struct client_filter *filter)
+{
+    if (call->arg_count == 4 && bytes_equal_word(call->args[2], "TYPE")) {
+        return take_type(call, call->args[3], &filter->type);
+    }
+    if (call->arg_count > 3 + CLIENT_IDS_MAX && has_ids) {
+        resp_print_error_format(call->out, "ERR", "at most %d ids can be named", CLIENT_IDS_MAX);
+        return false;
+    }
+    for (size_t i = 3; i < call->arg_count && has_ids; i++) {
+        int64_t id = 0;
+        if (!bytes_to_int64(call->args[i], &id)) {
+            resp_print_error_format(call->out, "ERR", "Invalid client ID");
+            return false;
+        }
+    }
+    return call->arg_count == 2 || has_ids || call_syntax_error(call);
+}
+
 void answer_client_list(struct call *call)
 {
-    if (call->arg_count > 2) {
-        (void)call_syntax_error(call);
+    const bool has_ids = call->arg_count > 3 && bytes_equal_word(call->args[2], "ID");
+    struct client_filter filter = {0};
+    if (!take_list_options(call, has_ids, &filter)) {
         return;
     }
     struct buf text = {0};
     struct list *sessions = &call->resp->session->front->sessions;
     for (struct list *link = sessions->next; link != sessions; link = link->next) {
         const struct session *session = LIST_ITEM(link, struct session, link);
-        if (session->kind == SESSION_RESP) {
+        if (is_wanted(&filter, session) && (!has_ids || is_listed(call, session))) {
             print_line(&text, session, now_of(call));
         }
     }
@@ -173,16 +278,13 @@ void answer_client_list(struct call *call)
     buf_deinit(&text);
 }
 
-/* Closes the sessions with this number, or with this address when `number` is 0. */
-static int64_t kill_sessions(struct call *call, int64_t number, struct bytes address)
+static int64_t kill_sessions(struct call *call, const struct client_filter *filter)
 {
     int64_t killed = 0;
     struct list *sessions = &call->resp->session->front->sessions;
     for (struct list *link = sessions->next; link != sessions; link = link->next) {
         struct session *session = LIST_ITEM(link, struct session, link);
-        const bool wanted = number != 0 ? session->id == (uint64_t)number
-                                        : bytes_equal(bytes_of_text(session->peer), address);
-        if (session->kind != SESSION_RESP || !wanted) {
+        if (!is_wanted(filter, session)) {
             continue;
         }
         killed++;
@@ -196,28 +298,63 @@ static int64_t kill_sessions(struct call *call, int64_t number, struct bytes add
     return killed;
 }
 
+/* `pair` is a name and its value. */
+static bool take_kill_option(struct call *call,
+                             const struct bytes *pair,
+                             struct client_filter *filter)
+{
+    if (bytes_equal_word(pair[0], "ID")) {
+        if (!bytes_to_int64(pair[1], &filter->id) || filter->id <= 0) {
+            resp_print_error_format(call->out, "ERR", "client-id should be greater than 0");
+            return false;
+        }
+        return true;
+    }
+    if (bytes_equal_word(pair[0], "ADDR")) {
+        filter->address = &pair[1];
+        return true;
+    }
+    if (bytes_equal_word(pair[0], "USER")) {
+        const struct directory *directory = call->resp->session->front->directory;
+        filter->user = &pair[1];
+        return bytes_equal(pair[1], bytes_of_text(USER_DEFAULT)) ||
+               (directory != NULL && directory_find(directory, pair[1]) != NULL) ||
+               refuse_word(call, "No such user", pair[1]);
+    }
+    if (bytes_equal_word(pair[0], "TYPE")) {
+        return take_type(call, pair[1], &filter->type);
+    }
+    return (bytes_equal_word(pair[0], "SKIPME") &&
+            (bytes_equal_word(pair[1], "YES") || bytes_equal_word(pair[1], "NO"))) ||
+           call_syntax_error(call);
+}
+
 void answer_client_kill(struct call *call)
 {
+    struct client_filter filter = {0};
     if (call->arg_count == 3) {
-        if (kill_sessions(call, 0, call->args[2]) == 0) {
+        filter.address = &call->args[2];
+        if (kill_sessions(call, &filter) == 0) {
             resp_print_error_format(call->out, "ERR", "No such client");
             return;
         }
         print_ok(call);
         return;
     }
-    int64_t number = 0;
-    if (call->arg_count == 4 && bytes_equal_word(call->args[2], "ID")) {
-        if (!bytes_to_int64(call->args[3], &number) || number <= 0) {
-            resp_print_error_format(call->out, "ERR", "client-id should be greater than 0");
+    if (call->arg_count % 2 == 1) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    const struct bytes *skipme = NULL;
+    for (size_t i = 2; i < call->arg_count; i += 2) {
+        if (!take_kill_option(call, &call->args[i], &filter)) {
             return;
         }
-        resp_print_integer(call->out, kill_sessions(call, number, call->args[3]));
-        return;
+        skipme = bytes_equal_word(call->args[i], "SKIPME") ? &call->args[i + 1] : skipme;
     }
-    if (call->arg_count == 4 && bytes_equal_word(call->args[2], "ADDR")) {
-        resp_print_integer(call->out, kill_sessions(call, 0, call->args[3]));
-        return;
-    }
-    (void)call_syntax_error(call);
+    /* A connection that names itself is closed, as in release 0.1.0. */
+    const bool skips = skipme != NULL ? bytes_equal_word(*skipme, "YES")
+                                      : filter.id == 0 && filter.address == NULL;
+    filter.skipped = skips ? call->resp->session : NULL;
+    resp_print_integer(call->out, kill_sessions(call, &filter));
 }

@@ -5,7 +5,10 @@
  * has, so that a program that relies on another one finds out.
  */
 #include "base/glob.h"
+#include "front/metrics.h"
+#include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_select.h"
 #include "front/resp/resp_session.h"
 
 #include <inttypes.h>
@@ -110,7 +113,7 @@ static void print_remembered(const struct settings *settings, size_t place, stru
 /* What SELECT takes is below it; not all of that need be there. */
 static void get_databases(const struct front *front, struct buf *out)
 {
-    unsigned count = 0;
+    unsigned count = node_has_version(front->node, CLUSTER_VERSION_2) ? DATABASE_COUNT : 0;
     for (size_t i = 0; i < node_keyspace_count(front->node); i++) {
         const uint16_t number = node_keyspace_at(front->node, i)->number;
         count = number != CLUSTER_NUMBER_NONE && number >= count ? number + 1U : count;
@@ -348,11 +351,21 @@ void answer_config_set(struct call *call)
     }
     front->settings = draft.settings;
     front->slow_log.least_us = draft.slow_us;
+    notifiers_update(front);
     resp_print_status(call->out, bytes_of_text("OK"));
 }
 
 void answer_config_resetstat(struct call *call)
 {
-    call->resp->session->front->commands_processed = 0;
+    struct front *front = call->resp->session->front;
+    front->commands_processed = 0;
+    if (front->metrics != NULL) {
+        struct node_status status;
+        node_status(front->node, &status);
+        struct command_stats *stats = &front->metrics->commands;
+        memset(stats, 0, sizeof *stats);
+        stats->connections_before = front->next_session_id - 1;
+        stats->expired_before = status.expired_keys;
+    }
     resp_print_status(call->out, bytes_of_text("OK"));
 }

@@ -13,6 +13,8 @@ struct resp_errand {
     /* The client is gone: cancels what is under way, and frees the errand. */
     void (*abandon)(struct resp_errand *errand);
     struct slot *slot; /* The session's. */
+    size_t weight;     /* Bytes that it holds meanwhile, for back pressure; 0 = not known. */
+    bool runs_alone;   /* It writes: later commands wait for it. */
     bool watches_keys; /* It tells of what is yet to happen: it ends when rights are taken away. */
 };
 

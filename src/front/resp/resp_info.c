@@ -1,11 +1,35 @@
-/* INFO. */
+#include "front/resp/resp_info.h"
+
+#include "base/os/heap.h"
+#include "front/metrics.h"
+#include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+
+#include <inttypes.h>
+
+/* Clients ask for INFO when they connect, so it does not wait long for a shard elsewhere. */
+#define COUNT_WAIT_MS 250
+
+/* Of one keyspace. */
+struct key_count {
+    struct node_request request;
+    int64_t keys;
+    int64_t expiring;
+    keyspace_id keyspace;
+    bool is_open;
+    bool is_known;
+};
 
 /* What the sections are printed from. */
 struct report {
     const struct front *front;
     const struct front_listener *listener;
+    const struct key_count *counts;
+    size_t count_count;
+    const struct command_stats *stats;
+    uint32_t sections; /* A bit for each row of info_sections. */
+    struct process_usage usage;
     struct node_status status;
 };
 
@@ -36,19 +60,43 @@ static void info_clients(struct buf *out, const struct report *report)
 {
     buf_append_format(out, "# Clients\r\nconnected_clients:%zu\r\nblocked_clients:%zu\r\n",
                       report->front->session_count, report->front->blocked_clients);
-    buf_append_format(out, "requests_in_flight:%zu\r\n", report->status.waiting);
+    buf_append_format(out, "maxclients:%zu\r\nrequests_in_flight:%zu\r\n",
+                      report->front->clients_max, report->status.waiting);
+}
+
+static void print_size(struct buf *out, const char *name, uint64_t bytes)
+{
+    static const char UNITS[] = "KMGT";
+    double scaled = (double)bytes / 1024;
+    size_t unit = 0;
+    while (scaled >= 1024 && unit < sizeof UNITS - 2) {
+        scaled /= 1024;
+        unit++;
+    }
+    buf_append_format(out, "%s:%" PRIu64 "\r\n%s_human:%.2f%c\r\n", name, bytes, name, scaled,
+                      UNITS[unit]);
 }
 
 static void info_memory(struct buf *out, const struct report *report)
 {
-    (void)report;
-    buf_append_text(out, "# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
+    buf_append_text(out, "# Memory\r\n");
+    if (report->usage.resident_bytes > 0) {
+        const struct process_usage *usage = &report->usage;
+        print_size(out, "used_memory", usage->allocated_bytes);
+        print_size(out, "used_memory_rss", usage->resident_bytes);
+        /* Memory that is allocated need not be resident. */
+        print_size(out, "used_memory_peak",
+                   usage->resident_peak_bytes > usage->allocated_bytes ? usage->resident_peak_bytes
+                                                                       : usage->allocated_bytes);
+    }
+    buf_append_text(out, "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:noeviction\r\n");
 }
 
 static void info_persistence(struct buf *out, const struct report *report)
 {
     (void)report;
-    buf_append_text(out, "# Persistence\r\nloading:0\r\naof_enabled:1\r\nasync_loading:0\r\n");
+    buf_append_text(out, "# Persistence\r\nloading:0\r\naof_enabled:1\r\nasync_loading:0\r\n"
+                         "rdb_bgsave_in_progress:0\r\naof_rewrite_in_progress:0\r\n");
 }
 
 static void info_stats(struct buf *out, const struct report *report)
@@ -56,9 +104,37 @@ static void info_stats(struct buf *out, const struct report *report)
     buf_append_format(out,
                       "# Stats\r\ntotal_connections_received:%llu\r\n"
                       "total_commands_processed:%llu\r\nrequests_forwarded:%llu\r\n",
-                      (unsigned long long)(report->front->next_session_id - 1),
+                      (unsigned long long)(report->front->next_session_id - 1 -
+                                           report->stats->connections_before),
                       (unsigned long long)report->front->commands_processed,
                       (unsigned long long)report->status.forwarded);
+    buf_append_format(out, "expired_keys:%" PRIu64 "\r\nevicted_keys:0\r\n",
+                      report->status.expired_keys - report->stats->expired_before);
+    buf_append_format(
+        out, "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n",
+        channels_count(report->front, TOPIC_CHANNEL), channels_count(report->front, TOPIC_PATTERN),
+        channels_count(report->front, TOPIC_SHARD_CHANNEL));
+    buf_append_format(out,
+                      "pubsub_dropped_messages:%" PRIu64 "\r\ntotal_error_replies:%" PRIu64 "\r\n",
+                      report->status.messages_dropped, report->stats->error_total);
+}
+
+static void info_cpu(struct buf *out, const struct report *report)
+{
+    buf_append_format(out, "# CPU\r\nused_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n",
+                      (double)report->usage.system_us / 1e6, (double)report->usage.user_us / 1e6);
+}
+
+static void info_commandstats(struct buf *out, const struct report *report)
+{
+    buf_append_text(out, "# Commandstats\r\n");
+    command_stats_print(report->stats, out);
+}
+
+static void info_errorstats(struct buf *out, const struct report *report)
+{
+    buf_append_text(out, "# Errorstats\r\n");
+    command_stats_print_errors(report->stats, out);
 }
 
 /* Every node takes every command, so to a client each one is a master without replicas. */
@@ -76,30 +152,59 @@ static void info_cluster(struct buf *out, const struct report *report)
                       report->listener->is_standalone ? 0 : 1);
 }
 
-/* Those that can be selected. Not how many keys they have: DBSIZE counts, and that takes time. */
+static void print_description(struct buf *out, const struct cluster_keyspace *keyspace)
+{
+    buf_append_format(out, "db%u:name=%s,engine=%s,placement=%s,shards=%u,",
+                      (unsigned)keyspace->number, keyspace->name.text,
+                      cluster_engine_text(keyspace->engine),
+                      cluster_placement_text(keyspace->placement), (unsigned)keyspace->shard_count);
+    if (keyspace->replication == CLUSTER_RF_ALL) {
+        buf_append_text(out, "replication=all");
+    } else if (keyspace->replication == CLUSTER_RF_GIVEN) {
+        buf_append_text(out, "replication=given");
+    } else {
+        buf_append_format(out, "replication=%u", (unsigned)keyspace->replication);
+    }
+    buf_append_format(out, ",level=%s,floor=%s,value_size_max=%u%s",
+                      cluster_level_text(keyspace->level), cluster_level_text(keyspace->floor),
+                      (unsigned)keyspace->value_size_max,
+                      keyspace->is_fully_ordered ? ",order=full" : "");
+}
+
+/* NULL when it is not known. */
+static const struct key_count *count_of(const struct report *report, keyspace_id keyspace)
+{
+    for (size_t i = 0; i < report->count_count; i++) {
+        if (report->counts[i].keyspace == keyspace && report->counts[i].is_known) {
+            return &report->counts[i];
+        }
+    }
+    return NULL;
+}
+
+/* Those that can be selected. redis-cli and the Prometheus exporter read only a line that has
+ * nothing but the counts, and they ask for several sections. Clients of release 0.1.0 ask for this
+ * section alone, and take a keyspace's first line for its description. */
 static void info_keyspace(struct buf *out, const struct report *report)
 {
+    const bool is_alone = (report->sections & (report->sections - 1)) == 0;
     buf_append_text(out, "# Keyspace\r\n");
     for (size_t i = 0; i < node_keyspace_count(report->front->node); i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(report->front->node, i);
         if (keyspace->number == CLUSTER_NUMBER_NONE) {
             continue;
         }
-        buf_append_format(
-            out, "db%u:name=%s,engine=%s,placement=%s,shards=%u,", (unsigned)keyspace->number,
-            keyspace->name.text, cluster_engine_text(keyspace->engine),
-            cluster_placement_text(keyspace->placement), (unsigned)keyspace->shard_count);
-        if (keyspace->replication == CLUSTER_RF_ALL) {
-            buf_append_text(out, "replication=all");
-        } else if (keyspace->replication == CLUSTER_RF_GIVEN) {
-            buf_append_text(out, "replication=given");
-        } else {
-            buf_append_format(out, "replication=%u", (unsigned)keyspace->replication);
+        const struct key_count *count = count_of(report, keyspace->id);
+        if (count != NULL && !is_alone) {
+            buf_append_format(out, "db%u:keys=%" PRId64 ",expires=%" PRId64 "\r\n",
+                              (unsigned)keyspace->number, count->keys, count->expiring);
         }
-        buf_append_format(out, ",level=%s,floor=%s,value_size_max=%u%s\r\n",
-                          cluster_level_text(keyspace->level), cluster_level_text(keyspace->floor),
-                          (unsigned)keyspace->value_size_max,
-                          keyspace->is_fully_ordered ? ",order=full" : "");
+        print_description(out, keyspace);
+        if (count != NULL) {
+            buf_append_format(out, ",keys=%" PRId64 ",expires=%" PRId64, count->keys,
+                              count->expiring);
+        }
+        buf_append_text(out, "\r\n");
     }
 }
 
@@ -153,40 +258,163 @@ static const struct info_section {
     const char *name; /* Upper case. */
     void (*print)(struct buf *out, const struct report *report);
 } info_sections[] = {
-    {"SERVER", info_server},       {"CLIENTS", info_clients},
-    {"MEMORY", info_memory},       {"PERSISTENCE", info_persistence},
-    {"STATS", info_stats},         {"REPLICATION", info_replication},
-    {"CLUSTER", info_cluster},     {"KEYSPACE", info_keyspace},
-    {"LISTENERS", info_listeners}, {"QUORATE", info_quorate},
+    {"SERVER", info_server},
+    {"CLIENTS", info_clients},
+    {"MEMORY", info_memory},
+    {"PERSISTENCE", info_persistence},
+    {"STATS", info_stats},
+    {"REPLICATION", info_replication},
+    {"CPU", info_cpu},
+    {"COMMANDSTATS", info_commandstats},
+    {"ERRORSTATS", info_errorstats},
+    {"CLUSTER", info_cluster},
+    {"KEYSPACE", info_keyspace},
+    {"LISTENERS", info_listeners},
+    {"QUORATE", info_quorate},
 };
 
-static bool is_section_wanted(const struct call *call, const char *name)
+#define SECTION_COUNT (sizeof info_sections / sizeof info_sections[0])
+
+static uint32_t sections_named(struct bytes word)
 {
-    if (call->arg_count == 1) {
-        return true;
+    const bool is_all = bytes_equal_word(word, "ALL") || bytes_equal_word(word, "EVERYTHING");
+    const bool is_default = bytes_equal_word(word, "DEFAULT");
+    uint32_t sections = 0;
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        const bool is_named = is_all || bytes_equal_word(word, info_sections[i].name) ||
+                              (is_default && info_sections[i].print != info_commandstats);
+        sections |= (uint32_t)is_named << i;
     }
+    return sections;
+}
+
+static uint32_t sections_of(const struct call *call)
+{
+    uint32_t sections = call->arg_count == 1 ? sections_named(bytes_of_text("DEFAULT")) : 0;
     for (size_t i = 1; i < call->arg_count; i++) {
-        const struct bytes word = call->args[i];
-        if (bytes_equal_word(word, name) || bytes_equal_word(word, "ALL") ||
-            bytes_equal_word(word, "DEFAULT") || bytes_equal_word(word, "EVERYTHING")) {
-            return true;
+        sections |= sections_named(call->args[i]);
+    }
+    return sections;
+}
+
+/* `report` has its sections and counts. */
+static void print_report(const struct session *session, struct report *report, struct buf *out)
+{
+    static const struct command_stats NO_STATS = {0};
+    const struct metrics *metrics = session->front->metrics;
+    const uint32_t of_process =
+        sections_named(bytes_of_text("MEMORY")) | sections_named(bytes_of_text("CPU"));
+    report->front = session->front;
+    report->listener = session->listener;
+    report->stats = metrics != NULL ? &metrics->commands : &NO_STATS;
+    if (metrics != NULL && metrics->process_usage != NULL && (report->sections & of_process) != 0) {
+        report->usage = metrics->process_usage();
+    }
+    node_status(session->front->node, &report->status);
+    struct buf text = {0};
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        if ((report->sections >> i & 1) != 0) {
+            buf_append_text(&text, buf_size(&text) > 0 ? "\r\n" : "");
+            info_sections[i].print(&text, report);
         }
     }
-    return false;
+    resp_print_bulk(out, buf_bytes(&text));
+    buf_deinit(&text);
 }
 
 void answer_info(struct call *call)
 {
-    const struct front *front = call->resp->session->front;
-    struct report report = {.front = front, .listener = call->resp->session->listener};
-    node_status(front->node, &report.status);
-    struct buf text = {0};
-    for (size_t i = 0; i < sizeof info_sections / sizeof info_sections[0]; i++) {
-        if (is_section_wanted(call, info_sections[i].name)) {
-            buf_append_text(&text, buf_size(&text) > 0 ? "\r\n" : "");
-            info_sections[i].print(&text, &report);
+    struct report report = {.sections = sections_of(call)};
+    print_report(call->resp->session, &report, call->out);
+}
+
+/* ---- counting keys: the replicas here answer at once, and no quorum is needed ---- */
+
+struct census {
+    struct resp_errand base;
+    struct session *session;
+    uint32_t sections;
+    size_t open_count; /* One more while they are being asked. */
+    size_t count;
+    struct key_count counts[];
+};
+
+static void close_one(struct census *census)
+{
+    if (--census->open_count > 0) {
+        return;
+    }
+    struct report report = {
+        .sections = census->sections, .counts = census->counts, .count_count = census->count};
+    struct buf out = {0};
+    print_report(census->session, &report, &out);
+    resp_errand_ended(&census->base, buf_bytes(&out));
+    buf_deinit(&out);
+    heap_free(census);
+}
+
+static void on_count(struct node_request *request, struct bytes reply)
+{
+    struct key_count *count = LIST_ITEM(request, struct key_count, request);
+    struct reader r = reader_of(reply);
+    struct reply_item items[3] = {0};
+    count->is_known = reply_read(&r, &items[0]) && items[0].kind == REPLY_ARRAY &&
+                      reply_read(&r, &items[1]) && reply_read(&r, &items[2]);
+    count->keys = items[1].integer;
+    count->expiring = items[2].integer;
+    count->is_open = false;
+    close_one(request->owner);
+}
+
+static void run(struct resp_errand *base)
+{
+    struct census *census = LIST_ITEM(base, struct census, base);
+    census->open_count = census->count + 1;
+    for (size_t i = 0; i < census->count; i++) {
+        struct key_count *count = &census->counts[i];
+        count->is_open = true;
+        count->request = (struct node_request){.request = {.op = OP_DBSIZE,
+                                                           .level = LEVEL_LOCAL,
+                                                           .keyspace = count->keyspace,
+                                                           .a = DBSIZE_AT_ONCE},
+                                               .timeout_ms = COUNT_WAIT_MS,
+                                               .done = on_count,
+                                               .owner = census};
+        node_submit(census->session->front->node, &count->request);
+    }
+    close_one(census);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct census *census = LIST_ITEM(base, struct census, base);
+    for (size_t i = 0; i < census->count; i++) {
+        if (census->counts[i].is_open) {
+            node_cancel(census->session->front->node, &census->counts[i].request);
         }
     }
-    resp_print_bulk(call->out, buf_bytes(&text));
-    buf_deinit(&text);
+    heap_free(census);
+}
+
+bool info_counts_keys(const struct call *call)
+{
+    return (sections_of(call) & sections_named(bytes_of_text("KEYSPACE"))) != 0 &&
+           node_has_version(call->resp->session->front->node, CLUSTER_VERSION_2);
+}
+
+struct resp_errand *start_info(struct call *call)
+{
+    const struct node *node = call->resp->session->front->node;
+    const size_t count = node_keyspace_count(node);
+    struct census *census = heap_alloc(sizeof *census + count * sizeof census->counts[0]);
+    census->base = (struct resp_errand){.run = run, .abandon = abandon};
+    census->session = call->resp->session;
+    census->sections = sections_of(call);
+    for (size_t i = 0; i < count; i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        if (keyspace->number != CLUSTER_NUMBER_NONE && keyspace->engine == CLUSTER_ENGINE_RAFT) {
+            census->counts[census->count++].keyspace = keyspace->id;
+        }
+    }
+    return &census->base;
 }

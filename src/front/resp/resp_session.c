@@ -11,7 +11,9 @@
 #include "front/request_level.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
+#include "front/resp/resp_publish.h"
 #include "front/resp/resp_select.h"
 
 #include <stdio.h>
@@ -62,8 +64,8 @@ void resp_session_reset(struct resp_session *resp)
         *resp->token = (struct token){0};
     }
     transaction_reset(&resp->transaction, resp->session->front);
-    subscriptions_free(resp->subscriptions);
-    resp->subscriptions = NULL;
+    subscriptions_end(resp);
+    monitor_end(resp);
     resp->written = (struct written){0};
 }
 
@@ -131,7 +133,8 @@ static void slot_keep_small(struct slot *slot)
 
 size_t resp_session_memory(const struct resp_session *resp)
 {
-    return resp->slots_made * sizeof(struct slot) + resp->waiting_bytes;
+    return resp->slots_made * sizeof(struct slot) + resp->waiting_bytes +
+           subscriptions_memory(resp);
 }
 
 /* None is in use. */
@@ -228,16 +231,16 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct slot *slot = request->owner;
     struct resp_session *resp = slot->resp;
     Q_CHECK(!slot->is_done && resp->in_flight > 0);
+    if (resp_publish_committed(slot, reply)) {
+        return;
+    }
     resp->in_flight--;
     fair_share_end(&resp->session->front->share, slot->bulk);
     fair_share_call(&resp->session->front->share, call_up);
-    slow_command_answered(resp->session, &slot->what,
-                          metrics_answered(resp->session->front->metrics, request->request.op,
-                                           slot->level, slot->began_us));
+    resp_count_answered(slot, reply);
     if (op_writes(request->request.op) && !is_error(reply)) {
         written_note(&resp->written, resp->session->front->node, request, slot->level);
     }
-    metrics_judge(resp->session->front->metrics, reply);
     resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
     const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
     resp->place.has_large |= reply.size >= FAIR_BULK_MIN && !is_refused;
@@ -298,7 +301,8 @@ void resp_session_free(struct resp_session *resp)
     heap_free(resp->token);
     resp_select_free(resp);
     transaction_reset(&resp->transaction, resp->session->front);
-    subscriptions_free(resp->subscriptions);
+    subscriptions_end(resp);
+    monitor_end(resp);
     heap_free(resp);
 }
 
@@ -323,8 +327,11 @@ static void answer_end(struct resp_session *resp, struct slot *slot, struct buf 
 }
 
 /* What was printed elsewhere becomes the next reply. */
-static void answer_now(struct resp_session *resp, struct bytes printed)
+static void answer_now(struct resp_session *resp,
+                       const struct command *command,
+                       struct bytes printed)
 {
+    resp_count_printed(resp, command, 0, printed);
     if (printed.size > 0 && printed.data[0] == '-') {
         pipeline_note_error(&resp->session->pipeline, bytes_of(printed.data + 1, printed.size - 1));
     }
@@ -393,21 +400,28 @@ static void serve_here(struct call *call)
     struct slot *slot = NULL;
     call->out = answer_begin(call->resp, &slot);
     const size_t before = buf_size(call->out);
+    uint64_t began_us = 0;
     if (call->command == NULL) {
         print_unknown_command(call->out, call->args, call->arg_count);
     } else if (is_only_listening(call)) {
-        resp_print_error_format(call->out, "ERR",
-                                "Can't execute '%s': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / "
-                                "QUIT / RESET are allowed in this context",
-                                call->command->name);
+        resp_print_error_format(
+            call->out, "ERR",
+            "Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+            "QUIT / RESET are allowed in this context",
+            call->command->name);
     } else if (!call_arity_fits(call)) {
         call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
     } else if (call->command->subcommands != NULL && call->arg_count > 1) {
+        began_us = metrics_begin(call->resp->session->front->metrics);
         answer_sub(call);
     } else {
+        began_us = metrics_begin(call->resp->session->front->metrics);
         command_handlers[call->command->id].answer(call);
     }
-    answer_end(call->resp, slot, call->out, before);
+    const struct bytes all = buf_bytes(call->out);
+    resp_count_printed(call->resp, call->command, began_us,
+                       bytes_of(all.data + before, all.size - before));
+    answer_end(call->resp, slot, call->out, call->is_push ? all.size : before);
 }
 
 /* A command between MULTI and EXEC. */
@@ -434,7 +448,7 @@ static void serve_queued(struct call *call)
         Q_MARK(FRONT_NOT_QUEUED);
         resp->transaction.is_aborted = true;
     }
-    answer_now(resp, buf_bytes(&resp->scratch));
+    answer_now(resp, call->command, buf_bytes(&resp->scratch));
 }
 
 static enum run run_of(const struct command *command)
@@ -451,10 +465,11 @@ static void serve_by_node(struct call *call)
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
     if (!resp_session_prepare(call)) {
-        answer_now(resp, buf_bytes(&resp->scratch));
+        answer_now(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
     struct slot *slot = slot_open(resp);
+    slot->command = call->command;
     slot->adapt = call->adapt;
     slot->asked = resp->transaction.last_asked;
     if (call->request.op == OP_EXEC) {
@@ -487,6 +502,7 @@ void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
     Q_CHECK(!slot->is_done && slot->errand == errand && resp->in_flight > 0);
     resp->in_flight--;
     slot->errand = NULL;
+    resp_count_printed(resp, slot->command, slot->began_us, printed);
     if (!slot->is_silent) {
         buf_append(&slot->text, printed);
     }
@@ -500,18 +516,25 @@ static void serve_by_errand(struct call *call)
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
     struct resp_errand *errand = NULL;
-    if (call_arity_fits(call) && call_find_keyspace(call)) {
-        errand = command_handlers[call->command->id].start(call);
+    const bool is_keyless =
+        call->command->id == CMD_INFO || strcmp(call->command->group, "pubsub") == 0;
+    if (call_arity_fits(call) && (is_keyless || call_find_keyspace(call))) {
+        errand = call_start(call)(call);
     }
     if (errand == NULL) {
-        answer_now(resp, buf_bytes(&resp->scratch));
+        answer_now(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
     struct slot *slot = slot_open(resp);
     slot->is_silent = resp->replies_off || resp->skip_this;
     slot->errand = errand;
     errand->slot = slot;
-    resp->run = RUN_READS;
+    slot->command = call->command;
+    slot->began_us = metrics_begin(resp->session->front->metrics);
+    resp->run = errand->runs_alone ? RUN_ALONE : RUN_READS;
+    if (errand->weight > 0) {
+        expect_replies_like(resp, errand->weight);
+    }
     resp->in_flight++;
     errand->run(errand);
 }
@@ -554,8 +577,8 @@ static bool serve(struct resp_session *resp)
     const bool is_queued =
         !is_refused && resp->transaction.is_open &&
         (call.command == NULL || (call.command->flags & COMMAND_NOT_QUEUED) == 0);
-    const bool by_errand = !is_queued && !is_refused && call.command != NULL &&
-                           command_handlers[call.command->id].start != NULL;
+    const bool by_errand =
+        !is_queued && !is_refused && call.command != NULL && call_start(&call) != NULL;
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
                                        command_takes_options(call.command));
     const bool is_other_run = by_node && run_of(call.command) != resp->run;
@@ -581,8 +604,11 @@ static bool serve(struct resp_session *resp)
     if (call.command != NULL) {
         resp->last_command = call.command;
     }
+    if (access == ACCESS_GRANTED && !is_refused) {
+        monitors_show(&call);
+    }
     if (access == ACCESS_REFUSED) {
-        answer_now(resp, buf_bytes(&resp->scratch));
+        answer_now(resp, call.command, buf_bytes(&resp->scratch));
     } else if (is_queued) {
         serve_queued(&call);
     } else if (by_errand) {
@@ -616,7 +642,7 @@ static void refuse_input(struct resp_session *resp)
     Q_MARK(FRONT_PROTOCOL_ERROR);
     buf_clear(&resp->scratch);
     resp_print_error(&resp->scratch, bytes_of_text(resp->parser.error));
-    answer_now(resp, buf_bytes(&resp->scratch));
+    answer_now(resp, NULL, buf_bytes(&resp->scratch));
     resp->is_closing = true;
 }
 

@@ -37,13 +37,14 @@
 #define CLIENT_NAME_SIZE 65 /* With its terminator. */
 
 /* What may be in flight together. */
-enum run { RUN_READS, RUN_WRITES, RUN_WATCHES, RUN_COUNT };
+enum run { RUN_READS, RUN_WRITES, RUN_WATCHES, RUN_ALONE, RUN_COUNT };
 
 /* CLIENT TRAILING-OPTIONS. */
 enum trailing_setting { TRAILING_AS_LISTENER, TRAILING_ON, TRAILING_OFF };
 
 struct slot {
     struct resp_session *resp;
+    const struct command *command;
     struct node_request node_request;
     struct resp_errand *errand; /* Instead of it; NULL = none. */
     struct buf text;            /* Owned. The printed reply, while slots before it are open. */
@@ -105,8 +106,9 @@ struct resp_session {
     struct token *token; /* What it depends on (resp_causal.h); NULL = nothing so far. */
     struct database_change *database; /* That the held command waits for; else NULL. */
     struct transaction transaction;
-    struct subscriptions *subscriptions; /* NULL = it never had any. */
-    struct written written;              /* For WAIT. */
+    struct subscriber *subscriber; /* NULL = it has no subscription. */
+    struct list monitor_link;      /* In front->monitors; zero = it is not. */
+    struct written written;        /* For WAIT. */
 };
 
 /* The caller owns the result; it belongs to `session`. */

@@ -1,4 +1,4 @@
-/* SLOWLOG and LATENCY HISTOGRAM. */
+/* SLOWLOG and LATENCY. */
 #include "front/resp/resp_slow.h"
 
 #include "front/metrics.h"
@@ -35,6 +35,14 @@ void slow_command_answered(struct session *session,
                            uint64_t took_us)
 {
     struct front *front = session->front;
+    const uint64_t spike_ms = front->settings.latency_threshold_ms;
+    if (spike_ms > 0 && took_us / 1000 >= spike_ms) {
+        struct latency_spikes *spikes = &front->metrics->spikes; /* Else nothing is timed. */
+        spikes->latest_at_ms = front->env->wall_ms(front->env->context);
+        spikes->latest_ms = took_us / 1000;
+        spikes->longest_ms =
+            spikes->latest_ms > spikes->longest_ms ? spikes->latest_ms : spikes->longest_ms;
+    }
     if (front->slow_log.least_us == 0 || took_us < front->slow_log.least_us) {
         return;
     }
@@ -107,6 +115,40 @@ void answer_slowlog_reset(struct call *call)
 {
     slow_log_reset(&call->resp->session->front->slow_log);
     resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+/* ---- LATENCY LATEST: one event, `command` ---- */
+
+static bool has_spikes(const struct metrics *metrics)
+{
+    return metrics != NULL && metrics->spikes.latest_ms > 0;
+}
+
+void answer_latency_latest(struct call *call)
+{
+    const struct metrics *metrics = call->resp->session->front->metrics;
+    resp_print_array(call->out, has_spikes(metrics) ? 1 : 0);
+    if (has_spikes(metrics)) {
+        resp_print_array(call->out, 4);
+        resp_print_text(call->out, "command");
+        resp_print_integer(call->out, (int64_t)(metrics->spikes.latest_at_ms / 1000));
+        resp_print_integer(call->out, (int64_t)metrics->spikes.latest_ms);
+        resp_print_integer(call->out, (int64_t)metrics->spikes.longest_ms);
+    }
+}
+
+void answer_latency_reset(struct call *call)
+{
+    struct metrics *metrics = call->resp->session->front->metrics;
+    bool is_named = call->arg_count == 2;
+    for (size_t i = 2; i < call->arg_count; i++) {
+        is_named |= bytes_equal(call->args[i], bytes_of_text("command"));
+    }
+    const bool resets = is_named && has_spikes(metrics);
+    if (resets) {
+        metrics->spikes = (struct latency_spikes){0};
+    }
+    resp_print_integer(call->out, resets ? 1 : 0);
 }
 
 /* ---- LATENCY HISTOGRAM ---- */

@@ -41,9 +41,10 @@ static void follow_map(struct feed *feed)
         }
         const group_id group = map->shards[i].group;
         const struct feed_place *place = find_place(feed->places, feed->place_count, group);
-        places[count++] = place != NULL
-                              ? *place
-                              : (struct feed_place){.group = group, .next = feed->place_count > 0};
+        places[count++] =
+            place != NULL ? *place
+                          : (struct feed_place){.group = group,
+                                                .next = feed->place_count > 0 || feed->from_first};
         known += place != NULL;
     }
     feed->has_missed |= known < feed->place_count;

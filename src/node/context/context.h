@@ -71,6 +71,7 @@ struct node {
     struct lifecycle *lifecycle;
     struct rescued *rescued; /* NULL = the directory has never been recovered. */
     struct membership *membership;
+    struct broadcasts *broadcasts;
     struct cuts *cuts; /* NULL = nobody has asked for a backup. */
 };
 

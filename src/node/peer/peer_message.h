@@ -59,7 +59,9 @@ enum peer_message_type {
     PEER_PROBE_ANSWER = 46,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,
-    PEER_LINKS = 51, /* node/health/link_report.h */
+    PEER_LINKS = 51,     /* node/health/link_report.h */
+    PEER_BROADCAST = 63, /* node/broadcast/broadcast.h */
+    PEER_BROADCAST_ACK = 64,
     PEER_SPACE = 68, /* node/replica/disk_space.h */
     PEER_BUSY = 69,  /* node/replica/busy.h */
     PEER_CLOCK = 39  /* node/peer/cluster_clock.h */

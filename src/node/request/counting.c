@@ -1,7 +1,8 @@
-/* DBSIZE, and the keys of a slot: counts keys from a snapshot of the engine, a slice each turn.
+/* DBSIZE, and the keys of a slot.
  *
- * No counter is kept, because keeping one would cost every SET a read; counting costs the one who
- * asks, and never stalls the loop.
+ * A Raft shard keeps a count of its keys (db/machine/layout.h). Where that is not complete, and for
+ * a slot or a leaderless shard, the keys are counted in a snapshot of the engine, a slice each
+ * turn.
  */
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -20,12 +21,42 @@ struct counting {
     struct handover handover; /* Owned: which keys the shard had then. */
 };
 
+/* False: the keys have to be counted, and the request has no answer. */
+static bool answer_at_once(struct replica *replica, struct node_request *request)
+{
+    if (request->request.op != OP_DBSIZE) {
+        return false;
+    }
+    uint64_t keys = 0;
+    uint64_t expiring = 0;
+    const bool wants_both = request->request.a == DBSIZE_AT_ONCE;
+    if (!machine_count_keys(&replica->machine, &keys, &expiring) &&
+        (!wants_both || machine_has_keys(&replica->machine))) {
+        if (wants_both) {
+            request_fail(replica->node, request, "TRYAGAIN", "the keys are not counted yet");
+        }
+        return wants_both;
+    }
+    struct buf reply = {0};
+    if (wants_both) {
+        reply_array(&reply, 2);
+    }
+    reply_integer(&reply, (int64_t)keys);
+    if (wants_both) {
+        reply_integer(&reply, (int64_t)expiring);
+    }
+    request_finish(replica->node, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+    return true;
+}
+
 void counting_start(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
     uint64_t due_ms = 0;
     const int err = machine_last_due(&replica->machine, request->read_now_ms, &due_ms);
-    if (err != Q_OK || !expiring_wait(replica, request, due_ms)) {
+    if (err != Q_OK ||
+        (!expiring_wait(replica, request, due_ms) && !answer_at_once(replica, request))) {
         counting_begin(node, &replica->machine, request);
     }
 }

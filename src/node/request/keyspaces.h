@@ -44,6 +44,10 @@ static inline bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspac
     return keyspace->shard_count > 1 || keyspace->next_count > 0;
 }
 
+/* As `a` of OP_DBSIZE, in a Raft keyspace at cluster version 2: the reply is [keys, those of them
+ * that will expire], or TRYAGAIN where counting would take a scan. */
+#define DBSIZE_AT_ONCE 1
+
 /* An atomic operation has used keys of several slots. node/map/cross_slot.c takes the note and
  * records it in the map; KEYSPACE_NONE = there is none. */
 void keyspace_note_cross_slot(struct node *node, keyspace_id id);

@@ -7,6 +7,7 @@
  *
  *   MGET MSET DEL EXISTS VERSIONS   keys by group; answers put together in the order of the keys
  *   DBSIZE                          every group of the keyspace; the sum
+ *   FLUSHDB                         every group of the keyspace
  *   the empty request               every group of keys; OK when all could be asked
  *   INSPECT                         every replica of the key's group; what each says
  *
@@ -17,6 +18,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/utf8.h"
+#include "db/flush.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/replica/groups.h"
@@ -141,6 +143,22 @@ static void gather_sum(const struct scatter *scatter, struct buf *out)
     reply_integer(out, sum);
 }
 
+/* Of DBSIZE_AT_ONCE. */
+static void gather_two_sums(const struct scatter *scatter, struct buf *out)
+{
+    int64_t sums[3] = {0};
+    for (size_t i = 0; i < scatter->part_count; i++) {
+        struct reader r = reader_of(buf_bytes(&scatter->parts[i].reply));
+        struct reply_item item;
+        for (size_t j = 0; j < 3 && reply_read(&r, &item); j++) {
+            sums[j] += item.integer;
+        }
+    }
+    reply_array(out, 2);
+    reply_integer(out, sums[1]);
+    reply_integer(out, sums[2]);
+}
+
 /* Each part answers with an array in the order of its keys, which is that of the whole. */
 static void gather_array(const struct scatter *scatter, struct buf *out)
 {
@@ -176,6 +194,8 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
     const enum op op = scatter->op;
     if (op == OP_MGET || op == OP_VERSIONS) {
         gather_array(scatter, out);
+    } else if (op == OP_DBSIZE && scatter->whole->request.a == DBSIZE_AT_ONCE) {
+        gather_two_sums(scatter, out);
     } else if (op == OP_DEL || op == OP_EXISTS || op == OP_DBSIZE) {
         gather_sum(scatter, out);
     } else {
@@ -186,6 +206,11 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
 /* A write of which parts are not done, or may not be. */
 static void gather_doubt(const struct scatter *scatter, struct buf *out)
 {
+    if (scatter->op == flush_op()) {
+        reply_error(out, "OUTCOMEUNKNOWN",
+                    "- some shards may not have been flushed; repeat the command");
+        return;
+    }
     char unknown[KEYS_TEXT_MAX];
     char refused[KEYS_TEXT_MAX];
     const struct part *refusal = find_outcome(scatter, OUTCOME_REFUSED);
@@ -329,7 +354,7 @@ static bool has_many_keys(enum op op)
 
 static bool asks_all(enum op op)
 {
-    return op == OP_DBSIZE || op == OP_NOTHING;
+    return op == OP_DBSIZE || op == OP_NOTHING || op == flush_op();
 }
 
 static void show_key(char *out, size_t size, struct bytes key)

@@ -12,6 +12,7 @@
 #include "front/session.h"
 #include "harness/test.h"
 #include "node/backup/cut.h"
+#include "node/broadcast/broadcast.h"
 #include "node/health/sight.h"
 #include "node/map/map_change.h"
 
@@ -56,8 +57,13 @@ struct node {
     struct cut_opening *cut_opening;    /* Likewise, ... */
     struct cut_page *cut_page;          /* ... and this. */
     char invited[NODE_ADDRESS_SIZE_MAX];
+    broadcast_receiver_fn receive;
+    void *receiver;
+    bool has_slow_peer;          /* A broadcast ends only by fake_end_broadcast. */
+    struct broadcast *broadcast; /* That waits for it. */
 };
 
+#include "unit/front/fake_broadcast.h"
 #include "unit/front/fake_changes.h"
 #include "unit/front/fake_cuts.h"
 #include "unit/front/fake_groups.h"

@@ -10,6 +10,11 @@ uint16_t node_cluster_version(const struct node *node)
     return map != NULL ? map->cluster_version : 0;
 }
 
+bool node_has_version(const struct node *node, uint16_t cluster_version)
+{
+    return node_cluster_version(node) >= cluster_version;
+}
+
 uint16_t node_supported_version(const struct node *node, node_id id)
 {
     (void)node;

@@ -294,7 +294,7 @@ TEST(what_is_unsupported_or_too_much_is_refused_and_changes_nothing)
     const uint64_t version = bench->node.map->version;
     EXPECT(says("ACL SETUSER u on %R~a", "not supported") &&
            says("ACL SETUSER u #00", "not supported"));
-    EXPECT(says("ACL SETUSER u &a", "not supported") &&
+    EXPECT(says("ACL SETUSER u &a", "need cluster version 2") &&
            says("ACL SETUSER u (+get)", "not supported"));
     EXPECT(says("ACL SETUSER u <secret", "'<...'") && says("ACL SETUSER u \"\"", "Syntax"));
     EXPECT(says("ACL SETUSER u \"~a ~*\"", "Syntax") && says("ACL SETUSER u level=x", "level"));
@@ -370,7 +370,35 @@ TEST(an_http_request_outlives_its_login_and_the_next_one_has_its_own)
     end();
 }
 
-TEST_MAIN(CASE(no_command_but_four_is_served_without_login_or_permission),
+TEST(channel_rules_limit_publishing_and_subscribing)
+{
+    begin(SESSION_RESP);
+    bench->node.map->cluster_version = CLUSTER_VERSION_1;
+    EXPECT(says("AUTH root any\r\nACL SETUSER app resetchannels", "need cluster version 2"));
+    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    EXPECT(says("AUTH app pw\r\nPUBLISH news x", "+OK\r\n:0"));
+    EXPECT(says("PUBLISH __keyspace@0__:b del", "-NOPERM"));
+    EXPECT(says("FLUSHDB", "-NOPERM") && says("FLUSHALL", "-NOPERM"));
+    as_root("ACL SETUSER app &chat:* ~b &log resetkeys ~a:*");
+    EXPECT(says("PUBLISH chat:1 x\r\nSPUBLISH log x", ":0\r\n:0"));
+    EXPECT(says("PUBLISH news x", "-NOPERM") && says("SSUBSCRIBE log news", "-NOPERM"));
+    EXPECT(says("PSUBSCRIBE chat:a*", "-NOPERM") && says("GET log", "-NOPERM"));
+    EXPECT(says("SUBSCRIBE __keyspace@0__:a:1", "-NOPERM"));
+    EXPECT(says("PSUBSCRIBE chat:*", "psubscribe"));
+    as_root("ACL SETUSER app &more");
+    EXPECT(!session_wants_close(bench->session));
+    as_root("ACL SETUSER app resetchannels &log");
+    EXPECT(session_wants_close(bench->session));
+    session_free(connect_from("a:1", SESSION_RESP));
+    EXPECT(says("AUTH root any\r\nACL LIST", " ~a:* resetchannels &log +@all"));
+    EXPECT(says("ACL SETUSER app resetchannels\r\nACL LIST", " ~a:* resetchannels +@all"));
+    EXPECT(says("AUTH app pw\r\nPUBLISH \"\" x", "-NOPERM"));
+    EXPECT(says("AUTH root any\r\nACL SETUSER app allchannels\r\nACL LIST", " ~a:* &* +@all"));
+    end();
+}
+
+TEST_MAIN(CASE(channel_rules_limit_publishing_and_subscribing),
+          CASE(no_command_but_four_is_served_without_login_or_permission),
           CASE(no_way_leads_to_the_keys_of_others),
           CASE(what_was_queued_is_not_done_after_its_right_has_gone),
           CASE(a_login_lasts_as_long_as_its_password),

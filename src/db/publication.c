@@ -1,0 +1,48 @@
+#include "db/publication.h"
+
+#include "base/err.h"
+#include "db/command.h"
+#include "db/machine/machine_private.h"
+
+bool op_publishes(enum op op)
+{
+    return op == command_rows[CMD_PUBLISH].op || op == command_rows[CMD_SPUBLISH].op;
+}
+
+void publication_encode(const struct publication *publication, struct buf *out)
+{
+    buf_append_uint(out, PUBLICATION_TAG, 1);
+    buf_append_uint(out, publication->is_sharded, 1);
+    buf_append_uint(out, publication->channel.size, 4);
+    buf_append(out, publication->channel);
+    buf_append(out, publication->message);
+}
+
+bool publication_decode(struct bytes in, struct publication *out_publication)
+{
+    struct reader r = reader_of(in);
+    const uint8_t tag = read_u8(&r);
+    const uint8_t is_sharded = read_u8(&r);
+    out_publication->is_sharded = is_sharded != 0;
+    out_publication->channel = read_sized(&r);
+    out_publication->message = read_bytes(&r, reader_left(&r));
+    return !r.failed && tag == PUBLICATION_TAG && is_sharded <= 1;
+}
+
+int publication_reply(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)machine;
+    const struct publication publication = {request->args[0], request->args[1],
+                                            request->op == command_rows[CMD_SPUBLISH].op};
+    if (publication.channel.size > KEY_SIZE_MAX || publication.message.size > VALUE_SIZE_MAX) {
+        reply_error(reply, "TOOBIG", "a channel may have at most %zu bytes, and a message %zu",
+                    KEY_SIZE_MAX, VALUE_SIZE_MAX);
+        return Q_OK;
+    }
+    struct buf encoded = {0};
+    publication_encode(&publication, &encoded);
+    reply_write(reply,
+                (struct reply_item){.kind = REPLY_PUBLICATION, .bytes = buf_bytes(&encoded)});
+    buf_deinit(&encoded);
+    return Q_OK;
+}

@@ -1,0 +1,97 @@
+#include "front/command_stats.h"
+
+#include "db/command.h"
+
+#include <inttypes.h>
+
+_Static_assert(CMD_LIMIT <= COMMAND_STATS_ROWS, "each command has a row");
+
+static bool is_prefix_byte(uint8_t byte)
+{
+    return byte > ' ' && byte <= '~' && byte != ':' && byte != ',' && byte != '#';
+}
+
+static void count_error(struct command_stats *stats, struct bytes error)
+{
+    stats->error_total++;
+    size_t size = 0;
+    while (size < error.size && size < ERROR_PREFIX_SIZE - 1 && is_prefix_byte(error.data[size])) {
+        size++;
+    }
+    const struct bytes prefix = size > 0 ? bytes_of(error.data, size) : bytes_of_text("ERR");
+    size_t i = 0;
+    while (i < stats->error_count && !bytes_equal(prefix, bytes_of_text(stats->errors[i].prefix))) {
+        i++;
+    }
+    if (i == ERROR_STATS_ROWS) {
+        return;
+    }
+    if (i == stats->error_count) {
+        memcpy(stats->errors[stats->error_count++].prefix, prefix.data, prefix.size);
+    }
+    stats->errors[i].count++;
+}
+
+void command_stats_add(struct command_stats *stats,
+                       const struct command *command,
+                       uint64_t took_us,
+                       struct bytes error)
+{
+    if (command != NULL) {
+        struct command_counts *counts = &stats->commands[command->id];
+        counts->calls++;
+        counts->total_us += took_us;
+        counts->failed += error.size > 0;
+    }
+    if (error.size > 0) {
+        count_error(stats, error);
+    }
+}
+
+void command_stats_reject(struct command_stats *stats,
+                          const struct command *command,
+                          struct bytes error)
+{
+    if (command != NULL) {
+        stats->commands[command->id].rejected++;
+    }
+    count_error(stats, error);
+}
+
+static void print_counts(const struct command_stats *stats,
+                         const struct command *parent,
+                         const struct command *command,
+                         struct buf *out)
+{
+    const struct command_counts *counts = &stats->commands[command->id];
+    if (counts->calls == 0 && counts->rejected == 0) {
+        return;
+    }
+    buf_append_format(out,
+                      "cmdstat_%s%s%s:calls=%" PRIu64 ",usec=%" PRIu64 ",usec_per_call=%.2f,"
+                      "rejected_calls=%" PRIu64 ",failed_calls=%" PRIu64 "\r\n",
+                      parent != NULL ? parent->name : "", parent != NULL ? "|" : "", command->name,
+                      counts->calls, counts->total_us,
+                      counts->calls > 0 ? (double)counts->total_us / (double)counts->calls : 0.0,
+                      counts->rejected, counts->failed);
+}
+
+void command_stats_print(const struct command_stats *stats, struct buf *out)
+{
+    size_t count = 0;
+    const struct command *all = commands_all(&count);
+    for (size_t i = 0; i < count; i++) {
+        print_counts(stats, NULL, &all[i], out);
+        for (size_t j = 0; j < all[i].subcommand_count; j++) {
+            print_counts(stats, &all[i], &all[i].subcommands[j], out);
+        }
+    }
+}
+
+void command_stats_print_errors(const struct command_stats *stats, struct buf *out)
+{
+    for (size_t i = 0; i < stats->error_count; i++) {
+        buf_append_format(out, "errorstat_%s:count=%" PRIu64 "\r\n", stats->errors[i].prefix,
+                          stats->errors[i].count);
+    }
+}

@@ -1,0 +1,57 @@
+/* What INFO commandstats and errorstats, and LATENCY LATEST, tell of the RESP commands that a node
+ * has served. CONFIG RESETSTAT zeroes it. */
+#ifndef Q_FRONT_COMMAND_STATS_H
+#define Q_FRONT_COMMAND_STATS_H
+
+#include "base/bytes.h"
+#include "base/os/buf.h"
+
+struct command;
+
+#define COMMAND_STATS_ROWS 512
+/* Scripts can make up prefixes: errors with further ones count only in the total. */
+#define ERROR_STATS_ROWS  128
+#define ERROR_PREFIX_SIZE 32
+
+struct command_counts {
+    uint64_t calls;
+    uint64_t total_us; /* Until the reply, with what it waited for. */
+    uint64_t rejected; /* Refused before they ran; not in `calls`. */
+    uint64_t failed;
+};
+
+struct error_count {
+    char prefix[ERROR_PREFIX_SIZE];
+    uint64_t count;
+};
+
+struct command_stats {
+    struct command_counts commands[COMMAND_STATS_ROWS]; /* By id. */
+    struct error_count errors[ERROR_STATS_ROWS];
+    size_t error_count;
+    uint64_t error_total;
+    /* Counters that are kept elsewhere, as they were at the last reset. */
+    uint64_t connections_before;
+    uint64_t expired_before;
+};
+
+/* Commands that took at least latency-monitor-threshold. Zeroed = none. */
+struct latency_spikes {
+    uint64_t latest_at_ms;
+    uint64_t latest_ms;
+    uint64_t longest_ms;
+};
+
+/* `error` is the text of its reply if that is an error, else empty. `command` may be NULL. */
+void command_stats_add(struct command_stats *stats,
+                       const struct command *command,
+                       uint64_t took_us,
+                       struct bytes error);
+void command_stats_reject(struct command_stats *stats,
+                          const struct command *command,
+                          struct bytes error);
+/* The lines of the two sections. */
+void command_stats_print(const struct command_stats *stats, struct buf *out);
+void command_stats_print_errors(const struct command_stats *stats, struct buf *out);
+
+#endif

@@ -1,0 +1,435 @@
+#include "front/pubsub/channels.h"
+
+#include "base/check.h"
+#include "base/glob.h"
+#include "base/hash.h"
+#include "base/os/heap.h"
+#include "db/publication.h"
+#include "front/resp/resp_session.h"
+#include "node/broadcast/broadcast.h"
+
+#define BUCKETS_FIRST 16
+
+struct entry {
+    struct entry *next;
+    uint64_t hash;
+};
+
+/* A chained hash table. */
+struct table {
+    struct entry **buckets; /* Owned. */
+    size_t bucket_count;
+    size_t count;
+};
+
+/* A channel or pattern that has subscribers. */
+struct topic {
+    struct entry entry;
+    struct list link; /* Among those of its kind. */
+    struct list subscriptions;
+    size_t count;
+    size_t size;
+    enum topic_kind kind;
+    uint8_t name[];
+};
+
+struct subscription {
+    struct entry entry;
+    struct topic *topic;
+    struct subscriber *subscriber;
+    struct list topic_link;
+    struct list subscriber_link;
+};
+
+struct channels {
+    struct table topic_table;
+    struct table subscription_table;
+    struct list topics[TOPIC_KIND_COUNT];
+    size_t topic_counts[TOPIC_KIND_COUNT];
+    struct list subscribers;
+    uint64_t map_version;
+    uint64_t seed; /* Clients choose the names, so they must not know the hashes. */
+};
+
+/* ---- tables ---- */
+
+static struct entry **bucket_of(const struct table *table, uint64_t hash)
+{
+    return &table->buckets[hash & (table->bucket_count - 1)];
+}
+
+static void table_resize(struct table *table, size_t bucket_count)
+{
+    const struct table old = *table;
+    table->buckets = heap_alloc(bucket_count * sizeof(struct entry *));
+    table->bucket_count = bucket_count;
+    for (size_t i = 0; i < old.bucket_count; i++) {
+        while (old.buckets[i] != NULL) {
+            struct entry *entry = old.buckets[i];
+            old.buckets[i] = entry->next;
+            entry->next = *bucket_of(table, entry->hash);
+            *bucket_of(table, entry->hash) = entry;
+        }
+    }
+    heap_free(old.buckets);
+}
+
+static void table_add(struct table *table, struct entry *entry, uint64_t hash)
+{
+    if (table->count++ == table->bucket_count) {
+        table_resize(table, 2 * table->bucket_count);
+    }
+    *entry = (struct entry){*bucket_of(table, hash), hash};
+    *bucket_of(table, hash) = entry;
+}
+
+static void table_remove(struct table *table, const struct entry *entry)
+{
+    struct entry **at = bucket_of(table, entry->hash);
+    while (*at != entry) {
+        at = &(*at)->next;
+    }
+    *at = entry->next;
+    table->count--;
+    if (table->bucket_count > BUCKETS_FIRST && table->count < table->bucket_count / 8) {
+        table_resize(table, table->bucket_count / 2);
+    }
+}
+
+/* ---- topics ---- */
+
+static struct bytes name_of(const struct topic *topic)
+{
+    return bytes_of(topic->name, topic->size);
+}
+
+static uint64_t topic_hash(const struct channels *all, enum topic_kind kind, struct bytes name)
+{
+    return hash_bytes_seeded(name, all->seed + kind);
+}
+
+static struct topic *find_topic(const struct channels *all, enum topic_kind kind, struct bytes name)
+{
+    const uint64_t hash = topic_hash(all, kind, name);
+    for (struct entry *at = *bucket_of(&all->topic_table, hash); at != NULL; at = at->next) {
+        struct topic *topic = LIST_ITEM(at, struct topic, entry);
+        if (at->hash == hash && topic->kind == kind && bytes_equal(name_of(topic), name)) {
+            return topic;
+        }
+    }
+    return NULL;
+}
+
+static struct topic *need_topic(struct channels *all, enum topic_kind kind, struct bytes name)
+{
+    struct topic *topic = find_topic(all, kind, name);
+    if (topic != NULL) {
+        return topic;
+    }
+    topic = heap_alloc(sizeof *topic + name.size);
+    topic->kind = kind;
+    topic->size = name.size;
+    if (name.size > 0) {
+        memcpy(topic->name, name.data, name.size);
+    }
+    list_init(&topic->subscriptions);
+    list_append(&all->topics[kind], &topic->link);
+    all->topic_counts[kind]++;
+    table_add(&all->topic_table, &topic->entry, topic_hash(all, kind, name));
+    return topic;
+}
+
+size_t channels_count(const struct front *front, enum topic_kind kind)
+{
+    return front->channels != NULL ? front->channels->topic_counts[kind] : 0;
+}
+
+bool channels_see_new_map(struct front *front)
+{
+    const struct cluster_map *map = front->channels != NULL ? node_map(front->node) : NULL;
+    if (map == NULL || map->version == front->channels->map_version) {
+        return false;
+    }
+    front->channels->map_version = map->version;
+    return true;
+}
+
+/* ---- subscriptions ---- */
+
+static struct channels *channels_of(const struct subscriber *subscriber)
+{
+    return subscriber->resp->session->front->channels;
+}
+
+static uint64_t subscription_hash(const struct subscriber *subscriber, const struct topic *topic)
+{
+    const uint64_t id = subscriber->resp->session->id;
+    return hash_bytes_seeded(bytes_of(&id, sizeof id), topic->entry.hash);
+}
+
+static size_t memory_of(const struct topic *topic)
+{
+    return sizeof(struct subscription) + sizeof *topic + topic->size;
+}
+
+struct subscription *subscription_find(const struct subscriber *subscriber,
+                                       enum topic_kind kind,
+                                       struct bytes name)
+{
+    const struct channels *all = channels_of(subscriber);
+    const struct topic *topic = find_topic(all, kind, name);
+    if (topic == NULL) {
+        return NULL;
+    }
+    struct entry *at = *bucket_of(&all->subscription_table, subscription_hash(subscriber, topic));
+    for (; at != NULL; at = at->next) {
+        struct subscription *subscription = LIST_ITEM(at, struct subscription, entry);
+        if (subscription->topic == topic && subscription->subscriber == subscriber) {
+            return subscription;
+        }
+    }
+    return NULL;
+}
+
+struct subscription *subscription_add(struct subscriber *subscriber,
+                                      enum topic_kind kind,
+                                      struct bytes name)
+{
+    struct channels *all = channels_of(subscriber);
+    struct topic *topic = need_topic(all, kind, name);
+    struct subscription *subscription = heap_alloc(sizeof *subscription);
+    subscription->topic = topic;
+    subscription->subscriber = subscriber;
+    list_append(&topic->subscriptions, &subscription->topic_link);
+    list_append(&subscriber->subscriptions[kind], &subscription->subscriber_link);
+    table_add(&all->subscription_table, &subscription->entry, subscription_hash(subscriber, topic));
+    topic->count++;
+    subscriber->counts[kind]++;
+    subscriber->bytes += memory_of(topic);
+    return subscription;
+}
+
+void subscription_remove(struct subscription *subscription)
+{
+    struct subscriber *subscriber = subscription->subscriber;
+    struct channels *all = channels_of(subscriber);
+    struct topic *topic = subscription->topic;
+    subscriber->counts[topic->kind]--;
+    subscriber->bytes -= memory_of(topic);
+    list_remove(&subscription->topic_link);
+    list_remove(&subscription->subscriber_link);
+    table_remove(&all->subscription_table, &subscription->entry);
+    heap_free(subscription);
+    if (--topic->count == 0) {
+        all->topic_counts[topic->kind]--;
+        list_remove(&topic->link);
+        table_remove(&all->topic_table, &topic->entry);
+        heap_free(topic);
+    }
+}
+
+struct subscription *subscription_first(const struct subscriber *subscriber, enum topic_kind kind)
+{
+    const struct list *end = &subscriber->subscriptions[kind];
+    return end->next != end ? LIST_ITEM(end->next, struct subscription, subscriber_link) : NULL;
+}
+
+struct bytes subscription_name(const struct subscription *subscription)
+{
+    return name_of(subscription->topic);
+}
+
+enum topic_kind subscription_kind(const struct subscription *subscription)
+{
+    return subscription->topic->kind;
+}
+
+/* ---- delivery ---- */
+
+void push_print_head(struct buf *out, int protocol, size_t count)
+{
+    const uint8_t head[] = {protocol == RESP3 ? '>' : '*', (uint8_t)('0' + count), '\r', '\n'};
+    Q_CHECK(count < 10);
+    buf_append(out, bytes_of(head, sizeof head));
+}
+
+bool push_is_possible(struct resp_session *resp)
+{
+    struct session *session = resp->session;
+    if (!session->is_killed && buf_size(&session->output) > PUSH_OUTPUT_MAX) {
+        session->is_killed = true;
+        buf_deinit(&session->output);
+        session_wake(session);
+    }
+    return !session->is_killed && !resp->is_closing;
+}
+
+bool subscription_push(const struct subscription *subscription,
+                       struct bytes channel,
+                       struct bytes message)
+{
+    static const char *const NAMES[TOPIC_KIND_COUNT] = {"message", "pmessage", "smessage"};
+    struct resp_session *resp = subscription->subscriber->resp;
+    if (!push_is_possible(resp)) {
+        return false;
+    }
+    const struct topic *topic = subscription->topic;
+    struct buf *out = &resp->session->output;
+    push_print_head(out, resp->protocol, topic->kind == TOPIC_PATTERN ? 4 : 3);
+    resp_print_text(out, NAMES[topic->kind]);
+    if (topic->kind == TOPIC_PATTERN) {
+        resp_print_bulk(out, name_of(topic));
+    }
+    resp_print_bulk(out, channel);
+    resp_print_bulk(out, message);
+    session_wake(resp->session);
+    return true;
+}
+
+static uint64_t deliver_to(const struct topic *topic, const struct publication *publication)
+{
+    uint64_t count = 0;
+    for (struct list *at = topic->subscriptions.next; at != &topic->subscriptions; at = at->next) {
+        count += subscription_push(LIST_ITEM(at, struct subscription, topic_link),
+                                   publication->channel, publication->message);
+    }
+    return count;
+}
+
+static uint64_t deliver(const struct channels *all, const struct publication *publication)
+{
+    const enum topic_kind kind = publication->is_sharded ? TOPIC_SHARD_CHANNEL : TOPIC_CHANNEL;
+    const struct topic *topic = find_topic(all, kind, publication->channel);
+    uint64_t count = topic != NULL ? deliver_to(topic, publication) : 0;
+    const struct list *end = &all->topics[TOPIC_PATTERN];
+    for (struct list *at = end->next; at != end && !publication->is_sharded; at = at->next) {
+        const struct topic *pattern = LIST_ITEM(at, struct topic, link);
+        if (glob_matches(name_of(pattern), publication->channel, GLOB_EXACT)) {
+            count += deliver_to(pattern, publication);
+        }
+    }
+    return count;
+}
+
+/* ---- answers to other nodes ---- */
+
+static void answer_counts(const struct channels *all,
+                          enum topic_kind kind,
+                          struct reader *names,
+                          struct buf *answer)
+{
+    while (reader_left(names) > 0 && !names->failed) {
+        const struct topic *topic = find_topic(all, kind, read_sized(names));
+        buf_append_uint(answer, topic != NULL ? topic->count : 0, 4);
+    }
+}
+
+/* Stops once the answer has more than `size_max` bytes. */
+static void answer_names(const struct list *topics,
+                         struct bytes pattern,
+                         size_t size_max,
+                         struct buf *answer)
+{
+    for (struct list *at = topics->next; at != topics && buf_size(answer) <= size_max;
+         at = at->next) {
+        const struct bytes name = name_of(LIST_ITEM(at, struct topic, link));
+        if (glob_matches(pattern, name, GLOB_EXACT)) {
+            buf_append_uint(answer, name.size, 4);
+            buf_append(answer, name);
+        }
+    }
+}
+
+static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
+{
+    const struct channels *all = context;
+    struct publication publication;
+    if (publication_decode(message, &publication)) {
+        buf_append_uint(answer, deliver(all, &publication), 8);
+        return;
+    }
+    struct reader r = reader_of(message);
+    const uint8_t question = read_u8(&r);
+    const uint8_t kind = read_u8(&r);
+    if (r.failed || kind >= TOPIC_KIND_COUNT) {
+        return;
+    }
+    const size_t before = buf_size(answer);
+    buf_append_uint(answer, 0, 1);
+    if (question == QUESTION_NUMSUB) {
+        answer_counts(all, (enum topic_kind)kind, &r, answer);
+    } else if (question == QUESTION_LIST) {
+        answer_names(&all->topics[kind], read_bytes(&r, reader_left(&r)), before + room, answer);
+    }
+    if (buf_size(answer) > before + room) {
+        buf_chop_to(answer, before);
+        buf_append_uint(answer, 1, 1);
+    }
+}
+
+/* ---- subscribers ---- */
+
+static void open_channels(struct front *front)
+{
+    struct channels *all = heap_alloc(sizeof *all);
+    table_resize(&all->topic_table, BUCKETS_FIRST);
+    table_resize(&all->subscription_table, BUCKETS_FIRST);
+    for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+        list_init(&all->topics[kind]);
+    }
+    list_init(&all->subscribers);
+    all->seed = hash_bytes_seeded(bytes_of_text(front->run_id), front->started_at_ms);
+    front->channels = all;
+    node_set_receiver(front->node, receive, all);
+}
+
+static void close_channels(struct front *front)
+{
+    node_set_receiver(front->node, NULL, NULL);
+    heap_free(front->channels->topic_table.buckets);
+    heap_free(front->channels->subscription_table.buckets);
+    heap_free(front->channels);
+    front->channels = NULL;
+}
+
+struct subscriber *subscriber_new(struct resp_session *resp)
+{
+    struct front *front = resp->session->front;
+    if (front->channels == NULL) {
+        open_channels(front);
+    }
+    struct subscriber *subscriber = heap_alloc(sizeof *subscriber);
+    subscriber->resp = resp;
+    for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+        list_init(&subscriber->subscriptions[kind]);
+    }
+    list_append(&front->channels->subscribers, &subscriber->link);
+    return subscriber;
+}
+
+void subscriber_free(struct subscriber *subscriber)
+{
+    Q_CHECK(subscriber->notifier == NULL);
+    struct front *front = subscriber->resp->session->front;
+    for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
+        const struct list *end = &subscriber->subscriptions[kind];
+        for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
+            subscription_remove(LIST_ITEM(at, struct subscription, subscriber_link));
+        }
+    }
+    list_remove(&subscriber->link);
+    heap_free(subscriber);
+    if (list_is_empty(&front->channels->subscribers)) {
+        close_channels(front);
+    }
+}
+
+struct subscriber *subscriber_next(const struct front *front, const struct subscriber *subscriber)
+{
+    if (front->channels == NULL) {
+        return NULL;
+    }
+    const struct list *end = &front->channels->subscribers;
+    struct list *link = subscriber != NULL ? subscriber->link.next : end->next;
+    return link != end ? LIST_ITEM(link, struct subscriber, link) : NULL;
+}

@@ -1,0 +1,78 @@
+/* The subscriptions of one node's clients, and the delivery of messages to them.
+ *
+ * No node knows another's subscriptions. A publication, and a question of PUBSUB, is broadcast to
+ * all nodes (node/broadcast/broadcast.h), and each answers for its own clients:
+ *
+ *   message                                   answer
+ *   a publication (db/publication.h)          receivers u64
+ *   'N', kind u8, names (u32 size, bytes)     0 u8, then the subscribers of each, u32
+ *   'L', kind u8, glob pattern                0 u8, then the matching names (u32 size, bytes)
+ *
+ * An empty answer means no subscribers, and a first byte of 1 that the answer is too large.
+ */
+#ifndef Q_FRONT_PUBSUB_CHANNELS_H
+#define Q_FRONT_PUBSUB_CHANNELS_H
+
+#include "base/list.h"
+#include "base/os/buf.h"
+
+struct front;
+struct notifier;
+struct resp_session;
+struct subscription;
+
+enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD_CHANNEL, TOPIC_KIND_COUNT };
+
+#define QUESTION_NUMSUB 'N'
+#define QUESTION_LIST   'L'
+
+/* Unread output past which a connection is closed instead of getting another message. */
+#define PUSH_OUTPUT_MAX ((size_t)32 * 1024 * 1024)
+
+/* One connection's subscriptions. */
+struct subscriber {
+    struct resp_session *resp;
+    struct list subscriptions[TOPIC_KIND_COUNT]; /* Oldest first. */
+    size_t counts[TOPIC_KIND_COUNT];
+    size_t bytes;              /* About their memory. */
+    struct list link;          /* Among all of the node. */
+    struct notifier *notifier; /* Owned by notifier.c; NULL = none. */
+};
+
+/* The caller owns the result. */
+struct subscriber *subscriber_new(struct resp_session *resp);
+/* With its subscriptions. It has no notifier. */
+void subscriber_free(struct subscriber *subscriber);
+/* The node's subscriber behind this one, or its first for NULL; NULL at the end. */
+struct subscriber *subscriber_next(const struct front *front, const struct subscriber *subscriber);
+
+/* NULL when it has none such. */
+struct subscription *subscription_find(const struct subscriber *subscriber,
+                                       enum topic_kind kind,
+                                       struct bytes name);
+/* One that it does not have yet. */
+struct subscription *subscription_add(struct subscriber *subscriber,
+                                      enum topic_kind kind,
+                                      struct bytes name);
+void subscription_remove(struct subscription *subscription);
+/* Its oldest of that kind; NULL = none. */
+struct subscription *subscription_first(const struct subscriber *subscriber, enum topic_kind kind);
+/* Borrowed until it is removed. */
+struct bytes subscription_name(const struct subscription *subscription);
+enum topic_kind subscription_kind(const struct subscription *subscription);
+
+/* Writes a message to the subscriber's output. False: its connection is closing, or is closed now
+ * because it has not read enough. */
+bool subscription_push(const struct subscription *subscription,
+                       struct bytes channel,
+                       struct bytes message);
+/* Whether the connection can take more output that it has not asked for; if not, it is closed. */
+bool push_is_possible(struct resp_session *resp);
+void push_print_head(struct buf *out, int protocol, size_t count);
+
+/* Names with subscribers on this node. */
+size_t channels_count(const struct front *front, enum topic_kind kind);
+/* Whether the cluster map has changed since the last call. False without subscribers. */
+bool channels_see_new_map(struct front *front);
+
+#endif

@@ -1,0 +1,425 @@
+#include "front/pubsub/notifier.h"
+
+#include "base/glob.h"
+#include "base/os/heap.h"
+#include "db/machine/notify.h"
+#include "front/acl/directory.h"
+#include "front/resp/resp_session.h"
+#include "front/watch/feed.h"
+
+/* Unread output past which no more messages are made. */
+#define OUTPUT_MAX ((size_t)16 * 1024)
+#define PAGE_COUNT 200
+/* Then the feed is begun anew, and that is all. */
+#define WAIT_MS (UINT64_C(10) * 60 * 1000)
+
+#define NUMBER_ANY  (-1)
+#define NUMBER_NONE (-2)
+
+static const char PREFIX[] = "__key";
+
+/* A subscription that can match notifications. */
+struct candidate {
+    const struct subscription *subscription;
+    int64_t number; /* Of the keyspace that it names, or NUMBER_ANY. */
+};
+
+/* A keyspace that a candidate can match. */
+struct followed {
+    struct list link;
+    struct feed feed;
+    struct subscriber *subscriber;
+    uint16_t number;
+    bool is_named;  /* By its number, not by a wildcard. */
+    bool is_paused; /* The client has to read first. */
+    bool is_going;  /* Who calls meanwhile ... */
+    bool goes_on;   /* ... has it go on. */
+};
+
+struct notifier {
+    struct candidate *candidates; /* Owned. */
+    size_t count;
+    size_t capacity;
+    struct list followed;  /* Owned. */
+    keyspace_id known_max; /* Keyspaces above it were created after the last update. */
+    bool has_updated;
+};
+
+static struct followed *followed_at(struct list *link)
+{
+    return LIST_ITEM(link, struct followed, link);
+}
+
+/* ---- what a subscription can match ---- */
+
+static bool begins_with(struct bytes name, const char *prefix)
+{
+    const size_t size = strlen(prefix);
+    return name.size >= size && memcmp(name.data, prefix, size) == 0;
+}
+
+bool is_notification_channel(struct bytes name)
+{
+    return begins_with(name, PREFIX);
+}
+
+/* The size of what stands before the first wildcard. */
+static size_t literal_size(enum topic_kind kind, struct bytes name)
+{
+    size_t size = 0;
+    while (size < name.size &&
+           (kind != TOPIC_PATTERN || memchr("*?[\\", name.data[size], 4) == NULL)) {
+        size++;
+    }
+    return size;
+}
+
+/* The keyspace in "__keyspace@7__:...". A pattern may have a wildcard in its place. */
+static int64_t number_of(enum topic_kind kind, struct bytes name)
+{
+    const size_t literal = literal_size(kind, name);
+    const size_t compared = literal < sizeof PREFIX - 1 ? literal : sizeof PREFIX - 1;
+    if (kind == TOPIC_SHARD_CHANNEL || (compared > 0 && memcmp(name.data, PREFIX, compared) != 0)) {
+        return NUMBER_NONE;
+    }
+    const uint8_t *at = literal > 0 ? memchr(name.data, '@', literal) : NULL;
+    const size_t left = at != NULL ? literal - (size_t)(at - name.data) - 1 : 0;
+    size_t digits = 0;
+    while (digits < left && at[1 + digits] >= '0' && at[1 + digits] <= '9') {
+        digits++;
+    }
+    if (digits == left) {
+        return literal < name.size ? NUMBER_ANY : NUMBER_NONE;
+    }
+    int64_t number = 0;
+    return bytes_to_int64(bytes_of(at + 1, digits), &number) ? number : NUMBER_NONE;
+}
+
+/* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after they
+ * were asked for by CONFIG SET, and only if its user may see all keys. */
+static bool is_active(const struct subscriber *subscriber, const struct candidate *candidate)
+{
+    const struct session *session = subscriber->resp->session;
+    const struct settings *settings = &session->front->settings;
+    if (!settings_notify(settings, 'K') && !settings_notify(settings, 'E')) {
+        return false;
+    }
+    if (is_notification_channel(subscription_name(candidate->subscription))) {
+        return true;
+    }
+    const struct user *user = session->front->checks_access ? session_user(session) : NULL;
+    return settings->has_notify_flags &&
+           (!session->front->checks_access || (user != NULL && user->has_all_keys));
+}
+
+static bool is_about(const struct subscriber *subscriber,
+                     const struct candidate *candidate,
+                     uint16_t number)
+{
+    return (candidate->number == NUMBER_ANY || candidate->number == number) &&
+           is_active(subscriber, candidate);
+}
+
+/* What all keys begin with that a subscription can be about. */
+static struct bytes key_prefix_of(const struct subscription *subscription)
+{
+    const struct bytes name = subscription_name(subscription);
+    const size_t literal = literal_size(subscription_kind(subscription), name);
+    const uint8_t *colon =
+        begins_with(name, "__keyspace@") ? memchr(name.data, ':', literal) : NULL;
+    return colon != NULL ? bytes_of(colon + 1, literal - (size_t)(colon + 1 - name.data))
+                         : (struct bytes){0};
+}
+
+/* ---- messages ---- */
+
+/* `kind`: "keyspace" or "keyevent". */
+static void publish(const struct followed *followed,
+                    const char *kind,
+                    struct bytes about,
+                    struct bytes message)
+{
+    const struct notifier *notifier = followed->subscriber->notifier;
+    struct buf text = {0};
+    buf_append_format(&text, "__%s@%u__:", kind, (unsigned)followed->number);
+    buf_append(&text, about);
+    const struct bytes channel = buf_bytes(&text);
+    for (size_t i = 0; i < notifier->count; i++) {
+        const struct subscription *subscription = notifier->candidates[i].subscription;
+        const struct bytes name = subscription_name(subscription);
+        const bool matches = subscription_kind(subscription) == TOPIC_PATTERN
+                                 ? glob_matches(name, channel, GLOB_EXACT)
+                                 : bytes_equal(name, channel);
+        if (matches && is_active(followed->subscriber, &notifier->candidates[i])) {
+            (void)subscription_push(subscription, channel, message);
+        }
+    }
+    buf_deinit(&text);
+}
+
+static void publish_found(const struct followed *followed)
+{
+    const struct settings *settings = &followed->feed.front->settings;
+    struct reader r = reader_of(buf_bytes(&followed->feed.found));
+    struct change_event event;
+    while (change_event_read(&r, &event)) {
+        const bool is_wanted = settings_notify(settings, event_class(event.name));
+        if (is_wanted && settings_notify(settings, 'K')) {
+            publish(followed, "keyspace", event.key, event.name);
+        }
+        if (is_wanted && settings_notify(settings, 'E')) {
+            publish(followed, "keyevent", event.name, event.key);
+        }
+    }
+}
+
+/* ---- feeds ---- */
+
+static void go_on(struct followed *followed)
+{
+    followed->goes_on = true;
+    if (followed->is_going) {
+        return;
+    }
+    followed->is_going = true;
+    while (followed->goes_on && !followed->is_paused) {
+        followed->goes_on = false;
+        followed->is_paused = buf_size(&followed->subscriber->resp->session->output) >= OUTPUT_MAX;
+        if (!followed->is_paused) {
+            feed_go(&followed->feed);
+        }
+    }
+    followed->is_going = false;
+}
+
+static void end_connection(struct resp_session *resp, struct bytes why)
+{
+    if (!resp->is_closing) {
+        resp_print_error(&resp->session->output, why);
+        resp->is_closing = true;
+        session_wake(resp->session);
+    }
+}
+
+static void on_done(struct feed *feed, struct bytes error)
+{
+    struct followed *followed = feed->owner;
+    struct resp_session *resp = followed->subscriber->resp;
+    if (error.size > 0 && !followed->is_named &&
+        node_keyspace(feed->front->node, feed->keyspace) == NULL) {
+        return; /* It was dropped. */
+    }
+    if (error.size > 0) {
+        end_connection(resp, error);
+    } else if (feed->has_missed) {
+        end_connection(resp, bytes_of_text("BEHIND changes were forgotten before you read them; "
+                                           "subscribe again, or use Q.WATCH"));
+    } else {
+        publish_found(followed);
+        go_on(followed);
+    }
+}
+
+static void unfollow(struct followed *followed)
+{
+    list_remove(&followed->link);
+    feed_deinit(&followed->feed);
+    heap_free(followed);
+}
+
+static struct followed *follow(struct subscriber *subscriber,
+                               const struct cluster_keyspace *keyspace)
+{
+    struct notifier *notifier = subscriber->notifier;
+    struct followed *followed = heap_alloc(sizeof *followed);
+    followed->subscriber = subscriber;
+    followed->number = keyspace->number;
+    followed->feed =
+        (struct feed){.front = subscriber->resp->session->front,
+                      .keyspace = keyspace->id,
+                      .count_max = PAGE_COUNT,
+                      .wait_ms = WAIT_MS,
+                      .wants_events = true,
+                      .from_first = notifier->has_updated && keyspace->id > notifier->known_max &&
+                                    keyspace->engine == CLUSTER_ENGINE_RAFT,
+                      .done = on_done,
+                      .owner = followed};
+    (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
+    list_append(&notifier->followed, &followed->link);
+    return followed;
+}
+
+/* What the candidates want of one keyspace. */
+struct interest {
+    struct bytes prefix; /* The fewer keys a feed is about, the less it costs. */
+    bool is_any;
+    bool is_named;
+};
+
+static struct interest interest_in(const struct subscriber *subscriber, uint16_t number)
+{
+    struct interest interest = {0};
+    for (size_t i = 0; i < subscriber->notifier->count && number != CLUSTER_NUMBER_NONE; i++) {
+        const struct candidate *candidate = &subscriber->notifier->candidates[i];
+        if (!is_about(subscriber, candidate, number)) {
+            continue;
+        }
+        const struct bytes prefix = key_prefix_of(candidate->subscription);
+        size_t same = 0;
+        while (same < interest.prefix.size && same < prefix.size &&
+               interest.prefix.data[same] == prefix.data[same]) {
+            same++;
+        }
+        interest.prefix = interest.is_any ? bytes_of(interest.prefix.data, same) : prefix;
+        interest.is_any = true;
+        interest.is_named |= candidate->number == number;
+    }
+    return interest;
+}
+
+static void update_keyspace(struct subscriber *subscriber, const struct cluster_keyspace *keyspace)
+{
+    const struct list *end = &subscriber->notifier->followed;
+    struct list *at = end->next;
+    while (at != end && followed_at(at)->feed.keyspace != keyspace->id) {
+        at = at->next;
+    }
+    const struct interest interest = interest_in(subscriber, keyspace->number);
+    if (!interest.is_any) {
+        if (at != end) {
+            unfollow(followed_at(at));
+        }
+        return;
+    }
+    struct followed *followed = at != end ? followed_at(at) : follow(subscriber, keyspace);
+    followed->number = keyspace->number;
+    followed->is_named = interest.is_named;
+    feed_set_prefix(&followed->feed, interest.prefix);
+    if (at == end) {
+        go_on(followed);
+    }
+}
+
+void notifier_update(struct subscriber *subscriber)
+{
+    struct notifier *notifier = subscriber->notifier;
+    if (notifier == NULL || notifier->count == 0) {
+        notifier_free(subscriber);
+        return;
+    }
+    const struct node *node = subscriber->resp->session->front->node;
+    const struct list *end = &notifier->followed;
+    for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
+        /* Of a dropped keyspace that was named, the feed tells the client. */
+        if (!followed_at(at)->is_named &&
+            node_keyspace(node, followed_at(at)->feed.keyspace) == NULL) {
+            unfollow(followed_at(at));
+        }
+    }
+    keyspace_id known_max = notifier->known_max;
+    const size_t count = node_keyspace_count(node);
+    for (size_t i = 0; i < count; i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        update_keyspace(subscriber, keyspace);
+        known_max = keyspace->id > known_max ? keyspace->id : known_max;
+    }
+    notifier->known_max = known_max;
+    notifier->has_updated = true;
+}
+
+void notifiers_update(struct front *front)
+{
+    struct subscriber *subscriber = subscriber_next(front, NULL);
+    for (; subscriber != NULL; subscriber = subscriber_next(front, subscriber)) {
+        notifier_update(subscriber);
+    }
+}
+
+void notifiers_turn(struct front *front)
+{
+    if (channels_see_new_map(front)) {
+        notifiers_update(front);
+    }
+}
+
+void notifier_resume(struct subscriber *subscriber)
+{
+    if (subscriber->notifier == NULL || subscriber->resp->is_closing) {
+        return;
+    }
+    const struct list *end = &subscriber->notifier->followed;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        if (followed_at(at)->is_paused) {
+            followed_at(at)->is_paused = false;
+            go_on(followed_at(at));
+        }
+    }
+}
+
+bool notifier_is_paused(const struct subscriber *subscriber)
+{
+    if (subscriber->notifier == NULL) {
+        return false;
+    }
+    const struct list *end = &subscriber->notifier->followed;
+    bool is_any = false;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        is_any |= followed_at(at)->is_paused;
+    }
+    return is_any;
+}
+
+/* ---- candidates ---- */
+
+bool notifier_has_room(const struct subscriber *subscriber, enum topic_kind kind, struct bytes name)
+{
+    return subscriber->notifier == NULL ||
+           subscriber->notifier->count < NOTIFIER_SUBSCRIPTIONS_MAX ||
+           number_of(kind, name) == NUMBER_NONE;
+}
+
+void notifier_add(struct subscriber *subscriber, const struct subscription *subscription)
+{
+    const int64_t number =
+        number_of(subscription_kind(subscription), subscription_name(subscription));
+    if (number == NUMBER_NONE) {
+        return;
+    }
+    if (subscriber->notifier == NULL) {
+        subscriber->notifier = heap_alloc(sizeof *subscriber->notifier);
+        list_init(&subscriber->notifier->followed);
+    }
+    struct notifier *notifier = subscriber->notifier;
+    if (notifier->count == notifier->capacity) {
+        notifier->capacity = notifier->capacity == 0 ? 4 : 2 * notifier->capacity;
+        notifier->candidates =
+            heap_realloc(notifier->candidates, notifier->capacity * sizeof *notifier->candidates);
+    }
+    notifier->candidates[notifier->count++] = (struct candidate){subscription, number};
+}
+
+void notifier_remove(struct subscriber *subscriber, const struct subscription *subscription)
+{
+    struct notifier *notifier = subscriber->notifier;
+    for (size_t i = 0; notifier != NULL && i < notifier->count; i++) {
+        if (notifier->candidates[i].subscription == subscription) {
+            notifier->candidates[i] = notifier->candidates[--notifier->count];
+            return;
+        }
+    }
+}
+
+void notifier_free(struct subscriber *subscriber)
+{
+    struct notifier *notifier = subscriber->notifier;
+    if (notifier == NULL) {
+        return;
+    }
+    const struct list *end = &notifier->followed;
+    for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
+        unfollow(followed_at(at));
+    }
+    heap_free(notifier->candidates);
+    heap_free(notifier);
+    subscriber->notifier = NULL;
+}

@@ -1,0 +1,191 @@
+/* FLUSHDB outside a transaction, and FLUSHALL: one keyspace after the other.
+ *
+ * Each Raft shard is emptied by one log entry. A leaderless keyspace has no order of writes in
+ * which such an entry could stand, so its keys are scanned and deleted, on all replicas.
+ */
+#include "base/os/heap.h"
+#include "db/flush.h"
+#include "front/resp/resp_causal.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+#define PAGE_COUNT 128
+
+struct flushing {
+    struct resp_errand base;
+    struct node *node;
+    struct token *token; /* Borrowed: the session's. */
+    struct node_request request;
+    struct buf answer;
+    int64_t cursor;  /* In a leaderless keyspace. */
+    bool has_erased; /* Something is gone already. */
+    bool is_asking;  /* An answer that comes meanwhile is looked at afterwards. */
+    size_t done;
+    size_t count;
+    keyspace_id keyspaces[];
+};
+
+static void free_flushing(struct flushing *flushing)
+{
+    buf_deinit(&flushing->answer);
+    heap_free(flushing);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct flushing *flushing = LIST_ITEM(base, struct flushing, base);
+    node_cancel(flushing->node, &flushing->request);
+    free_flushing(flushing);
+}
+
+static void end(struct flushing *flushing, struct bytes error)
+{
+    struct buf out = {0};
+    if (error.size == 0) {
+        resp_print_status(&out, bytes_of_text("OK"));
+    } else if (flushing->has_erased) {
+        resp_print_error_format(&out, "OUTCOMEUNKNOWN",
+                                "- only some keys were removed; repeat the command (%.*s)",
+                                (int)error.size, (const char *)error.data);
+    } else {
+        resp_print_error(&out, error);
+    }
+    resp_errand_ended(&flushing->base, buf_bytes(&out));
+    buf_deinit(&out);
+    free_flushing(flushing);
+}
+
+static void on_answer(struct node_request *request, struct bytes reply);
+
+static void submit(struct flushing *flushing, struct request request)
+{
+    request.keyspace = flushing->keyspaces[flushing->done];
+    flushing->request = (struct node_request){
+        .request = request, .token = flushing->token, .done = on_answer, .owner = flushing};
+    flushing->is_asking = true;
+    node_submit(flushing->node, &flushing->request);
+    flushing->is_asking = false;
+}
+
+/* Takes the cursor of a page of SCAN, and deletes its keys. False when it has none. */
+static bool delete_page(struct flushing *flushing, struct bytes page)
+{
+    struct reader r = reader_of(page);
+    struct reply_item item = {0};
+    (void)reply_read(&r, &item);
+    if (!reply_read(&r, &item) || !bytes_to_int64(item.bytes, &flushing->cursor)) {
+        flushing->cursor = 0;
+    }
+    if (!reply_read(&r, &item) || item.integer <= 0) {
+        return false;
+    }
+    const size_t count_max = (size_t)item.integer;
+    struct bytes *keys = heap_alloc_raw(count_max * sizeof *keys);
+    size_t count = 0;
+    while (count < count_max && reply_read(&r, &item)) {
+        keys[count++] = item.bytes;
+    }
+    submit(flushing,
+           (struct request){.op = OP_DEL, .level = LEVEL_ALL, .args = keys, .arg_count = count});
+    heap_free(keys);
+    return true;
+}
+
+/* Goes on after `answer`, which is empty at first. False: it has ended. */
+static bool step(struct flushing *flushing, struct bytes answer)
+{
+    if (reply_error_text(answer).size > 0) {
+        end(flushing, reply_error_text(answer));
+        return false;
+    }
+    if (answer.size > 0) {
+        const bool is_page = flushing->request.request.op == OP_SCAN;
+        if (is_page && delete_page(flushing, answer)) {
+            return true;
+        }
+        flushing->has_erased |= !is_page;
+        flushing->done += flushing->cursor == 0;
+    }
+    for (; flushing->done < flushing->count; flushing->done++) {
+        const struct cluster_keyspace *keyspace =
+            node_keyspace(flushing->node, flushing->keyspaces[flushing->done]);
+        if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT) {
+            submit(flushing, (struct request){.op = flush_op()});
+            return true;
+        }
+        if (keyspace != NULL) {
+            submit(flushing,
+                   (struct request){
+                       .op = OP_SCAN, .level = LEVEL_ALL, .a = flushing->cursor, .b = PAGE_COUNT});
+            return true;
+        }
+        flushing->cursor = 0; /* It was dropped. */
+    }
+    end(flushing, (struct bytes){0});
+    return false;
+}
+
+/* Goes on as long as answers come at once. */
+static void go_on(struct flushing *flushing)
+{
+    bool is_answered = true;
+    while (is_answered) {
+        struct buf answer = buf_take_spare(&flushing->answer);
+        is_answered = step(flushing, buf_bytes(&answer)) && buf_size(&flushing->answer) > 0;
+        buf_deinit(&answer);
+    }
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct flushing *flushing = request->owner;
+    buf_append(&flushing->answer, reply);
+    if (!flushing->is_asking) {
+        go_on(flushing);
+    }
+}
+
+static void run(struct resp_errand *base)
+{
+    go_on(LIST_ITEM(base, struct flushing, base));
+}
+
+/* FLUSHALL is about those that SELECT can reach. A provisional one has never been written. */
+static bool is_wanted(const struct call *call, const struct cluster_keyspace *keyspace)
+{
+    return call->command->id == CMD_FLUSHDB
+               ? keyspace->id == call->keyspace->id
+               : keyspace->number != CLUSTER_NUMBER_NONE && !keyspace->is_provisional;
+}
+
+struct resp_errand *start_flush(struct call *call)
+{
+    if (!call_has_no_options(call)) {
+        return NULL;
+    }
+    if (!flush_takes_arguments(call->args + 1, call->arg_count - 1)) {
+        (void)call_syntax_error(call);
+        return NULL;
+    }
+    struct node *node = call->resp->session->front->node;
+    const size_t count = node_keyspace_count(node);
+    struct flushing *flushing = heap_alloc(sizeof *flushing + count * sizeof(keyspace_id));
+    for (size_t i = 0; i < count; i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        if (!is_wanted(call, keyspace)) {
+            continue;
+        }
+        if (keyspace->next_count > 0) {
+            resp_print_error_format(call->out, "TRYAGAIN",
+                                    "keyspace '%s' is being resharded; nothing was done",
+                                    keyspace->name.text);
+            free_flushing(flushing);
+            return NULL;
+        }
+        flushing->keyspaces[flushing->count++] = keyspace->id;
+    }
+    flushing->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
+    flushing->node = node;
+    flushing->token = resp_causal_token(call->resp);
+    return &flushing->base;
+}

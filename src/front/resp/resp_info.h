@@ -1,0 +1,11 @@
+/* INFO, when it has to ask the shards how many keys they have. */
+#ifndef Q_FRONT_RESP_RESP_INFO_H
+#define Q_FRONT_RESP_RESP_INFO_H
+
+#include "front/commands.h"
+
+bool info_counts_keys(const struct call *call);
+/* As the `start` of a handler. */
+struct resp_errand *start_info(struct call *call);
+
+#endif

@@ -1,0 +1,146 @@
+#include "front/resp/resp_observe.h"
+
+#include "front/metrics.h"
+#include "front/pubsub/channels.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+#include <inttypes.h>
+
+/* ---- MONITOR ---- */
+
+bool monitor_is_on(const struct resp_session *resp)
+{
+    return resp->monitor_link.next != NULL;
+}
+
+void monitor_end(struct resp_session *resp)
+{
+    if (monitor_is_on(resp)) {
+        list_remove(&resp->monitor_link);
+        resp->monitor_link = (struct list){0};
+    }
+}
+
+void answer_monitor(struct call *call)
+{
+    struct list *monitors = &call->resp->session->front->monitors;
+    if (monitors->next == NULL) {
+        list_init(monitors);
+    }
+    if (!monitor_is_on(call->resp)) {
+        list_append(monitors, &call->resp->monitor_link);
+    }
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+/* As redis-cli reads it. */
+static void append_quoted(struct buf *line, struct bytes word)
+{
+    static const char SPECIAL[] = "\\\"\n\r\t\a\b";
+    static const char LETTERS[] = "\\\"nrtab";
+    static const char DIGITS[] = "0123456789abcdef";
+    buf_append_text(line, " \"");
+    for (size_t i = 0; i < word.size; i++) {
+        const uint8_t byte = word.data[i];
+        const char *special = memchr(SPECIAL, byte, sizeof SPECIAL - 1);
+        if (special != NULL) {
+            const char escape[] = {'\\', LETTERS[special - SPECIAL]};
+            buf_append(line, bytes_of(escape, sizeof escape));
+        } else if (byte < ' ' || byte > '~') {
+            const char escape[] = {'\\', 'x', DIGITS[byte >> 4], DIGITS[byte & 15]};
+            buf_append(line, bytes_of(escape, sizeof escape));
+        } else {
+            buf_append(line, bytes_of(&byte, 1));
+        }
+    }
+    buf_append_text(line, "\"");
+}
+
+/* Administration may hold passwords, and so may a command that is not understood, or one that is
+ * only the argument of another. */
+static bool is_shown(const struct call *call)
+{
+    const struct command *command = call->command;
+    return command != NULL && (command->flags & COMMAND_ADMIN) == 0 && command->id != CMD_Q_WITH &&
+           command->id != CMD_Q_EXPLAIN && command->id != CMD_COMMAND;
+}
+
+/* The first argument that may be a credential. */
+static size_t first_secret(const struct call *call)
+{
+    if (call->command->id == CMD_AUTH) {
+        return 1;
+    }
+    return call->command->id == CMD_HELLO ? 2 : call->arg_count;
+}
+
+static void print_line(const struct call *call, struct buf *line)
+{
+    const struct session *session = call->resp->session;
+    const struct env *env = session->front->env;
+    const uint64_t ms = env->wall_ms(env->context);
+    buf_append_format(line, "+%" PRIu64 ".%03u000 [%u %s]", ms / 1000, (unsigned)(ms % 1000),
+                      (unsigned)call->resp->keyspace_number, session->peer);
+    const size_t secret = first_secret(call);
+    for (size_t i = 0; i < call->arg_count; i++) {
+        const bool is_option = call->command->id == CMD_HELLO && i == secret &&
+                               bytes_equal_word(call->args[i], "AUTH");
+        append_quoted(line, i < secret || is_option ? call->args[i] : bytes_of_text("(redacted)"));
+    }
+    buf_append_text(line, "\r\n");
+}
+
+void monitors_show(const struct call *call)
+{
+    const struct list *end = &call->resp->session->front->monitors;
+    if (end->next == NULL || end->next == end || !is_shown(call)) {
+        return;
+    }
+    struct buf line = {0};
+    print_line(call, &line);
+    for (struct list *at = end->next; at != end; at = at->next) {
+        struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
+        /* Its own commands would look like their replies. */
+        if (monitor != call->resp && push_is_possible(monitor)) {
+            buf_append(&monitor->session->output, buf_bytes(&line));
+            session_wake(monitor->session);
+        }
+    }
+    buf_deinit(&line);
+}
+
+/* ---- counts ---- */
+
+void resp_count_printed(const struct resp_session *resp,
+                        const struct command *command,
+                        uint64_t began_us,
+                        struct bytes printed)
+{
+    struct metrics *metrics = resp->session->front->metrics;
+    if (metrics == NULL) {
+        return;
+    }
+    const bool is_error = printed.size > 1 && printed.data[0] == '-';
+    const struct bytes error =
+        is_error ? bytes_of(printed.data + 1, printed.size - 1) : bytes_of(NULL, 0);
+    if (is_error && began_us == 0) {
+        command_stats_reject(&metrics->commands, command, error);
+    } else {
+        const uint64_t took_us = began_us > 0 ? metrics_begin(metrics) - began_us : 0;
+        command_stats_add(&metrics->commands, command, took_us, error);
+    }
+}
+
+void resp_count_answered(const struct slot *slot, struct bytes reply)
+{
+    struct session *session = slot->resp->session;
+    struct metrics *metrics = session->front->metrics;
+    const uint64_t took_us =
+        metrics_answered(metrics, slot->node_request.request.op, slot->level, slot->began_us);
+    slow_command_answered(session, &slot->what, took_us);
+    metrics_judge(metrics, reply);
+    if (metrics != NULL) {
+        command_stats_add(&metrics->commands, slot->command, took_us, reply_error_text(reply));
+    }
+}

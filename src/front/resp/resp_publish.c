@@ -1,0 +1,221 @@
+#include "front/resp/resp_publish.h"
+
+#include "base/os/heap.h"
+#include "db/publication.h"
+#include "front/acl/resp_access.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+#include "node/broadcast/broadcast.h"
+
+/* One publication under way. */
+struct delivery {
+    struct broadcast broadcast;
+    struct publishing *publishing;
+    uint64_t receivers;
+    bool is_open;
+};
+
+struct publishing {
+    struct resp_errand base;
+    struct node *node;
+    struct buf text; /* Owned: the publication, or the reply that holds them. */
+    void (*finish)(struct publishing *publishing);
+    size_t open_count; /* One more while they are being sent. */
+    size_t count;
+    struct delivery deliveries[];
+};
+
+static void close_one(struct publishing *publishing)
+{
+    if (--publishing->open_count == 0) {
+        publishing->finish(publishing);
+        buf_deinit(&publishing->text);
+        heap_free(publishing);
+    }
+}
+
+static void on_answer(struct broadcast *broadcast, struct bytes answer)
+{
+    struct reader r = reader_of(answer);
+    LIST_ITEM(broadcast, struct delivery, broadcast)->receivers += read_u64(&r);
+}
+
+static void on_done(struct broadcast *broadcast)
+{
+    struct delivery *delivery = LIST_ITEM(broadcast, struct delivery, broadcast);
+    delivery->is_open = false;
+    close_one(delivery->publishing);
+}
+
+static void send(struct publishing *publishing, size_t place, struct bytes publication)
+{
+    struct delivery *delivery = &publishing->deliveries[place];
+    *delivery = (struct delivery){.broadcast = {.answered = on_answer, .done = on_done},
+                                  .publishing = publishing,
+                                  .is_open = true};
+    publishing->open_count++;
+    node_broadcast(publishing->node, &delivery->broadcast, publication);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
+    for (size_t i = 0; i < publishing->count; i++) {
+        if (publishing->deliveries[i].is_open) {
+            node_broadcast_cancel(publishing->node, &publishing->deliveries[i].broadcast);
+        }
+    }
+    buf_deinit(&publishing->text);
+    heap_free(publishing);
+}
+
+static struct publishing *publishing_new(const struct resp_session *resp, size_t count)
+{
+    struct publishing *publishing =
+        heap_alloc(sizeof *publishing + count * sizeof publishing->deliveries[0]);
+    publishing->base.abandon = abandon;
+    publishing->node = resp->session->front->node;
+    publishing->open_count = 1;
+    publishing->count = count;
+    return publishing;
+}
+
+/* ---- alone ---- */
+
+bool call_can_broadcast(struct call *call, size_t size)
+{
+    struct node *node = call->resp->session->front->node;
+    if (node_map(node) == NULL) {
+        resp_print_error_format(call->out, "CLUSTERDOWN",
+                                "the cluster has not formed yet; see /status");
+    } else if (!node_has_version(node, CLUSTER_VERSION_2)) {
+        resp_print_error_format(call->out, "ERR",
+                                "pub/sub needs cluster version 2: run `quorate upgrade finalize` "
+                                "first");
+    } else if (size > BROADCAST_SIZE_MAX) {
+        resp_print_error_format(call->out, "TOOBIG", "the arguments may have at most 17 MiB");
+    } else if (!node_broadcast_has_room(node, size)) {
+        resp_print_error_format(call->out, "BUSY",
+                                "too many messages are on their way to other nodes; nothing was "
+                                "done");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static void finish_alone(struct publishing *publishing)
+{
+    struct buf out = {0};
+    resp_print_integer(&out, (int64_t)publishing->deliveries[0].receivers);
+    resp_errand_ended(&publishing->base, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void run_alone(struct resp_errand *base)
+{
+    struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
+    send(publishing, 0, buf_bytes(&publishing->text));
+    buf_deinit(&publishing->text);
+    close_one(publishing);
+}
+
+struct resp_errand *start_publish(struct call *call)
+{
+    const struct publication publication = {call->args[1], call->args[2],
+                                            call->command->id == CMD_SPUBLISH};
+    const uint64_t message_max = call->resp->session->front->value_size_max;
+    if (publication.channel.size > KEY_SIZE_MAX || publication.message.size > message_max) {
+        resp_print_error_format(call->out, "TOOBIG",
+                                "a channel may have at most %zu bytes, and a message %llu",
+                                KEY_SIZE_MAX, (unsigned long long)message_max);
+        return NULL;
+    }
+    const size_t size = publication.channel.size + publication.message.size;
+    if (!call_has_no_options(call) || !call_can_broadcast(call, size)) {
+        return NULL;
+    }
+    struct publishing *publishing = publishing_new(call->resp, 1);
+    publishing->base.run = run_alone;
+    publishing->base.weight = size + sizeof *publishing;
+    publishing->finish = finish_alone;
+    publication_encode(&publication, &publishing->text);
+    return &publishing->base;
+}
+
+/* ---- after a commit ---- */
+
+static size_t count_publications(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    size_t count = 0;
+    while (reply_read(&r, &item)) {
+        count += item.kind == REPLY_PUBLICATION;
+    }
+    return count;
+}
+
+static void finish_committed(struct publishing *publishing)
+{
+    struct buf reply = {0};
+    struct reader r = reader_of(buf_bytes(&publishing->text));
+    struct reply_item item;
+    size_t place = 0;
+    int64_t unseen = 0; /* Publications of a script that are still to come: they have no reply. */
+    while (reply_read(&r, &item)) {
+        if (item.kind == REPLY_PUBLISHING) {
+            unseen = item.integer;
+        } else if (item.kind != REPLY_PUBLICATION) {
+            reply_write(&reply, item);
+        } else if (unseen > 0) {
+            unseen--;
+            place++;
+        } else {
+            reply_integer(&reply, (int64_t)publishing->deliveries[place++].receivers);
+        }
+    }
+    struct slot *slot = publishing->base.slot;
+    slot->errand = NULL;
+    slot->node_request.done(&slot->node_request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+static void abandon_committed(struct resp_errand *base)
+{
+    fair_share_end(&base->slot->resp->session->front->share, base->slot->bulk);
+    abandon(base);
+}
+
+/* The user may have lost the channel since, and a script's channels were not seen before. */
+static bool may_send(const struct resp_session *resp, struct bytes encoded)
+{
+    struct publication publication;
+    return encoded.size <= BROADCAST_SIZE_MAX && publication_decode(encoded, &publication) &&
+           resp_access_has_channel(resp, publication.channel);
+}
+
+bool resp_publish_committed(struct slot *slot, struct bytes reply)
+{
+    const bool may_hold_some = slot->node_request.request.op == OP_EXEC ||
+                               (reply.size > 0 && reply.data[0] == REPLY_PUBLISHING);
+    const size_t count = may_hold_some ? count_publications(reply) : 0;
+    if (count == 0) {
+        return false;
+    }
+    struct publishing *publishing = publishing_new(slot->resp, count);
+    publishing->base.abandon = abandon_committed;
+    publishing->base.slot = slot;
+    publishing->finish = finish_committed;
+    buf_append(&publishing->text, reply);
+    slot->errand = &publishing->base;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    for (size_t place = 0; reply_read(&r, &item); place += item.kind == REPLY_PUBLICATION) {
+        if (item.kind == REPLY_PUBLICATION && may_send(slot->resp, item.bytes)) {
+            send(publishing, place, item.bytes);
+        }
+    }
+    close_one(publishing);
+    return true;
+}

@@ -1,0 +1,19 @@
+/* PUBLISH and SPUBLISH: alone, and as part of a transaction or script (db/publication.h). */
+#ifndef Q_FRONT_RESP_RESP_PUBLISH_H
+#define Q_FRONT_RESP_RESP_PUBLISH_H
+
+#include "front/commands.h"
+
+struct slot;
+
+/* Outside a transaction. As the `start` of a handler. */
+struct resp_errand *start_publish(struct call *call);
+
+/* True when the node's reply to the slot's request holds publications. They are broadcast, and the
+ * request's `done` is then called again, with their receiver counts in their place. */
+bool resp_publish_committed(struct slot *slot, struct bytes reply);
+
+/* Whether a message of this size can be broadcast now. False after printing why not. */
+bool call_can_broadcast(struct call *call, size_t size);
+
+#endif
