@@ -62,6 +62,8 @@ LIBRARIES = {
     r"curl/.*": r"src/cli/http_client\.c$",
     r"openssl/.*": r"src/server/password_worker\.c$",
     r"jemalloc/.*": r"src/server/allocator\.c$",
+    r"lua5\.1/.*": r"(src/db/script|tests)/",
+    r"sha1\.h": r"src/db/script/source\.c$",
     r"xxhash\.h": r"src/base/hash\w*\.c$",
     r"cmocka\.h": r"tests/harness/test\.h$",
     r"hiredis/.*": r"tests/",

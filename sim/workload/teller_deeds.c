@@ -89,7 +89,7 @@ static const struct odd_line ODD[][6] = {
      {"EXEC", "EXECABORT "}},
     {{"MULTI", "OK"},
      {"INCRBY {t%u}a 1000", "QUEUED"},
-     {"PING", "ERR 'ping' is not possible"},
+     {"SELECT 0", "ERR 'select' is not possible"},
      {"INCRBY {t%u}b 1000", "QUEUED"},
      {"EXEC", "EXECABORT "}},
     {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"RESET", "RESET"}},

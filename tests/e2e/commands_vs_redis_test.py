@@ -28,7 +28,7 @@ DIFFERENCES = [
     (("SUBSCRIBE", "c"), "ERR there are messages about changes", "not a message broker"),
     (("PUBLISH", "c", "m"), "ERR unknown command 'PUBLISH'", "not a message broker"),
     (("FLUSHALL",), "ERR unknown command 'FLUSHALL'", "no command drops all data at once"),
-    (("EVAL", "return 1", "0"), "ERR unknown command 'EVAL'", "no scripts"),
+    (("FCALL", "f", "0"), "ERR unknown command 'FCALL'", "no functions"),
     (("SORT", "l", "BY", "w_*"), "ERR BY option of SORT denied",
      "patterns need one shard, as in Redis Cluster"),
     (("COPY", "{c}a", "{c}b", "DB", "1"), "ERR Copying to another database is not allowed",

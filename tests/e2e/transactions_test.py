@@ -54,6 +54,8 @@ CONVERSATIONS = [
     ["SET a 1", "MULTI", "SET a 2", "EXPIRE a 100", "TTL a", "PERSIST a", "TTL a", "GETDEL a",
      "EXEC"],
     ["MULTI", "SET a 1", "RESET", "EXEC"],
+    ["MULTI", "PING", "SET a 1", "ECHO a", "UNWATCH", "PING a b", "EXEC"],
+    ["DEL q", "WATCH q", "SET q 1", "DEL q", "MULTI", "EXISTS q", "EXEC"],
     ["HELLO 3", "WATCH a", "SET a 3", "MULTI", "GET a", "EXEC", "MULTI", "DEL a", "LPOP a", "GET a",
      "LPOP a 1", "EXEC"],
     ["DEL {x}1 {x}2", "MSETNX {x}1 1 {x}2 2", "MSETNX {x}2 1 {x}3 2", "GET {x}3", "MSETNX a",
@@ -63,16 +65,13 @@ CONVERSATIONS = [
 # (conversation, its last reply, reason): what differs on purpose.
 DIFFERENCES = [
     (["MULTI", "SET a 1 FOO", "EXEC"], "EXECABORT ", "syntax is judged when a command is queued"),
-    (["MULTI", "PING"], "ERR 'ping' is not possible inside MULTI", "it names no key"),
-    (["MULTI", "UNWATCH"], "ERR 'unwatch' is not possible inside MULTI", "it names no key"),
+    (["MULTI", "INFO"], "ERR 'info' is not possible inside MULTI", "it names no key"),
     (["MULTI", "SELECT 0", "EXEC"], "EXECABORT ", "it names no key"),
     (["MULTI", "SET a 1", "SET b 1"], "CROSSSLOT ", "one transaction, one shard"),
     (["MULTI", "SET a 1", "SET b 1", "EXEC"], "EXECABORT ", "one transaction, one shard"),
     (["WATCH a b"], "CROSSSLOT ", "one transaction, one shard"),
     (["MSETNX a 1 b 1"], "CROSSSLOT ", "one command, one entry of the log"),
     (["MULTI", "GET a LEVEL local"], "ERR LEVEL, MAXSTALE and REQID", "EXEC takes options"),
-    (["DEL q", "WATCH q", "SET q 1", "DEL q", "MULTI", "EXISTS q", "EXEC"], [0],
-     "absent before and absent now counts as unchanged"),
 ]
 
 

@@ -14,6 +14,7 @@
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_publish.h"
+#include "front/resp/resp_scripts.h"
 #include "front/resp/resp_select.h"
 
 #include <stdio.h>
@@ -295,6 +296,7 @@ void resp_session_free(struct resp_session *resp)
             heap_free(resp->slots[i]);
         }
     }
+    resp_scripts_release(resp);
     heap_free(resp->slots);
     heap_free(resp->args);
     buf_deinit(&resp->scratch);
@@ -435,12 +437,8 @@ static void serve_queued(struct call *call)
         print_unknown_command(call->out, call->args, call->arg_count);
     } else if (call->command->id == CMD_Q_WITH) {
         answer_q_with(call);
-    } else if (!command_takes_options(call->command) || !key_spec_has_keys(&call->command->keys)) {
-        resp_print_error_format(call->out, "ERR",
-                                "'%s' is not possible inside MULTI: it names no key",
-                                call->command->name);
     } else {
-        is_queued = resp_session_prepare(call) && transaction_queue(&resp->transaction, call);
+        is_queued = transaction_queue(&resp->transaction, call);
     }
     if (is_queued) {
         resp_print_status(call->out, bytes_of_text("QUEUED"));
@@ -464,7 +462,7 @@ static void serve_by_node(struct call *call)
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
-    if (!resp_session_prepare(call)) {
+    if (!resp_session_prepare(call) || !resp_scripts_prepare(call)) {
         answer_now(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
@@ -590,6 +588,10 @@ static bool serve(struct resp_session *resp)
     if (access == ACCESS_HELD) {
         return false;
     }
+    if (access == ACCESS_GRANTED && !is_refused && call.command != NULL &&
+        resp_scripts_hold(&call)) {
+        return false;
+    }
     resp->place.is_reader |=
         resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
     if (by_node && access == ACCESS_GRANTED &&
@@ -680,6 +682,7 @@ static bool next_command(struct resp_session *resp)
 
 static void drop_command(struct resp_session *resp)
 {
+    resp_scripts_release(resp);
     buf_trim(&resp->session->input, resp->command_size);
     resp->arg_count = 0;
     if (resp->args_capacity > ARGS_KEEP) {

@@ -6,6 +6,7 @@
 #include "db/reply.h"
 #include "front/request_level.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
 
 #define WATCHES_FIRST 4
@@ -92,7 +93,7 @@ static bool joins_slot(struct transaction *transaction, struct call *call)
         return false;
     }
     transaction->is_spread |= check.is_spread;
-    if (!transaction->has_key) {
+    if (!transaction->has_key && check.has_slot) {
         buf_append(&transaction->key, request_first_key(&call->request));
         transaction->has_key = true;
         transaction->keyspace = call->keyspace->id;
@@ -222,6 +223,7 @@ bool prepare_watch(struct call *call)
         resp_print_status(call->out, bytes_of_text("OK"));
         return false; /* All are watched already. */
     }
+    call->request.a = VERSIONS_SAY_ABSENT_SINCE;
     call->request.args = call->args + 1;
     call->request.arg_count = count;
     return true;
@@ -298,7 +300,7 @@ static void add_command(struct transaction *transaction, const struct call *call
         (struct queued){.size = size, .adapt = call->adapt};
 }
 
-bool transaction_queue(struct transaction *transaction, struct call *call)
+static bool queue_request(struct transaction *transaction, struct call *call)
 {
     const struct request *request = &call->request;
     if (request->level != LEVEL_DEFAULT || request->request_id.size > 0) {
@@ -312,7 +314,7 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
                                 call->command->name);
         return false;
     }
-    if (!joins_slot(transaction, call)) {
+    if (key_spec_has_keys(&op_infos[request->op].keys) && !joins_slot(transaction, call)) {
         return false;
     }
     size_t largest = transaction->args_largest;
@@ -332,6 +334,65 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
     transaction->args_largest = largest;
     add_command(transaction, call, size);
     return true;
+}
+
+/* The reply of a command that is known before EXEC. False: it has none. */
+static bool reply_early(struct call *call, struct buf *out)
+{
+    const enum command_id id = call->command->id;
+    if (id == CMD_UNWATCH) {
+        reply_status(out, "OK"); /* EXEC forgets the watches anyway. */
+    } else if (id == CMD_PING && call->arg_count == 1) {
+        reply_status(out, "PONG");
+    } else if (id == CMD_PING && call->arg_count > 2) {
+        reply_error(out, "ERR", "wrong number of arguments for 'ping' command");
+    } else if (id == CMD_PING || id == CMD_ECHO) {
+        reply_bulk(out, call->args[1]);
+    } else {
+        return resp_scripts_reply(call, out);
+    }
+    return true;
+}
+
+/* Of a command without keys that reads or writes, such as FLUSHDB. */
+static bool reaches_all_keys(struct call *call)
+{
+    const struct command *command = call->command;
+    if (key_spec_has_keys(&command->keys) || !op_writes(command->op) ||
+        !keyspace_has_slot_rule(call->keyspace)) {
+        return true;
+    }
+    resp_print_error_format(call->out, "ERR", "'%s' inside MULTI needs a keyspace of one shard",
+                            command->name);
+    return false;
+}
+
+bool transaction_queue(struct transaction *transaction, struct call *call)
+{
+    const struct command *command = call->command;
+    const bool is_on_data = command_takes_options(command) &&
+                            (key_spec_has_keys(&command->keys) || transaction_takes(command->op));
+    if (is_on_data
+            ? !resp_session_prepare(call) || !resp_scripts_prepare(call) || !reaches_all_keys(call)
+            : !call_arity_fits(call) || !call_find_keyspace(call)) {
+        return false;
+    }
+    struct buf early = {0};
+    const bool is_known = reply_early(call, &early);
+    const struct bytes reply = buf_bytes(&early);
+    if (is_known) {
+        call->request = (struct request){.op = OP_CONSTANT, .args = &reply, .arg_count = 1};
+    } else if (command->id == CMD_TIME) {
+        call->request.op = OP_TIME;
+    } else if (!is_on_data) {
+        resp_print_error_format(
+            call->out, "ERR", "'%s' is not possible inside MULTI: it names no key", command->name);
+        return false;
+    }
+    const bool is_queued = queue_request(transaction, call);
+    call->request = (struct request){0};
+    buf_deinit(&early);
+    return is_queued;
 }
 
 /* --- EXEC --- */
@@ -376,7 +437,7 @@ static void fill_exec(struct transaction *transaction, struct request *request)
         command += transaction->queued[i].size;
     }
     Q_CHECK(at == count);
-    request->keyspace = transaction->keyspace;
+    request->keyspace = transaction->has_key ? transaction->keyspace : request->keyspace;
     request->a = (int64_t)transaction->watch_count;
     request->args = transaction->args;
     request->arg_count = count;
@@ -428,7 +489,7 @@ bool prepare_exec(struct call *call)
         transaction_reset(transaction, front);
         return false;
     }
-    if (!transaction->has_key) {
+    if (!transaction->has_key && transaction->queued_count == 0) {
         resp_print_array(call->out, 0);
         transaction_reset(transaction, front);
         return false;

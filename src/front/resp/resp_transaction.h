@@ -59,7 +59,7 @@ struct transaction {
 
 /* Forgets everything but `last_asked`. */
 void transaction_reset(struct transaction *transaction, struct front *front);
-/* Queues a prepared command. False after printing why not. */
+/* Prepares and queues a command. False after printing why not. */
 bool transaction_queue(struct transaction *transaction, struct call *call);
 /* The reply to WATCH number `asked`, as db/reply.h has it. */
 void transaction_watched_reply(struct transaction *transaction, uint64_t asked, struct bytes reply);

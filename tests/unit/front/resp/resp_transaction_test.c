@@ -138,11 +138,10 @@ TEST(a_command_refused_while_queueing_aborts_the_transaction)
     } rows[] = {
         {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
         {"set k v what\r\n", "-ERR syntax error\r\n"},
-        {"ping\r\n", "-ERR 'ping' is not possible inside MULTI: it names no key\r\n"},
+        {"echo\r\n", "-ERR wrong number of arguments for 'echo' command\r\n"},
         {"select 0\r\n", "-ERR 'select' is not possible inside MULTI: it names no key\r\n"},
         {"dbsize\r\n", "-ERR 'dbsize' is not possible inside MULTI: it names no key\r\n"},
         {"scan 0\r\n", "-ERR 'scan' is not possible inside MULTI: it names no key\r\n"},
-        {"unwatch\r\n", "-ERR 'unwatch' is not possible inside MULTI: it names no key\r\n"},
         {"client reply off\r\n", "-ERR 'client' is not possible inside MULTI: it names no key\r\n"},
         {"q.inspect k\r\n", "-ERR 'q.inspect' is not possible inside MULTI\r\n"},
         {"q.siblings k\r\n", "-ERR 'q.siblings' is not possible inside MULTI\r\n"},

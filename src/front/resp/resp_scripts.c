@@ -1,0 +1,447 @@
+#include "front/resp/resp_scripts.h"
+
+#include "base/os/heap.h"
+#include "db/script/cache.h"
+#include "db/script/evaluate.h"
+#include "db/script/registry.h"
+#include "front/acl/directory.h"
+#include "front/acl/rules.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+
+/* For so long a front trusts its cache without asking whether the registry was flushed. */
+#define TRUST_MS 250
+/* ... and for so long when the registry has not answered. */
+#define TRUST_IN_OUTAGE_MS 5000
+/* A script whose text is at hand runs even if the registry does not answer within this time. */
+#define OPTIONAL_TIMEOUT_MS 1000
+
+struct front_scripts {
+    struct script_cache bodies;
+    uint64_t generation;
+    uint64_t trusted_until_ms;
+};
+
+/* Of the command that is being served. */
+struct script_call {
+    struct resp_session *resp;
+    struct node_request question;
+    struct buf answer;
+    struct script_sha sha;
+    struct bytes body; /* Borrowed from the command, the cache or the answer. */
+    bool has_body;
+    bool has_asked;
+    bool is_waiting;
+    bool only_checks; /* It asks for the generation alone. */
+    struct buf args;  /* Of the request. */
+    struct buf rights;
+};
+
+static bool command_runs_script(const struct command *command)
+{
+    return command->op == OP_SCRIPT || command->op == OP_SCRIPT_RO;
+}
+
+static bool names_sha(const struct command *command)
+{
+    return command->id == CMD_EVALSHA || command->id == CMD_EVALSHA_RO;
+}
+
+static uint64_t now_ms(const struct front *front)
+{
+    return front->env->monotonic_ms(front->env->context);
+}
+
+static struct front_scripts *scripts_of(struct front *front)
+{
+    if (front->scripts == NULL) {
+        front->scripts = heap_alloc(sizeof *front->scripts);
+        script_cache_init(&front->scripts->bodies);
+    }
+    return front->scripts;
+}
+
+/* ---- asking the registry ---- */
+
+/* Reads the generation; `r` then stands at the other items. False when the answer is an error. */
+static bool read_answer(const struct script_call *script,
+                        struct reader *r,
+                        uint64_t *out_generation)
+{
+    struct reply_item item;
+    *r = reader_of(buf_bytes(&script->answer));
+    if (!reply_read(r, &item) || item.kind != REPLY_ARRAY || !reply_read(r, &item)) {
+        return false;
+    }
+    *out_generation = (uint64_t)item.integer;
+    return true;
+}
+
+static void on_answer(struct node_request *question, struct bytes reply)
+{
+    struct script_call *script = question->owner;
+    struct front_scripts *scripts = scripts_of(script->resp->session->front);
+    struct reader r;
+    uint64_t generation = 0;
+    script->is_waiting = false;
+    buf_append(&script->answer, reply);
+    if (!read_answer(script, &r, &generation)) {
+        scripts->trusted_until_ms += script->only_checks ? TRUST_IN_OUTAGE_MS : 0;
+    } else if (generation != scripts->generation) {
+        script_cache_clear(&scripts->bodies);
+        scripts->generation = generation;
+    }
+    session_wake(script->resp->session);
+}
+
+static void ask(struct script_call *script, struct request request, uint32_t timeout_ms)
+{
+    struct front *front = script->resp->session->front;
+    script->has_asked = true;
+    script->is_waiting = true;
+    script->only_checks = request.op == OP_SCRIPT_FETCH && request.arg_count == 0;
+    buf_clear(&script->answer);
+    script->question = (struct node_request){
+        .request = request, .timeout_ms = timeout_ms, .done = on_answer, .owner = script};
+    scripts_of(front)->trusted_until_ms = now_ms(front) + TRUST_MS;
+    node_submit(front->node, &script->question);
+}
+
+static void store(struct script_call *script, struct bytes body, enum script_queue queue)
+{
+    const struct bytes args[] = {script_sha_bytes(&script->sha), body};
+    ask(script, (struct request){.op = OP_SCRIPT_STORE, .a = queue, .args = args, .arg_count = 2},
+        queue == SCRIPT_QUEUE_EVALUATED ? OPTIONAL_TIMEOUT_MS : 0);
+}
+
+/* Caches the script that the registry has just confirmed, unless it was flushed since. */
+static void remember(const struct script_call *script)
+{
+    struct front_scripts *scripts = scripts_of(script->resp->session->front);
+    struct reader r;
+    uint64_t generation = 0;
+    if (script->has_body && read_answer(script, &r, &generation) &&
+        generation == scripts->generation) {
+        script_cache_put(&scripts->bodies, &script->sha, script->body);
+    }
+}
+
+/* Asks the next question, if one is left. */
+static void ask_for_script(struct script_call *script, const struct call *call)
+{
+    struct front *front = call->resp->session->front;
+    struct front_scripts *scripts = scripts_of(front);
+    const struct bytes sha = script_sha_bytes(&script->sha);
+    struct bytes cached;
+    if (script_cache_get(&scripts->bodies, &script->sha, &cached)) {
+        if (!script->has_asked && now_ms(front) >= scripts->trusted_until_ms) {
+            ask(script, (struct request){.op = OP_SCRIPT_FETCH}, TRUST_MS);
+        }
+    } else if (script->has_asked && !script->only_checks) {
+        return;
+    } else if (names_sha(call->command)) {
+        ask(script, (struct request){.op = OP_SCRIPT_FETCH, .args = &sha, .arg_count = 1}, 0);
+    } else {
+        store(script, call->args[1], SCRIPT_QUEUE_EVALUATED);
+    }
+}
+
+static void find_body(struct script_call *script, const struct call *call)
+{
+    struct reader r;
+    struct reply_item item;
+    uint64_t generation = 0;
+    script->has_body = true;
+    if (!names_sha(call->command)) {
+        script->body = call->args[1];
+    } else if (read_answer(script, &r, &generation) && reply_read(&r, &item)) {
+        script->has_body = item.kind == REPLY_BULK;
+        script->body = item.bytes;
+    } else {
+        script->has_body = script_cache_get(&scripts_of(call->resp->session->front)->bodies,
+                                            &script->sha, &script->body);
+    }
+    remember(script);
+}
+
+/* NULL unless the line is a SCRIPT subcommand with a fitting number of arguments. */
+static const struct command *subcommand_of(const struct call *call)
+{
+    if (call->parent != NULL) {
+        return call->parent->id == CMD_SCRIPT ? call->command : NULL;
+    }
+    const struct command *sub = call->command->id == CMD_SCRIPT && call->arg_count > 1
+                                    ? commands_find_sub(call->command, call->args[1])
+                                    : NULL;
+    return sub != NULL && command_arity_fits(sub, call->arg_count) ? sub : NULL;
+}
+
+static bool is_flush_valid(const struct call *call)
+{
+    return call->arg_count == 2 ||
+           (call->arg_count == 3 &&
+            (bytes_equal_word(call->args[2], "SYNC") || bytes_equal_word(call->args[2], "ASYNC")));
+}
+
+static bool text_fits(const struct call *call, struct bytes text)
+{
+    return text.size <= call->resp->session->front->value_size_max;
+}
+
+static void ask_for_subcommand(struct script_call *script,
+                               const struct call *call,
+                               enum command_id id)
+{
+    if (id == CMD_SCRIPT_LOAD && text_fits(call, call->args[2])) {
+        script->sha = script_sha_of(call->args[2]);
+        store(script, call->args[2], SCRIPT_QUEUE_LOADED);
+    } else if (id == CMD_SCRIPT_EXISTS) {
+        ask(script,
+            (struct request){.op = OP_SCRIPT_FETCH,
+                             .a = SCRIPT_ONLY_EXISTS,
+                             .args = call->args + 2,
+                             .arg_count = call->arg_count - 2},
+            0);
+    } else if (id == CMD_SCRIPT_FLUSH && is_flush_valid(call)) {
+        ask(script, (struct request){.op = OP_SCRIPT_FLUSH}, 0);
+    }
+}
+
+bool resp_scripts_hold(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    const struct command *sub = subcommand_of(call);
+    const bool runs = command_runs_script(call->command) &&
+                      command_arity_fits(call->command, call->arg_count) &&
+                      text_fits(call, call->args[1]);
+    if (sub == NULL && !runs) {
+        return false;
+    }
+    if (resp->script == NULL) {
+        resp->script = heap_alloc(sizeof *resp->script);
+        resp->script->resp = resp;
+        if (sub != NULL) {
+            ask_for_subcommand(resp->script, call, sub->id);
+        } else if (!names_sha(call->command)) {
+            resp->script->sha = script_sha_of(call->args[1]);
+        } else if (!script_sha_read(call->args[1], &resp->script->sha)) {
+            resp->script->has_asked = true; /* No script has the digits that it is left with. */
+        }
+    }
+    /* Twice: a check of the generation may be answered at once, and empty the cache. */
+    for (size_t i = 0; i < 2 && runs && !resp->script->is_waiting; i++) {
+        ask_for_script(resp->script, call);
+    }
+    if (runs && !resp->script->is_waiting) {
+        find_body(resp->script, call);
+    }
+    return resp->script->is_waiting;
+}
+
+void resp_scripts_release(struct resp_session *resp)
+{
+    struct script_call *script = resp->script;
+    if (script == NULL) {
+        return;
+    }
+    if (script->is_waiting) {
+        node_cancel(resp->session->front->node, &script->question);
+    }
+    buf_deinit(&script->answer);
+    buf_deinit(&script->args);
+    buf_deinit(&script->rights);
+    heap_free(script);
+    resp->script = NULL;
+}
+
+void resp_scripts_forget(struct front *front)
+{
+    if (front->scripts != NULL) {
+        script_cache_clear(&front->scripts->bodies);
+        heap_free(front->scripts);
+        front->scripts = NULL;
+    }
+}
+
+/* ---- replies ---- */
+
+static void reply_help(struct buf *out)
+{
+    const struct command *parent = &command_rows[CMD_SCRIPT];
+    struct buf line = {0};
+    reply_array(out, parent->subcommand_count);
+    for (size_t i = 0; i < parent->subcommand_count; i++) {
+        const struct command *sub = &parent->subcommands[i];
+        buf_clear(&line);
+        buf_append_format(&line, "SCRIPT %s %s: %s", sub->name, sub->arguments, sub->summary);
+        reply_write(out, (struct reply_item){.kind = REPLY_STATUS, .bytes = buf_bytes(&line)});
+    }
+    buf_deinit(&line);
+}
+
+static void reply_subcommand(struct call *call, enum command_id id, struct buf *out)
+{
+    struct script_call *script = call->resp->script;
+    struct reader r;
+    uint64_t generation = 0;
+    if (id == CMD_SCRIPT_HELP) {
+        reply_help(out);
+    } else if (id == CMD_SCRIPT_KILL) {
+        reply_error(out, "NOTBUSY", "No scripts in execution right now.");
+    } else if (id == CMD_SCRIPT_FLUSH && !is_flush_valid(call)) {
+        reply_error(out, "ERR", "SCRIPT FLUSH only support SYNC|ASYNC option");
+    } else if (!script->has_asked) {
+        reply_error(out, "TOOBIG", "a script may have at most %llu bytes",
+                    (unsigned long long)call->resp->session->front->value_size_max);
+    } else if (!read_answer(script, &r, &generation)) {
+        buf_append(out, buf_bytes(&script->answer));
+    } else if (id == CMD_SCRIPT_LOAD) {
+        script->body = call->args[2];
+        script->has_body = true;
+        remember(script);
+        reply_bulk(out, script_sha_bytes(&script->sha));
+    } else if (id == CMD_SCRIPT_EXISTS) {
+        reply_array(out, call->arg_count - 2);
+        buf_append(out, read_bytes(&r, reader_left(&r)));
+    } else {
+        reply_status(out, "OK");
+    }
+}
+
+bool resp_scripts_reply(struct call *call, struct buf *out)
+{
+    const struct script_call *script = call->resp->script;
+    if (script == NULL) {
+        return false;
+    }
+    const struct bytes answer = buf_bytes(&script->answer);
+    const struct command *sub = subcommand_of(call);
+    if (sub != NULL) {
+        reply_subcommand(call, sub->id, out);
+    } else if (script->has_body ? reply_is_error(answer, "ERR") && !script->only_checks
+                                : reply_error_text(answer).size > 0) {
+        buf_append(out, answer); /* It does not compile, or nobody can say what it is. */
+    } else if (!script->has_body) {
+        reply_error(out, "NOSCRIPT", "No matching script. Please use EVAL.");
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* False when there is no reply yet, because the script is to be run. */
+static bool print_own_reply(struct call *call)
+{
+    struct buf reply = {0};
+    const bool has_reply = resp_scripts_reply(call, &reply);
+    if (has_reply) {
+        resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&reply));
+    }
+    buf_deinit(&reply);
+    return has_reply;
+}
+
+void answer_script(struct call *call)
+{
+    (void)print_own_reply(call); /* A subcommand always has one. */
+}
+
+void answer_function(struct call *call)
+{
+    if (call->command->id == CMD_FUNCTION_LIST) {
+        resp_print_array(call->out, 0);
+    } else {
+        resp_print_status(call->out, bytes_of_text("OK"));
+    }
+}
+
+/* ---- the request ---- */
+
+static void add_if_allowed(const struct user *user,
+                           const struct command *parent,
+                           const struct command *command,
+                           struct buf *out,
+                           bool *out_lacks)
+{
+    if (!command_set_has(&user->commands, parent, command)) {
+        *out_lacks = true;
+        return;
+    }
+    if (parent != NULL) {
+        buf_append_text(out, parent->name);
+        buf_append_text(out, "|");
+    }
+    buf_append_text(out, command->name);
+    buf_append_text(out, " ");
+}
+
+static void write_commands(const struct user *user, struct buf *out)
+{
+    size_t count = 0;
+    const struct command *all = commands_all(&count);
+    bool lacks_any = false;
+    for (size_t i = 0; i < count; i++) {
+        add_if_allowed(user, NULL, &all[i], out, &lacks_any);
+        for (size_t j = 0; j < all[i].subcommand_count; j++) {
+            add_if_allowed(user, &all[i], &all[i].subcommands[j], out, &lacks_any);
+        }
+    }
+    if (!lacks_any) {
+        buf_clear(out);
+    }
+}
+
+/* The rules that begin with `sigil`. Without any it is a lone space, which allows nothing. */
+static void write_patterns(const char *rules, char sigil, bool has_all, struct buf *out)
+{
+    struct bytes pattern;
+    while (!has_all && rules_take_pattern(&rules, sigil, &pattern)) {
+        buf_append_uint(out, (uint8_t)sigil, 1);
+        buf_append(out, pattern);
+        buf_append_text(out, " ");
+    }
+    buf_append_text(out, has_all ? "" : " ");
+}
+
+/* The three arguments with the caller's ACL; `rights` holds their bytes. */
+static void describe_rights(const struct session *session, struct buf *rights, struct bytes *args)
+{
+    const struct user *user = session->front->checks_access ? session_user(session) : NULL;
+    size_t ends[3] = {0};
+    if (user != NULL) {
+        write_commands(user, rights);
+        ends[0] = buf_size(rights);
+        write_patterns(user->record.keys, '~', user->has_all_keys, rights);
+        ends[1] = buf_size(rights);
+        write_patterns(user->record.keys, '&', user->has_all_channels, rights);
+        ends[2] = buf_size(rights);
+    }
+    for (size_t i = 0, start = 0; i < 3; start = ends[i++]) {
+        args[SCRIPT_ARG_COMMANDS + i] = bytes_of(buf_bytes(rights).data + start, ends[i] - start);
+    }
+}
+
+bool resp_scripts_prepare(struct call *call)
+{
+    struct script_call *script = call->resp->script;
+    if (script == NULL) {
+        return true;
+    }
+    const size_t rest = call->arg_count - 2;
+    const size_t count = SCRIPT_ARG_KEY_COUNT + rest;
+    if (count > REQUEST_ARGS_MAX) {
+        resp_print_error_format(call->out, "TOOBIG", "a script has too many arguments");
+        return false;
+    }
+    if (!call->resp->transaction.is_open && print_own_reply(call)) {
+        return false;
+    }
+    struct bytes *args = (void *)buf_reserve(&script->args, count * sizeof *args);
+    args[SCRIPT_ARG_SHA] = script_sha_bytes(&script->sha);
+    args[SCRIPT_ARG_BODY] = script->body;
+    describe_rights(call->resp->session, &script->rights, args);
+    memcpy(args + SCRIPT_ARG_KEY_COUNT, call->args + 2, rest * sizeof *args);
+    call->request.args = args;
+    call->request.arg_count = count;
+    return true;
+}

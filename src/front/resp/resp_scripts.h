@@ -1,0 +1,29 @@
+/* EVAL, EVALSHA and SCRIPT.
+ *
+ * The cluster's scripts are in a registry (db/script/registry.h), and each front caches those that
+ * it has seen there. A command that needs the registry is held, with all input behind it, until the
+ * answer has come. The request that runs a script always carries its text, so a leader needs no
+ * registry, and a failover cannot lose a script.
+ */
+#ifndef Q_FRONT_RESP_RESP_SCRIPTS_H
+#define Q_FRONT_RESP_RESP_SCRIPTS_H
+
+#include "front/commands.h"
+
+struct front;
+struct script_call;
+
+/* True while the command must wait for the registry; the session is woken then. */
+bool resp_scripts_hold(struct call *call);
+/* After a command was served, and when the session ends. */
+void resp_scripts_release(struct resp_session *resp);
+/* When the front's last session has ended. */
+void resp_scripts_forget(struct front *front);
+
+/* For a command that was not held. True: it ends with the reply that was appended to `out`. False:
+ * it is a script that is to be run, or another command. */
+bool resp_scripts_reply(struct call *call, struct buf *out);
+/* Completes a prepared request, if it runs a script. False after printing an error. */
+bool resp_scripts_prepare(struct call *call);
+
+#endif
