@@ -14,15 +14,38 @@ void script_turn_to(struct crash_run *run, size_t group)
     run->script = &run->scripts[group];
 }
 
-/* Adds an entry to the leader's log: a write to one of a few keys, or a no-op when `size` is 0. */
-void script_entry(struct crash_run *run, raft_term term, size_t size)
+static struct raft_entry *add_entry(struct crash_run *run, raft_term term, bool is_command)
 {
-    Q_CHECK(run->script->entry_count < CRASH_ENTRIES_MAX && size <= VALUE_MAX);
+    Q_CHECK(run->script->entry_count < CRASH_ENTRIES_MAX);
     struct raft_entry *entry = &run->script->entries[run->script->entry_count++];
     *entry = (struct raft_entry){.term = term,
                                  .hlc = HLC_FIRST + term * 1000 * HLC_STEP +
                                         run->script->entry_count * HLC_STEP,
-                                 .kind = size == 0 ? RAFT_ENTRY_NOOP : RAFT_ENTRY_COMMAND};
+                                 .kind = is_command ? RAFT_ENTRY_COMMAND : RAFT_ENTRY_NOOP};
+    return entry;
+}
+
+static struct bytes encode(const struct request *request)
+{
+    const size_t size = request_encoded_size(request);
+    uint8_t *payload = heap_alloc_raw(size);
+    struct writer w = writer_of(payload, size);
+    request_encode(request, &w);
+    Q_CHECK(!w.failed);
+    return bytes_of(payload, size);
+}
+
+void script_request(struct crash_run *run, raft_term term, const struct request *request)
+{
+    add_entry(run, term, true)->payload = encode(request);
+    script_send(run, term, run->script->entry_count - 1, 0);
+}
+
+/* Adds an entry to the leader's log: a write to one of a few keys, or a no-op when `size` is 0. */
+void script_entry(struct crash_run *run, raft_term term, size_t size)
+{
+    Q_CHECK(size <= VALUE_MAX);
+    struct raft_entry *entry = add_entry(run, term, size > 0);
     if (size == 0) {
         return;
     }
@@ -45,12 +68,7 @@ void script_entry(struct crash_run *run, raft_term term, size_t size)
                        run->script->entry_count);
         request.request_id = bytes_of_text(id);
     }
-    const size_t encoded = request_encoded_size(&request);
-    uint8_t *payload = heap_alloc_raw(encoded);
-    struct writer w = writer_of(payload, encoded);
-    request_encode(&request, &w);
-    Q_CHECK(!w.failed);
-    entry->payload = bytes_of(payload, encoded);
+    entry->payload = encode(&request);
 }
 
 size_t script_small_size(struct crash_run *run)

@@ -15,6 +15,8 @@
 void script_turn_to(struct crash_run *run, size_t group);
 /* Adds an entry to the leader's log: a write to one of a few keys, or a no-op when `size` is 0. */
 void script_entry(struct crash_run *run, raft_term term, size_t size);
+/* Adds that request to the leader's log, sends it and commits it. */
+void script_request(struct crash_run *run, raft_term term, const struct request *request);
 size_t script_small_size(struct crash_run *run);
 /* Forgets the entries of the leader's log after `index`. */
 void script_cut(struct crash_run *run, raft_index index);

@@ -663,6 +663,36 @@ static void run_groups_retire(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
+/* ---- the storage layout ---- */
+
+/* A list of 0.1.0 is converted in two steps with a write between them, and then deleted. */
+static void run_conversion(struct crash_run *run)
+{
+    static const uint8_t element[32];
+    struct bytes args[MAINTAIN_ROWS / 8 + 20] = {bytes_of_text("old")};
+    const size_t count = sizeof args / sizeof args[0];
+    for (size_t i = 1; i < count; i++) {
+        args[i] = bytes_of(element, sizeof element);
+    }
+    script_follow_from_boot(run);
+    for (size_t i = 0; i < 8; i++) {
+        script_request(run, 1, &(struct request){.op = OP_RPUSH, .args = args, .arg_count = count});
+    }
+    script_begin(run);
+    const struct shard_meta *meta = &run->script->chain.machine.meta;
+    const struct request maintain = {.op = OP_MAINTAIN};
+    script_request(run, 1, &maintain);
+    script_expect(run, meta->layout.is_converting, "the list is not partly converted");
+    args[1].size--;
+    script_request(run, 1, &(struct request){.op = OP_LSET, .args = args, .arg_count = 2});
+    script_request(run, 1, &maintain);
+    script_request(run, 1, &(struct request){.op = OP_DEL, .args = args, .arg_count = 1});
+    script_expect(run, meta->layout.garbage_rows > 0, "no pages are left to be deleted");
+    script_request(run, 1, &maintain);
+    script_many(run, 1, 2);
+    script_expect_end(run, run->script->entry_count);
+}
+
 /* ---- the table ---- */
 
 #define SEGMENT 4096
@@ -697,6 +727,7 @@ const struct crash_workload CRASH_WORKLOADS[] = {
     {"groups_snapshot", "a snapshot of one, entries of the other", 3, 2, SEGMENT, KEEP,
      run_groups_snapshot},
     {"groups_retire", "one of two goes and comes back", 3, 2, 1536, 1200, run_groups_retire},
+    {"conversion", "a list becomes a tree, and is deleted", 3, 1, 65536, KEEP, run_conversion},
     {"snapshot_send", "a leader that compacts and sends one", 3, 1, 2048, 1200, run_snapshot_send},
 };
 const size_t CRASH_WORKLOAD_COUNT = sizeof CRASH_WORKLOADS / sizeof CRASH_WORKLOADS[0];
