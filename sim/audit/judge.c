@@ -2,6 +2,7 @@
 #include "core/hlc/hlc.h"
 #include "node/leaderless/copy_status.h"
 #include "sim/fault/atlas.h"
+#include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
 #include "sim/fault/split_brain.h"
 #include "sim/world/world.h"
@@ -306,5 +307,8 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         empty_restarts_judge(world->options.seed, &world->violation);
+    }
+    if (!world->violation.found) {
+        disk_pressure_judge(world->options.seed, &world->violation);
     }
 }

@@ -1,5 +1,5 @@
 #include "base/err.h"
-#include "base/os/heap.h"
+#include "base/os/pages.h"
 #include "db/request.h"
 #include "sim/check/checks.h"
 
@@ -10,10 +10,10 @@ static hlc_time giver_time(const struct raft_entry *entry)
         entry->payload.data[0] != OP_TAKE) {
         return 0;
     }
-    struct bytes *args = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *args);
+    struct bytes *args = pages_new(REQUEST_ARGS_MAX * sizeof *args);
     struct request take;
     const int err = request_decode(entry->payload, &take, args);
-    heap_free(args);
+    pages_free(args, REQUEST_ARGS_MAX * sizeof *args);
     return err == Q_OK ? (hlc_time)take.a : 0;
 }
 

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "base/os/pages.h"
 #include "core/cluster/change/change.h"
 #include "db/request.h"
 
@@ -15,7 +16,7 @@ void map_book_init(struct map_book *book, struct violation *violation)
     *book = (struct map_book){.violation = violation,
                               .map = heap_alloc(sizeof *book->map),
                               .scratch = heap_alloc(sizeof *book->scratch),
-                              .args = heap_alloc(REQUEST_ARGS_MAX * sizeof *book->args)};
+                              .args = pages_new(REQUEST_ARGS_MAX * sizeof *book->args)};
 }
 
 void map_book_deinit(struct map_book *book)
@@ -26,7 +27,7 @@ void map_book_deinit(struct map_book *book)
     heap_free(book->pending);
     heap_free(book->map);
     heap_free(book->scratch);
-    heap_free(book->args);
+    pages_free(book->args, REQUEST_ARGS_MAX * sizeof *book->args);
     heap_free(book->versions);
     *book = (struct map_book){0};
 }

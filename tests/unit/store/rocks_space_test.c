@@ -1,0 +1,166 @@
+/* store/rocks_space and store/dead_bytes: deleted data are counted, and their space comes back. */
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/prng.h"
+#include "harness/temporary_directory.h"
+#include "harness/test.h"
+#include "server/flush_thread.h"
+#include "store/dead_bytes.h"
+#include "store/rocks_space.h"
+#include "store/table.h"
+
+#include <unistd.h>
+
+#define ROWS       100
+#define VALUE_SIZE 10000
+#define ALL        ((uint64_t)ROWS * VALUE_SIZE)
+#define AMPLE      ((uint64_t)1 << 40)
+
+struct bench {
+    struct temporary_directory directory;
+    struct flush_thread flusher;
+    struct engine *rocks;
+    struct engine *table;
+};
+
+static void open_engines(struct bench *bench)
+{
+    char error[512];
+    const struct table_options options = {.memory_max = (size_t)32 * 1024 * 1024,
+                                          .flusher = flush_thread_init(&bench->flusher)};
+    REQUIRE(rocks_open_below_table(bench->directory.path, (size_t)1024 * 1024,
+                                   &bench->flusher.is_urgent, &bench->rocks, error,
+                                   sizeof error) == Q_OK);
+    bench->table = table_new(bench->rocks, &options);
+}
+
+static void close_engines(struct bench *bench)
+{
+    bench->table->ops->close(bench->table);
+    bench->rocks->ops->close(bench->rocks);
+}
+
+/* Each row of the shard: of that kind, with a value of random bytes. */
+static void write_rows(struct bench *bench,
+                       uint8_t shard,
+                       enum engine_operation_kind kind,
+                       size_t size)
+{
+    struct prng prng;
+    prng_init(&prng, shard);
+    uint64_t value[VALUE_SIZE / 8];
+    for (uint8_t row = 0; row < ROWS; row++) {
+        for (size_t i = 0; i < VALUE_SIZE / 8; i++) {
+            value[i] = prng_next(&prng);
+        }
+        const uint8_t key[] = {0, 0, 0, shard, 1, row};
+        const struct engine_operation operation = {kind, bytes_of(key, sizeof key),
+                                                   bytes_of(value, size)};
+        REQUIRE(bench->table->ops->write(bench->table, &operation, 1) == Q_OK);
+    }
+}
+
+static void flush(struct bench *bench)
+{
+    REQUIRE(bench->table->ops->flush(bench->table, true) == Q_OK);
+}
+
+static const uint8_t BOUNDS[][4] = {{0, 0, 0, 0}, {0, 0, 0, 1}, {0, 0, 0, 2}, {0, 0, 0, 3}};
+
+static bool is_about(uint64_t size, uint64_t wanted)
+{
+    return size >= wanted - wanted / 10 && size <= wanted + wanted / 10;
+}
+
+/* Shards 1 and 2, flushed. */
+static void bench_open(struct bench *bench)
+{
+    temporary_directory_make(&bench->directory);
+    open_engines(bench);
+    write_rows(bench, 1, ENGINE_PUT, VALUE_SIZE);
+    write_rows(bench, 2, ENGINE_PUT, VALUE_SIZE);
+    const struct bytes from = bytes_of(BOUNDS[1], 4);
+    const struct bytes to = bytes_of(BOUNDS[2], 4);
+    REQUIRE(is_about(table_unflushed_size(bench->table, from, to), ALL));
+    REQUIRE(is_about(table_stats(bench->table).unflushed, 2 * ALL));
+    flush(bench);
+    REQUIRE(table_stats(bench->table).unflushed == 0 && rocks_usage(bench->rocks).garbage == 0);
+    REQUIRE(is_about(rocks_size_of(bench->rocks, from, to), ALL));
+}
+
+/* Shard 1 is deleted and flushed. */
+static void expect_space_back(struct bench *bench, struct reclaim_order order)
+{
+    REQUIRE(is_about(rocks_usage(bench->rocks).size, 2 * ALL));
+    const uint64_t until_ms = clock_monotonic_ms() + 120000;
+    while (rocks_usage(bench->rocks).reclaims == 0 && clock_monotonic_ms() < until_ms) {
+        rocks_reclaim(bench->rocks, order);
+        (void)usleep(1000);
+    }
+    REQUIRE(rocks_usage(bench->rocks).garbage == 0);
+    REQUIRE(is_about(rocks_usage(bench->rocks).size, ALL));
+    close_engines(bench);
+    temporary_directory_remove(&bench->directory);
+}
+
+TEST(deleted_rows_are_garbage_also_after_a_restart)
+{
+    struct bench bench;
+    bench_open(&bench);
+    write_rows(&bench, 1, ENGINE_DELETE, 0);
+    EXPECT(is_about(table_stats(bench.table).freed, ALL));
+    flush(&bench);
+    close_engines(&bench);
+    open_engines(&bench);
+    EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
+    expect_space_back(&bench, (struct reclaim_order){.is_eager = true, .free = AMPLE});
+}
+
+TEST(a_deleted_range_is_garbage)
+{
+    struct bench bench;
+    bench_open(&bench);
+    const struct engine_operation range = {ENGINE_DELETE_RANGE, bytes_of(BOUNDS[1], 4),
+                                           bytes_of(BOUNDS[2], 4)};
+    REQUIRE(bench.table->ops->write(bench.table, &range, 1) == Q_OK);
+    flush(&bench);
+    EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
+    expect_space_back(&bench, (struct reclaim_order){.is_eager = true, .free = AMPLE});
+}
+
+TEST(values_that_became_small_are_garbage_and_only_what_stays_needs_room)
+{
+    struct bench bench;
+    bench_open(&bench);
+    write_rows(&bench, 1, ENGINE_PUT, 8);
+    flush(&bench);
+    EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
+    expect_space_back(&bench,
+                      (struct reclaim_order){.is_eager = true, .free = 3 * ALL, .need = AMPLE});
+}
+
+TEST(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    struct dead_bytes dead = {0};
+    uint64_t sum = 0;
+    for (int i = 0; i < 300; i++) {
+        const uint64_t first = prng_below(&prng, 1000);
+        const struct dead_range range = {first, first + prng_below(&prng, 8), 1 + first};
+        dead_bytes_add(&dead, range);
+        sum += range.size;
+        EXPECT(dead_bytes_size(&dead) == sum);
+        for (size_t j = 1; j < dead.count; j++) {
+            EXPECT(dead.ranges[j - 1].last < dead.ranges[j].first);
+        }
+    }
+    dead_bytes_remove(&dead, (struct dead_range){0, 2000, sum - 1});
+    EXPECT(dead.count == 1 && dead_bytes_size(&dead) == 1);
+    dead_bytes_deinit(&dead);
+}
+
+TEST_MAIN(CASE(deleted_rows_are_garbage_also_after_a_restart),
+          CASE(a_deleted_range_is_garbage),
+          CASE(values_that_became_small_are_garbage_and_only_what_stays_needs_room),
+          CASE(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum))
