@@ -149,6 +149,12 @@ bench-churn: ## CPU time of collections under churn, mass expiry and large delet
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/churn.py
 
+.PHONY: bench-overload
+bench-overload: ## 1 MiB writes, a million arguments and long pipelines: errors, elections, memory
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/overload.py $(ARGS)
+
 .PHONY: bench-memory
 bench-memory: ## write rates of a container limited to 256 MB and of an unlimited one (needs root)
 	@scripts/install_deps.sh test-long

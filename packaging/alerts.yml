@@ -12,6 +12,19 @@ groups:
         for: 15s
         annotations:
           summary: "Shard {{ $labels.shard }} has no leader: a majority of its replicas is away."
+      - alert: QuorateDiskFull
+        expr: quorate_disk_low == 1
+        annotations:
+          summary: "{{ $labels.instance }} is below its disk reserve. Shards without a majority that has room refuse writes: delete keys or enlarge the disk."
+      - alert: QuorateDiskFilling
+        expr: predict_linear(quorate_disk_free_bytes[1h], 6 * 3600) < quorate_disk_reserve_bytes
+        for: 30m
+        annotations:
+          summary: "{{ $labels.instance }} will reach its disk reserve within six hours."
+      - alert: QuorateQuotaNearlyReached
+        expr: max by (keyspace) (quorate_keyspace_size_bytes / quorate_keyspace_quota_bytes) > 0.9
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has used 90 % of its quota."
       - alert: QuorateDiskSlow
         expr: histogram_quantile(0.99, rate(quorate_log_write_seconds_bucket[5m])) > 0.05
         for: 5m

@@ -47,7 +47,8 @@ enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *r
     }
     /* These say nothing of an earlier try. All others would have been said of it, too. */
     const bool is_blind = reply_has_prefix(reply, "REQIDEXPIRED") ||
-                          reply_has_prefix(reply, "NOPERM") || reply_has_prefix(reply, "NOAUTH") ||
+                          reply_has_prefix(reply, "NOSPACE") || reply_has_prefix(reply, "NOPERM") ||
+                          reply_has_prefix(reply, "NOAUTH") ||
                           reply_has_prefix(reply, "ERR the keyspace was dropped");
     return is_blind && tries->is_in_doubt ? VERDICT_UNKNOWN : VERDICT_DONE;
 }

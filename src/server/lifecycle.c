@@ -180,6 +180,7 @@ static void on_housekeeping(uv_timer_t *timer)
     if (server->place.cell == 0) {
         tell_systemd(server);
     }
+    storage_watch_reclaim(server);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {
         /* Readers that are slow, and not slow enough to be closed, must not keep it for ever. */
         budget_make_room(&server->client_memory);

@@ -61,7 +61,7 @@ static void print_table(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_table_flushes_total", "counter",
                    "Layers of the table that were flushed.", (double)stats.flushes);
     metrics_number(out, "quorate_table_stalls_total", "counter",
-                   "Times that the node stood still until a flush had made room.",
+                   "Times that writes had to wait until a flush had made room.",
                    (double)stats.stalls);
 }
 
@@ -86,6 +86,7 @@ void server_print_process(void *context, struct buf *out)
 {
     print_memory(context, out);
     print_table(context, out);
+    storage_watch_print(context, out);
     print_closed(context, out);
     const struct server *server = context;
     if (server->place.cell > 0) {

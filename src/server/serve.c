@@ -5,6 +5,7 @@
 #include "compat/common/server/profile.h"
 #include "server/allocator.h"
 #include "server/commands/commands.h"
+#include "server/damage/damage.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
 #include "server/process.h"
@@ -99,6 +100,29 @@ static void say_waiting(const struct config *config, const char *reason)
     notify_send("STATUS=waiting for space on the disk");
 }
 
+/* Q_EAGAIN: a signal came while it waited with damaged data. */
+static int open_healing(const struct config *config,
+                        struct process **out_process,
+                        char *error,
+                        size_t error_size)
+{
+    struct config *own = heap_alloc(sizeof *own);
+    int result = Q_OK;
+    do {
+        if (config->heals_damage && damage_is_marked(config)) {
+            result = damage_heal(config, error, error_size);
+            if (result != Q_OK) {
+                break;
+            }
+        }
+        *own = *config;
+        damage_choose_contacts(own);
+        result = process_new(own, out_process, error, error_size);
+    } while (result == Q_ECORRUPT && config->heals_damage && damage_is_marked(config));
+    heap_free(own);
+    return result;
+}
+
 /* A full disk is somebody's work in progress: whoever makes room must not have to start us, too. */
 static int open_process(const struct config *config,
                         struct process **out_process,
@@ -108,7 +132,7 @@ static int open_process(const struct config *config,
     for (unsigned tries = 0;; tries++) {
         int result = Q_ENOSPC;
         if (data_directory_has_space(config->data_directory)) {
-            result = process_new(config, out_process, error, error_size);
+            result = open_healing(config, out_process, error, error_size);
         } else {
             (void)snprintf(error, error_size, "less than %llu MiB are free there",
                            (unsigned long long)DATA_DIRECTORY_SPACE_MIN >> 20);
@@ -166,6 +190,9 @@ static int run(struct invocation *invocation, const struct config *config)
     struct process *process = NULL;
     char error[1024];
     const int result = open_process(config, &process, error, sizeof error);
+    if (result == Q_EAGAIN) {
+        return EXIT_OK;
+    }
     if (result == Q_EGONE && config->starts_over) {
         start_over(invocation, false);
     }

@@ -13,6 +13,7 @@
 #include "node/offline/rescue_alone.h"
 #include "server/allocator.h"
 #include "server/config/cell_config.h"
+#include "server/damage/damage.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 
@@ -62,6 +63,12 @@ static void log_job_done(void *context, int result)
     node_log_done(server->node, result);
 }
 
+static bool mark_damage(const struct server *server, int result, const char *reason)
+{
+    return result == Q_ECORRUPT && server->config.heals_damage &&
+           damage_mark(server->config.data_directory, reason);
+}
+
 static void turn(void *context)
 {
     struct server *server = context;
@@ -69,6 +76,7 @@ static void turn(void *context)
         return; /* The loop only runs to close what a failed start had opened. */
     }
     const uint64_t began_us = clock_monotonic_us();
+    server_begin_turn(server);
     node_turn(server->node);
     directory_turn(server->front.directory);
     notifiers_turn(&server->front);
@@ -83,7 +91,7 @@ static void turn(void *context)
     }
     if (health != Q_OK) {
         log_event(LOG_ERROR, "node_failed", "reason=\"%s\"", reason);
-        if (health == Q_ENOSPC) {
+        if (health == Q_ENOSPC || mark_damage(server, health, reason)) {
             server->hooks.start_again(server->hooks.context);
         } else if (health == Q_EGONE && server->config.starts_over) {
             loop_flush(server->loop, LOOP_CLIENTS); /* One of them may have asked for this. */
@@ -108,7 +116,9 @@ static uint64_t next_deadline(void *context)
     const uint64_t stop_ms = server_stop_deadline(server);
     const uint64_t alone_ms = server_alone_deadline(server);
     const uint64_t own_ms = stop_ms < alone_ms ? stop_ms : alone_ms;
-    return node_ms < own_ms ? node_ms : own_ms;
+    const uint64_t at_ms = node_ms < own_ms ? node_ms : own_ms;
+    server_expect_turn(server, at_ms);
+    return at_ms;
 }
 
 /* Every client is a descriptor; the soft limit of 1024 is for programs that use select. */
@@ -259,6 +269,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     if (result == Q_OK) {
         node_set_apply_timer(server->node,
                              (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
+        storage_watch_start(server);
     }
     return result;
 }
@@ -296,6 +307,7 @@ static int open_everything(struct server *server, char *error, size_t error_size
     server->log_thread = log_thread_new(server->loop, &log_owner);
     result = server_start_node(server, error, error_size);
     if (result != Q_OK) {
+        (void)mark_damage(server, result, error); /* The caller looks for the mark. */
         return result;
     }
     compare_list(server);
@@ -352,6 +364,8 @@ void server_run(struct server *server)
         notify_send("READY=1");
     }
     loop_run(server->loop);
+    keepalive_free(server->keepalive);
+    server->keepalive = NULL;
 }
 
 void server_free(struct server *server)

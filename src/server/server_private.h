@@ -4,6 +4,7 @@
 
 #include "front/metrics.h"
 #include "front/session.h"
+#include "net/keepalive.h"
 #include "net/listener.h"
 #include "net/loop.h"
 #include "net/peer_input.h"
@@ -14,6 +15,7 @@
 #include "server/log_thread.h"
 #include "server/password_worker.h"
 #include "server/server.h"
+#include "server/storage_watch.h"
 
 /* Connections of the native HTTP interface at a time: probes, scrapers and people, not the load. */
 #define HTTP_CLIENTS_MAX 1024
@@ -57,6 +59,7 @@ struct server {
     struct engine *rocks;
     struct engine *table; /* In front of `rocks`: what the node sees. */
     struct flush_thread flush_thread;
+    struct storage_watch storage;
     struct node *node;
     struct env env;
     struct front front;
@@ -68,7 +71,9 @@ struct server {
     struct peer_input *peer_input;
     struct server_link *links; /* Owned; sorted by id. */
     size_t link_count;
-    uint64_t peers_version; /* Of the node's peers that the links were made for. */
+    uint64_t peers_version;      /* Of the node's peers that the links were made for. */
+    struct keepalive *keepalive; /* Owned; NULL until there is a peer to speak to. */
+    uint64_t keepalive_at_ms;    /* When its frames are made anew. */
     uv_signal_t signals[4];
     uv_timer_t housekeeping; /* systemd's status and watchdog. */
     uint64_t watchdog_ms;
@@ -116,6 +121,10 @@ struct peer_link *server_link_to(const struct server *server, node_id id);
 void server_follow_peers(struct server *server);
 struct buf *server_peer_begin(void *context, node_id to);
 void server_peer_end(void *context, node_id to);
+
+/* keepalives.c: before each turn, and after it with the time by which the next one is due. */
+void server_begin_turn(struct server *server);
+void server_expect_turn(const struct server *server, uint64_t at_ms);
 
 /* server.c: the node and what it stands on. After a failed start `error` says what to do. */
 int server_start_node(struct server *server, char *error, size_t error_size);

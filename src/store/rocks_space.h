@@ -2,7 +2,8 @@
  *
  * RocksDB compacts because of bytes written, so a few small tombstones would keep gigabytes alive.
  * Each flush therefore samples what its deletions free (store/dead_bytes.h), and ranges with enough
- * garbage are compacted by a thread of their own (docs/decisions/0068-reclaiming-space.md).
+ * garbage are compacted by a thread of their own
+ * (docs/decisions/0068-reclaiming-space-and-long-turns.md).
  *
  * `engine` is one of rocks_open_below_table. Calls come from the owner's thread.
  */

@@ -3,6 +3,7 @@
 """Disks that fail: a node that cannot keep its promise stops, and the others go on without it."""
 # time limit: 300 s
 import contextlib
+import re
 import time
 
 from chaos import (Cluster, Load, Process, boottime_us, case, contains, expect, leader, main, mount,
@@ -132,7 +133,9 @@ def fill_disk(disks, role):
              f"last lines:")
         note("\n".join(process.stderr().strip().split("\n")[-4:]))
         expect(process.is_running(), "a node whose disk is full waits for space")
-        contains(process.stderr(), "event=waiting_for_space", "the log must say what it waits for")
+        # It stops replicating in time, unless a write of its own meets the full disk first.
+        expect(re.search("event=(waiting_for_space|disk_space_low .* exhausted=1)",
+                         process.stderr()), "the log must say what it waits for")
         disks.empty(victim)
         cluster.wait_ready([victim])  # Nobody has started it.
         wait_caught_up(cluster, victim)

@@ -113,8 +113,8 @@ def panels():
 
 def make_leaderless():
     """A keyspace whose metrics are only there when there is one."""
-    run([QUORATE, "keyspace", "create", "merging", "--engine", "leaderless", "--http",
-         f"127.0.0.1:{dev.http(1)}"])
+    run([QUORATE, "keyspace", "create", "merging", "--engine", "leaderless", "--quota", "1G",
+         "--http", f"127.0.0.1:{dev.http(1)}"])
     wait_until(lambda: any(name == "quorate_backlog_seconds" for name, _ in page(1)[0]), 20,
                "a backlog is told of")
 

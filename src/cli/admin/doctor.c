@@ -71,7 +71,7 @@ static const char *text_on(const struct page *page)
 /* The number behind `name`, labels included, at the beginning of a line; -1 when there is none. */
 static double metric(const struct page *page, const char *name)
 {
-    char line[100]; /* No page begins with one. */
+    char line[128]; /* No page begins with one. */
     (void)snprintf(line, sizeof line, "\n%s ", name);
     const char *at = strstr(text_on(page), line);
     return at != NULL ? strtod(at + strlen(line), NULL) : -1;
@@ -134,6 +134,45 @@ static void check_disk(struct doctor *doctor, int64_t node, const struct page *p
     } else {
         find(doctor, node, "disk", FINE,
              "99 of 100 writes to the log since the start took at most %g ms", slow_s * 1000);
+    }
+}
+
+static void check_space(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double mib = 1024 * 1024;
+    const double free = metric(page, "quorate_disk_free_bytes") / mib;
+    const double reserve = metric(page, "quorate_disk_reserve_bytes") / mib;
+    if (free < 0) {
+        return; /* An earlier release. */
+    }
+    if (metric(page, "quorate_disk_low") > 0) {
+        find(doctor, node, "space", WRONG,
+             "%.0f MiB are free, below the reserve of %.0f MiB: shards without a majority that has "
+             "room refuse writes with NOSPACE; delete keys or enlarge the disk",
+             free, reserve);
+    } else {
+        find(doctor, node, "space", free < 2 * reserve ? WORTH_KNOWING : FINE,
+             "%.0f MiB are free, of which %.0f MiB are the reserve", free, reserve);
+    }
+}
+
+static void check_quotas(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    static const char QUOTA[] = "\nquorate_keyspace_quota_bytes{keyspace=\"";
+    for (const char *at = strstr(text_on(page), QUOTA); at != NULL; at = strstr(at + 1, QUOTA)) {
+        const char *name = at + strlen(QUOTA);
+        const int size = (int)strcspn(name, "\"\n");
+        char series[120];
+        (void)snprintf(series, sizeof series, "quorate_keyspace_size_bytes{keyspace=\"%.*s\"}",
+                       size, name);
+        const double quota = strtod(name + size + strspn(name + size, "\"}"), NULL);
+        if (metric(page, series) >= quota) {
+            find(doctor, node, "quota", WRONG,
+                 "keyspace %.*s has reached its quota of %.0f bytes and refuses writes with "
+                 "NOSPACE: "
+                 "delete keys, or raise it with quorate keyspace alter --quota",
+                 size, name, quota);
+        }
     }
 }
 
@@ -321,6 +360,8 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     check_loop(doctor, number, &page);
     check_load(doctor, number, &page);
     check_disk(doctor, number, &page);
+    check_space(doctor, number, &page);
+    check_quotas(doctor, number, &page);
     check_clock(doctor, number, &page);
     check_time(doctor, number, &page);
     check_files(doctor, number, &page);

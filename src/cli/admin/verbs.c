@@ -177,6 +177,10 @@ static enum cli_exit ask(struct request *request)
             continue;
         }
         const enum outcome outcome = outcome_of(request, result);
+        if (is_in_doubt && result == Q_OK &&
+            resp_connection_failed(request->connection, "NOSPACE")) {
+            break; /* It was refused before its id was looked at. */
+        }
         if (outcome == OUTCOME_ANSWERED) {
             return judge(request);
         }

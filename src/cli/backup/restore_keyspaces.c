@@ -294,6 +294,14 @@ static json_t *unused_name(const json_t *keyspaces)
     return name;
 }
 
+/* Only once the data are in: they may be over it. */
+static void copy_quota(json_t *to, const json_t *from)
+{
+    if (json_object_get(from, "quota") != NULL) {
+        copy_field(to, from, "quota");
+    }
+}
+
 bool restore_name_keyspaces(struct restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
@@ -306,6 +314,7 @@ bool restore_name_keyspaces(struct restore *restore)
             copy_field(body, keyspace, "number");
             copy_field(body, keyspace, "value_size_max");
             copy_full_order(body, keyspace);
+            copy_quota(body, keyspace);
             is_done = alter(restore, name_of(keyspace), body);
         }
     }
@@ -317,6 +326,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "floor");
         copy_field(body, first, "value_size_max");
         copy_full_order(body, first);
+        copy_quota(body, first);
     } else {
         (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }

@@ -76,6 +76,7 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
+#define PLACEMENT_QUOTA       0x20U /* A quota follows that byte. */
 
 void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspace)
 {
@@ -88,7 +89,11 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0)));
     write_u8(w, (uint8_t)((unsigned)keyspace->placement |
                           (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
-                          (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0)));
+                          (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0) |
+                          (keyspace->quota > 0 ? PLACEMENT_QUOTA : 0)));
+    if (keyspace->quota > 0) {
+        write_u64(w, keyspace->quota);
+    }
     write_u8(w, (uint8_t)keyspace->level);
     write_u8(w, (uint8_t)keyspace->floor);
     write_u8(w, keyspace->replication);
@@ -292,11 +297,16 @@ static void read_node(struct reader *r, struct cluster_node *out_node)
 static void read_placement(struct reader *r, struct cluster_keyspace *out_keyspace)
 {
     const unsigned byte = read_u8(r);
-    const unsigned placement = byte & ~(PLACEMENT_PROVISIONAL | PLACEMENT_CROSS_SLOT);
+    const unsigned placement =
+        byte & ~(PLACEMENT_PROVISIONAL | PLACEMENT_CROSS_SLOT | PLACEMENT_QUOTA);
     r->failed = r->failed || placement < 1 || placement > CLUSTER_PLACEMENT_RENDEZVOUS;
     out_keyspace->placement = (enum cluster_placement)(r->failed ? 1 : placement);
     out_keyspace->is_provisional = (byte & PLACEMENT_PROVISIONAL) != 0;
     out_keyspace->has_cross_slot = (byte & PLACEMENT_CROSS_SLOT) != 0;
+    if ((byte & PLACEMENT_QUOTA) != 0) {
+        out_keyspace->quota = read_u64(r);
+        r->failed = r->failed || out_keyspace->quota == 0;
+    }
 }
 
 void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)

@@ -26,6 +26,7 @@ static const struct {
     {"NOREPLICAS ", {503, "unavailable", "nothing was done; try again, or with another level"}},
     {"NOSNAPSHOT ",
      {503, "no_snapshot", "this node cannot scan from a snapshot now; see the detail"}},
+    {"NOSPACE ", {507, "no_space", "nothing was done; a disk is full, or the quota is reached"}},
     {"OUTCOMEUNKNOWN ",
      {504, "unknown",
       "the write may or may not take effect; try again with the same Idempotency-Key, or read"}},

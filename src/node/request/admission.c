@@ -7,10 +7,16 @@
 #include "node/replica/disk_space.h"
 #include "node/request/private.h"
 
+#include <stdio.h>
+
 /* With less in flight a slow write is no sign of overload, and refusing others would not help. */
 #define OVERLOAD_BYTES ((size_t)32 * 1024 * 1024)
 /* Of the oldest requests, so many are looked at. */
 #define OVERLOAD_LOOK_MAX 16
+
+/* With a memory budget, of the share for requests in flight: while it is applied an argument takes
+ * many times its size. */
+#define BYTES_PER_ARGUMENT 56
 
 static bool has_few_arguments(const struct node *node, const struct request *request)
 {
@@ -29,8 +35,19 @@ bool admission_takes_arguments(struct node *node, struct node_request *request)
                                    "upgrade finalize` first");
         return false;
     }
-    if (request->request.arg_count > REQUEST_ARGS_FEW &&
-        keyspace_is_leaderless(node, request->request.keyspace)) {
+    if (request->request.arg_count <= REQUEST_ARGS_FEW) {
+        return true;
+    }
+    const size_t affordable = node->options.waiting_bytes_max / BYTES_PER_ARGUMENT;
+    if (affordable > 0 && request->request.arg_count > affordable) {
+        char text[100];
+        (void)snprintf(text, sizeof text,
+                       "within this node's memory budget a command may have at most %zu arguments",
+                       affordable > REQUEST_ARGS_FEW ? affordable : REQUEST_ARGS_FEW);
+        request_refuse_unsubmitted(request, "TOOBIG", text);
+        return false;
+    }
+    if (keyspace_is_leaderless(node, request->request.keyspace)) {
         request_refuse_unsubmitted(
             request, "TOOBIG",
             "in a leaderless keyspace a command may have at most 65536 arguments");

@@ -15,6 +15,12 @@
             "keys",                                                                                \
             0, 0, "partial|full"                                                                   \
     }
+#define QUOTA_OPTION                                                                               \
+    {                                                                                              \
+        "quota", OPTION_SIZE, false, "",                                                           \
+            "stored size from which writes that add data are refused; 0: none", 0,                 \
+            UINT64_C(1) << 50, NULL                                                                \
+    }
 
 static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
 
@@ -35,6 +41,7 @@ static const struct option_spec create_specs[] = {
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
     ORDER_OPTION,
+    QUOTA_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"split", OPTION_TEXTS, false, "",
      "first key of the next shard of placement ranges, ascending, once for each", 0, 0, NULL},
@@ -52,6 +59,7 @@ static const struct option_spec alter_specs[] = {
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
     ORDER_OPTION,
+    QUOTA_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"rename", OPTION_TEXT, false, "", "its name from now on", 0, 0, NULL},
 };
@@ -171,6 +179,7 @@ static json_t *make_body(const struct options *options)
     set_text(body, "floor", options, "floor");
     set_text(body, "order", options, "order");
     set_number(body, "value_size_max", options, "value-size-max");
+    set_number(body, "quota", options, "quota");
     return body;
 }
 

@@ -147,6 +147,13 @@ static const struct option_spec specs[] = {
     {"table-memory", OPTION_SIZE, false, "128M",
      "memory for the keys that were written or read last; all others are read from the disk",
      UINT64_C(65536), (uint64_t)1 << 30, NULL},
+    {"disk-reserve", OPTION_SIZE, false, OPTION_AUTO,
+     "free disk space below which writes that add data are refused; auto: 32M and the size of the "
+     "data, up to what a compaction needs (1G); 0: never refuse",
+     0, (uint64_t)1 << 50, NULL},
+    {"heal-damage", OPTION_SWITCH, false, "true",
+     "set a corrupt log or database aside and refill from the other replicas; false: exit", 0, 0,
+     NULL},
     {"client-memory-max", OPTION_SIZE, false, "512M",
      "what clients together may keep in memory by replies that they do not read and commands that "
      "they do not finish; past it those are closed that have read nothing for the longest",
@@ -500,6 +507,13 @@ static bool check_times(const struct node_options *node, char *error, size_t err
     return true;
 }
 
+static void read_disk(const struct options *options, struct config *config)
+{
+    const bool is_auto = strcmp(options_text(options, "disk-reserve"), OPTION_AUTO) == 0;
+    config->disk_reserve = is_auto ? DISK_RESERVE_AUTO : options_number(options, "disk-reserve");
+    config->heals_damage = options_switch(options, "heal-damage");
+}
+
 bool config_from_options(struct options *options,
                          struct config *out_config,
                          char *error,
@@ -534,6 +548,7 @@ bool config_from_options(struct options *options,
     }
     config.connections_max = options_number(options, "clients-max");
     config.table_memory = options_number(options, "table-memory");
+    read_disk(options, &config);
     config.client_memory_max = options_number(options, "client-memory-max");
     config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
     config.slow_log_us = options_number(options, "slow-log-us");

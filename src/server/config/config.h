@@ -28,6 +28,9 @@ extern const struct option_table serve_options;
 /* Each is a node of the cluster, which has CLUSTER_NODES_MAX: eight such processes. */
 #define PROCESS_CELLS_MAX 16
 
+/* The reserve follows the size of the data. */
+#define DISK_RESERVE_AUTO UINT64_MAX
+
 struct http_door_config {
     const char *name; /* LISTENER_HTTP, or the profile's. */
     enum session_kind kind;
@@ -55,10 +58,12 @@ struct config {
     struct memory_budget memory;
     size_t table_memory;
     size_t client_memory_max;
+    uint64_t disk_reserve; /* Or DISK_RESERVE_AUTO. */
     uint32_t idle_timeout_ms;
     uint64_t slow_log_us;
     bool skips_auth;
     bool gives_up_cells;
+    bool heals_damage;
     uint32_t drain_ms;
     int log_level; /* enum log_level. */
     bool log_json;

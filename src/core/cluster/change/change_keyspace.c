@@ -310,7 +310,8 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
            a->replication == b->replication && a->shard_count == b->shard_count &&
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
-           a->value_size_max == b->value_size_max && a->is_provisional == b->is_provisional;
+           a->value_size_max == b->value_size_max && a->quota == b->quota &&
+           a->is_provisional == b->is_provisional;
 }
 
 void change_set_splits(struct change *change, keyspace_id id, size_t first)
@@ -482,6 +483,7 @@ int change_alter(struct change *change)
     keyspace->is_fully_ordered = command->keyspace.is_fully_ordered;
     keyspace->replication = command->keyspace.replication;
     keyspace->value_size_max = command->keyspace.value_size_max;
+    keyspace->quota = command->keyspace.quota;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);
     if (successor != NULL) {
         struct cluster_keyspace *too = map_edit_keyspace(change->map, successor->id);

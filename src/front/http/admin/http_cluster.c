@@ -177,6 +177,13 @@ static bool read_keyspace(struct http_session *http,
                           bytes_of_text("order"));
         return false;
     }
+    if (out_keyspace->said.quota > 0 && map->cluster_version < CLUSTER_VERSION_2) {
+        http_answer_error(http, 409, "refused",
+                          "a quota needs cluster version 2: upgrade every node, then run quorate "
+                          "upgrade finalize",
+                          bytes_of_text("quota"));
+        return false;
+    }
     if (out_keyspace->said.placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
         map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",

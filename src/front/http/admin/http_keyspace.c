@@ -10,6 +10,8 @@
 #define DEFAULT_SHARDS        16
 #define DEFAULT_VIRTUAL_NODES 64
 
+#define QUOTA_MAX (UINT64_C(1) << 50) /* Every reader of JSON keeps such a number exact. */
+
 void http_keyspace_deinit(struct http_keyspace *keyspace)
 {
     buf_deinit(&keyspace->splits);
@@ -155,6 +157,13 @@ static bool take_value_size(const json_t *value, void *out)
     return is_fine;
 }
 
+static bool take_quota(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_quota = true;
+    return take_number(value, 0, QUOTA_MAX, &keyspace->said.quota);
+}
+
 static bool take_splits(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -196,6 +205,7 @@ static const struct http_field fields[] = {
     {"level", LEVELS, take_level},
     {"floor", LEVELS, take_floor},
     {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
+    {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
     {"force", "true or false", take_force},
 };
 
@@ -215,7 +225,7 @@ static bool says_more(const struct http_keyspace *wanted)
     return wanted->has_name || wanted->has_number || wanted->has_replication ||
            wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
-           wanted->has_value_size || wanted->has_order;
+           wanted->has_value_size || wanted->has_order || wanted->has_quota;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -319,6 +329,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
                                         : CLUSTER_LEVEL_ONE;
     keyspace->value_size_max =
         wanted->has_value_size ? said->value_size_max : (uint32_t)VALUE_SIZE_DEFAULT;
+    keyspace->quota = said->quota;
     name_dead(front, map, out_command);
 }
 
@@ -345,6 +356,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
     keyspace->floor = wanted->has_floor ? said->floor : present->floor;
     keyspace->value_size_max =
         wanted->has_value_size ? said->value_size_max : present->value_size_max;
+    keyspace->quota = wanted->has_quota ? said->quota : present->quota;
 }
 
 void http_keyspace_reshard(const struct http_keyspace *wanted,

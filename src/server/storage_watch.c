@@ -1,0 +1,183 @@
+#include "server/storage_watch.h"
+
+#include "base/os/clock.h"
+#include "node/replica/disk_space.h"
+#include "server/server_private.h"
+
+#include <inttypes.h>
+#include <sys/statvfs.h>
+
+#define MIB ((uint64_t)1024 * 1024)
+
+/* Of the reserve, for writes under way and for deletions; less on a disk of under four times that.
+ */
+#define RESERVE_BASE (32 * MIB)
+/* The largest compaction: of level 0, in multiples of the table's memory, or of another level. */
+#define LEVEL_0_TABLES 8
+#define COMPACTION_MAX (2 * ROCKS_COMPACTION_SIZE_MAX)
+
+/* RocksDB's numbers are behind its mutex. */
+#define LOOK_MS        100
+#define LOG_SHRINK_MIN (4 * MIB)
+#define IDLE_AFTER_MS  20000
+/* Deletions are flushed early when they free so much; when space is needed, whatever they free. */
+#define FREED_MIN      MIB
+#define FLUSH_EVERY_MS 1000
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* What a compaction may write before it frees its input. */
+static uint64_t compaction_need(const struct server *server, uint64_t data)
+{
+    return lower(data, higher(COMPACTION_MAX, LEVEL_0_TABLES * server->config.table_memory));
+}
+
+/* What is free, without what the compaction under way will give back. */
+static uint64_t lasting_free(struct server *server, uint64_t flushes)
+{
+    struct storage_watch *watch = &server->storage;
+    const uint64_t now_ms = clock_monotonic_ms();
+    const bool looks = now_ms >= watch->look_at_ms || flushes != watch->looked_at_flushes;
+    if (looks) {
+        watch->look_at_ms = now_ms + LOOK_MS;
+        watch->looked_at_flushes = flushes;
+        watch->rocks = rocks_usage(server->rocks);
+    }
+    const uint64_t own = watch->rocks.size + wal_stats(node_wal(server->node)).disk_bytes;
+    if (looks && !watch->rocks.is_compacting) {
+        watch->calm_room = watch->free + own;
+    }
+    const uint64_t most = watch->free + compaction_need(server, watch->rocks.size);
+    return higher(watch->free, lower(most, minus(watch->calm_room, own)));
+}
+
+static struct disk_usage measure(void *context)
+{
+    struct server *server = context;
+    struct storage_watch *watch = &server->storage;
+    struct statvfs status;
+    if (statvfs(server->config.data_directory, &status) != 0 || status.f_blocks == 0) {
+        return (struct disk_usage){.free = UINT64_MAX / 2}; /* The file system does not say. */
+    }
+    watch->total = (uint64_t)status.f_blocks * status.f_frsize;
+    watch->free = (uint64_t)status.f_bavail * status.f_frsize;
+    const struct table_stats table = table_stats(server->table);
+    const uint64_t free = minus(lasting_free(server, table.flushes), table.unflushed);
+    const uint64_t base = lower(RESERVE_BASE, watch->total / 4);
+    const uint64_t reserve =
+        server->config.disk_reserve != DISK_RESERVE_AUTO
+            ? server->config.disk_reserve
+            : base + compaction_need(server, watch->rocks.size + table.unflushed);
+    return (struct disk_usage){.free = free,
+                               .reserve = reserve,
+                               .floor = lower(base, reserve) / 2,
+                               .data = watch->rocks.size};
+}
+
+static uint64_t size_of(void *context, struct bytes from, struct bytes to)
+{
+    const struct server *server = context;
+    return rocks_size_of(server->rocks, from, to) + table_unflushed_size(server->table, from, to);
+}
+
+static bool is_stalled(void *context)
+{
+    const struct server *server = context;
+    return table_is_stalled(server->table);
+}
+
+void storage_watch_start(struct server *server)
+{
+    server->storage = (struct storage_watch){0};
+    const struct disk_probe probe = {.context = server,
+                                     .measure = measure,
+                                     .size_of = size_of,
+                                     .is_stalled = is_stalled,
+                                     .log_shrink_min = LOG_SHRINK_MIN,
+                                     .idle_after_ms = IDLE_AFTER_MS};
+    node_watch_disk(server->node, &probe);
+}
+
+void storage_watch_reclaim(struct server *server)
+{
+    struct storage_watch *watch = &server->storage;
+    const struct disk_status status = node_disk_status(server->node);
+    const bool needs_space = status.level != DISK_OK || status.is_over_quota;
+    const bool is_eager = needs_space || status.is_idle;
+    table_poll(server->table);
+    const struct table_stats table = table_stats(server->table);
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (is_eager && table.freed >= (needs_space ? 1 : FREED_MIN) && status.usage.free > 0 &&
+        now_ms >= watch->flush_at_ms) {
+        watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
+        (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
+    }
+    if (watch->total > 0) {
+        rocks_reclaim(server->rocks,
+                      (struct reclaim_order){.is_eager = is_eager,
+                                             .free = minus(watch->free, table.unflushed),
+                                             .need = compaction_need(server, watch->rocks.size)});
+    }
+}
+
+static void print_quotas(const struct server *server, struct buf *out)
+{
+    const struct cluster_map *map = node_map(server->node);
+    metrics_family(out, "quorate_keyspace_quota_bytes", "gauge",
+                   "Quota of a keyspace that has one.");
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].quota > 0) {
+            buf_append_format(out, "quorate_keyspace_quota_bytes{keyspace=\"%s\"} %" PRIu64 "\n",
+                              map->keyspaces[i].name.text, map->keyspaces[i].quota);
+        }
+    }
+    metrics_family(out, "quorate_keyspace_size_bytes", "gauge",
+                   "Stored size of one replica of a keyspace that has a quota.");
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].quota > 0) {
+            buf_append_format(out, "quorate_keyspace_size_bytes{keyspace=\"%s\"} %" PRIu64 "\n",
+                              map->keyspaces[i].name.text,
+                              node_keyspace_size(server->node, map->keyspaces[i].id));
+        }
+    }
+}
+
+void storage_watch_print(const struct server *server, struct buf *out)
+{
+    const struct storage_watch *watch = &server->storage;
+    const struct disk_status status = node_disk_status(server->node);
+    metrics_number(out, "quorate_disk_size_bytes", "gauge",
+                   "Size of the file system of the data directory.", (double)watch->total);
+    metrics_number(out, "quorate_disk_free_bytes", "gauge",
+                   "What is free there once everything in memory is flushed.",
+                   (double)status.usage.free);
+    metrics_number(out, "quorate_disk_reserve_bytes", "gauge",
+                   "With less free, this node has no room for writes that add data.",
+                   (double)status.usage.reserve);
+    metrics_number(out, "quorate_disk_low", "gauge", "1 while it is below its reserve.",
+                   status.level != DISK_OK);
+    metrics_number(out, "quorate_data_bytes", "gauge", "Size of the table files in db/.",
+                   (double)watch->rocks.size);
+    metrics_number(out, "quorate_data_garbage_bytes", "gauge",
+                   "Estimate of the deleted data in them, before compression.",
+                   (double)watch->rocks.garbage);
+    metrics_number(out, "quorate_data_reclaims_total", "counter",
+                   "Compactions that were run to give that space back.",
+                   (double)watch->rocks.reclaims);
+    metrics_number(out, "quorate_writes_without_space_total", "counter",
+                   "Writes that this node refused with NOSPACE.", (double)status.refusals);
+    print_quotas(server, out);
+}

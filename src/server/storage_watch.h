@@ -1,0 +1,28 @@
+/* A cell's view of its disk: measures it for the node (node/replica/disk_space.h), and has the
+ * engine give back the space of what was deleted (store/rocks_space.h). */
+#ifndef Q_SERVER_STORAGE_WATCH_H
+#define Q_SERVER_STORAGE_WATCH_H
+
+#include "base/os/buf.h"
+#include "store/rocks_space.h"
+
+struct server;
+
+struct storage_watch {
+    struct rocks_usage rocks; /* As of the last look. */
+    uint64_t look_at_ms;
+    uint64_t looked_at_flushes;
+    uint64_t total; /* Bytes of the file system ... */
+    uint64_t free;  /* ... and what is free there. */
+    /* What was free or taken by log and data when no compaction ran. */
+    uint64_t calm_room;
+    uint64_t flush_at_ms; /* No flush for the sake of garbage before. */
+};
+
+/* After the node has started. */
+void storage_watch_start(struct server *server);
+/* A few times a second. */
+void storage_watch_reclaim(struct server *server);
+void storage_watch_print(const struct server *server, struct buf *out);
+
+#endif
