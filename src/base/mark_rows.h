@@ -108,7 +108,11 @@
     X(FORWARD_LOST_READ, "the connection to the leader breaks under a forwarded read")             \
     X(FORWARD_MOVED_READ, "a forwarded read is asked of a new leader")                             \
     X(FORWARD_MOVED_ID, "a forwarded write with an id is asked of a new leader")                   \
-    X(FORWARD_MOVED_WRITE, "a forwarded write without an id waits a little for the old leader")    \
+    X(FORWARD_MOVED_WRITE, "a forwarded write without an id is resolved by a new leader")          \
+    X(WAITER_WOKEN, "a write wakes a blocked command")                                             \
+    X(WAITER_REGISTERED_AGAIN, "a blocked command is registered with a leader again")              \
+    X(RESOLVED_ABSENT, "a write in doubt was never applied, and is sent again")                    \
+    X(RESOLVED_APPLIED, "a write in doubt gets its original reply")                                \
     /* node: snapshots */                                                                          \
     X(SNAPSHOT_SEND_BUSY, "a snapshot must wait for another one to the same node")                 \
     X(COMPACT_OLDEST_SEGMENT, "a group is cut off because it holds the oldest segment")            \

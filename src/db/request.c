@@ -3,13 +3,15 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/slot.h"
+#include "db/blocking.h"
 #include "db/effects.h"
 #include "db/transaction.h"
 
 /* Layout: op u8, or from 128 on u16 big endian with the top bit set | level u8 | flags u8 | present
- * u8 | those fields that are present, in the order of the bits below | argument count u32 | each
- * argument as u32 size, bytes. Fields that are zero are absent, so that the common request costs 8
- * bytes in the log besides its arguments. */
+ * u8 | if the level has HAS_ORIGIN, process u64 and sequence u64 | those fields that are present,
+ * in the order of the bits below | argument count u32 | each argument as u32 size, bytes. Fields
+ * that are zero are absent, so that the common request costs 8 bytes in the log besides its
+ * arguments. */
 enum present {
     PRESENT_MAX_STALE = 1,
     PRESENT_A = 2,
@@ -20,8 +22,9 @@ enum present {
     PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
-#define FLAGS_ALL 0x7fffffU
-#define HEAD_SIZE 8U
+#define HAS_ORIGIN 0x40U
+#define FLAGS_ALL  0x7fffffU
+#define HEAD_SIZE  8U
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
 
@@ -77,6 +80,7 @@ size_t request_encoded_size(const struct request *request)
     size += request->token.size != 0 ? 2 + request->token.size : 0;
     size += high_flags(request) != 0 ? 1 : 0;
     size += request->fingerprint != 0 ? 8 : 0;
+    size += request->origin.process != 0 ? 16 : 0;
     for (size_t i = 0; i < request->arg_count; i++) {
         size += 4 + request->args[i].size;
     }
@@ -92,9 +96,13 @@ void request_encode(const struct request *request, struct writer *w)
         write_u8(w, (uint8_t)(OP_WIDE | request->op >> 8));
     }
     write_u8(w, (uint8_t)request->op);
-    write_u8(w, (uint8_t)request->level);
+    write_u8(w, (uint8_t)(request->level | (request->origin.process != 0 ? HAS_ORIGIN : 0)));
     write_u8(w, (uint8_t)request->flags);
     write_u8(w, present_of(request));
+    if (request->origin.process != 0) {
+        write_u64(w, request->origin.process);
+        write_u64(w, request->origin.sequence);
+    }
     if (request->max_stale_ms != 0) {
         write_u64(w, request->max_stale_ms);
     }
@@ -165,6 +173,9 @@ static bool args_fit_op(const struct request *request)
     if (op == OP_HGETALL) {
         return request->a >= LIST_NAMES && request->a <= (LIST_NAMES | LIST_VALUES);
     }
+    if (op == OP_PEEK) {
+        return condition_fits(request);
+    }
     if (op == OP_CLOCK) {
         return request->a >= 0 && request->b >= 0;
     }
@@ -189,9 +200,14 @@ static bool versions_fit(const struct request *request)
 }
 
 /* A present field must not be zero: one request has one encoding. */
-static void read_present(struct reader *r, struct request *request)
+static void read_present(struct reader *r, struct request *request, bool has_origin)
 {
     const uint8_t present = read_u8(r);
+    if (has_origin) {
+        request->origin.process = read_u64(r);
+        request->origin.sequence = read_u64(r);
+        r->failed = r->failed || request->origin.process == 0;
+    }
     if ((present & PRESENT_MAX_STALE) != 0) {
         request->max_stale_ms = read_u64(r);
     }
@@ -227,13 +243,14 @@ static int decode(struct bytes in, struct request *out_request, struct bytes *ar
 {
     struct reader r = reader_of(in);
     const size_t op = read_op(&r);
-    const uint8_t level = read_u8(&r);
+    const uint8_t second = read_u8(&r);
+    const uint8_t level = second & (uint8_t)~HAS_ORIGIN;
     const uint8_t flags = read_u8(&r);
     if (!op_is_known(op) || level > LEVEL_ALL) {
         return Q_EPROTO;
     }
     struct request request = {.op = (enum op)op, .level = (enum level)level, .flags = flags};
-    read_present(&r, &request);
+    read_present(&r, &request, (second & HAS_ORIGIN) != 0);
     const uint32_t count = read_u32(&r);
     if (r.failed || count > args_max) {
         return Q_EPROTO;
@@ -271,9 +288,23 @@ int request_decode_inner(struct bytes in,
     if (err != Q_OK) {
         return err;
     }
-    const bool may_be_inside =
-        transaction_takes(out_request->op) && out_request->request_id.size == 0;
+    const bool may_be_inside = transaction_takes(out_request->op) &&
+                               out_request->request_id.size == 0 &&
+                               out_request->origin.process == 0;
     return may_be_inside ? Q_OK : Q_EPROTO;
+}
+
+struct request_origin request_origin_of(struct bytes in)
+{
+    struct reader r = reader_of(in);
+    struct request_origin origin = {0};
+    (void)read_op(&r);
+    if ((read_u8(&r) & HAS_ORIGIN) != 0) {
+        (void)read_u16(&r); /* Flags and present. */
+        origin.process = read_u64(&r);
+        origin.sequence = read_u64(&r);
+    }
+    return r.failed ? (struct request_origin){0} : origin;
 }
 
 bool request_is_void_transaction(struct bytes in, struct bytes *args)

@@ -89,6 +89,13 @@ enum request_flag {
 #define VERSION_NONE INT64_C(0)  /* There is no such key. */
 #define VERSION_ANY  INT64_C(-1) /* There is one. */
 
+/* Names a client's write, so that its node can find out what became of it. Cluster version 2. The
+ * state machine ignores it. */
+struct request_origin {
+    uint64_t process; /* Of that node; 0 = the request has no origin. */
+    uint64_t sequence;
+};
+
 struct request {
     enum op op;
     uint32_t flags;
@@ -103,6 +110,7 @@ struct request {
     /* Of a write with an id: its operation and keys (db/fingerprint.h); 0 = they are not compared
      * with those of the id's first request. Cluster version 2. */
     uint64_t fingerprint;
+    struct request_origin origin;
     struct bytes token;       /* Of whoever asks a leaderless shard of another node; encoded. */
     const struct bytes *args; /* Borrowed. */
     size_t arg_count;
@@ -141,6 +149,8 @@ int request_decode_inner(struct bytes in,
                          struct request *out_request,
                          struct bytes *args,
                          size_t args_max);
+/* The origin of an encoded request, without decoding the rest. */
+struct request_origin request_origin_of(struct bytes in);
 /* True for a transaction that holds Q.INSPECT, Q.OUTCOME, Q.SIBLINGS, Q.REPLACE or Q.REMOVE.
  * request_decode refuses it, but release 0.1.0 committed it and applied it as an entry without
  * effect. `args` is scratch, as for request_decode. */

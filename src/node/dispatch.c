@@ -27,6 +27,7 @@
 #include "node/replica/liveness.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/requests.h"
 
 /* Takes note of the sender's incarnation. False: the message is from an earlier one. */
@@ -138,6 +139,8 @@ static void receive_by_type(struct node *node,
     case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
     case PEER_BROADCAST: broadcasts_receive(node, from, header, r); return;
     case PEER_BROADCAST_ACK: broadcasts_acknowledged(node, from, header, r); return;
+    case PEER_WAIT:
+    case PEER_WAIT_REPLY: blocking_receive(node, from, header, r); return;
     case PEER_ABOUT: about_receive(node, from, r); return;
     case PEER_ALIVE: liveness_heard(node, from, r); return;
     case PEER_LINKS: reachability_receive(node, from, header, r); return;

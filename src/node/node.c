@@ -24,6 +24,7 @@
 #include "node/replica/checksum.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/requests.h"
 
 /* ---- events from below, and who gets them ---- */
@@ -34,15 +35,26 @@ static void peer_removed(struct node *node, struct peer *peer)
     forward_peer_lost(node, peer->id); /* Nobody will answer what it was asked. */
 }
 
+static void entry_applied(struct replica *replica,
+                          raft_index index,
+                          raft_term term,
+                          size_t reply_start)
+{
+    requests_applied(replica, index, term, reply_start);
+    blocking_entry_applied(replica, index);
+}
+
 static void state_advanced(struct replica *replica)
 {
     requests_serve_ready(replica);
     expiring_applied(replica);
+    blocking_serve(replica->node);
 }
 
 static void role_changed(struct replica *replica)
 {
     requests_role_changed(replica);
+    blocking_replica_changed(replica, false);
     placing_role_changed(replica);
     resharding_look(replica);
 }
@@ -65,7 +77,7 @@ static const struct node_hooks NODE_HOOKS = {
     .peer_removed = peer_removed,
     .clock_changed = schedule_touch_leaders,
     .time_settled = requests_retry_parked,
-    .entry_applied = requests_applied,
+    .entry_applied = entry_applied,
     .batch_committed = requests_deliver,
     .state_advanced = state_advanced,
     .replica_acknowledged = expiring_applied,

@@ -24,6 +24,7 @@
 #include "node/map/own_keyspace.h"
 #include "node/membership/invite.h"
 #include "node/node_status.h"
+#include "node/request/attempt.h"
 #include "node/request/keyspaces.h"
 #include "node/request/pipeline.h"
 #include "store/engine.h"
@@ -170,12 +171,16 @@ struct node_request {
     /* In: it takes effect after the earlier requests of this pipeline; borrowed until the end. NULL
      * = in any order. */
     struct pipeline *pipeline;
+    /* In: lets a blocking command wait, without a deadline; NULL = it runs as in a transaction.
+     * Called at most once, when it has to wait. It may call node_unblock. */
+    void (*blocked)(struct node_request *request);
 
     /* Private to the node from here. */
     struct list link;          /* In the list of its state. */
     struct list deadline_link; /* In the list of all, by deadline. */
     struct list id_link;       /* FORWARDED: in the table by id. */
     struct pipeline_place order;
+    struct request_attempt attempt;
     int state;
     uint64_t id;
     uint64_t deadline_ms;
@@ -184,24 +189,25 @@ struct node_request {
     raft_index index;
     raft_term term;
     uint64_t read_context;
-    uint64_t confirms;    /* A causal read: what the leader's answer is good for (causality.c). */
-    uint32_t attempts;    /* To find a replica. */
-    uint32_t turned_away; /* So often by a group that did not have its keys. */
-    uint64_t again_ms;    /* UNSETTLED: the next try. */
-    uint64_t read_now_ms; /* Leader's clock when it was read first; 0 = not yet. */
-    uint64_t due_ms;      /* DUE: the shard time it waits for. */
-    node_id forwarded_to; /* Others may look: not NODE_NONE = it was sent to another node. */
-    size_t reply_start;   /* COMPLETING: its part of the batch's replies; */
-    size_t reply_size;    /* SIZE_MAX = another entry took its place. */
-    uint32_t hops;        /* Nodes it was sent on to because another one named them. */
-    bool is_part;         /* Of a request that was let in as a whole. */
-    node_id only_to;      /* INSPECT: the node that is to answer; NODE_NONE = this one. */
-    bool maybe_executed;  /* An earlier attempt may take effect. */
-    bool refused;         /* Ended without doing anything, surely. */
-    struct round *round;  /* COORDINATED: owned. */
-    void *counting;       /* COUNTING: the count under way. */
-    void *scatter;        /* SCATTERED: its parts, ... */
-    void *scan;           /* ... or its walk over the groups. */
+    uint64_t confirms;     /* A causal read: what the leader's answer is good for (causality.c). */
+    uint32_t attempts;     /* To find a replica. */
+    uint32_t turned_away;  /* So often by a group that did not have its keys. */
+    uint64_t again_ms;     /* UNSETTLED: the next try. */
+    uint64_t read_now_ms;  /* Leader's clock when it was read first; 0 = not yet. */
+    uint64_t due_ms;       /* DUE: the shard time it waits for. */
+    node_id forwarded_to;  /* Others may look: not NODE_NONE = it was sent to another node. */
+    size_t reply_start;    /* COMPLETING: its part of the batch's replies; */
+    size_t reply_size;     /* SIZE_MAX = another entry took its place. */
+    uint32_t hops;         /* Nodes it was sent on to because another one named them. */
+    bool is_part;          /* Of a request that was let in as a whole. */
+    node_id only_to;       /* INSPECT: the node that is to answer; NODE_NONE = this one. */
+    bool maybe_executed;   /* An earlier attempt may take effect. */
+    bool refused;          /* Ended without doing anything, surely. */
+    struct round *round;   /* COORDINATED: owned. */
+    void *counting;        /* COUNTING: the count under way. */
+    void *scatter;         /* SCATTERED: its parts, ... */
+    void *scan;            /* ... or its walk over the groups. */
+    struct waiter *waiter; /* BLOCKED: owned. */
 };
 
 /* Opens the log, recovers, and starts as follower. `env` stays the caller's and is used until

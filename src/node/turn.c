@@ -32,6 +32,7 @@
 #include "node/replica/maintenance.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/requests.h"
 #include "node/request/scripting.h"
 
@@ -102,9 +103,8 @@ static const struct task MEMBER_TASKS[] = {
 
 /* Requests may wait for a cluster, so these always run. */
 static const struct task REQUEST_TASKS[] = {
-    {map_change_turn, map_change_deadline},
-    {seating_turn, seating_deadline},
-    {elsewhere_turn, elsewhere_deadline},
+    {map_change_turn, map_change_deadline}, {seating_turn, seating_deadline},
+    {elsewhere_turn, elsewhere_deadline},   {blocking_turn, blocking_deadline},
     {requests_tick, requests_deadline},
 };
 

@@ -25,10 +25,10 @@ static bool is_known(uint8_t type)
 {
     return type == PEER_CLOCK || (type >= PEER_HELLO && type <= PEER_ALIVE) ||
            type == PEER_VERSION || (type >= PEER_CHECKSUM && type <= PEER_LEADERLESS) ||
-           type == PEER_HINTS || type == PEER_HINTS_ACK || type == PEER_LINKS ||
-           type == PEER_BROADCAST || type == PEER_BROADCAST_ACK || type == PEER_SPACE ||
-           type == PEER_BUSY || type == PEER_PROBE || type == PEER_PROBE_ANSWER ||
-           type == PEER_FORWARD_ORDERED;
+           type == PEER_HINTS || type == PEER_HINTS_ACK || type == PEER_WAIT ||
+           type == PEER_WAIT_REPLY || type == PEER_LINKS || type == PEER_BROADCAST ||
+           type == PEER_BROADCAST_ACK || type == PEER_SPACE || type == PEER_BUSY ||
+           type == PEER_PROBE || type == PEER_PROBE_ANSWER || type == PEER_FORWARD_ORDERED;
 }
 
 void peer_header_read(struct reader *r, struct peer_header *out_header)

@@ -59,6 +59,8 @@ enum peer_message_type {
     PEER_PROBE_ANSWER = 46,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,
+    PEER_WAIT = 58, /* node/request/blocking/wait_message.h */
+    PEER_WAIT_REPLY = 59,
     PEER_LINKS = 51,     /* node/health/link_report.h */
     PEER_BROADCAST = 63, /* node/broadcast/broadcast.h */
     PEER_BROADCAST_ACK = 64,

@@ -33,6 +33,7 @@ struct groups {
     struct list fenced;  /* Replicas whose state is to be replaced. */
     struct buf replies;  /* Replies of the batch being applied. */
     struct change_memory change_memory;
+    size_t outcome_bytes; /* Of all replicas. */
 };
 
 /* replica.c */

@@ -460,6 +460,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
         const size_t start = buf_size(&node->groups->replies);
+        const hlc_time time_before = replica->machine.meta.shard_time;
         const int err = machine_apply(&replica->machine, i, &entry, &node->groups->replies);
         if (err == Q_EPROTO) {
             fail_undecodable(replica, i, entry.payload);
@@ -470,6 +471,9 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             return false;
         }
         changes_note(replica, i);
+        const struct bytes replies = buf_bytes(&node->groups->replies);
+        outcomes_note(replica, i, &entry, time_before,
+                      bytes_of(replies.data + start, replies.size - start));
         node->hooks->entry_applied(replica, i, entry.term, start);
         const bool is_full = buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
                              replica->machine.overlay.bytes > APPLY_WRITES_MAX;
@@ -736,6 +740,7 @@ struct replica *replica_new(struct node *node, group_id group)
     list_init(&replica->ready);
     list_init(&replica->due_reads);
     changes_init(&replica->changes);
+    outcomes_init(&replica->outcomes);
     list_init(&replica->completing);
     return replica;
 }
@@ -757,6 +762,7 @@ void replica_free(struct replica *replica)
     node->groups->log_bytes -= replica->log_bytes_noted;
     node->log_memory -= replica->log_memory_noted;
     changes_clear(replica->node, &replica->changes);
+    outcomes_clear(replica);
     machine_deinit(&replica->machine);
     heap_free(replica->witnesses);
     heap_free(replica->payloads);

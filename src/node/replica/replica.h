@@ -12,6 +12,7 @@
 #include "node/replica/fence.h"
 #include "node/replica/liveness.h"
 #include "node/replica/maintenance.h"
+#include "node/replica/outcomes.h"
 #include "node/replica/shard_clock.h"
 #include "store/wal.h"
 
@@ -89,6 +90,7 @@ struct replica {
     uint64_t leaving_since_ms; /* ... then. */
 
     struct changes changes; /* What its entries have changed lately. */
+    struct outcomes outcomes;
     struct watches watches; /* While it is quiet: on whose life it rests. */
 
     struct list dirty_link;   /* In node->groups->dirty: raft may have something to ask for. */
@@ -119,10 +121,12 @@ struct route {
     struct copy *copy;       /* Owned; NULL = none here. */
     node_id hint;          /* Leads it, as another node said; of use where no replica here knows. */
     raft_term leader_term; /* The newest term in which a leader has said that it leads. */
-    uint64_t requests;     /* That came to this node for its keys. */
-    uint64_t stored_size;  /* Of one replica, if its keyspace has a quota (disk_space.h). */
-    struct list parked;    /* Requests that wait for a leader. */
-    struct list forwarded; /* Requests sent to another node. */
+    hlc_time committed_time;  /* Of the newest entry that a leader has said is committed, ... */
+    uint64_t committed_at_ms; /* ... and when one last said so. */
+    uint64_t requests;        /* That came to this node for its keys. */
+    uint64_t stored_size;     /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    struct list parked;       /* Requests that wait for a leader. */
+    struct list forwarded;    /* Requests sent to another node. */
 };
 
 /* replica.c */

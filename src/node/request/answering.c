@@ -9,9 +9,11 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
+#include "node/request/resolver.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -104,7 +106,7 @@ void request_refuse(struct node *node,
                     const char *prefix,
                     const char *text)
 {
-    if (request->maybe_executed) {
+    if (request->maybe_executed || request->state == REQUEST_RESOLVING) {
         Q_MARK(REQUEST_REFUSED_AFTER_DOUBT);
         request_say_unknown(node, request);
         return;
@@ -132,9 +134,13 @@ void request_unknown(struct node *node, struct node_request *request)
         request->maybe_executed = true;
         request_unlink_state(node, request);
         request_route(node, request);
-        return;
+    } else if (resolver_covers(request)) {
+        resolver_begin(node, request);
+    } else if (request->request.op == OP_RESOLVE) {
+        request_retry(node, request); /* It has no effect. */
+    } else {
+        request_say_unknown(node, request);
     }
-    request_say_unknown(node, request);
 }
 
 void request_retry(struct node *node, struct node_request *request)
@@ -150,7 +156,9 @@ void request_retry(struct node *node, struct node_request *request)
 
 void node_cancel(struct node *node, struct node_request *request)
 {
-    if (request->state == REQUEST_SCATTERED && request->scatter != NULL) {
+    if (request->state == REQUEST_BLOCKED) {
+        blocking_cancel(node, request);
+    } else if (request->state == REQUEST_SCATTERED && request->scatter != NULL) {
         scatter_cancel(node, request);
     } else if (request->state == REQUEST_SCATTERED) {
         scan_cancel(node, request);

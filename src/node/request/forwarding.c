@@ -10,18 +10,23 @@
  * names, and only if it has appended the predecessor that the write names. So a write that is
  * delayed cannot enter the log behind a later one of its connection, under this leader or any
  * other.
+ *
+ * A write that gets no answer is handed to node/request/resolver.h.
  */
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
+#include "node/request/resolver.h"
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
 #define FORWARD_MARGIN_PERCENT 90
@@ -73,7 +78,10 @@ static void write_order(struct node *node, struct node_request *request, struct 
 {
     const struct node_request *previous = request->order.previous;
     const bool is_write = request_is_write(request);
-    request->order.term = is_write ? forward_term(node, request->group) : 0;
+    /* Without a term it is turned back, with the term and the shard's time. */
+    const bool asks_first =
+        resolver_covers(request) && resolver_lacks_recent_commit(node, request->group);
+    request->order.term = is_write && !asks_first ? forward_term(node, request->group) : 0;
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, request->order.term);
     write_u64(w, is_write && previous != NULL ? previous->id : 0);
@@ -112,6 +120,10 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     node_send_end(node, to);
     request->state = REQUEST_FORWARDED;
     request->forwarded_to = to;
+    resolver_note_attempt(node, request);
+    if (node->requests->silence_at_ms == 0 && request->pipeline != NULL) {
+        node->requests->silence_at_ms = node->now_ms + node->options.election_max_ms;
+    }
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : node->now_ms;
     list_append(&node->requests->forwarded[request->id % ID_BUCKETS], &request->id_link);
     list_append(&node_route(node, request->group)->forwarded, &request->link);
@@ -160,11 +172,13 @@ static void forward_retried(struct node *node, struct node_request *request, nod
 }
 
 /* The leader did not take it, and told its term. It is asked again at once unless it is deposed. */
-static void take_term(struct node *node, struct node_request *request, raft_term term)
+static void take_term(struct node *node, struct node_request *request, struct reader *r)
 {
+    const raft_term term = read_u64(r);
     const bool is_current = term >= forward_term(node, request->group);
     if (is_current) {
         node_route(node, request->group)->leader_term = term;
+        resolver_note_committed(node, request->group, read_u64(r));
     }
     if (is_current && request_is_write(request) && term > request->order.term) {
         request->hops = 0; /* Terms only grow: this cannot loop. */
@@ -196,6 +210,13 @@ static bool take_token(struct node *node,
     return true;
 }
 
+static bool is_past_leaders_deadline(const struct node *node, const struct node_request *request)
+{
+    const uint64_t sent_ms = request->attempt.sent_ms;
+    return node->now_ms >=
+           sent_ms + (request->deadline_ms - sent_ms) * FORWARD_MARGIN_PERCENT / 100;
+}
+
 static void take_answer(struct node *node,
                         struct node_request *request,
                         enum forward_status status,
@@ -210,7 +231,16 @@ static void take_answer(struct node *node,
         /* One here knows earlier when that leader is none any more. */
         route->hint = request->forwarded_to;
     }
-    request_finish(node, request, read_bytes(&r, reader_left(&r)));
+    const struct bytes answer = read_bytes(&r, reader_left(&r));
+    if (resolver_covers(request) && reply_is_error(answer, "OUTCOMEUNKNOWN") &&
+        !is_past_leaders_deadline(node, request)) {
+        resolver_begin(node, request); /* The leader stops, or has lost track of the entry. */
+        return;
+    }
+    if (resolver_covers(request) && request->version.hlc != 0) {
+        resolver_note_committed(node, request->group, request->version.hlc);
+    }
+    request_finish(node, request, answer);
 }
 
 void forward_reply_receive(struct node *node, node_id from, struct reader *r)
@@ -238,7 +268,7 @@ void forward_reply_receive(struct node *node, node_id from, struct reader *r)
     }
     struct reader rest = reader_of(reply);
     if (status == FORWARD_OUT_OF_ORDER) {
-        take_term(node, request, read_u64(&rest));
+        take_term(node, request, &rest);
         return;
     }
     const node_id hint = read_u32(&rest);
@@ -284,6 +314,7 @@ static void route_lost(struct node *node, struct route *route, node_id peer)
 
 void forward_peer_lost(struct node *node, node_id peer)
 {
+    blocking_peer_lost(node, peer);
     for (size_t i = 0; i < node_route_count(node); i++) {
         if (node_route_at(node, i)->hint == peer) {
             node_route_at(node, i)->hint = NODE_NONE;
@@ -306,19 +337,83 @@ void forward_leader_changed(struct node *node, struct route *route, node_id lead
         } else if (request->request.request_id.size > 0) {
             Q_MARK(FORWARD_MOVED_ID);
             request_unknown(node, request);
+        } else if (resolver_covers(request) || request->request.op == OP_RESOLVE) {
+            Q_MARK(FORWARD_MOVED_WRITE);
+            request_unknown(node, request);
         } else {
             list_remove(link);
             list_append(&route->forwarded, link);
             if (request->deadline_ms > patience_ms) {
                 /* A leader that handed over still answers what it has in its log; a dead or paused
                  * one never does, and the client should not wait for it until the end. */
-                Q_MARK(FORWARD_MOVED_WRITE);
                 request->deadline_ms = patience_ms;
                 list_remove(&request->deadline_link);
                 request_link_deadline(node, request);
             }
         }
         link = list_first(&others);
+    }
+}
+
+/* A node without a replica hears of no election, and a leader that is paused or cut off breaks no
+ * connection. With a replica, this is only for messages that were lost. */
+static bool has_waited_too_long(const struct node *node,
+                                const struct route *route,
+                                const struct node_request *request)
+{
+    const uint64_t sent_ms = request->attempt.sent_ms;
+    const struct peer *peer = node_peer(node, request->forwarded_to);
+    if (route->replica == NULL && node->now_ms >= sent_ms + node->options.election_max_ms &&
+        (peer == NULL || !peer_answers(node, peer))) {
+        return true;
+    }
+    return resolver_covers(request) &&
+           node->now_ms >= sent_ms + node->options.request_timeout_ms / 2;
+}
+
+static bool may_be_given_up(const struct node_request *request)
+{
+    if (request->pipeline == NULL || request->only_to != NODE_NONE) {
+        return false;
+    }
+    return request_is_write(request)
+               ? resolver_covers(request) || request->request.request_id.size > 0
+               : request->order.is_queued;
+}
+
+/* Returns whether any is left that may have to be given up later. */
+static bool give_up_silent(struct node *node, struct route *route)
+{
+    struct list silent;
+    list_init(&silent);
+    bool has_any = false;
+    for (struct list *link = route->forwarded.next; link != &route->forwarded;) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        has_any = has_any || may_be_given_up(request);
+        if (may_be_given_up(request) && has_waited_too_long(node, route, request)) {
+            list_remove(&request->link);
+            list_append(&silent, &request->link);
+        }
+    }
+    while (!list_is_empty(&silent)) {
+        struct node_request *request = LIST_ITEM(silent.next, struct node_request, link);
+        (request_is_write(request) ? request_unknown : request_retry)(node, request);
+    }
+    return has_any;
+}
+
+void forward_tick(struct node *node)
+{
+    if (node->requests->silence_at_ms == 0 || node->now_ms < node->requests->silence_at_ms) {
+        return;
+    }
+    node->requests->silence_at_ms = 0;
+    for (size_t i = 0; i < node_route_count(node); i++) {
+        struct route *route = node_route_at(node, i);
+        if (!route->is_leaderless && give_up_silent(node, route)) {
+            node->requests->silence_at_ms = node->now_ms + node->options.election_max_ms / 4 + 1;
+        }
     }
 }
 
@@ -506,11 +601,20 @@ static bool admit_ordered(struct node *node,
     if (is_in_order(replica, remote, order, sender_map_version)) {
         return true;
     }
-    uint8_t term[8];
-    struct writer w = writer_of(term, sizeof term);
+    uint8_t answer[16];
+    struct writer w = writer_of(answer, sizeof answer);
     write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
-    send_reply(node, remote, FORWARD_OUT_OF_ORDER, bytes_of(term, sizeof term));
+    write_u64(&w, replica->machine.meta.shard_time);
+    send_reply(node, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
     return false;
+}
+
+/* The writes that an OP_RESOLVE asks about must not enter the log behind it. */
+static void refuse_earlier_forwards(struct forwards_taken *taken, uint64_t id)
+{
+    for (size_t i = 0; i < FORWARD_STREAMS; i++) {
+        taken->stream_id_max[i] = id > taken->stream_id_max[i] ? id : taken->stream_id_max[i];
+    }
 }
 
 void forward_receive(struct node *node,
@@ -550,6 +654,9 @@ void forward_receive(struct node *node,
     if (remote->is_ordered && !admit_ordered(node, remote, &order, header->map_version)) {
         heap_free(remote);
         return;
+    }
+    if (remote->base.request.op == OP_RESOLVE) {
+        refuse_earlier_forwards(&node_peer(node, from)->forwards, id);
     }
     if (remote->base.request.token.size > 0) {
         struct reader token = reader_of(remote->base.request.token);

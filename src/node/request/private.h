@@ -28,6 +28,9 @@ struct requests {
     uint64_t unsettled_at_ms;   /* ... and the next try. */
     struct list scan_snapshots; /* Held, or about to be taken. */
     size_t scan_snapshot_count;
+    struct waits *waits;         /* Owned; NULL until a command blocks. */
+    struct list inquiries;       /* Shards with writes in doubt (resolver.c). */
+    uint64_t silence_at_ms;      /* The next look for forwards that get no answer; 0 = none. */
     struct scripting *scripting; /* Owned; NULL until it is needed. */
 };
 
@@ -62,7 +65,8 @@ void request_unlink(struct node *node, struct node_request *request);
 /* Another node refused it without doing anything: passed on, unless an earlier attempt is in doubt.
  */
 void request_refused_elsewhere(struct node *node, struct node_request *request, struct bytes reply);
-/* The write may or may not happen: said so, or tried again when its id makes that safe. */
+/* The write may or may not happen: it is resolved, tried again when its id makes that safe, or else
+ * answered so. */
 void request_unknown(struct node *node, struct node_request *request);
 /* It certainly did not happen here: tried again elsewhere. */
 void request_retry(struct node *node, struct node_request *request);
@@ -107,6 +111,8 @@ raft_term forward_term(const struct node *node, group_id group);
 bool forward_is_ordered(const struct node_request *request);
 /* A remote write is in the log, and the next one of its lane may follow it. */
 void forward_note_chainable(struct node *node, const struct node_request *request);
+/* Gives up on forwards that get no answer. */
+void forward_tick(struct node *node);
 /* `leader` is known to lead the group: what was forwarded to others will hardly be answered by
  * them. */
 void forward_leader_changed(struct node *node, struct route *route, node_id leader);

@@ -4,9 +4,11 @@
 #include "node/replica/changes.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
+#include "node/request/resolver.h"
 
 #include <stdio.h>
 
@@ -32,7 +34,9 @@ static void expire(struct node *node, struct node_request *request)
         return;
     }
     doubt_hint(node, request);
-    const bool in_doubt = request->state == REQUEST_PROPOSED || request->state == REQUEST_FORWARDED;
+    const bool in_doubt = request->state == REQUEST_PROPOSED ||
+                          request->state == REQUEST_FORWARDED ||
+                          request->state == REQUEST_RESOLVING;
     char text[128];
     const uint32_t timeout_ms =
         request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
@@ -77,6 +81,8 @@ static void expire(struct node *node, struct node_request *request)
 
 void requests_tick(struct node *node)
 {
+    forward_tick(node);
+    resolver_turn(node);
     struct list *link = list_first(&node->requests->deadlines);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
@@ -114,11 +120,15 @@ void requests_stop(struct node *node)
              request->state == REQUEST_COMPLETING)) {
             Q_MARK(REQUEST_STOPPED_IN_DOUBT);
             request_say_unknown(node, request);
+        } else if (request_is_remote(request) && !group_is_leaderless(node, request->group)) {
+            forward_reply_retry(node, request); /* Another replica will serve it. */
         } else {
             request_refuse(node, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
         }
         link = list_first(&node->requests->deadlines);
     }
+    resolver_deinit(node);
+    blocking_stop(node);
 }
 
 bool requests_have_work(const struct node *node)
@@ -134,9 +144,12 @@ uint64_t requests_deadline(const struct node *node)
         const uint64_t first_ms =
             LIST_ITEM(node->requests->deadlines.next, struct node_request, deadline_link)
                 ->deadline_ms;
+        const uint64_t silence_ms = node->requests->silence_at_ms;
         at_ms = first_ms < at_ms ? first_ms : at_ms;
+        at_ms = silence_ms != 0 && silence_ms < at_ms ? silence_ms : at_ms;
     }
-    return at_ms;
+    const uint64_t resolver_ms = resolver_deadline(node);
+    return resolver_ms < at_ms ? resolver_ms : at_ms;
 }
 
 void requests_retry_parked(struct node *node)

@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/pages.h"
+#include "db/blocking.h"
 #include "db/fingerprint.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
@@ -18,8 +19,10 @@
 #include "node/replica/replica.h"
 #include "node/replica/shard_clock.h"
 #include "node/request/admission.h"
+#include "node/request/blocking/blocking.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
+#include "node/request/resolver.h"
 #include "node/request/scripting.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
@@ -35,6 +38,7 @@ void requests_init(struct node *node)
     list_init(&node->requests->deadlines);
     list_init(&node->requests->counting);
     list_init(&node->requests->scan_snapshots);
+    list_init(&node->requests->inquiries);
     node->requests->forwarded = heap_alloc(ID_BUCKETS * sizeof *node->requests->forwarded);
     for (size_t i = 0; i < ID_BUCKETS; i++) {
         list_init(&node->requests->forwarded[i]);
@@ -350,6 +354,7 @@ static void dispatch(struct node *node, struct node_request *request)
     causality_ask_leader(node, request);
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
     if (leads && !snapshot_is_installing(replica) && !replica->fence.is_up) {
+        resolver_note_attempt(node, request);
         take_as_leader(replica, request);
         return;
     }
@@ -455,6 +460,7 @@ static void encode(struct node *node, struct node_request *request)
 {
     uint8_t token[TOKEN_SIZE_MAX];
     request->request.token = causality_to_send(node, request, token);
+    request->request.origin = resolver_origin(node, request);
     request->payload = encoding_of(&request->request);
     /* The flag that an idempotency id is there must outlive the arguments. */
     request->request.args = NULL;
@@ -552,6 +558,10 @@ void node_submit(struct node *node, struct node_request *request)
         scatter_submit(node, request) || scan_submit(node, request)) {
         return;
     }
+    if (request->blocked != NULL && request_may_wait(&request->request)) {
+        blocking_submit(node, request);
+        return;
+    }
     request->is_part = false;
     request_submit(node, request, keyspace_group_of(node, &request->request));
 }
@@ -561,7 +571,8 @@ void node_submit(struct node *node, struct node_request *request)
 void requests_applied(struct replica *replica, raft_index index, raft_term term, size_t reply_start)
 {
     struct list *link = list_first(&replica->proposed);
-    while (link != NULL && item(link)->index <= index) {
+    /* Terms in a log never decrease: no entry of an earlier one can follow this. */
+    while (link != NULL && (item(link)->index <= index || item(link)->term < term)) {
         struct node_request *request = item(link);
         list_remove(link);
         list_append(&replica->completing, link);
@@ -584,6 +595,8 @@ void requests_deliver(struct replica *replica)
         if (request->reply_size == SIZE_MAX) {
             Q_MARK(REQUEST_OVERWRITTEN);
             request_retry(node, request);
+        } else if (request->request.op == OP_RESOLVE) {
+            resolver_answer(replica, request);
         } else {
             const struct bytes all = replica_batch_replies(replica);
             Q_CHECK(request->reply_start + request->reply_size <= all.size);
@@ -724,6 +737,7 @@ void requests_leave(struct replica *replica)
 {
     struct node *node = replica->node;
     Q_CHECK(list_is_empty(&replica->completing));
+    blocking_replica_changed(replica, true);
     struct list *link = list_first(&replica->proposed);
     while (link != NULL) {
         request_unknown(node, item(link));
@@ -738,6 +752,8 @@ void requests_group_gone(struct node *node, group_id group)
 {
     struct route *route = node_route(node, group);
     Q_CHECK(route != NULL && route->replica == NULL);
+    resolver_group_gone(node, group);
+    blocking_group_gone(node, group);
     struct list *link = list_first(&route->parked);
     while (link != NULL) {
         request_unlink_state(node, item(link));
@@ -766,6 +782,7 @@ void requests_begin_turn(struct node *node)
     node->requests->read_ms = 0;
     admission_trim_arguments(node);
     lanes_turn(node);
+    blocking_serve(node);
 }
 
 struct request_load requests_load(const struct node *node)

@@ -17,6 +17,8 @@ enum request_state {
     REQUEST_DUE,         /* A read that met a key due by the clock: waits for shard time. */
     REQUEST_UNSETTLED,   /* Its keys are on their way to another group. */
     REQUEST_FORWARDED,   /* Sent to `forwarded_to`. */
+    REQUEST_RESOLVING,   /* A write in doubt; the leader is asked what became of it. */
+    REQUEST_BLOCKED,     /* A blocking command; in no list, and without a deadline. */
     REQUEST_COUNTING,    /* DBSIZE under way. */
     REQUEST_SCATTERED,   /* Done by requests to several groups; in no list of its own. */
     REQUEST_COORDINATED, /* A round among replicas of a leaderless shard (leaderless/rounds). */

@@ -69,7 +69,8 @@ static bool log_is(struct world *world, node_id id, const char *wanted)
     return is_equal;
 }
 
-/* Takes the n-th forward out of the network and keeps it; counts all of them. */
+/* Takes the n-th forward out of the network and keeps it; counts all of them. Its write stays in
+ * doubt, because questions about it are lost too. */
 struct tap {
     size_t wanted;
     size_t count;
@@ -77,12 +78,21 @@ struct tap {
     struct world_message *kept;
 };
 
+static bool is_resolve(const struct world_message *message)
+{
+    const size_t head = PEER_HEADER_SIZE + 16; /* The request follows. */
+    return message->body[head] == OP_RESOLVE;
+}
+
 static enum world_verdict tap_judge(struct world *world, const struct world_message *message)
 {
     struct tap *tap = world->judge_context;
     const enum peer_message_type type = world_message_type(message);
     if (type != PEER_FORWARD && type != PEER_FORWARD_ORDERED) {
         return WORLD_PASS;
+    }
+    if (type == PEER_FORWARD && is_resolve(message)) {
+        return WORLD_DROP;
     }
     tap->ordered_count += type == PEER_FORWARD_ORDERED;
     if (++tap->count != tap->wanted) {

@@ -1,0 +1,182 @@
+#include "node/replica/outcomes.h"
+
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/replica/private.h"
+
+#include <stdlib.h>
+
+#define BLOCK_SIZE_MIN ((size_t)256)
+#define BLOCK_SIZE_MAX ((size_t)32 * 1024)
+
+/* Each is followed by its reply. */
+struct record {
+    struct request_origin origin;
+    hlc_time version;
+    uint32_t reply_size; /* 0 = the reply was too large. */
+} __attribute__((packed));
+
+struct outcome_block {
+    struct list link;
+    hlc_time newest;        /* Version of its last record, ... */
+    uint64_t written_at_ms; /* ... and when that was added. */
+    size_t size;
+    size_t capacity;
+    uint8_t data[];
+};
+
+static struct outcome_block *block_at(struct list *link)
+{
+    return LIST_ITEM(link, struct outcome_block, link);
+}
+
+void outcomes_init(struct outcomes *outcomes)
+{
+    *outcomes = (struct outcomes){0};
+    list_init(&outcomes->blocks);
+}
+
+static void drop_oldest(struct replica *replica)
+{
+    struct outcomes *outcomes = &replica->outcomes;
+    struct outcome_block *block = block_at(outcomes->blocks.next);
+    outcomes->complete_after = block->newest;
+    outcomes->bytes -= block->capacity;
+    replica->node->groups->outcome_bytes -= block->capacity;
+    list_remove(&block->link);
+    heap_free(block);
+}
+
+void outcomes_clear(struct replica *replica)
+{
+    while (!list_is_empty(&replica->outcomes.blocks)) {
+        drop_oldest(replica);
+    }
+    replica->outcomes.last = 0;
+}
+
+/* Only a replica that is written to drops replies, so busy shards cannot displace those of one that
+ * is electing a leader. */
+static void make_room(struct replica *replica, size_t size)
+{
+    const struct node *node = replica->node;
+    struct outcomes *outcomes = &replica->outcomes;
+    const size_t replica_count = node->groups->replica_count;
+    const size_t share = OUTCOMES_BYTES_MAX / (replica_count > 0 ? replica_count : 1);
+    const uint64_t keep_ms = (uint64_t)2 * node->options.request_timeout_ms;
+    while (!list_is_empty(&outcomes->blocks)) {
+        const bool is_old = block_at(outcomes->blocks.next)->written_at_ms + keep_ms < node->now_ms;
+        const bool is_full = node->groups->outcome_bytes + size > OUTCOMES_BYTES_MAX &&
+                             outcomes->bytes + size > share;
+        if (!is_old && !is_full) {
+            return;
+        }
+        drop_oldest(replica);
+    }
+}
+
+/* The last block, with room for `size` more bytes. Blocks grow with the rate of writes. */
+static struct outcome_block *block_for(struct replica *replica, size_t size)
+{
+    struct outcomes *outcomes = &replica->outcomes;
+    if (!list_is_empty(&outcomes->blocks)) {
+        struct outcome_block *last = block_at(outcomes->blocks.previous);
+        if (last->capacity - last->size >= size) {
+            return last;
+        }
+    }
+    size_t capacity = BLOCK_SIZE_MIN + outcomes->bytes / 4;
+    capacity = capacity < BLOCK_SIZE_MAX ? capacity : BLOCK_SIZE_MAX;
+    capacity = capacity > size ? capacity : size;
+    make_room(replica, capacity);
+    struct outcome_block *block = heap_alloc_raw(sizeof *block + capacity);
+    *block = (struct outcome_block){.capacity = capacity};
+    list_append(&outcomes->blocks, &block->link);
+    outcomes->bytes += capacity;
+    replica->node->groups->outcome_bytes += capacity;
+    return block;
+}
+
+void outcomes_note(struct replica *replica,
+                   raft_index index,
+                   const struct raft_entry *entry,
+                   hlc_time time_before,
+                   struct bytes reply)
+{
+    struct outcomes *outcomes = &replica->outcomes;
+    if (outcomes->last == 0 || index != outcomes->last + 1) {
+        outcomes_clear(replica);
+        outcomes->complete_after = time_before;
+    }
+    outcomes->last = index;
+    if (entry->kind != RAFT_ENTRY_COMMAND) {
+        return;
+    }
+    const struct record record = {
+        .origin = request_origin_of(entry->payload),
+        .version = entry->hlc,
+        .reply_size = reply.size <= OUTCOME_REPLY_MAX ? (uint32_t)reply.size : 0,
+    };
+    if (record.origin.process == 0) {
+        return;
+    }
+    struct outcome_block *block = block_for(replica, sizeof record + record.reply_size);
+    memcpy(block->data + block->size, &record, sizeof record);
+    if (record.reply_size > 0) {
+        memcpy(block->data + block->size + sizeof record, reply.data, record.reply_size);
+    }
+    block->size += sizeof record + record.reply_size;
+    block->newest = entry->hlc;
+    block->written_at_ms = replica->node->now_ms;
+}
+
+static int compare_sequence(const void *key, const void *element)
+{
+    const uint64_t sequence = *(const uint64_t *)key;
+    const struct outcome_lookup *question = element;
+    return (sequence > question->sequence) - (sequence < question->sequence);
+}
+
+/* A write can have several entries, of which only the last one had an effect. */
+static void search_block(const struct outcome_block *block,
+                         uint64_t process,
+                         struct outcome_lookup *questions,
+                         size_t count)
+{
+    struct record record;
+    for (size_t at = 0; at < block->size; at += sizeof record + record.reply_size) {
+        memcpy(&record, block->data + at, sizeof record);
+        const uint64_t sequence = record.origin.sequence;
+        struct outcome_lookup *question =
+            record.origin.process == process
+                ? bsearch(&sequence, questions, count, sizeof *questions, compare_sequence)
+                : NULL;
+        if (question != NULL && record.version > question->after) {
+            question->kind = record.reply_size > 0 ? OUTCOME_APPLIED : OUTCOME_FORGOTTEN;
+            question->version = record.version;
+            question->reply = bytes_of(block->data + at + sizeof record, record.reply_size);
+        }
+    }
+}
+
+void outcomes_find(const struct replica *replica,
+                   uint64_t process,
+                   struct outcome_lookup *questions,
+                   size_t count)
+{
+    const struct outcomes *outcomes = &replica->outcomes;
+    const bool is_current =
+        outcomes->last != 0 && outcomes->last == replica->machine.meta.applied_index;
+    hlc_time earliest = UINT64_MAX;
+    for (size_t i = 0; i < count; i++) {
+        const bool is_covered = is_current && questions[i].after >= outcomes->complete_after;
+        questions[i].kind = is_covered ? OUTCOME_ABSENT : OUTCOME_FORGOTTEN;
+        earliest = questions[i].after < earliest ? questions[i].after : earliest;
+    }
+    for (struct list *link = outcomes->blocks.next; is_current && link != &outcomes->blocks;
+         link = link->next) {
+        if (block_at(link)->newest > earliest) {
+            search_block(block_at(link), process, questions, count);
+        }
+    }
+}

@@ -1,0 +1,362 @@
+/* A blocking command on the node that has its client's connection.
+ *
+ * Only an attempt takes an element, and only this node sends one. So a waiter that has been
+ * cancelled or timed out takes nothing, and one whose attempt is under way ends with that attempt.
+ * A waiter's requests may be answered from within node_submit, which may free it: each is sent
+ * last. */
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/replica/groups.h"
+#include "node/request/blocking/blocking.h"
+#include "node/request/blocking/unblock.h"
+#include "node/request/blocking/waits.h"
+#include "node/request/private.h"
+
+/* What a key of a waiter takes on the leader, besides its bytes. */
+#define KEY_MEMORY 160
+/* Before a waiter whose shard did not answer looks for it again. */
+#define PLACE_PAUSE_MS 50
+
+static size_t memory_of(const struct waiter *waiter)
+{
+    return sizeof *waiter + waiter->blocking.memory + waiter->blocking.key_count * KEY_MEMORY;
+}
+
+struct waiter *waiter_find(struct node *node, uint64_t id)
+{
+    struct list *bucket = &waits_of(node)->waiters[id % WAIT_BUCKETS];
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct waiter *waiter = LIST_ITEM(link, struct waiter, id_link);
+        if (waiter->id == id) {
+            return waiter;
+        }
+    }
+    return NULL;
+}
+
+/* ---- the end ---- */
+
+/* Afterwards nothing refers to it. */
+static void detach(struct waiter *waiter)
+{
+    struct waits *waits = waits_of(waiter->node);
+    node_cancel(waiter->node, &waiter->step);
+    channel_leave(waiter);
+    wait_timer_clear(waits, waiter);
+    list_remove(&waiter->id_link);
+    waits->memory -= memory_of(waiter);
+    waiter->request->waiter = NULL;
+    waiter->request->state = REQUEST_DONE;
+}
+
+static void waiter_free(struct waiter *waiter)
+{
+    blocking_deinit(&waiter->blocking);
+    buf_deinit(&waiter->last_reply);
+    heap_free(waiter);
+}
+
+static void finish(struct waiter *waiter, struct bytes reply)
+{
+    struct node_request *request = waiter->request;
+    detach(waiter);
+    request->done(request, reply);
+    waiter_free(waiter);
+}
+
+static void time_out(struct waiter *waiter)
+{
+    const uint8_t nil = REPLY_NIL_ARRAY;
+    finish(waiter, bytes_of(&nil, 1));
+}
+
+static void refuse(struct waiter *waiter, const char *prefix, const char *text)
+{
+    struct node_request *request = waiter->request;
+    detach(waiter);
+    waiter_free(waiter);
+    request_refuse_unsubmitted(request, prefix, text);
+}
+
+void blocking_cancel(struct node *node, struct node_request *request)
+{
+    struct waiter *waiter = request->waiter;
+    Q_CHECK(waiter != NULL && waiter->node == node);
+    detach(waiter);
+    waiter_free(waiter);
+}
+
+bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+{
+    struct waiter *waiter = request->state == REQUEST_BLOCKED ? request->waiter : NULL;
+    if (waiter == NULL || buf_size(&waiter->last_reply) > 0) {
+        return false;
+    }
+    Q_CHECK(waiter->node == node && reply.size > 0);
+    if (waiter->state == WAITER_TRYING) {
+        buf_append(&waiter->last_reply, reply);
+    } else {
+        finish(waiter, reply);
+    }
+    return true;
+}
+
+/* ---- steps ---- */
+
+static void on_step(struct node_request *step, struct bytes reply);
+
+static void send_step(struct waiter *waiter, enum waiter_state state, struct request request)
+{
+    node_cancel(waiter->node, &waiter->step);
+    waiter->state = state;
+    waiter->step = (struct node_request){.request = request,
+                                         .done = on_step,
+                                         .owner = waiter,
+                                         .token = waiter->request->token,
+                                         .pipeline = waiter->request->pipeline};
+    node_submit(waiter->node, &waiter->step);
+}
+
+static void attempt(struct waiter *waiter, uint32_t key)
+{
+    struct bytes room[BLOCKING_ATTEMPT_WORDS];
+    const uint32_t from = waiter->is_overdue ? WAIT_ALL_KEYS : key;
+    send_step(waiter, WAITER_TRYING, blocking_attempt(&waiter->blocking, from, room));
+}
+
+static void locate(struct waiter *waiter)
+{
+    struct request read = waiter->blocking.condition;
+    read.a = blocking_needs_last_ids(&waiter->blocking) ? WAIT_LAST_ID : read.a;
+    send_step(waiter, WAITER_LOCATING, read);
+}
+
+/* A leader's silence does not show that nothing is there: it may have been deposed. */
+static void check(struct waiter *waiter)
+{
+    send_step(waiter, WAITER_CHECKING, waiter->blocking.condition);
+}
+
+static void put_aside(struct waiter *waiter, uint64_t pause_ms)
+{
+    waiter->state = WAITER_UNPLACED;
+    list_remove(&waiter->link);
+    list_append(&waits_of(waiter->node)->unplaced, &waiter->link);
+    waits_tick_within(waiter->node, pause_ms);
+}
+
+/* After a step that has not ended it. */
+static void go_on_waiting(struct waiter *waiter)
+{
+    if (waiter->channel == NULL) {
+        put_aside(waiter, 0);
+    } else {
+        waiter->state = WAITER_WAITING;
+        channel_register(waiter);
+    }
+    if (waiter->is_expired && waiter->timer_place == 0) {
+        check(waiter);
+    }
+}
+
+/* The step did nothing for want of a leader, which a command that has blocked outlasts. */
+static bool can_outlast(const struct waiter *waiter, struct bytes reply)
+{
+    const struct pipeline *pipeline = waiter->request->pipeline;
+    return waiter->is_blocked && !waiter->is_expired && buf_size(&waiter->last_reply) == 0 &&
+           (pipeline == NULL || !pipeline->is_halted) &&
+           (reply_is_error(reply, "CLUSTERDOWN") || reply_is_error(reply, "TRYAGAIN"));
+}
+
+static bool has_lost_group(const struct waiter *waiter, struct bytes reply)
+{
+    return waiter->blocking.condition.a == WAIT_GROUP && !waiter->is_new &&
+           (reply_is_error(reply, "NOGROUP") || reply_is_error(reply, "WRONGTYPE"));
+}
+
+static void take_location(struct waiter *waiter, struct bytes reply)
+{
+    if (waiter->step.request.a == WAIT_LAST_ID) {
+        blocking_take_last_ids(&waiter->blocking, reply);
+    }
+    const group_id group = waiter->step.group;
+    if (cluster_map_shard(waiter->node->view.map, group) != NULL) {
+        channel_join(waiter, group, channel_leader_of_read(waiter->node, &waiter->step));
+    }
+    go_on_waiting(waiter);
+}
+
+/* An element may be meant for an earlier waiter. If it is still there after a while, this one takes
+ * it without a grant. */
+static void take_check(struct waiter *waiter, struct bytes reply)
+{
+    struct node *node = waiter->node;
+    if (!condition_holds(reply)) {
+        time_out(waiter);
+        return;
+    }
+    waiter->state = waiter->channel != NULL ? WAITER_WAITING : WAITER_UNPLACED;
+    waiter->is_overdue = true;
+    wait_timer_set(waits_of(node), waiter, node->now_ms + waits_ping_ms(node));
+}
+
+static void take_nothing(struct waiter *waiter)
+{
+    waiter->is_new = false;
+    if (buf_size(&waiter->last_reply) > 0) {
+        finish(waiter, buf_bytes(&waiter->last_reply));
+    } else if (waiter->is_overdue && waiter->timer_place == 0) {
+        time_out(waiter);
+    } else {
+        go_on_waiting(waiter);
+    }
+}
+
+static void on_step(struct node_request *step, struct bytes reply)
+{
+    struct waiter *waiter = step->owner;
+    struct node_request *request = waiter->request;
+    request->group = step->group;
+    request->forwarded_to = step->forwarded_to;
+    if (can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
+        put_aside(waiter, PLACE_PAUSE_MS);
+    } else if (can_outlast(waiter, reply)) {
+        go_on_waiting(waiter);
+    } else if (has_lost_group(waiter, reply)) {
+        refuse(waiter, "NOGROUP",
+               "the stream key or consumer group this client was blocked on no longer exists");
+    } else if (reply_error_text(reply).size > 0) {
+        finish(waiter, reply);
+    } else if (waiter->state == WAITER_LOCATING) {
+        take_location(waiter, reply);
+    } else if (waiter->state == WAITER_CHECKING) {
+        take_check(waiter, reply);
+    } else if (blocking_found_nothing(reply)) {
+        take_nothing(waiter);
+    } else {
+        request->version = step->version;
+        finish(waiter, reply);
+    }
+}
+
+/* ---- events ---- */
+
+void blocking_submit(struct node *node, struct node_request *request)
+{
+    if (request->request.request_id.size > 0) {
+        request_refuse_unsubmitted(request, "ERR",
+                                   "a blocking command cannot have a REQID; nothing was done");
+        return;
+    }
+    struct waits *waits = waits_of(node);
+    struct waiter *waiter = heap_alloc(sizeof *waiter);
+    const bool fits = blocking_init(&waiter->blocking, &request->request);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    waiter->node = node;
+    waiter->request = request;
+    waiter->id = ++waits->last_id;
+    waiter->began_ms = node->now_ms;
+    waiter->is_new = true;
+    list_init(&waiter->link);
+    list_append(&waits->waiters[waiter->id % WAIT_BUCKETS], &waiter->id_link);
+    waits->memory += memory_of(waiter);
+    request->waiter = waiter;
+    request->state = REQUEST_BLOCKED;
+    if (!fits) {
+        refuse(waiter, "TOOBIG",
+               "a blocking command may wait for at most 16384 keys of 4 MiB in all");
+        return;
+    }
+    if (waits->memory > WAITING_BYTES_MAX) {
+        refuse(waiter, "BUSY", "too many blocking commands are waiting on this node");
+        return;
+    }
+    if (waiter->blocking.timeout_ms > 0) {
+        /* The clock has counted only part of this millisecond. */
+        wait_timer_set(waits, waiter, node->now_ms + waiter->blocking.timeout_ms + 1);
+    }
+    const group_id group = keyspace_group_of(node, &waiter->blocking.condition);
+    const node_id leader = channel_known_leader(node, group);
+    const bool is_halted = request->pipeline != NULL && request->pipeline->is_halted;
+    if (leader == NODE_NONE || is_halted || blocking_needs_last_ids(&waiter->blocking)) {
+        locate(waiter);
+        return;
+    }
+    channel_join(waiter, group, leader);
+    go_on_waiting(waiter);
+}
+
+void waiter_granted(struct waiter *waiter, uint32_t key)
+{
+    if (waiter->state != WAITER_TRYING) {
+        attempt(waiter, key);
+    }
+}
+
+void waiter_blocked(struct waiter *waiter)
+{
+    if (!waiter->is_blocked) {
+        waiter->is_blocked = true;
+        waiter->request->blocked(waiter->request);
+    }
+}
+
+void waiter_displace(struct waiter *waiter)
+{
+    waiter->channel = NULL;
+    list_remove(&waiter->link);
+    if (waiter->state == WAITER_WAITING) {
+        put_aside(waiter, 0);
+    }
+}
+
+void waiters_place(struct node *node)
+{
+    /* Moved aside first: one that is refused at once goes to the end of the same list. */
+    struct list *unplaced = &waits_of(node)->unplaced;
+    struct list due;
+    list_init(&due);
+    while (!list_is_empty(unplaced)) {
+        struct list *link = unplaced->next;
+        list_remove(link);
+        list_append(&due, link);
+    }
+    while (!list_is_empty(&due)) {
+        struct waiter *waiter = LIST_ITEM(due.next, struct waiter, link);
+        list_remove(&waiter->link);
+        if (waiter->state == WAITER_UNPLACED) {
+            locate(waiter);
+        }
+    }
+}
+
+void waiters_expire(struct node *node)
+{
+    struct waits *waits = waits_of(node);
+    while (waits->timer_count > 0 && waits->timers[0]->due_ms <= node->now_ms) {
+        struct waiter *waiter = waits->timers[0];
+        wait_timer_clear(waits, waiter);
+        waiter->is_expired = true;
+        if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {
+            continue; /* It ends with the step that is under way, or after it. */
+        }
+        if (waiter->is_overdue) {
+            attempt(waiter, WAIT_ALL_KEYS);
+        } else {
+            check(waiter);
+        }
+    }
+}
+
+void waiters_stop(struct node *node)
+{
+    struct waits *waits = waits_of(node);
+    for (size_t i = 0; i < WAIT_BUCKETS; i++) {
+        while (!list_is_empty(&waits->waiters[i])) {
+            refuse(LIST_ITEM(waits->waiters[i].next, struct waiter, id_link), "CLUSTERDOWN",
+                   "this node is stopping; nothing was done");
+        }
+    }
+}
