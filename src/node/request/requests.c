@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/os/pages.h"
 #include "db/blocking.h"
 #include "db/fingerprint.h"
 #include "db/reply.h"
@@ -31,9 +30,6 @@
 
 void requests_init(struct node *node)
 {
-    heap_free(node->args); /* NEEDSWORK: node_new should take these pages itself. */
-    node->args = pages_new(REQUEST_ARGS_MAX * sizeof *node->args);
-    node->shared.args = node->args;
     node->requests = heap_alloc(sizeof *node->requests);
     list_init(&node->requests->deadlines);
     list_init(&node->requests->counting);
@@ -54,8 +50,6 @@ void requests_deinit(struct node *node)
     buf_deinit(&node->requests->spare_reply);
     heap_free(node->requests->forwarded);
     heap_free(node->requests);
-    pages_free(node->args, REQUEST_ARGS_MAX * sizeof *node->args);
-    node->args = NULL;
 }
 
 static struct node_request *item(struct list *link)
