@@ -1,5 +1,6 @@
 /* Builds a node from its subsystems, connects their events, and frees it. */
 #include "base/os/heap.h"
+#include "base/os/pages.h"
 #include "node/backup/cut.h"
 #include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
@@ -106,7 +107,7 @@ static struct node *node_new(const struct node_options *options, const struct en
     node->engine = env->engine;
     node->now_ms = env->monotonic_ms(env->context);
     prng_init(&node->prng, options->seed);
-    node->args = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *node->args);
+    node->args = pages_new(REQUEST_ARGS_MAX * sizeof *node->args);
     node->shared.args = node->args;
     list_init(&node->shared.tables);
     node->started_at_ms = node->now_ms;
@@ -201,6 +202,6 @@ void node_free(struct node *node)
     view_deinit(&node->view);
     machine_scratch_deinit(&node->machine_scratch);
     buf_deinit(&node->scratch);
-    heap_free(node->args);
+    pages_free(node->args, REQUEST_ARGS_MAX * sizeof *node->args);
     heap_free(node);
 }
