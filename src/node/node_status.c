@@ -212,6 +212,7 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->divergences = node->counters.divergences;
     out_status->splits = node->counters.splits;
     out_status->fences = node->counters.fences_total;
+    out_status->expired_keys = changes_expired_count(node);
     out_status->messages_dropped = broadcasts_dropped(node);
     for (size_t place = 0; place < node_group_count(node); place++) {
         out_status->stored_keys +=

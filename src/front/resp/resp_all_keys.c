@@ -9,10 +9,8 @@
 #include "front/resp/resp_session.h"
 #include "node/health/routing.h"
 
-/* Looked at by one request, and requests: a client that has more keys is better off with SCAN,
- * which does not keep others waiting. */
+/* Looked at by one request; other clients are served between two. */
 #define PAGE_COUNT        1000
-#define PAGES_MAX         1000
 #define ALL_KEYS_SIZE_MAX ((size_t)64 * 1024 * 1024)
 /* RANDOMKEY draws among so many keys that follow a random place. The first of them alone would be
  * as likely as the gap before it is wide. */
@@ -140,9 +138,9 @@ static bool take_page(struct key_walk *walk)
         end_with_keys(walk);
         return false;
     }
-    if (buf_size(&walk->found) > ALL_KEYS_SIZE_MAX || ++walk->pages == PAGES_MAX) {
-        end_with_error(walk, bytes_of_text("TOOBIG there are too many keys to go through at once; "
-                                           "use SCAN"));
+    walk->pages++;
+    if (buf_size(&walk->found) > ALL_KEYS_SIZE_MAX) {
+        end_with_error(walk, bytes_of_text("TOOBIG the keys that match exceed 64 MiB; use SCAN"));
         return false;
     }
     return true;

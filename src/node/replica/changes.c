@@ -316,6 +316,11 @@ bool changes_may_have_touched(const struct replica *replica, struct absent_key *
     return false;
 }
 
+uint64_t changes_expired_count(const struct node *node)
+{
+    return notifications_expired_count(node->groups->change_memory.notifications);
+}
+
 void changes_skip_to(struct node *node, struct changes *changes, raft_index applied)
 {
     if (changes->last != applied) {

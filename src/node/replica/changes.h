@@ -71,6 +71,8 @@ void changes_clear(struct node *node, struct changes *changes);
 void changes_add(struct node *node, struct changes *changes, const struct change *change);
 /* The machine has just applied the entry, and not committed its batch. */
 void changes_note(struct replica *replica, raft_index index);
+/* Keys that the Raft replicas here have removed since the start because they had expired. */
+uint64_t changes_expired_count(const struct node *node);
 /* Starts anew behind `applied` if the state got there without entries, as by a snapshot. */
 void changes_skip_to(struct node *node, struct changes *changes, raft_index applied);
 struct absent_key {
