@@ -8,6 +8,8 @@ from harness import (DEFAULT_SHARDS, IO_LIMIT_S, Dev, Process, Resp, answers_pin
                      free_base_port, main, need, new_directory, note, wait_until)
 
 MARK = b"end of the command"
+# They change nothing, so they have no event here. Redis has one.
+WITHOUT_EVENTS = [("SET", "e", "v", "PXAT", "1"), ("LTRIM", "l", "0", "99")]
 
 
 def start_redis():
@@ -42,11 +44,12 @@ def events():
         count = different = 0
         for family in families().values():
             for words in [("FLUSHDB",), *getattr(family, "FIXED", [])]:
-                if words[0] in ("MULTI", "SELECT", "HELLO", "RESET", "DISCARD", "WATCH"):
+                if words[0] in ("MULTI", "SELECT", "HELLO", "RESET", "DISCARD", "WATCH",
+                                "CLIENT"):
                     continue
                 theirs, ours = (events_of(*pair, words) for pair in pairs)
                 count += 1
-                if theirs != ours:
+                if ours != ([] if words in WITHOUT_EVENTS else theirs):
                     different += 1
                     note(f"{str(words)[:100]}: redis {theirs}, quorate {ours}")
         note(f"{count} commands")

@@ -46,6 +46,30 @@ def across_nodes():
         until(publisher, [b"news", 0], "PUBSUB", "NUMSUB", "news")
 
 
+@case("a transaction or script publishes after its commit, and a restart publishes nothing",
+      long_only=True)
+def after_commit():
+    with connect(1) as subscriber, connect(4) as client:
+        subscriber.ok("SUBSCRIBE", "done")
+        for end, message, wanted in (("DISCARD", "never", "OK"), ("EXEC", "1", ["OK", "OK", 1])):
+            for words in (("MULTI",), ("FLUSHDB",), ("SET", "k", message),
+                          ("PUBLISH", "done", message)):
+                client.ok(*words)
+            equal(client.ok(end), wanted)
+        client.ok("WATCH", "k")
+        client.ok("SET", "k", "changed")
+        client.ok("MULTI")
+        client.ok("PUBLISH", "done", "never")
+        equal(client.ok("EXEC"), None)
+        equal(client.ok("EVAL", "redis.call('publish', 'done', 2) return redis.call('del', 'k')",
+                        0), 1)
+        cluster.processes[2].kill()
+        cluster.start(2)
+        cluster.wait_ready()
+        client.ok("PUBLISH", "done", "3")
+        equal([subscriber.read()[2] for _ in range(3)], [b"1", b"2", b"3"])
+
+
 @case("FLUSHDB and FLUSHALL empty every kind of keyspace, and INFO counts the keys")
 def flushing():
     create_keyspace("sharded", 1, "--shards", "4")

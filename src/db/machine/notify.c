@@ -15,7 +15,8 @@ enum {
     EVENT_PERSIST,
     EVENT_RENAME_FROM,
     EVENT_RENAME_TO,
-    EVENT_CHANGED
+    EVENT_CHANGED,
+    EVENT_COPY_TO
 };
 
 static const struct event {
@@ -236,13 +237,6 @@ void notify_no_event(struct machine *machine)
     }
 }
 
-void notify_created(struct machine *machine, struct bytes key)
-{
-    if (machine->notifications != NULL) {
-        append_record(&machine->notifications->created, EVENT_NEW, key);
-    }
-}
-
 /* ---- deriving events ---- */
 
 struct key_write {
@@ -275,6 +269,31 @@ static size_t first_uncovered(const struct machine *machine)
     return covered > machine->entry_start ? covered : machine->entry_start;
 }
 
+/* Whether the command has removed the key only to write it again, as a SET over a list does. */
+static bool is_overwritten(const struct machine *machine, struct bytes key)
+{
+    for (size_t i = machine->overlay.operation_count - 1; i > first_uncovered(machine); i--) {
+        struct key_write write;
+        if (key_write_at(&machine->overlay, i - 1, &write)) {
+            return write.is_gone && !write.has_expired && bytes_equal(write.key, key);
+        }
+    }
+    return false;
+}
+
+void notify_created(struct machine *machine, struct bytes key)
+{
+    struct notifications *all = machine->notifications;
+    if (all == NULL) {
+        return;
+    }
+    /* In Redis the target of RENAME or COPY is new even if it replaces a key. */
+    const uint8_t event = all->defaults[machine->overlay.tag % OP_LIMIT];
+    if (event == EVENT_RENAME_TO || event == EVENT_COPY_TO || !is_overwritten(machine, key)) {
+        append_record(&all->created, EVENT_NEW, key);
+    }
+}
+
 /* Returns whether any other key was written. */
 static bool add_expired(const struct machine *machine)
 {
@@ -303,6 +322,21 @@ static event_list default_events(const struct notifications *all,
     }
     const bool persists = request->op == OP_GETEX && (request->flags & REQUEST_PERSIST) != 0;
     return events_around(persists ? EVENT_PERSIST : event, is_gone);
+}
+
+/* Redis sends the events of each pair in turn. */
+static void add_pairs(struct notifications *all, const struct request *request)
+{
+    struct reader created = reader_of(buf_bytes(&all->created));
+    struct notification next;
+    bool has_next = notification_read(&created, &next);
+    for (size_t i = 0; i < request->arg_count; i += 2) {
+        if (has_next && bytes_equal(next.key, request->args[i])) {
+            add_event(all, EVENT_NEW, next.key);
+            has_next = notification_read(&created, &next);
+        }
+        add_event(all, EVENT_SET, request->args[i]);
+    }
 }
 
 static void add_written(const struct machine *machine, const struct request *request)
@@ -348,9 +382,13 @@ void notify_end(struct machine *machine, const struct request *request, size_t b
         all->last = SIZE_MAX;
     } else if (written > all->covered) {
         const bool has_keys = add_expired(machine);
-        add_records(all, &all->created);
-        add_records(all, &all->named);
-        if (has_keys) {
+        if (has_keys && request->op == OP_MSET) {
+            add_pairs(all, request);
+        } else {
+            add_records(all, &all->created);
+            add_records(all, &all->named);
+        }
+        if (has_keys && request->op != OP_MSET) {
             add_written(machine, request);
         }
     }

@@ -22,7 +22,7 @@ struct request;
 void notify_event(struct machine *machine, const char *name, struct bytes key);
 /* The running command has no default event. */
 void notify_no_event(struct machine *machine);
-/* The running command creates this key. */
+/* The running command has just written the row of a key that had none. */
 void notify_created(struct machine *machine, struct bytes key);
 
 /* ---- for the state machine ---- */

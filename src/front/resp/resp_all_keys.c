@@ -52,7 +52,9 @@ static void free_walk(struct key_walk *walk)
 static void abandon(struct resp_errand *base)
 {
     struct key_walk *walk = LIST_ITEM(base, struct key_walk, base);
-    node_cancel(walk->node, &walk->request);
+    if (!base->has_yielded) {
+        node_cancel(walk->node, &walk->request);
+    }
     free_walk(walk);
 }
 
@@ -167,16 +169,12 @@ static void ask_once(struct key_walk *walk)
     walk->is_asking = false;
 }
 
-/* Goes on as long as answers come at once. */
+/* A leaderless copy on this node answers at once: then others are served before the next page. */
 static void ask(struct key_walk *walk)
 {
-    bool is_answered = true;
-    while (is_answered) {
-        ask_once(walk);
-        is_answered = buf_size(&walk->answer) > 0;
-        if (is_answered && !take_page(walk)) {
-            return;
-        }
+    ask_once(walk);
+    if (buf_size(&walk->answer) > 0 && take_page(walk)) {
+        resp_errand_yield(&walk->base);
     }
 }
 

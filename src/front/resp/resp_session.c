@@ -706,6 +706,7 @@ static bool has_room(const struct resp_session *resp)
 void resp_session_process(struct resp_session *resp)
 {
     subscriptions_resume(resp);
+    resp_errands_resume(resp);
     while (has_room(resp)) {
         if (!resp->is_held && !next_command(resp)) {
             break;
@@ -736,7 +737,8 @@ void resp_session_input_moved(struct resp_session *resp, const uint8_t *from, co
 
 bool resp_session_is_full(const struct resp_session *resp)
 {
-    return resp->is_held || !has_room(resp) || subscriptions_are_paused(resp);
+    return resp->is_held || !has_room(resp) || subscriptions_are_paused(resp) ||
+           resp->yielded_count > 0;
 }
 
 bool resp_session_wants_close(const struct resp_session *resp)

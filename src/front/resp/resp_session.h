@@ -87,8 +87,9 @@ struct resp_session {
     char library_name[CLIENT_NAME_SIZE];
     char library_version[CLIENT_NAME_SIZE];
 
-    enum run run;     /* What is in flight. */
-    size_t in_flight; /* In the node. */
+    enum run run;         /* What is in flight. */
+    size_t in_flight;     /* In the node. */
+    size_t yielded_count; /* Errands that wait to be resumed. */
     size_t slot_first;
     size_t slot_count;
     size_t waiting_bytes; /* Printed in slots. */

@@ -14,7 +14,8 @@ static void close_collecting(struct bench *bench)
     bench_close(bench);
 }
 
-/* Applies the request. `wanted`: "event:key" of each, joined by spaces; `new` is left out. */
+/* Applies the request. `wanted`: "event:key" of each, joined by spaces. A shard has `new` only once
+ * it counts its keys. */
 static bool request_causes(struct bench *bench, const struct request *request, const char *wanted)
 {
     (void)apply(bench, request);
@@ -23,11 +24,8 @@ static bool request_causes(struct bench *bench, const struct request *request, c
     struct notification notification;
     while (notification_read(&r, &notification)) {
         for (event_list events = notification.events; events != 0; events >>= 8) {
-            if (strcmp(event_name(events), "new") != 0) {
-                buf_append_format(&text, "%s%s:", buf_size(&text) > 0 ? " " : "",
-                                  event_name(events));
-                buf_append(&text, notification.key);
-            }
+            buf_append_format(&text, "%s%s:", buf_size(&text) > 0 ? " " : "", event_name(events));
+            buf_append(&text, notification.key);
         }
     }
     REQUIRE(machine_commit(&bench->machine) == Q_OK);
@@ -117,7 +115,21 @@ TEST(a_transaction_has_the_events_of_each_command_unless_it_is_undone)
     close_collecting(&bench);
 }
 
-TEST_MAIN(CASE(strings_and_expiry_have_the_events_of_redis),
+TEST(a_key_is_new_when_it_is_created_and_not_when_it_is_overwritten)
+{
+    struct bench bench;
+    open_collecting(&bench);
+    bench_use_trees(&bench);
+    EXPECT(causes(&bench, "rpush l a", "new:l rpush:l"));
+    EXPECT(causes(&bench, "mset a 1 l 2 b 3 a 4", "new:a set:a set:l new:b set:b set:a"));
+    EXPECT(causes(&bench, "sadd s m", "new:s sadd:s"));
+    EXPECT(causes(&bench, "set s x", "set:s"));
+    EXPECT(causes(&bench, "rename a s", "new:s rename_from:a rename_to:s"));
+    close_collecting(&bench);
+}
+
+TEST_MAIN(CASE(a_key_is_new_when_it_is_created_and_not_when_it_is_overwritten),
+          CASE(strings_and_expiry_have_the_events_of_redis),
           CASE(the_command_that_empties_a_collection_precedes_del),
           CASE(an_expired_key_is_announced_once_whoever_removes_it),
           CASE(a_transaction_has_the_events_of_each_command_unless_it_is_undone))

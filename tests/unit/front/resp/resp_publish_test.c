@@ -240,7 +240,26 @@ TEST(info_has_the_counts_of_keyspaces_that_answer_and_a_flush_holds_later_comman
     bench_free(bench);
 }
 
-TEST_MAIN(CASE(channels_patterns_and_shard_channels_are_apart),
+TEST(keys_lets_others_run_between_pages_that_are_answered_at_once)
+{
+    struct bench *bench = open_bench();
+    struct buf page = {0};
+    reply_array(&page, 2);
+    reply_bulk(&page, bytes_of_text("7"));
+    reply_array(&page, 0);
+    bench->node.reply_at_once = &page;
+    EXPECT(says(bench->session, "keys a*", ""));
+    for (size_t pages = 1; pages < 1500; pages++) {
+        EXPECT(bench->node.submitted == pages && session_is_full(bench->session));
+        session_resume(bench->session);
+    }
+    EXPECT(has_got(bench->session, ""));
+    buf_deinit(&page);
+    bench_free(bench);
+}
+
+TEST_MAIN(CASE(keys_lets_others_run_between_pages_that_are_answered_at_once),
+          CASE(channels_patterns_and_shard_channels_are_apart),
           CASE(answers_of_other_nodes_are_added_and_names_are_listed_once),
           CASE(a_publish_waits_for_the_earlier_writes_of_its_connection),
           CASE(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts),
