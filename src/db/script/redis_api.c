@@ -78,6 +78,7 @@ static bool ask_host(lua_State *lua, bool only_checks)
         sandbox_stop_with(sandbox, result.reply);
     }
     sandbox_charge(sandbox, CALL_STEPS + result.steps);
+    lua_settop(lua, 0);
     convert_from_reply(lua, result.reply, result.adapt);
     return reply_error_text(result.reply).size == 0;
 }

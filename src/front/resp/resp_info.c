@@ -4,6 +4,7 @@
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
 
 #include <inttypes.h>
@@ -89,6 +90,7 @@ static void info_memory(struct buf *out, const struct report *report)
                    usage->resident_peak_bytes > usage->allocated_bytes ? usage->resident_peak_bytes
                                                                        : usage->allocated_bytes);
     }
+    buf_append_format(out, "number_of_cached_scripts:%zu\r\n", resp_scripts_cached(report->front));
     buf_append_text(out, "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:noeviction\r\n");
 }
 

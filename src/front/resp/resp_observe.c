@@ -132,6 +132,16 @@ void resp_count_printed(const struct resp_session *resp,
     }
 }
 
+/* The text of an error, be it the node's or a script's; else empty. */
+static struct bytes printed_error(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    return reply_read(&r, &item) && (item.kind == REPLY_ERROR || item.kind == REPLY_SCRIPT_ERROR)
+               ? item.bytes
+               : bytes_of(NULL, 0);
+}
+
 void resp_count_answered(const struct slot *slot, struct bytes reply)
 {
     struct session *session = slot->resp->session;
@@ -141,6 +151,6 @@ void resp_count_answered(const struct slot *slot, struct bytes reply)
     slow_command_answered(session, &slot->what, took_us);
     metrics_judge(metrics, reply);
     if (metrics != NULL) {
-        command_stats_add(&metrics->commands, slot->command, took_us, reply_error_text(reply));
+        command_stats_add(&metrics->commands, slot->command, took_us, printed_error(reply));
     }
 }

@@ -254,6 +254,11 @@ void resp_scripts_release(struct resp_session *resp)
     resp->script = NULL;
 }
 
+size_t resp_scripts_cached(const struct front *front)
+{
+    return front->scripts != NULL ? front->scripts->bodies.count : 0;
+}
+
 void resp_scripts_forget(struct front *front)
 {
     if (front->scripts != NULL) {

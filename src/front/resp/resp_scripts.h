@@ -17,6 +17,8 @@ struct script_call;
 bool resp_scripts_hold(struct call *call);
 /* After a command was served, and when the session ends. */
 void resp_scripts_release(struct resp_session *resp);
+/* How many scripts the front has in its cache. */
+size_t resp_scripts_cached(const struct front *front);
 /* When the front's last session has ended. */
 void resp_scripts_forget(struct front *front);
 

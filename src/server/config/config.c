@@ -99,6 +99,15 @@ static const struct option_spec specs[] = {
      "how long a request may wait for a leader or a majority", 10, 600000, NULL},
     {"value-size-max", OPTION_SIZE, false, "16M",
      "largest value that this node takes, whatever a keyspace allows", 1, VALUE_SIZE_MAX, NULL},
+    {"scripts", OPTION_SWITCH, false, "true", "accept and run Lua scripts; the same on each node",
+     0, 0, NULL},
+    {"script-time-ms", OPTION_NUMBER, false, "200",
+     "a script is ended after so long, with nothing written; the node does nothing else meanwhile, "
+     "so keep it well below election-min-ms",
+     1, 600000, NULL},
+    {"script-memory-max", OPTION_SIZE, false, "64M",
+     "a script that needs more memory is ended, with nothing written", (uint64_t)1 << 20,
+     (uint64_t)512 << 20, NULL},
     {"log-keep-bytes", OPTION_SIZE, false, "64M", "log kept for replicas that lag", UINT64_C(65536),
      (uint64_t)64 << 30, NULL},
     {"wal-segment-size", OPTION_SIZE, false, "64M", "size of a log file", UINT64_C(65536),
@@ -464,6 +473,9 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->shard_count = (uint32_t)options_number(options, "shards");
     node->replication = (uint32_t)options_number(options, "replication");
     node->value_size_max = options_number(options, "value-size-max");
+    node->scripts_off = !options_switch(options, "scripts");
+    node->script_time_ms = (uint32_t)options_number(options, "script-time-ms");
+    node->script_memory_max = (size_t)options_number(options, "script-memory-max");
     node->log_keep_bytes = options_number(options, "log-keep-bytes");
     node->wal_segment_size = options_number(options, "wal-segment-size");
     node->checksum_every_ms = (uint32_t)options_number(options, "checksum-every-ms");

@@ -194,6 +194,7 @@ TEST(nesting_and_long_argument_lists_do_not_overflow_a_stack)
         {"return cmsgpack.unpack(('\\145'):rep(5000))", "nested too deeply"},
         {"return cmsgpack.unpack(('\\1'):rep(9000))", "too many return values"},
         {"return #cmsgpack.pack(('\\1'):rep(7900):byte(1, -1))", ":7900"},
+        {"return redis.call(('\\1'):rep(7997):byte(1, -1))", "$1\r\n1"},
         {"return struct.unpack(('b'):rep(9000), ('\\1'):rep(9000))", "too many results"},
         {"cjson.decode_max_depth(1e6)", "expected integer between 1 and 1000"},
         {"return cjson.decode(('['):rep(5000))", "too many nested"},

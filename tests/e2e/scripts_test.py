@@ -1,0 +1,119 @@
+#!/usr/bin/python3
+"""Scripts on real nodes: the registry through failover and restart, users, shards, the switch."""
+# takes: 6 s
+import hashlib
+
+from harness import Error, Resp, Serve, case, contains, encode, equal, main, wait_until
+
+WAIT_S = 60
+NOT_DONE = ("CLUSTERDOWN", "TRYAGAIN", "BUSY", "OUTCOMEUNKNOWN")
+CALL = "return redis.call(unpack(ARGV))"
+LOADED = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('get', KEYS[1])"
+cluster = Serve(4, options=["--shards", "2", "--replication", "3", "--script-memory-max", "2M"])
+
+
+def sha(script):
+    return hashlib.sha1(script.encode()).hexdigest()
+
+
+def ask(node, *words, user=None):
+    """The reply to a command that can be repeated, once no election is in its way."""
+    def attempt():
+        with Resp(cluster.resp(node), WAIT_S) as connection:
+            if user is not None and connection.command("AUTH", user, "any") != "OK":
+                return None
+            reply = connection.command(*words)
+        return None if isinstance(reply, Error) and str(reply).startswith(NOT_DONE) else [reply]
+    return wait_until(attempt, WAIT_S, f"an answer to {words[0]}")[0]
+
+
+@case("a script that one node has loaded runs through every node, in both shards")
+def loaded():
+    cluster.start_all()
+    equal(ask(1, "SCRIPT", "LOAD", LOADED), sha(LOADED).encode())
+    for node in cluster.all_nodes():
+        for key in ("a", "b"):
+            equal(ask(node, "EVALSHA", sha(LOADED), "1", key, str(node)), str(node).encode())
+    contains(str(ask(2, "EVALSHA", sha("return 'unknown'"), "0")), "NOSCRIPT")
+
+
+@case("with several shards a script keeps to the slot of its keys")
+def slots():
+    equal(ask(2, "EVAL", CALL, "1", "{t}a", "set", "{t}undeclared", "1"), "OK")
+    contains(str(ask(2, "EVAL", CALL, "1", "{t}a", "get", "b")), "CROSSSLOT")
+    contains(str(ask(2, "EVAL", CALL, "0", "get", "b")), "CROSSSLOT")
+    contains(str(ask(2, "EVAL", "return 1", "2", "a", "b")), "CROSSSLOT")
+
+
+@case("a script past a limit writes nothing, and takes its transaction with it")
+def limits():
+    write = "redis.call('set', KEYS[1], 1) "
+    contains(str(ask(3, "EVAL", write + "while true do end", "1", "c")), "script-time-ms")
+    greedy = ("EVAL", write + "return #string.rep('x', 3e6)", "1", "c")
+    contains(str(ask(3, *greedy)), "script-memory-max")
+
+    def transaction():
+        with Resp(cluster.resp(3), WAIT_S) as connection:
+            connection.send(encode("MULTI") + encode("SET", "c", "1") + encode(*greedy)
+                            + encode("EXEC"))
+            return "script-memory-max" in str([connection.read() for _ in range(4)][-1])
+    wait_until(transaction, WAIT_S, "the transaction is refused")
+    equal(ask(3, "EXISTS", "c"), 0)
+
+
+@case("the caller's ACL applies whichever node leads")
+def users():
+    wait_until(lambda: ask(1, "ACL", "SETUSER", "app", "on", "nopass", "~app:*", "+@scripting",
+                           "+get", "+publish", "resetchannels", "&*t*") == "OK",
+               WAIT_S, "the user is there")
+    for node in cluster.all_nodes():
+        def call(*words, node=node):
+            return str(ask(node, "EVAL", CALL, "1", "app:{t}", *words, user="app"))
+        equal(call("get", "app:{t}x"), "None")
+        contains(call("get", "{t}undeclared"), "can't access")
+        equal(call("publish", "to all", "x"), "0")
+        contains(call("publish", "app:x", "x"), "can't publish")
+        contains(call("del", "app:{t}x"), "can't run this command")
+
+
+@case("a script's messages are published with its reply, unless it is ended")
+def publishes():
+    with Resp(cluster.resp(4), WAIT_S) as subscriber:
+        subscriber.command("SUBSCRIBE", "news")
+        publish = "redis.call('publish', 'news', ARGV[1]) "
+        contains(str(ask(4, "EVAL", publish + "while true do end", "0", "lost")), "script-time-ms")
+        equal(ask(4, "EVAL", publish + "return {7}", "0", "sent"), [7])
+        equal(subscriber.read(), [b"message", b"news", b"sent"])
+
+
+@case("scripts are known after all nodes were killed, and run while one stays down")
+def restart():
+    for process in cluster.processes.values():
+        process.kill()
+    cluster.start(2)
+    cluster.start(3)
+    cluster.start(4)
+    cluster.wait_ready([2, 3, 4])
+    for node in (2, 3, 4):
+        equal(ask(node, "EVALSHA", sha(LOADED), "1", "a", "again"), b"again")
+
+
+@case("a flush through one node reaches the others")
+def flush():
+    equal(ask(2, "SCRIPT", "FLUSH"), "OK")
+    equal(ask(3, "SCRIPT", "EXISTS", sha(LOADED)), [0])
+    wait_until(lambda: "NOSCRIPT" in str(ask(4, "EVALSHA", sha(LOADED), "1", "a", "x")), WAIT_S,
+               "node 4 has forgotten the script")
+
+
+@case("a node with scripts switched off refuses them")
+def switched_off():
+    cluster.start(1, env={"QUORATE_SCRIPTS": "false"})
+    cluster.wait_ready([1])
+    for words in (("EVAL", "return 1", "0"), ("SCRIPT", "LOAD", "return 1")):
+        contains(str(ask(1, *words)), "scripts are switched off")
+    equal(ask(1, "EXISTS", "a"), 1)
+
+
+if __name__ == "__main__":
+    main()
