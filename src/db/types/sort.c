@@ -393,8 +393,8 @@ bool parse_sort(struct parse *parse)
     parse->reads_any_key = has_one_shard && parse->may_read_any_key;
     if (!parse->reads_any_key) {
         reply_error(parse->error, "ERR", "%s option of SORT denied %s", options.pattern_option,
-                    has_one_shard ? "due to insufficient ACL permissions."
-                                  : "in a keyspace of several shards.");
+                    parse->may_read_any_key ? "in a keyspace of several shards."
+                                            : "due to insufficient ACL permissions.");
     }
     return parse->reads_any_key;
 }

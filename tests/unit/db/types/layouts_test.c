@@ -1,4 +1,5 @@
 /* Lists, hashes and sets give the same replies in rows and in trees, and cost what is in them. */
+#include "base/hash.h"
 #include "base/prng.h"
 #include "unit/db/line.h"
 
@@ -121,6 +122,44 @@ TEST(random_commands_are_answered_alike_in_every_layout)
     }
 }
 
+static const char *const RELEASED_FORMS[] = {
+    "RPUSH L v v v",      "LPUSH L v v",
+    "RPUSHX L v",         "LPOP L",
+    "RPOP L n",           "LPOP L 0",
+    "LSET L n v",         "LTRIM L n n",
+    "LRANGE L n n",       "LINDEX L n",
+    "SADD S v v v v v v", "SADD L v",
+    "SREM S v v",         "SPOP S",
+    "SPOP S 3",           "SPOP S 0",
+    "SRANDMEMBER S n",    "SSCAN S 0 COUNT 2",
+    "SMEMBERS S",         "HSET hash v v v v",
+    "HSETNX hash v v",    "HDEL hash v v v",
+    "HINCRBY hash v n",   "HINCRBYFLOAT hash v 9e19",
+    "HGETALL hash",       "PEXPIRE L 30",
+    "PEXPIRE S 30",
+};
+
+/* The expected hash comes from the code that had only rows. */
+TEST(entries_on_rows_give_the_replies_and_the_state_of_release_0_1_0)
+{
+    struct bench bench;
+    struct prng prng;
+    uint64_t hash = 0;
+    open_as(&bench, ROWS);
+    prng_init(&prng, 1);
+    for (int step = 0; step < 4000; step++) {
+        char text[LINE_SIZE];
+        const size_t form = prng_below(&prng, sizeof RELEASED_FORMS / sizeof RELEASED_FORMS[0]);
+        draw_line(&prng, RELEASED_FORMS[form], text);
+        bench.ms++;
+        (void)line_run(&bench, text);
+        hash = hash_bytes_seeded(buf_bytes(&bench.reply), hash);
+        hash ^= step % 20 == 0 ? machine_hash(&bench.machine) : 0;
+    }
+    EXPECT(hash == UINT64_C(0xaa46122c8fb79fbc));
+    bench_close(&bench);
+}
+
 /* Point reads and written rows of `rounds` times two commands, in which %d is the round. */
 static uint64_t rows_of_churn(struct bench *bench, const char *const forms[2], int from, int rounds)
 {
@@ -207,7 +246,8 @@ TEST(floats_pass_twenty_digits_only_after_the_switch)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(floats_pass_twenty_digits_only_after_the_switch),
+TEST_MAIN(CASE(entries_on_rows_give_the_replies_and_the_state_of_release_0_1_0),
+          CASE(floats_pass_twenty_digits_only_after_the_switch),
           CASE(random_commands_are_answered_alike_in_every_layout),
           CASE(churn_costs_no_more_rows_after_ten_times_as_much),
           CASE(a_small_hash_keeps_its_insertion_order))

@@ -67,5 +67,36 @@ TEST(searches_and_copies_count_the_elements_that_they_meet)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(set_algebra_stops_at_the_limit_and_keeps_the_destination),
+TEST(the_commands_of_a_transaction_share_the_limit)
+{
+    const size_t count = OPERANDS_MAX / 2 + 1;
+    struct bytes *keys = heap_alloc(count * sizeof *keys);
+    const struct request commands[] = {
+        {.op = OP_SET, ARGS(T("k"), T("v"))},
+        {.op = command_rows[CMD_SUNION].op, .args = keys, .arg_count = count}};
+    struct buf encoded[2] = {0};
+    for (size_t i = 0; i < 2; i++) {
+        const size_t size = request_encoded_size(&commands[i]);
+        struct writer w = writer_of(buf_reserve(&encoded[i], size), size);
+        request_encode(&commands[i], &w);
+        buf_added(&encoded[i], size);
+    }
+    const struct bytes args[] = {T("k"), buf_bytes(&encoded[0]), buf_bytes(&encoded[1]),
+                                 buf_bytes(&encoded[1])};
+    struct bench bench;
+    bench_open(&bench);
+    bench_use_trees(&bench);
+    EXPECT(is_text(write_one(&bench, (struct request){.op = OP_EXEC, .args = args, .arg_count = 4}),
+                   "TOOBIG the transaction would go through too many elements; nothing was done"));
+    EXPECT(line_says(&bench, RESP2, "EXISTS k", ":0"));
+    (void)write_one(&bench, (struct request){.op = OP_EXEC, .args = args, .arg_count = 3});
+    EXPECT(line_says(&bench, RESP2, "EXISTS k", ":1"));
+    bench_close(&bench);
+    buf_deinit(&encoded[0]);
+    buf_deinit(&encoded[1]);
+    heap_free(keys);
+}
+
+TEST_MAIN(CASE(the_commands_of_a_transaction_share_the_limit),
+          CASE(set_algebra_stops_at_the_limit_and_keeps_the_destination),
           CASE(searches_and_copies_count_the_elements_that_they_meet))

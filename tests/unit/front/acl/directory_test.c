@@ -159,6 +159,9 @@ TEST(no_way_leads_to_the_keys_of_others)
     static const char *const lines[] = {"GET b",
                                         "MSET a:1 x b x",
                                         "RENAME a:{1} b{1}",
+                                        "COPY a:{1} b{1}",
+                                        "SORT a:{1} STORE b{1}",
+                                        "SINTERCARD 2 a:{1} b{1}",
                                         "WATCH b",
                                         "MGET a:1 LEVEL local LEVEL local",
                                         "OBJECT ENCODING b",
@@ -184,6 +187,7 @@ TEST(no_way_leads_to_the_keys_of_others)
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         EXPECT(says(lines[i], "-NOPERM") && bench->node.submitted == 0);
     }
+    EXPECT(says("SORT a:1 GET b*", "-ERR GET option of SORT denied due to insufficient ACL"));
     bench_send(bench, "MGET a:1 LEVEL local\r\nSCAN 0 MATCH a:x* LEVEL local\r\n");
     EXPECT(bench->node.submitted == 2);
     end();
