@@ -280,7 +280,9 @@ static bool stays(const char *name)
 static bool move_all(DIR *entries, int fd, int aside_fd)
 {
     bool is_moved = fsync(fd) == 0;
-    (void)linkat(fd, DATA_VERSION_PATH, aside_fd, DATA_VERSION_PATH, 0); /* For quorate recover. */
+    /* For quorate recover; healing goes on without it. */
+    const int linked = linkat(fd, DATA_VERSION_PATH, aside_fd, DATA_VERSION_PATH, 0);
+    (void)linked;
     for (const struct dirent *entry = readdir(entries); entry != NULL && is_moved;
          entry = readdir(entries)) {
         is_moved =
