@@ -249,13 +249,16 @@ bool session_is_busy(const struct session *session)
 
 bool session_is_mid_command(const struct session *session)
 {
-    return buf_size(&session->input) > 0 && !session_is_full(session) &&
+    const bool is_blocked = session->kind == SESSION_RESP && session->resp->blocking.slot != NULL;
+    return buf_size(&session->input) > 0 && !is_blocked && !session_is_full(session) &&
            !session_wants_close(session);
 }
 
 void session_probe(struct session *session)
 {
-    if (session->kind != SESSION_HTTP || !http_session_probe(session->http)) {
+    if (session->kind == SESSION_RESP) {
+        session_finish(session);
+    } else if (session->kind != SESSION_HTTP || !http_session_probe(session->http)) {
         long_polls_end(session);
     }
 }
@@ -263,6 +266,9 @@ void session_probe(struct session *session)
 void session_finish(struct session *session)
 {
     session->is_finishing = true;
+    if (session->kind == SESSION_RESP) {
+        resp_blocking_stop_waiting(session->resp);
+    }
     if (session->kind == SESSION_HTTP && buf_size(&session->input) == 0) {
         session->http->is_last = true;
     }

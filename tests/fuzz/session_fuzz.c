@@ -20,6 +20,7 @@
 #include "node/map/events.h"
 #include "node/map/map_change.h"
 #include "node/rebalance/resharding.h"
+#include "node/request/blocking/unblock.h"
 #include "unit/front/fake_scan_snapshot.h"
 #include "unit/front/fake_upgrade.h"
 
@@ -147,6 +148,13 @@ void node_submit(struct node *node, struct node_request *request)
     if (node->answers_at_once) {
         answer(node, index);
     }
+}
+
+bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+{
+    node_cancel(node, request);
+    request->done(request, reply);
+    return true;
 }
 
 void node_cancel(struct node *node, struct node_request *request)

@@ -314,6 +314,8 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
     subscriptions_end(resp);
     monitor_end(resp);
     resp->transaction.is_aborted |= resp->transaction.queued_count > 0;
+    (void)resp_blocking_refuse(resp, "NOPERM",
+                               "this user has lost permissions while the command was waiting");
     for (size_t i = 0; i < resp->slot_capacity; i++) {
         struct resp_errand *errand = resp->slots[i] != NULL ? resp->slots[i]->errand : NULL;
         if (errand != NULL && errand->watches_keys) {

@@ -144,6 +144,7 @@ static void print_modes(struct buf *out, const struct resp_session *resp)
     buf_append_text(out, monitor_is_on(resp) ? "O" : "");
     buf_append_text(out, subscriptions_are_there(resp) ? "P" : "");
     buf_append_text(out, transaction->is_open ? "x" : "");
+    buf_append_text(out, resp->blocking.is_blocked ? "b" : "");
     buf_append_text(out, buf_size(out) == before ? "N" : "");
     const size_t *counts = resp->subscriber != NULL ? resp->subscriber->counts : NONE;
     buf_append_format(out, " sub=%zu psub=%zu ssub=%zu multi=%lld\n", counts[TOPIC_CHANNEL],

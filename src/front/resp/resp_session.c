@@ -226,6 +226,29 @@ static bool is_too_much(const struct resp_session *resp, enum op op, struct byte
            !op_writes(op) && budget_is_too_small(memory, reply.size);
 }
 
+/* A blocking command takes no share of what may be in flight, and counts as taking no time. */
+static void begin_request(struct slot *slot, const struct call *call)
+{
+    struct resp_session *resp = slot->resp;
+    struct front *front = resp->session->front;
+    if (call_may_wait(call)) {
+        resp_blocking_begin(slot);
+    } else {
+        slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
+        slot->began_us = metrics_begin(front->metrics);
+    }
+}
+
+static void end_request(struct slot *slot)
+{
+    if (slot == slot->resp->blocking.slot) {
+        slot->began_us = metrics_begin(slot->resp->session->front->metrics);
+        resp_blocking_end(slot->resp);
+    } else {
+        fair_share_end(&slot->resp->session->front->share, slot->bulk);
+    }
+}
+
 /* The node's reply to a slot's request. May come from within node_submit. */
 static void on_reply(struct node_request *request, struct bytes reply)
 {
@@ -236,7 +259,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
         return;
     }
     resp->in_flight--;
-    fair_share_end(&resp->session->front->share, slot->bulk);
+    end_request(slot);
     fair_share_call(&resp->session->front->share, call_up);
     resp_count_answered(slot, reply);
     if (op_writes(request->request.op) && !is_error(reply)) {
@@ -283,7 +306,7 @@ void resp_session_free(struct resp_session *resp)
             slot->errand->abandon(slot->errand);
         } else if (!slot->is_done) {
             Q_MARK(FRONT_CANCELLED);
-            fair_share_end(share, slot->bulk);
+            end_request(slot);
             node_cancel(resp->session->front->node, &slot->node_request);
         }
     }
@@ -484,9 +507,8 @@ static void serve_by_node(struct call *call)
     slot->level = request_level_named(call->keyspace, call->request.level);
     resp->run = run_of(call->command);
     resp->in_flight++;
-    slot->bulk = fair_share_begin(&resp->session->front->share, resp->replies[resp->run].size);
     resp->session->listener->requests++;
-    slot->began_us = metrics_begin(resp->session->front->metrics);
+    begin_request(slot, call);
     node_submit(resp->session->front->node, &slot->node_request);
     if (call->request.op == OP_EXEC) {
         transaction_reset(&resp->transaction, resp->session->front);
@@ -580,7 +602,8 @@ static bool serve(struct resp_session *resp)
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
                                        command_takes_options(call.command));
     const bool is_other_run = by_node && run_of(call.command) != resp->run;
-    if (resp->in_flight > 0 && (is_late(&call) || is_other_run)) {
+    if (resp->in_flight > 0 &&
+        (is_late(&call) || is_other_run || (by_node && call_may_wait(&call)))) {
         Q_MARK(FRONT_HELD);
         return false;
     }
@@ -707,7 +730,7 @@ void resp_session_process(struct resp_session *resp)
 {
     subscriptions_resume(resp);
     resp_errands_resume(resp);
-    while (has_room(resp)) {
+    while (resp->blocking.slot == NULL && has_room(resp)) {
         if (!resp->is_held && !next_command(resp)) {
             break;
         }
@@ -737,6 +760,9 @@ void resp_session_input_moved(struct resp_session *resp, const uint8_t *from, co
 
 bool resp_session_is_full(const struct resp_session *resp)
 {
+    if (resp->blocking.slot != NULL) {
+        return buf_size(&resp->session->input) >= BLOCKED_INPUT_MAX;
+    }
     return resp->is_held || !has_room(resp) || subscriptions_are_paused(resp) ||
            resp->yielded_count > 0;
 }

@@ -26,6 +26,7 @@
 #define Q_FRONT_RESP_RESP_SESSION_H
 
 #include "front/commands.h"
+#include "front/resp/resp_blocking.h"
 #include "front/resp/resp_errand.h"
 #include "front/resp/resp_slow.h"
 #include "front/resp/resp_subscribe.h"
@@ -110,7 +111,8 @@ struct resp_session {
     struct script_call *script;    /* Of the command being served or held; NULL = none. */
     struct subscriber *subscriber; /* NULL = it has no subscription. */
     struct list monitor_link;      /* In front->monitors; zero = it is not. */
-    struct written written;        /* For WAIT. */
+    struct resp_blocking blocking;
+    struct written written; /* For WAIT. */
 };
 
 /* The caller owns the result; it belongs to `session`. */

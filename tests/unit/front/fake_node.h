@@ -15,6 +15,7 @@
 #include "node/broadcast/broadcast.h"
 #include "node/health/sight.h"
 #include "node/map/map_change.h"
+#include "node/request/blocking/unblock.h"
 
 #include <string.h>
 
@@ -134,6 +135,13 @@ void node_submit(struct node *node, struct node_request *request)
     } else if (node->reply_at_once != NULL) {
         fake_answer(node, node->submitted - 1, node->reply_at_once);
     }
+}
+
+bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+{
+    node_cancel(node, request);
+    request->done(request, reply);
+    return true;
 }
 
 void node_cancel(struct node *node, struct node_request *request)

@@ -1,4 +1,4 @@
-/* The messages between a node with waiters and a shard's leader (docs/formats/blocking.md).
+/* The messages between a node with waiters and a shard's leader (docs/formats/peer-messages.md).
  *
  *   group u32, epoch u64, number u64, kind u8, waiter u64, and then by kind:
  *     REGISTER   waited ms u64, is new u8, the encoded condition
