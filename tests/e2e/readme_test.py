@@ -61,7 +61,8 @@ class Page:
         quoted = re.search(r'# [^"]*"([^"]+)"', line)
         if quoted:
             contains(out, quoted.group(1), line)
-        expect("(error)" not in out and not out.startswith("ERR"), f"{line}: {out[-300:]}")
+        if not quoted or not quoted.group(1).startswith("ERR "):
+            expect("(error)" not in out and not out.startswith("ERR"), f"{line}: {out[-300:]}")
 
     def set_variable(self, line):
         """Evaluated once, as in the reader's shell."""
