@@ -52,7 +52,7 @@ static const uint8_t *keep(struct overlay *overlay, struct bytes bytes)
     const size_t units = units_of(bytes.size);
     uint8_t *at = units > 0 ? overlay->spares[units - 1] : NULL;
     if (at != NULL) {
-        memcpy((void *)&overlay->spares[units - 1], at, sizeof at);
+        memcpy((void *)&overlay->spares[units - 1], at, sizeof(void *));
     } else {
         at = allocate(overlay, units > 0 ? units * OVERLAY_UNIT : bytes.size);
     }
@@ -225,7 +225,7 @@ void overlay_recycle(struct overlay *overlay, size_t first)
         const size_t units = value != NULL ? units_of(value->size) : 0;
         if (units > 0) {
             uint8_t *memory = (uint8_t *)(uintptr_t)value->data;
-            memcpy(memory, (const void *)&overlay->spares[units - 1], sizeof memory);
+            memcpy(memory, (const void *)&overlay->spares[units - 1], sizeof(void *));
             overlay->spares[units - 1] = memory;
             overlay->bytes -= value->size;
             value->size = 0;
