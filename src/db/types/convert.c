@@ -256,7 +256,6 @@ void convert_follow(struct machine *machine,
     const bool is_list = conversion.tag == VALUE_LIST;
     if (err == Q_OK && bytes_equal(key, conversion.key) && number >= conversion.from &&
         number < conversion.end && (row != NULL || !is_list)) {
-        Q_MARK(LAYOUT_CONVERSION_FOLLOWS);
         if (is_list) {
             tree_set_at(tree, number - conversion.from, *row);
         } else {
