@@ -19,7 +19,6 @@ from harness import (Error, Process, Resp, Serve, answers_ping, encode, expect, 
                      free_base_port, need, new_directory, wait_until)
 
 PIPELINE = 100
-READS = 20_000
 # Of each type: add member i, remove the oldest or member i, read everything.
 TYPES = {
     "list": (lambda i: ("RPUSH", i), lambda i: ("LPOP",), ("LRANGE", 0, -1)),
@@ -75,8 +74,8 @@ def churn(targets, pairs):
             print(f"| {kind} | {target.name} | {small:.3f} | {large:.3f} | {large / small:.1f} |")
 
 
-def shrunken(targets, members):
-    print(f"\n| type | server | CPU s for {READS:,} reads of 10 members "
+def shrunken(targets, members, reads):
+    print(f"\n| type | server | CPU s for {reads:,} reads of 10 members "
           f"| after losing {members:,} | ratio |")
     print("|---|---|---|---|---|")
     for kind, (add, remove, read) in TYPES.items():
@@ -84,7 +83,7 @@ def shrunken(targets, members):
             target.run(f"fresh:{kind}", map(add, range(members, members + 10)))
             target.run(f"worn:{kind}", map(add, range(members + 10)))
             target.run(f"worn:{kind}", map(remove, range(members)))
-            fresh, worn = (target.run(f"{age}:{kind}", [read] * READS) for age in ("fresh", "worn"))
+            fresh, worn = (target.run(f"{age}:{kind}", [read] * reads) for age in ("fresh", "worn"))
             print(f"| {kind} | {target.name} | {fresh:.3f} | {worn:.3f} | {worn / fresh:.1f} |")
 
 
@@ -136,7 +135,7 @@ def main():
                          [process.pid for process in cluster.processes.values()])
         targets = [quorate, Target("Redis", port, [redis.pid])]
         churn(targets, options.pairs)
-        shrunken(targets, options.members)
+        shrunken(targets, options.members, options.pairs)
         removals(cluster, quorate, 10 * options.members)
     redis.stop()
 
