@@ -225,7 +225,7 @@ void answer_take(struct quorate *db, struct connection *connection)
             answer_connection_failed(db, connection, "out of memory");
             return;
         }
-        stream_trim(&connection->in, connection->scanner.size);
+        stream_consume(&connection->in, connection->scanner.size);
         connection->scanner = (struct resp_reply_scanner){0};
         const struct ticket ticket = *connection_ticket(connection, connection->first_ticket);
         connection->first_ticket++;

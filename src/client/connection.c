@@ -80,7 +80,7 @@ bool connection_send(struct connection *connection)
             return size == 0;
         }
         connection->sent += (uint64_t)size;
-        stream_trim(&connection->out, (size_t)size);
+        stream_consume(&connection->out, (size_t)size);
     }
 }
 

@@ -86,7 +86,7 @@ void stream_append_text(struct stream *stream, const char *text)
     stream_append(stream, bytes_of_text(text));
 }
 
-void stream_trim(struct stream *stream, size_t size)
+void stream_consume(struct stream *stream, size_t size)
 {
     stream->start += size;
     if (stream->start == stream->end) {

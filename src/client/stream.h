@@ -30,7 +30,7 @@ void stream_added(struct stream *stream, size_t size);
 void stream_append(struct stream *stream, struct bytes bytes);
 void stream_append_text(struct stream *stream, const char *text);
 /* Drops bytes from the front; at most as many as there are. */
-void stream_trim(struct stream *stream, size_t size);
+void stream_consume(struct stream *stream, size_t size);
 
 /* Parts of a command for a server: "*count", then each word. */
 void stream_command(struct stream *stream, size_t word_count);

@@ -77,7 +77,7 @@ def cluster():
 def keyspace():
     with Serve(1, ["--shards", 1]) as node:
         node.start_all()
-        refused(node.resp(1), ["--keyspace", 7], 1, "keyspace")
+        refused(node.resp(1), ["--keyspace", 77], 1, "keyspace")
         equal(run([QUORATE, "keyspace", "create", "other", "--rf", 1, "--shards", 1, "--number", 7,
                    "--http", f"127.0.0.1:{node.http(1)}"])[0], 0)
         with Resp(node.resp(1)) as client:

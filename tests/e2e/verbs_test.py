@@ -47,7 +47,7 @@ def codes():
         equal(connection.ok("TTL", "lock"), -1)  # As SET without KEEPTTL.
     verb("put", "absent", "x", "--if-there", code=6)
     contains(verb("get", "a", port=1, code=1), "cannot reach 127.0.0.1:1")
-    contains(verb("get", "a", "--keyspace", "9", code=1), "no keyspace has the number 9")
+    contains(verb("get", "a", "--keyspace", "99", code=1), "no keyspace has the number 99")
     contains(verb("put", "a", code=2), "say KEY VALUE")
     contains(verb("get", "a", "--level", "strong", code=1), "LEVEL")
 
