@@ -3,6 +3,7 @@
 #include "db/parse.h"
 #include "db/types/bit_fields.h"
 #include "db/types/string_value.h"
+#include "db/types/work.h"
 
 /* What one BITOP may read of its sources in sum. */
 #define BITOP_BYTES_MAX ((size_t)64 * 1024 * 1024)
@@ -145,6 +146,7 @@ static int search(struct string *string, struct bit_range range, struct bit_sear
         if (err != Q_OK) {
             return err;
         }
+        work_add(string->machine, 0, window.size);
         for (size_t at = 0; at < window.size; at += 8) {
             const size_t first = (offset + at) * 8;
             const uint64_t word = word_at(window, at);
@@ -287,6 +289,7 @@ static int add_source(struct machine *machine,
         struct bytes source = {0};
         err = string_view(&string, 0, string.size, &source);
         combine(all, source);
+        work_add(machine, 0, source.size);
     }
     string_close(&string);
     return err;

@@ -33,8 +33,9 @@ static uint8_t *edited_at(const struct chunks *chunks, size_t index)
 /* Without the zeros at its end, possibly. Borrowed until the next one is read. */
 static struct bytes chunk_at(struct chunks *chunks, size_t index)
 {
-    if (edited_at(chunks, index) != NULL) {
-        return bytes_of(edited_at(chunks, index), CHUNK_SIZE);
+    const uint8_t *edited = edited_at(chunks, index);
+    if (edited != NULL) {
+        return bytes_of(edited, CHUNK_SIZE);
     }
     uint32_t room = 0;
     struct tree_entry entry;
@@ -58,6 +59,9 @@ static uint8_t *edit_chunk(struct chunks *chunks, size_t index)
     chunk = heap_alloc(CHUNK_SIZE);
     if (stored.size > 0) {
         memcpy(chunk, stored.data, stored.size);
+    }
+    if (edited_count(chunks) == 0 || index < chunks->first_edited) {
+        chunks->first_edited = index;
     }
     if (index >= edited_count(chunks)) {
         buf_append_zeros(&chunks->edited, (index + 1 - edited_count(chunks)) * sizeof chunk);
@@ -111,7 +115,7 @@ void chunks_patch(struct chunks *chunks, size_t offset, struct bytes part)
 void chunks_save(struct chunks *chunks, size_t size)
 {
     struct collection *collection = &chunks->collection;
-    for (size_t index = 0; index < edited_count(chunks); index++) {
+    for (size_t index = chunks->first_edited; index < edited_count(chunks); index++) {
         const uint8_t *chunk = edited_at(chunks, index);
         if (chunk != NULL) {
             uint32_t room = 0;
@@ -128,7 +132,7 @@ void chunks_save(struct chunks *chunks, size_t size)
 
 int chunks_close(struct chunks *chunks)
 {
-    for (size_t index = 0; index < edited_count(chunks); index++) {
+    for (size_t index = chunks->first_edited; index < edited_count(chunks); index++) {
         uint8_t *chunk = edited_at(chunks, index);
         if (chunk != NULL) {
             heap_free(chunk);

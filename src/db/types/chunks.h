@@ -11,9 +11,10 @@
 #define CHUNK_SIZE ((size_t)4096)
 
 struct chunks {
-    struct collection collection; /* Opened by the caller, with the tag VALUE_STRING_TREE. */
-    struct buf
-        edited; /* Owned, zeroed at first: by index, a pointer to each edited chunk or NULL. */
+    /* Opened by the caller, with the tag VALUE_STRING_TREE; the rest is zero at first. */
+    struct collection collection;
+    struct buf edited;   /* Owned: by index, a pointer to each edited chunk or NULL. */
+    size_t first_edited; /* The lowest index that has one. */
 };
 
 /* As much of [offset, offset + size) as there is. */

@@ -70,6 +70,18 @@ uint8_t hll_dense_register(struct bytes stored, size_t index)
     return (uint8_t)(dense_group(stored, index / 4) >> (index % 4 * 6) & RANK_MASK);
 }
 
+void hll_dense_set(uint8_t *stored, struct hll_update update)
+{
+    const size_t group = update.index / 4;
+    const unsigned shift = update.index % 4 * 6U;
+    const uint32_t others =
+        dense_group(bytes_of(stored, HLL_DENSE_SIZE), group) & ~(RANK_MASK << shift);
+    struct writer w = writer_of(stored + HLL_HEADER_SIZE + 3 * group, 3);
+    write_uint(&w, others | (uint32_t)update.rank << shift, 3);
+    w = writer_of(stored + COUNT_AT, sizeof(uint64_t));
+    write_u64(&w, COUNT_STALE);
+}
+
 bool hll_cached_count(struct bytes stored, int64_t *out_count)
 {
     uint64_t count = 0;

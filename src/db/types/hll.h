@@ -31,6 +31,8 @@ struct hll_update hll_update_of(struct bytes element);
 bool hll_has_header(struct bytes stored);
 bool hll_is_dense(struct bytes stored);
 uint8_t hll_dense_register(struct bytes stored, size_t index);
+/* Sets a register of a dense sketch in place, and drops its cached count. */
+void hll_dense_set(uint8_t *stored, struct hll_update update);
 /* False when the header holds no current count. */
 bool hll_cached_count(struct bytes stored, int64_t *out_count);
 /* Raises each register to that of a stored sketch. False: it is corrupt, and `hll` of no use. */

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "db/types/hll.h"
 #include "db/types/string_value.h"
+#include "db/types/work.h"
 
 /* Keys of one PFCOUNT or PFMERGE: each costs a pass over all registers. */
 #define HLL_KEYS_MAX 4096
@@ -45,6 +46,7 @@ static int sketch_open(struct machine *machine,
 /* False after an error reply, also an earlier one. */
 static bool sketch_merge(struct sketch *sketch, struct hll *hll, struct buf *reply)
 {
+    work_add(sketch->string.machine, 0, HLL_REGISTERS);
     if (!sketch->is_refused && sketch->stored.size > 0 && !hll_merge(hll, sketch->stored)) {
         reply_error(reply, "INVALIDOBJ", "Corrupted HLL object detected");
         sketch->is_refused = true;
@@ -61,22 +63,32 @@ static int sketch_store(struct sketch *sketch, const struct hll *hll)
     return err;
 }
 
-/* Most additions to a dense sketch change nothing, and need not decode it. */
-static bool changes_nothing(struct bytes stored, const struct request *request)
+/* Without decoding it. Most additions change nothing. */
+static int add_to_dense(struct sketch *sketch, const struct request *request, struct buf *reply)
 {
-    bool is_same = stored.size > 0 && hll_is_dense(stored);
-    for (size_t i = 1; i < request->arg_count && is_same; i++) {
+    struct bytes stored = sketch->stored;
+    struct buf changed = {0};
+    for (size_t i = 1; i < request->arg_count; i++) {
         const struct hll_update update = hll_update_of(request->args[i]);
-        is_same = update.rank <= hll_dense_register(stored, update.index);
+        if (update.rank <= hll_dense_register(stored, update.index)) {
+            continue;
+        }
+        if (buf_size(&changed) == 0) {
+            buf_append(&changed, stored);
+            stored = buf_bytes(&changed);
+        }
+        hll_dense_set(changed.data, update);
     }
-    return is_same;
+    reply_integer(reply, buf_size(&changed) > 0);
+    const int err = buf_size(&changed) > 0 ? string_replace(&sketch->string, stored) : Q_OK;
+    buf_deinit(&changed);
+    return err;
 }
 
 static int add(struct sketch *sketch, const struct request *request, struct buf *reply)
 {
-    if (changes_nothing(sketch->stored, request)) {
-        reply_integer(reply, 0);
-        return Q_OK;
+    if (sketch->stored.size > 0 && hll_is_dense(sketch->stored)) {
+        return add_to_dense(sketch, request, reply);
     }
     struct hll hll = {0};
     if (!sketch_merge(sketch, &hll, reply)) {

@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "db/parse.h"
 #include "db/types/string_value.h"
+#include "db/types/work.h"
 
 /* Of (size of the first string + 256) x (size of the second + 64): 16 MiB of table. */
 #define LCS_CELLS_MAX ((size_t)128 * 1024 * 1024)
@@ -179,6 +180,7 @@ static int compare(struct string *a,
         return err;
     }
     table_fill(&table);
+    work_add(a->machine, 0, (a->size + BYTE_VALUES) * table.width * sizeof *table.rows);
     if (options->wants_matches) {
         reply_matches(&table, options, reply);
     } else {

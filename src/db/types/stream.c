@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "db/machine/machine_private.h"
+#include "db/types/work.h"
 
 bool stream_open(struct stream *stream,
                  struct machine *machine,
@@ -30,14 +31,6 @@ int stream_close(struct stream *stream)
     return collection_close(collection);
 }
 
-bool stream_corrupt(struct stream *stream)
-{
-    if (stream->collection.err == Q_OK) {
-        stream->collection.err = Q_ECORRUPT;
-    }
-    return false;
-}
-
 int64_t stream_now_ms(const struct stream *stream)
 {
     const uint64_t shard_ms = machine_ms(stream->machine);
@@ -62,6 +55,7 @@ struct stream_state stream_state_read(struct reader *r)
 
 void stream_refuse_too_big(struct stream *stream, size_t start, const char *text, struct buf *reply)
 {
+    work_add(stream->machine, 0, 4 * (buf_size(reply) - start)); /* No reply shows that work. */
     buf_chop_to(reply, start);
     reply_error(reply, "TOOBIG", "%s", text);
     stream->is_changed = false;

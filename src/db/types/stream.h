@@ -10,6 +10,7 @@
 #ifndef Q_DB_TYPES_STREAM_H
 #define Q_DB_TYPES_STREAM_H
 
+#include "base/err.h"
 #include "db/collection/collection.h"
 #include "db/types/stream_id.h"
 
@@ -23,6 +24,8 @@
 #define STREAM_BATCH_BYTES ((size_t)8 * 1024 * 1024)
 /* Groups, consumers and pending entries that one command lists or removes one by one. */
 #define STREAM_ITEMS_MAX 100000
+/* Pending entries that XPENDING looks at, idle or not. */
+#define STREAM_SCAN_MAX 1000000
 /* Trimming with "~" removes whole blocks of so many entries, as Redis does by default. */
 #define STREAM_BLOCK_ENTRIES 100
 
@@ -57,8 +60,16 @@ bool stream_open(struct stream *stream,
                  struct buf *reply);
 /* Follows every stream_open. Q_OK or the first error. */
 int stream_close(struct stream *stream);
+
 /* Reports stored data that makes no sense. Returns false. */
-bool stream_corrupt(struct stream *stream);
+static inline bool stream_corrupt(struct stream *stream)
+{
+    if (stream->collection.err == Q_OK) {
+        stream->collection.err = Q_ECORRUPT;
+    }
+    return false;
+}
+
 /* Shard time, or the leader's clock in a read. */
 int64_t stream_now_ms(const struct stream *stream);
 void stream_state_write(struct writer *w, const struct stream_state *state);

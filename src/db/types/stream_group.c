@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "db/machine/notify.h"
 #include "db/reply.h"
+#include "db/types/work.h"
 
 /* The first byte of a key in STREAM_GROUPS. */
 #define KIND_GROUP    0
@@ -359,6 +360,7 @@ struct pending_run stream_pending_in(struct stream *stream,
 {
     struct pending_run run = {.group = group,
                               .tree = owner != NULL ? STREAM_OWNED : STREAM_PENDING};
+    work_add(stream->machine, WORK_ROW, 0);
     struct row first;
     struct row last;
     run.ranks =
@@ -372,6 +374,7 @@ bool stream_pending_at(struct stream *stream,
                        uint64_t index,
                        struct stream_pending *out_pending)
 {
+    work_add(stream->machine, WORK_LOOKUP, 0);
     struct tree_entry entry;
     if (index >= pending_run_count(run) ||
         !tree_at(tree_of(stream, run->tree), run->ranks.from + index, &entry)) {
@@ -405,6 +408,7 @@ void stream_pending_put(struct stream *stream,
                         const struct stream_group *group,
                         const struct stream_pending *pending)
 {
+    work_add(stream->machine, WORK_ROW, 0);
     struct tree *owned = tree_of(stream, STREAM_OWNED);
     struct row key;
     struct stream_pending old;

@@ -5,8 +5,6 @@
 #include "db/types/stream_group.h"
 
 #define FULL_COUNT_DEFAULT 10
-/* Pending entries that XPENDING looks at, idle or not. */
-#define STREAM_SCAN_MAX 1000000
 
 struct report {
     struct stream stream;

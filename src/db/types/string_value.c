@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "db/collection/rows.h"
 #include "db/types/chunks.h"
+#include "db/types/work.h"
 
 /* With the small pages of tests and simulations, so that their short values reach the chunks. */
 #define STRING_FLAT_MAX_IN_TESTS 16
@@ -58,6 +59,7 @@ int string_view(struct string *string, size_t offset, size_t size, struct bytes 
         chunks_read(string->chunks, offset, size < left ? size : left, &string->bytes);
     }
     *out_part = buf_bytes(&string->bytes);
+    work_add(string->machine, 0, out_part->size);
     return string->chunks->collection.err;
 }
 

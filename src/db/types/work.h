@@ -29,11 +29,17 @@ static inline bool work_is_spent(const struct work *work)
     return work->steps > WORK_STEPS_MAX;
 }
 
+/* For a command that has limits of its own: counts toward that of a transaction or script only. */
+static inline void work_add(struct machine *machine, uint64_t steps, size_t size)
+{
+    machine->work_steps += steps + size / 16;
+}
+
 /* Counts reading `size` bytes. False: the limit is passed. */
 static inline bool work_read(struct work *work, uint64_t steps, size_t size)
 {
     work->steps += steps + size / 16;
-    work->machine->work_steps += steps + size / 16;
+    work_add(work->machine, steps, size);
     return !work_is_spent(work);
 }
 

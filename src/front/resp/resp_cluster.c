@@ -497,23 +497,6 @@ void answer_cluster_links(struct call *call)
     heap_free(picture);
 }
 
-void answer_cluster_help(struct call *call)
-{
-    const struct command *cluster = commands_find(bytes_of_text("cluster"));
-    resp_print_array(call->out, 1 + 2 * cluster->subcommand_count);
-    resp_print_status(call->out, bytes_of_text("CLUSTER <subcommand> [<arg> ...]. Subcommands:"));
-    for (size_t i = 0; i < cluster->subcommand_count; i++) {
-        const struct command *command = &cluster->subcommands[i];
-        struct buf line = {0};
-        buf_append_format(&line, "%s %s", command->name, command->arguments);
-        resp_print_status(call->out, buf_bytes(&line));
-        buf_clear(&line);
-        buf_append_format(&line, "    %s", command->summary);
-        resp_print_status(call->out, buf_bytes(&line));
-        buf_deinit(&line);
-    }
-}
-
 /* --- Slots by way of the node --- */
 
 /* --- The connection's mode --- */

@@ -31,8 +31,8 @@ static bool key_fits(void *context, struct bytes key)
     return key.size <= KEY_SIZE_MAX;
 }
 
-/* Whether a value may be so large in this keyspace, over this node. */
-static bool call_value_fits(struct call *call, uint64_t size)
+/* Whether a value may be so large in this keyspace, over this node. An error begins with `lead`. */
+static bool call_value_fits(struct call *call, uint64_t size, const char *lead)
 {
     const struct cluster_keyspace *keyspace = call->keyspace;
     const uint64_t here = call->resp->session->front->value_size_max;
@@ -43,10 +43,10 @@ static bool call_value_fits(struct call *call, uint64_t size)
     Q_MARK(FRONT_VALUE_TOO_BIG);
     if (limit < here) {
         resp_print_error_format(call->out, "TOOBIG",
-                                "a value in keyspace '%s' may have at most %llu bytes",
+                                "%sa value in keyspace '%s' may have at most %llu bytes", lead,
                                 keyspace->name.text, (unsigned long long)limit);
     } else {
-        resp_print_error_format(call->out, "TOOBIG", "a value may have at most %llu bytes",
+        resp_print_error_format(call->out, "TOOBIG", "%sa value may have at most %llu bytes", lead,
                                 (unsigned long long)limit);
     }
     return false;
@@ -57,7 +57,7 @@ static bool sizes_fit(struct call *call)
 {
     bool do_fit = command_each_key(call->command, call->args, call->arg_count, key_fits, call);
     for (size_t i = 1; i < call->arg_count && do_fit; i++) {
-        do_fit = call_value_fits(call, call->args[i].size);
+        do_fit = call_value_fits(call, call->args[i].size, "");
     }
     return do_fit;
 }
@@ -101,7 +101,8 @@ static bool parse_arguments(struct call *call)
         keyspace_note_cross_slot(session->front->node, call->keyspace->id);
     }
     const bool is_whole = key_spec_has_many(&command->keys) && !request_splits(&call->request);
-    return call_value_fits(call, parse.value_size) && (!is_whole || call_one_slot(call));
+    return call_value_fits(call, parse.value_size, "string exceeds maximum allowed size: ") &&
+           (!is_whole || call_one_slot(call));
 }
 
 bool resp_session_prepare(struct call *call)

@@ -92,6 +92,20 @@ TEST(sizes_and_work_are_limited)
     bench_close(&bench);
 }
 
+TEST(searches_count_toward_the_work_limit_of_a_transaction)
+{
+    static const char *const lines[] = {"BITCOUNT s", "BITPOS s 1", "BITOP NOT d s", "LCS s s"};
+    struct bench bench;
+    bench_open(&bench);
+    (void)line_format(&bench, "SETBIT s 12799 1");
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        const uint64_t before = bench.machine.work_steps;
+        (void)line_run(&bench, lines[i]);
+        EXPECT(bench.machine.work_steps - before >= 100);
+    }
+    bench_close(&bench);
+}
+
 TEST(lcs_lists_its_matches_from_the_end)
 {
     static const char *const rows[][2] = {
@@ -149,5 +163,6 @@ TEST(lcs_is_as_long_as_the_textbook_table_says)
 TEST_MAIN(CASE(bits_are_set_counted_found_and_combined),
           CASE(fields_wrap_saturate_or_fail),
           CASE(sizes_and_work_are_limited),
+          CASE(searches_count_toward_the_work_limit_of_a_transaction),
           CASE(lcs_lists_its_matches_from_the_end),
           CASE(lcs_is_as_long_as_the_textbook_table_says))

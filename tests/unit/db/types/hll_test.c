@@ -121,6 +121,29 @@ TEST(commands_add_merge_and_refuse_what_is_no_sketch)
     bench_close(&bench);
 }
 
+TEST(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it)
+{
+    struct bench bench;
+    bench_open(&bench);
+    struct hll hll = {0};
+    struct buf text = {0};
+    for (int i = 0; i < 2400; i += 6) {
+        (void)line_format(&bench, "PFADD h %d %d %d %d %d %d", i, i + 1, i + 2, i + 3, i + 4,
+                          i + 5);
+        for (int k = i; k < i + 6; k++) {
+            buf_clear(&text);
+            buf_append_format(&text, "%d", k);
+            add(&hll, buf_bytes(&text));
+        }
+    }
+    buf_clear(&text);
+    hll_encode(&hll, &text);
+    EXPECT(buf_size(&text) == HLL_DENSE_SIZE && line_says(&bench, RESP2, "PFADD h 7", ":0"));
+    EXPECT(bytes_equal(line_format(&bench, "GET h").bytes, buf_bytes(&text)));
+    buf_deinit(&text);
+    bench_close(&bench);
+}
+
 TEST(at_most_4096_keys_are_merged)
 {
     static struct bytes keys[4097];
@@ -138,4 +161,5 @@ TEST_MAIN(CASE(bytes_are_those_of_redis),
           CASE(counts_and_sizes_are_those_of_redis),
           CASE(any_registers_survive_encoding_and_damage_is_harmless),
           CASE(commands_add_merge_and_refuse_what_is_no_sketch),
+          CASE(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it),
           CASE(at_most_4096_keys_are_merged))

@@ -3,6 +3,7 @@
 #include "base/prng.h"
 #include "db/types/stream_group.h"
 #include "db/types/stream_wait.h"
+#include "harness/seeds.h"
 #include "unit/db/rows.h"
 
 #define ENTRY(id, value) "*2 $3 " id " *2 $1 f $1 " value
@@ -18,8 +19,8 @@ static bool is_too_big(const struct bench *bench)
     return reply_is_error(buf_bytes(&bench->reply), "TOOBIG");
 }
 
-/* Ids 1-0 to count-0, in one command. */
-static void fill(struct bench *bench, const char *key, size_t count)
+/* So many ids from first-0 on, in one command. */
+static void add_many(struct bench *bench, const char *key, size_t first, size_t count)
 {
     static const char fields[] = "\1\0\0\0f\1\0\0\0v";
     const size_t name_size = 1 + STREAM_ID_SIZE;
@@ -28,16 +29,24 @@ static void fill(struct bench *bench, const char *key, size_t count)
     args[0] = T(key);
     for (size_t i = 0; i < count; i++) {
         struct writer w = writer_of(names + i * name_size + 1, STREAM_ID_SIZE);
-        stream_id_write(&w, stream_id_of(i + 1, 0));
+        stream_id_write(&w, stream_id_of(first + i, 0));
         args[1 + 2 * i] = bytes_of(names + i * name_size, name_size);
         args[2 + 2 * i] = bytes_of(fields, sizeof fields - 1);
     }
     const struct request request = {
         .op = command_rows[CMD_Q_XRESTORE].op, .args = args, .arg_count = 1 + 2 * count};
     REQUIRE(is_text(write_one(bench, request), "OK"));
-    REQUIRE(is_text(line_format(bench, "XSETID %s %zu ENTRIESADDED %zu", key, count, count), "OK"));
     heap_free(args);
     heap_free(names);
+}
+
+/* Ids 1-0 to count-0. */
+static void fill(struct bench *bench, const char *key, size_t count)
+{
+    for (size_t done = 0; done < count; done += 10000) {
+        add_many(bench, key, done + 1, count - done < 10000 ? count - done : 10000);
+    }
+    REQUIRE(is_text(line_format(bench, "XSETID %s %zu ENTRIESADDED %zu", key, count, count), "OK"));
 }
 
 TEST(ids_follow_shard_time_and_never_go_back)
@@ -183,6 +192,30 @@ TEST(one_command_delivers_and_lists_a_bounded_number_of_entries)
     bench_close(&bench);
 }
 
+TEST(walks_over_pending_entries_are_bounded)
+{
+    const size_t count = seeds_count(STREAM_ITEMS_MAX + 2, STREAM_SCAN_MAX + 1);
+    struct bench bench;
+    open_streams(&bench);
+    fill(&bench, "s", count);
+    (void)line_format(&bench, "XGROUP CREATE s g 0");
+    for (size_t done = 0; done < count; done += STREAM_BATCH_MAX) {
+        (void)line_format(&bench, "XREADGROUP GROUP g a STREAMS s >");
+    }
+    EXPECT(line_says(&bench, RESP2, "XPENDING s g IDLE 1 (1 + 1", "*0"));
+    (void)line_format(&bench, "XPENDING s g IDLE 1 - + 1");
+    EXPECT(is_too_big(&bench) == (count > STREAM_SCAN_MAX));
+    (void)line_format(&bench, "XCLAIM s g b 0 1");
+    (void)line_format(&bench, "XGROUP DELCONSUMER s g a");
+    EXPECT(is_too_big(&bench) && pending_count(&bench, "s") == (int64_t)count);
+    EXPECT(line_format(&bench, "XGROUP DELCONSUMER s g b").integer == 1);
+    const uint64_t rows_read = bench.machine.rows_read;
+    EXPECT(line_format(&bench, "XGROUP DELCONSUMER s g a").integer == (int64_t)count - 1);
+    EXPECT(line_format(&bench, "XTRIM s MAXLEN 1").integer == (int64_t)count - 1);
+    EXPECT(bench.machine.rows_read - rows_read < 200 && pending_count(&bench, "s") == 0);
+    bench_close(&bench);
+}
+
 TEST(large_entries_shorten_a_delivery_and_refuse_a_claim)
 {
     struct bench bench;
@@ -297,5 +330,6 @@ TEST_MAIN(CASE(ids_follow_shard_time_and_never_go_back),
           CASE(approximate_trimming_removes_whole_blocks),
           CASE(a_waiter_learns_what_there_is_to_read),
           CASE(one_command_delivers_and_lists_a_bounded_number_of_entries),
+          CASE(walks_over_pending_entries_are_bounded),
           CASE(large_entries_shorten_a_delivery_and_refuse_a_claim),
           CASE(a_dump_restores_the_same_stream_in_any_order_and_damage_is_harmless))
