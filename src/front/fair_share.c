@@ -14,6 +14,7 @@ size_t fair_share_commands(const struct fair_share *share)
 
 void fair_share_init(struct fair_share *share)
 {
+    list_init(&share->write_ones);
     list_init(&share->turn_ones);
     list_init(&share->memory_ones);
 }
@@ -65,8 +66,48 @@ void fair_share_end(struct fair_share *share, size_t begun)
     share->bulk -= begun;
 }
 
+bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t size)
+{
+    const bool is_next = place->is_called || list_is_empty(&share->write_ones);
+    if (size < FAIR_BULK_MIN || share->writes == 0 ||
+        (is_next && share->writes < FAIR_WRITES_MAX)) {
+        return true; /* fair_share_admits takes it out of the queue. */
+    }
+    if (!is_waiting(place)) {
+        list_append(&share->write_ones, &place->link);
+    }
+    return false;
+}
+
+size_t fair_share_begin_write(struct fair_share *share, size_t size)
+{
+    const size_t counted = size < FAIR_BULK_MIN ? 0 : size;
+    share->writes += counted;
+    return counted;
+}
+
+void fair_share_end_write(struct fair_share *share, size_t begun)
+{
+    Q_CHECK(share->writes >= begun);
+    share->writes -= begun;
+}
+
+/* One at a time: what it needs is known when it has tried. */
+static void call(struct list *link, void (*wake)(struct fair_place *place))
+{
+    if (link != NULL) {
+        struct fair_place *place = LIST_ITEM(link, struct fair_place, link);
+        list_remove(link);
+        place->is_called = true;
+        wake(place);
+    }
+}
+
 void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *place))
 {
+    if (share->writes < FAIR_WRITES_MAX) {
+        call(list_first(&share->write_ones), wake);
+    }
     if (share->bulk >= FAIR_BULK_MAX) {
         return;
     }
@@ -74,13 +115,7 @@ void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *p
     if (link == NULL && !is_short_of_memory(share)) {
         link = list_first(&share->memory_ones);
     }
-    if (link != NULL) {
-        /* One at a time: what it needs is known when it has tried. */
-        struct fair_place *place = LIST_ITEM(link, struct fair_place, link);
-        list_remove(link);
-        place->is_called = true;
-        wake(place);
-    }
+    call(link, wake);
 }
 
 void fair_share_served(struct fair_share *share,

@@ -18,6 +18,9 @@
  * called calls the next one when it is done: as long as somebody waits, either replies are on their
  * way or somebody was called.
  *
+ * Large writes. Past FAIR_WRITES_MAX of them in flight, the next waits in its connection, where no
+ * deadline runs. In the node they would queue in front of heartbeats, and end in doubt.
+ *
  * Memory. While it is short (base/budget.h) nothing is begun whose reply is known to be large, but
  * for those that have read such a reply before: others that do not read have to go for them. These
  * have a queue of their own, or newcomers would wait behind them. Nobody is told when there is
@@ -33,7 +36,9 @@
 #define FAIR_COMMANDS_MIN ((size_t)4)
 /* Copying it takes some milliseconds. */
 #define FAIR_BULK_MAX ((size_t)16 * 1024 * 1024)
-/* A reply that is expected to have less is small. */
+/* A few syncs of the log. */
+#define FAIR_WRITES_MAX ((size_t)8 * 1024 * 1024)
+/* A write, or a reply that is expected, with less is small. */
 #define FAIR_BULK_MIN ((size_t)32 * 1024)
 
 /* In struct front. All zero: nothing is under way. */
@@ -41,8 +46,10 @@ struct fair_share {
     /* Borrowed: what clients make the transport and the sessions hold. NULL = nobody counts. */
     const struct budget *memory;
     size_t commands;
-    size_t bulk; /* Bytes expected of large replies. */
+    size_t bulk;   /* Bytes expected of large replies. */
+    size_t writes; /* Bytes of large writes. */
     /* Of struct fair_place. */
+    struct list write_ones;  /* Wait for large writes to end. */
     struct list turn_ones;   /* Wait for their turn alone. */
     struct list memory_ones; /* Wait for memory as well. */
 };
@@ -75,6 +82,10 @@ bool fair_share_admits(struct fair_share *share,
 size_t fair_share_begin(struct fair_share *share, size_t size);
 /* It was answered, or cancelled. */
 void fair_share_end(struct fair_share *share, size_t begun);
+/* The same three for a write of `size` bytes, which must pass this test first. */
+bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t size);
+size_t fair_share_begin_write(struct fair_share *share, size_t size);
+void fair_share_end_write(struct fair_share *share, size_t begun);
 /* Calls the next one if there is room. `wake` only takes note. */
 void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *place));
 /* Who was called has done what it could: there may be room left for others. */

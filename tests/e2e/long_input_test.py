@@ -45,6 +45,25 @@ def overrun():
             equal(int(client.ok("GET", "n") or 0), done, "exactly what was answered is done")
 
 
+@case("more large writes than a node may hold wait for their turn, also when some clients leave")
+def large_writes():
+    # Sixteen at a time may be in flight, and the window lets eight of these pass.
+    with Serve(1, [*PATIENT, "--waiting-max", "16"]) as node:
+        node.start_all()
+        clients = [Resp(node.resp(1), LIMIT_S) for _ in range(24)]
+        write = encode("SET", "k", b"v" * (1 << 20))
+        for client in clients:
+            client.send(write[:-1])
+        for client in clients:
+            client.send(write[-1:])
+        for client in clients[::4]:
+            client.close()
+        for number, client in enumerate(clients):
+            if number % 4 != 0:
+                with client:
+                    equal(client.read(), "OK")
+
+
 @case("a command may have far more than 65,536 arguments, except in a leaderless keyspace")
 def many_arguments():
     count = 1_000_000 if IS_LONG else 70_000

@@ -169,10 +169,20 @@ static void flush_slots(struct resp_session *resp)
     }
 }
 
+static void call_up(struct fair_place *place)
+{
+    session_wake(LIST_ITEM(place, struct resp_session, place)->session);
+}
+
 static void slot_finish(struct slot *slot)
 {
     struct resp_session *resp = slot->resp;
     slot->is_done = true;
+    if (slot->write_size > 0) {
+        fair_share_end_write(&resp->session->front->share, slot->write_size);
+        slot->write_size = 0;
+        fair_share_call(&resp->session->front->share, call_up);
+    }
     resp->waiting_bytes += buf_size(&slot->text);
     Q_MARK_IF(FRONT_REPLY_EARLY, slot != slot_at(resp, 0));
     if (slot == slot_at(resp, 0)) {
@@ -202,11 +212,6 @@ static void print_reply(const struct slot *slot, struct buf *out, struct bytes r
 static bool is_error(struct bytes reply)
 {
     return reply.size > 0 && reply.data[0] == REPLY_ERROR;
-}
-
-static void call_up(struct fair_place *place)
-{
-    session_wake(LIST_ITEM(place, struct resp_session, place)->session);
 }
 
 bool front_call_waiting(struct front *front)
@@ -302,6 +307,7 @@ void resp_session_free(struct resp_session *resp)
     struct fair_share *share = &resp->session->front->share;
     for (size_t i = 0; i < resp->slot_count; i++) {
         struct slot *slot = slot_at(resp, i);
+        fair_share_end_write(share, slot->write_size);
         if (!slot->is_done && slot->errand != NULL) {
             slot->errand->abandon(slot->errand);
         } else if (!slot->is_done) {
@@ -480,6 +486,22 @@ static enum run run_of(const struct command *command)
     return command->op == OP_VERSIONS ? RUN_WATCHES : RUN_READS;
 }
 
+/* What it counts for among large writes. One that may block would keep the others waiting. */
+static size_t write_size_of(const struct call *call)
+{
+    const bool counts =
+        op_writes(call->command->op) && (call->command->flags & COMMAND_BLOCKING) == 0;
+    return counts ? call->resp->command_size : 0;
+}
+
+static bool has_its_turn(const struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    struct fair_share *share = &resp->session->front->share;
+    return fair_share_admits_write(share, &resp->place, write_size_of(call)) &&
+           fair_share_admits(share, &resp->place, &resp->replies[run_of(call->command)]);
+}
+
 static void serve_by_node(struct call *call)
 {
     struct resp_session *resp = call->resp;
@@ -507,6 +529,7 @@ static void serve_by_node(struct call *call)
     slot->level = request_level_named(call->keyspace, call->request.level);
     resp->run = run_of(call->command);
     resp->in_flight++;
+    slot->write_size = fair_share_begin_write(&resp->session->front->share, write_size_of(call));
     resp->session->listener->requests++;
     begin_request(slot, call);
     node_submit(resp->session->front->node, &slot->node_request);
@@ -617,9 +640,7 @@ static bool serve(struct resp_session *resp)
     }
     resp->place.is_reader |=
         resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
-    if (by_node && access == ACCESS_GRANTED &&
-        !fair_share_admits(&resp->session->front->share, &resp->place,
-                           &resp->replies[run_of(call.command)])) {
+    if (by_node && access == ACCESS_GRANTED && !has_its_turn(&call)) {
         return false;
     }
     resp->skip_this = resp->skip_next;

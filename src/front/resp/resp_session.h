@@ -58,6 +58,7 @@ struct slot {
     enum cluster_level level;
     uint64_t began_us;          /* By metrics_begin. */
     size_t bulk;                /* By fair_share_begin. */
+    size_t write_size;          /* By fair_share_begin_write; 0 once it is done. */
     struct slow_command what;   /* For the slow log. */
     reply_adapter_fn *adapters; /* EXEC: owned, those of the commands queued. */
     size_t adapter_count;

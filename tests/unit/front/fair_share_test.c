@@ -103,7 +103,31 @@ TEST(while_memory_is_short_known_large_replies_wait_and_newcomers_do_not)
     EXPECT(clients[0].calls == 1 && fair_share_admits(&share, &clients[0].place, &KNOWN_LARGE));
 }
 
+TEST(large_writes_wait_for_their_turn_and_hold_up_neither_small_ones_nor_reads)
+{
+    struct fair_share share = {0};
+    struct client clients[3] = {0};
+    fair_share_init(&share);
+    EXPECT(fair_share_admits_write(&share, &clients[0].place, 2 * FAIR_WRITES_MAX));
+    const size_t begun = fair_share_begin_write(&share, FAIR_WRITES_MAX);
+    EXPECT(!fair_share_admits_write(&share, &clients[1].place, LARGE));
+    EXPECT(!fair_share_admits_write(&share, &clients[2].place, LARGE));
+    EXPECT(fair_share_admits_write(&share, &clients[0].place, FAIR_BULK_MIN - 1));
+    EXPECT(fair_share_admits(&share, &clients[0].place, &UNKNOWN));
+    fair_share_call(&share, wake);
+    EXPECT(clients[1].calls == 0);
+    fair_share_end_write(&share, begun);
+    fair_share_call(&share, wake);
+    EXPECT(clients[1].calls == 1 && clients[2].calls == 0);
+    EXPECT(fair_share_admits_write(&share, &clients[1].place, LARGE));
+    (void)fair_share_begin_write(&share, LARGE);
+    EXPECT(!fair_share_admits_write(&share, &clients[0].place, LARGE)); /* No overtaking. */
+    fair_share_served(&share, &clients[1].place, wake);
+    EXPECT(clients[2].calls == 1 && clients[0].calls == 0);
+}
+
 TEST_MAIN(CASE(a_long_pipeline_narrows_as_others_have_commands_in_flight_and_never_stops),
           CASE(large_replies_wait_for_their_turn_and_small_ones_pass_by),
+          CASE(large_writes_wait_for_their_turn_and_hold_up_neither_small_ones_nor_reads),
           CASE(who_was_called_and_does_not_go_calls_the_next_one),
           CASE(while_memory_is_short_known_large_replies_wait_and_newcomers_do_not))
