@@ -84,7 +84,7 @@ def outcome():
     late = resp(port, "DEL", "a", "{a}b", "REQID", many)
     expect(isinstance(late, Error) and str(late).startswith("WITHDRAWN "), repr(late))
     equal(resp(port, "Q.OUTCOME", "n", "1000-old"), ["expired", None])
-    cli("keyspace", "create", "whole", "--placement", "full", "--number", "5")
+    cli("keyspace", "create", "whole", "--placement", "full", "--rf", "2", "--number", "5")
     with Resp(port) as connection:
         wait_until(lambda: connection.command("SELECT", "5") == "OK", 10, "the keyspace")
         connection.ok("MULTI")

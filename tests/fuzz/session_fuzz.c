@@ -13,6 +13,7 @@
 #include "front/session.h"
 #include "harness/cluster_maps.h"
 #include "node/backup/cut.h"
+#include "node/broadcast/broadcast.h"
 #include "node/health/readiness.h"
 #include "node/health/sight.h"
 #include "node/leaderless/conflicts.h"
@@ -41,6 +42,8 @@ struct node {
     struct node_invitation *invitation;
     struct cut_opening *opening;
     struct cut_page *page;
+    broadcast_receiver_fn receive;
+    void *receiver;
 };
 
 /* Two pages, the second of which is the last one. */
@@ -234,6 +237,43 @@ const char *node_keyspace_missing(const struct node *node, keyspace_id id, const
     (void)id;
     *out_prefix = "ERR";
     return "the keyspace was dropped";
+}
+
+void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+{
+    (void)node;
+    (void)id;
+}
+
+void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context)
+{
+    node->receive = receive;
+    node->receiver = context;
+}
+
+bool node_broadcast_has_room(struct node *node, size_t size)
+{
+    (void)node;
+    return size % 7 != 0;
+}
+
+/* It reaches this node alone, at once. */
+void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message)
+{
+    struct buf answer = {0};
+    if (node->receive != NULL) {
+        node->receive(node->receiver, message, BROADCAST_ANSWERS_MAX, &answer);
+    }
+    broadcast->answered(broadcast, buf_bytes(&answer));
+    buf_deinit(&answer);
+    broadcast->done(broadcast);
+}
+
+void node_broadcast_cancel(struct node *node, struct broadcast *broadcast)
+{
+    (void)node;
+    (void)broadcast;
+    abort();
 }
 
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)

@@ -170,7 +170,7 @@ TEST(what_cannot_be_is_refused_before_its_bytes_are_waited_for)
     struct record_reader reader = {0};
     struct record record;
     size_t size = 0;
-    static const uint8_t unknown[] = {'X'};
+    static const uint8_t unknown[] = {'Y'};
     static const uint8_t long_key[] = {'S', 0, 0, 0, 0, 0, 0, 0, 0, 0x01, 0x40};
     static const uint8_t longest_key[] = {'S', 0, 0, 0, 0, 0, 0, 0, 0, 0x00, 0x40};
     EXPECT(record_read(&reader, bytes_of(unknown, 1), &record, &size) == Q_EPROTO);

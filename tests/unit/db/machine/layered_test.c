@@ -59,7 +59,7 @@ TEST(it_reads_as_if_its_writes_were_below_and_leaves_that_engine_alone)
         for (int i = 0; i < 60; i++) {
             write_random(&prng, layered, model);
             const uint8_t from = (uint8_t)prng_below(&prng, KEY_COUNT);
-            compare(layered, model, from, i % 3 == 0 ? 0 : (uint8_t)(from + 1 + i % 20));
+            compare(layered, model, from, (uint8_t)(i % 3 == 0 ? 0 : from + 1 + i % 20));
         }
         compare(below, before, 0, 0);
         struct engine *all[] = {layered, model, below, before};

@@ -1,6 +1,7 @@
 /* Blocking commands on several nodes: who gets an element, and when. */
 #include "base/os/heap.h"
 #include "harness/root_world.h"
+#include "node/request/blocking/unblock.h"
 #include "node/request/blocking/waits.h"
 #include "unit/node/request/caller.h"
 
