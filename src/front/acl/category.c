@@ -25,6 +25,12 @@ static const char *subject_of(const struct command *row, const struct command *c
             return "connection";
         }
     }
+    if (is(row->name, "sort") || is(row->name, "sort_ro")) {
+        return "collections";
+    }
+    if (is(row->name, "pubsub") && is(command->name, "help")) {
+        return "help";
+    }
     if (is(command->group, "generic") || is(row->name, "dbsize") || is(row->name, "flushdb") ||
         is(row->name, "flushall")) {
         return "keyspace";
@@ -36,6 +42,13 @@ static bool is_in(const char *category, const struct command *row, const struct 
 {
     const char *subject = subject_of(row, command);
     const bool is_admin = (command->flags & COMMAND_ADMIN) != 0;
+    if (is(subject, "collections") &&
+        (is(category, "list") || is(category, "set") || is(category, "sortedset"))) {
+        return true;
+    }
+    if (is(category, "write") && is(row->name, "function")) {
+        return is(command->name, "flush");
+    }
     if (is(category, "read") || is(category, "write")) {
         const unsigned flag = is(category, "read") ? COMMAND_READONLY : COMMAND_WRITE;
         return (command->flags & flag) != 0 && !is(subject, "connection") &&

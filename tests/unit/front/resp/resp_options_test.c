@@ -175,9 +175,9 @@ TEST(only_released_commands_of_variable_arity_take_trailing_options)
         }
     }
     EXPECT(is(buf_bytes(&names),
-              "del delex exists expire expireat getex hdel hmget hmset hscan hset lpop lpush "
-              "lpushx usage mget mset msetnx pexpire pexpireat rpop rpush rpushx sadd scan set "
-              "smismember spop srandmember srem sscan touch unlink watch "));
+              "delex getex mget mset msetnx set del exists expire expireat pexpire pexpireat scan "
+              "touch unlink lpop lpush lpushx rpop rpush rpushx hdel hmget hmset hscan hset sadd "
+              "smismember spop srandmember srem sscan watch usage "));
     buf_deinit(&names);
 }
 
