@@ -177,8 +177,8 @@ static void compact_all(struct node *node, uint64_t keep, bool spares_snapshots)
 }
 
 /* Of replicas and copies alike. True when that was enough, or the node has failed. Small entries
- * take several times their size in memory, so less than the usual amount may have to be kept. */
-static bool free_log_memory(struct node *node, bool spares_snapshots)
+ * take several times their size in memory, so after a flush less than usual may be kept. */
+static bool free_log_memory(struct node *node, bool is_flushed, bool spares_snapshots)
 {
     const uint64_t max = node->options.log_memory_max;
     const uint64_t least = max / LOG_ENTRY_MEMORY * RAFT_ENTRY_OVERHEAD / 2;
@@ -189,7 +189,7 @@ static bool free_log_memory(struct node *node, bool spares_snapshots)
         compact_all(node, keep, spares_snapshots);
         copies_trim(node, keep);
         is_done = node->failure != Q_OK || node->log_memory <= max / 8 * 7;
-    } while (!is_done && keep > least);
+    } while (!is_done && is_flushed && keep > least);
     return is_done;
 }
 
@@ -199,14 +199,15 @@ static void enforce_memory_max(struct node *node)
         node->lifecycle->log_memory_retry = 0;
         return;
     }
-    if (node->log_memory < node->lifecycle->log_memory_retry || free_log_memory(node, true)) {
+    if (node->log_memory < node->lifecycle->log_memory_retry ||
+        free_log_memory(node, false, true)) {
         return;
     }
     node->counters.log_memory_stalls++;
     const int err = node->engine->ops->flush(node->engine, true);
     if (err != Q_OK) {
         node_fail_storage(node, err, "flushing db/ failed");
-    } else if (!free_log_memory(node, true) && !free_log_memory(node, false)) {
+    } else if (!free_log_memory(node, true, true) && !free_log_memory(node, true, false)) {
         /* What is left is not applied yet; another flush in every turn would not help. */
         node->lifecycle->log_memory_retry = node->log_memory + node->options.log_memory_max / 8;
     }
