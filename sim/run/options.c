@@ -126,6 +126,7 @@ static void draw_pipeliners(struct sim_options *out, uint64_t seed)
     const bool is_at_risk = forwards || out->steward_every_us > 0;
     if (prng_chance(&prng, is_at_risk ? 3 : 1, 4)) {
         out->pipeliner_count = (uint32_t)prng_between(&prng, 1, 2);
+        out->consumer_count = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 3, 6) : 0;
     }
 }
 

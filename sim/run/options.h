@@ -17,6 +17,7 @@
 #define PIPELINE_MAX        8
 #define PIPELINERS_MAX      4
 #define PIPELINER_DEPTH_MAX 32
+#define CONSUMERS_MAX       8
 #define IDLE_MAX            20
 #define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
 
@@ -83,6 +84,8 @@
       "clients whose pipelines are checked for order")                                             \
     X(uint32_t, pipeliner_depth, "pipeliner_depth", 1, PIPELINER_DEPTH_MAX, 24,                    \
       "commands that each has in flight")                                                          \
+    X(uint32_t, consumer_count, "consumers", 0, CONSUMERS_MAX, 0,                                  \
+      "clients of a job queue that block")                                                         \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
       "a node gathers events before a turn")                                                       \

@@ -36,6 +36,8 @@ enum event_kind {
     EVENT_PHASE,            /* The run looks whether its phase is over. */
     EVENT_ONLOOKER,         /* Whoever watches keys looks again, ... */
     EVENT_CACHE,            /* ... and whoever watches those of the rovers. */
+    EVENT_CONSUMER,         /* Consumer `a` goes on. */
+    EVENT_CONSUMER_REQUEST, /* To node: bytes of consumer `a` on connection `b`, or their end. */
     EVENT_PIPELINER,        /* Pipeliner `a` goes on. */
     EVENT_PIPELINER_REQUEST /* To node: bytes of pipeliner `a` on connection `b`. */
 };

@@ -254,6 +254,7 @@ static void collect_clients(struct host *host)
         }
     }
     pipeliners_collect(world, host->id);
+    consumers_collect(world, host->id);
 }
 
 static bool is_starved(const struct host *host)

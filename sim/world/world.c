@@ -96,7 +96,7 @@ static bool is_closed(const struct world *world)
 {
     return world->closing_done == workload_key_count(&world->workload) &&
            (world->options.teller_count == 0 || world->bank_closed == BANK_LINES) &&
-           rovers_are_closed(world) && pipeliners_are_closed(world);
+           rovers_are_closed(world) && pipeliners_are_closed(world) && consumers_are_closed(world);
 }
 
 static void append_state(struct buf *out, const struct world *world, node_id id, group_id group)
@@ -155,6 +155,7 @@ static void wake_clients(struct world *world)
         rover_wake_after(&world->rovers[i], i);
     }
     pipeliners_wake(world);
+    consumers_wake(world);
 }
 
 /* The leader of a group that nodes of the core have agreed on, and the newest term of it. */
@@ -502,6 +503,8 @@ static void happen(struct world *world, struct event *event)
     case EVENT_ROVER_TIMEOUT: rover_timeout(&world->rovers[event->a], event); break;
     case EVENT_PIPELINER: pipeliner_wake(&world->pipeliners[event->a], event); break;
     case EVENT_PIPELINER_REQUEST: pipeliner_request(&world->pipeliners[event->a], event); break;
+    case EVENT_CONSUMER: consumer_wake(&world->consumers.all[event->a], event); break;
+    case EVENT_CONSUMER_REQUEST: consumer_request(&world->consumers.all[event->a], event); break;
     case EVENT_STEWARD: steward_wake(world); break;
     case EVENT_COPIER: copier_wake(&world->copier); break;
     case EVENT_CACHE: cache_wake(&world->cache); break;
@@ -603,6 +606,7 @@ struct world *world_new(const struct sim_options *options)
     }
     rovers_init(world);
     pipeliners_init(world);
+    consumers_init(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
@@ -621,6 +625,7 @@ void world_free(struct world *world)
     }
     rovers_deinit(world);
     pipeliners_deinit(world);
+    consumers_deinit(world);
     bank_deinit(&world->bank);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_deinit(&world->hosts[id]);

@@ -26,6 +26,7 @@
 #include "sim/run/trace.h"
 #include "sim/workload/cache.h"
 #include "sim/workload/client.h"
+#include "sim/workload/consumer.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/expiring.h"
 #include "sim/workload/onlooker.h"
@@ -106,6 +107,7 @@ struct world {
     struct bank bank;
     size_t bank_closed; /* Lines whose closing read is done. */
     struct workload workload;
+    struct consumers consumers;
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */
