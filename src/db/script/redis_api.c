@@ -6,7 +6,6 @@
 #define CALL_STEPS 64
 #define LOG_STEPS  20000 /* A line is a system call. */
 
-enum { LEVEL_DEBUG_LOG, LEVEL_VERBOSE_LOG, LEVEL_NOTICE_LOG, LEVEL_WARNING_LOG };
 enum { REPL_ALL = 3 };
 
 /* Pushes {field = the value on top}, in its place. */
@@ -157,7 +156,7 @@ static int write_log(lua_State *lua)
         return raise_error(lua, "First argument must be a number (log level).");
     }
     const lua_Integer level = lua_tointeger(lua, 1);
-    if (level < LEVEL_DEBUG_LOG || level > LEVEL_WARNING_LOG) {
+    if (level < SCRIPT_LOG_DEBUG || level > SCRIPT_LOG_WARNING) {
         return raise_error(lua, "Invalid debug level.");
     }
     buf_clear(&sandbox->scratch);
@@ -167,7 +166,7 @@ static int write_log(lua_State *lua)
             sandbox_append(sandbox, check_bytes(lua, i));
         }
     }
-    sandbox_charge(sandbox, level >= LEVEL_NOTICE_LOG ? LOG_STEPS : CALL_STEPS);
+    sandbox_charge(sandbox, level >= SCRIPT_LOG_NOTICE ? LOG_STEPS : CALL_STEPS);
     sandbox->run->host->log(sandbox->run->host->context, (int)level, buf_bytes(&sandbox->scratch));
     return 0;
 }
@@ -229,10 +228,10 @@ void redis_api_open(lua_State *lua)
     static const struct {
         const char *name;
         int value;
-    } NUMBERS[] = {{"LOG_DEBUG", LEVEL_DEBUG_LOG},
-                   {"LOG_VERBOSE", LEVEL_VERBOSE_LOG},
-                   {"LOG_NOTICE", LEVEL_NOTICE_LOG},
-                   {"LOG_WARNING", LEVEL_WARNING_LOG},
+    } NUMBERS[] = {{"LOG_DEBUG", SCRIPT_LOG_DEBUG},
+                   {"LOG_VERBOSE", SCRIPT_LOG_VERBOSE},
+                   {"LOG_NOTICE", SCRIPT_LOG_NOTICE},
+                   {"LOG_WARNING", SCRIPT_LOG_WARNING},
                    {"REPL_NONE", 0},
                    {"REPL_AOF", 1},
                    {"REPL_SLAVE", 2},

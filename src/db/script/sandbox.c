@@ -11,6 +11,7 @@
 #define HOOK_BYTES            ((size_t)2 * 1024 * 1024)
 #define HOOK_INSTRUCTIONS_MIN 8
 #define ALLOCATION_STEPS      8
+#define PIECE_SIZE            ((size_t)256)
 #define SCRATCH_KEEP          ((size_t)64 * 1024)
 
 /* ---- limits ---- */
@@ -132,6 +133,16 @@ static void *allocate(void *context, void *memory, size_t old_size, size_t size)
 
 /* ---- running ---- */
 
+/* Some texts take quadratic time to compile, so the parser gets small pieces, each after a look at
+ * the clock. */
+static const char *read_piece(lua_State *lua, void *context, size_t *out_size)
+{
+    struct reader *code = context;
+    check_time(sandbox_of(lua));
+    *out_size = reader_left(code) < PIECE_SIZE ? reader_left(code) : PIECE_SIZE;
+    return (const char *)read_bytes(code, *out_size).data;
+}
+
 int sandbox_load(lua_State *lua, struct bytes code, const char *name)
 {
     if (code.size > 0 && code.data[0] == (uint8_t)LUA_SIGNATURE[0]) {
@@ -142,7 +153,8 @@ int sandbox_load(lua_State *lua, struct bytes code, const char *name)
     /* Lua 5.1's parser does not protect the name from the collector (CVE-2025-49844). Strings are
      * interned, so this copy does. */
     lua_pushstring(lua, name);
-    const int status = luaL_loadbuffer(lua, (const char *)code.data, code.size, name);
+    struct reader pieces = reader_of(code);
+    const int status = lua_load(lua, read_piece, &pieces, name);
     lua_remove(lua, -2);
     return status;
 }

@@ -21,6 +21,8 @@
 
 struct sandbox;
 
+enum { SCRIPT_LOG_DEBUG, SCRIPT_LOG_VERBOSE, SCRIPT_LOG_NOTICE, SCRIPT_LOG_WARNING };
+
 struct script_limits {
     uint32_t time_ms;
     size_t memory;                       /* Below 2 GiB: Lua and cjson count bytes in an int. */
@@ -47,7 +49,7 @@ struct script_host {
     struct script_reply (*call)(void *context, struct bytes *args, size_t arg_count);
     /* 1 if the caller's ACL allows it, or 0, or an error. */
     struct script_reply (*check)(void *context, struct bytes *args, size_t arg_count);
-    void (*log)(void *context, int level, struct bytes text); /* Levels as redis.LOG_*. */
+    void (*log)(void *context, int level, struct bytes text); /* SCRIPT_LOG_*. */
     void *context;
 };
 

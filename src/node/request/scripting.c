@@ -167,14 +167,19 @@ static bool has_watch_failed(void *context, const struct request *exec)
 static void log_line(void *context, int level, struct bytes text)
 {
     (void)context;
-    static const enum log_level LEVELS[] = {LOG_DEBUG, LOG_DEBUG, LOG_INFO, LOG_WARN};
     char line[LOG_TEXT_MAX];
     const size_t size = text.size < sizeof line ? text.size : sizeof line;
     for (size_t i = 0; i < size; i++) {
         const uint8_t c = text.data[i];
         line[i] = (char)(c < ' ' || c > '~' || c == '"' || c == '\\' ? '?' : c);
     }
-    log_event(LEVELS[level], "script_log", "text=\"%.*s\"", (int)size, line);
+    if (level == SCRIPT_LOG_WARNING) {
+        log_event(LOG_WARN, "script_log", "text=\"%.*s\"", (int)size, line);
+    } else if (level == SCRIPT_LOG_NOTICE) {
+        log_event(LOG_INFO, "script_log", "text=\"%.*s\"", (int)size, line);
+    } else {
+        log_event(LOG_DEBUG, "script_log", "text=\"%.*s\"", (int)size, line);
+    }
 }
 
 static struct evaluation_host host_of(struct asking *asking)

@@ -110,6 +110,32 @@ TEST(the_clock_ends_a_slow_script_but_a_pause_of_the_process_does_not)
     lua_bench_close(&bench);
 }
 
+static uint64_t ticking_clock(void *context)
+{
+    uint64_t *now_ms = context;
+    return ++*now_ms;
+}
+
+/* Lua compiles a chain of `and` in quadratic time, and hardly allocates meanwhile. */
+TEST(the_clock_is_read_while_a_script_is_compiled)
+{
+    uint64_t now_ms = 0;
+    const struct script_limits limits = {
+        .time_ms = 80, .memory = BENCH_MEMORY, .clock_ms = ticking_clock, .clock_context = &now_ms};
+    struct lua_bench bench = {.sandbox = sandbox_new(&limits)};
+    struct buf code = {0};
+    buf_append_text(&code, "return ");
+    for (size_t i = 0; i < 5000; i++) {
+        buf_append_text(&code, "nil and ");
+    }
+    buf_append(&code, bytes_of("1", 2));
+    const struct bytes text = bytes_of(code.data, code.end - 1);
+    EXPECT(strstr(lua_run_with(&bench, (const char *)text.data, NULL, 0), OUT_OF_TIME) != NULL);
+    EXPECT(strstr(lua_run_with(&bench, "loadstring(ARGV[1])", &text, 1), OUT_OF_TIME) != NULL);
+    buf_deinit(&code);
+    lua_bench_close(&bench);
+}
+
 /* CVE-2022-24735, CVE-2022-24736, CVE-2025-46818 and CVE-2024-46981 all need lasting state. */
 TEST(nothing_that_a_script_changes_is_seen_by_the_next_one)
 {
@@ -222,6 +248,7 @@ TEST_MAIN(CASE(no_loop_outlasts_the_time_limit),
           CASE(memory_is_limited_and_pcall_does_not_catch_that),
           CASE(a_script_takes_the_same_steps_each_time),
           CASE(the_clock_ends_a_slow_script_but_a_pause_of_the_process_does_not),
+          CASE(the_clock_is_read_while_a_script_is_compiled),
           CASE(nothing_that_a_script_changes_is_seen_by_the_next_one),
           CASE(there_are_no_files_modules_bytecode_or_finalizers),
           CASE(the_name_of_a_chunk_survives_a_collection_inside_the_parser),
