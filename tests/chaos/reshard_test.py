@@ -56,7 +56,7 @@ def reshard():
     dice = random.Random(seed)
     with Members() as cluster:
         for place in FOUNDERS:
-            cluster.begin(place, "--shards", str(SHARDS), cluster=cluster.cluster())
+            cluster.begin(place, cluster=cluster.cluster())  # With SHARDS, as in all tests.
         cluster.wait_ready(FOUNDERS)
         load = Load(cluster.resp_ports(), clients=16)
         killer = Killer(cluster, dice)
