@@ -18,8 +18,8 @@
 
 /* Steps of work (db/types/work.h) for a member that is sorted or looked up; and for one that is
  * stored, besides those of work_write. */
-#define ZSET_WORK_MEMBER 32
-#define ZSET_WORK_STORE  88
+#define ZSET_WORK_MEMBER 64
+#define ZSET_WORK_STORE  160
 
 struct zset {
     struct collection collection;

@@ -12,6 +12,9 @@
 /* A byte that is copied counts as so many that are read: the copies stay within 64 MiB. */
 #define COPY_WEIGHT 8
 
+#define SAMPLE_SIZE_FIRST 256
+#define SAMPLE_GROWTH     8
+
 enum algebra { UNION, INTERSECTION, DIFFERENCE };
 enum output { OUTPUT_LIST, OUTPUT_STORE, OUTPUT_COUNT };
 enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_UNKNOWN };
@@ -42,8 +45,9 @@ struct combination {
     struct item *items;
     size_t item_count;
     size_t item_count_max;
-    struct buf names; /* Of the items, in the order of loading. */
-    double weight;    /* Of the source that is being loaded. */
+    size_t sample_size; /* With a limit: members of the smallest source that are tried. */
+    struct buf names;   /* Of the items, in the order of loading. */
+    double weight;      /* Of the source that is being loaded. */
     struct work work;
     bool is_cut_short; /* By a limit: the items are only a part of the result. */
 };
@@ -212,15 +216,16 @@ static int load(struct combination *c, size_t source_count)
     for (size_t i = 0; i < source_count; i++) {
         total += c->sources[i].count;
     }
-    /* ZINTERCARD may reach its LIMIT with as many members as it can afford to look up. */
-    const size_t most =
-        WORK_STEPS_MAX / ZSET_WORK_MEMBER / (c->limit > 0 ? 2 * c->source_count : 1);
+    const size_t most = c->limit > 0 ? c->sample_size : WORK_STEPS_MAX / ZSET_WORK_MEMBER;
     if (total > most && c->limit == 0) {
         c->is_cut_short = true;
         return Q_OK;
     }
     c->item_count_max = total < most ? (size_t)total : most;
-    c->items = heap_alloc((c->item_count_max + 1) * sizeof *c->items);
+    c->items = heap_realloc(c->items, (c->item_count_max + 1) * sizeof *c->items);
+    c->item_count = 0;
+    c->is_cut_short = false;
+    buf_clear(&c->names);
     (void)buf_reserve(&c->names, 1);
     int err = Q_OK;
     for (size_t i = 0; i < source_count && err == Q_OK && !c->is_cut_short; i++) {
@@ -297,6 +302,18 @@ static int compute(struct combination *c)
     return err;
 }
 
+/* ZINTERCARD may reach its LIMIT with the first members, so it tries ever more of them. */
+static int compute_up_to_limit(struct combination *c)
+{
+    for (c->sample_size = SAMPLE_SIZE_FIRST;; c->sample_size *= SAMPLE_GROWTH) {
+        const int err = compute(c);
+        if (err != Q_OK || !c->is_cut_short || work_is_spent(&c->work) ||
+            c->item_count >= (uint64_t)c->limit) {
+            return err;
+        }
+    }
+}
+
 /* ---- results ---- */
 
 static int store(const struct combination *c, struct bytes key)
@@ -351,7 +368,7 @@ static int combine(struct machine *machine,
     int err =
         parse_combination(&c, request, reply) ? measure_sources(&c, reply, &are_usable) : Q_OK;
     if (err == Q_OK && are_usable) {
-        err = compute(&c);
+        err = c.limit > 0 ? compute_up_to_limit(&c) : compute(&c);
     }
     if (err == Q_OK && are_usable) {
         err = deliver(&c, request, reply);

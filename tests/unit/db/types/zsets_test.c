@@ -198,6 +198,20 @@ TEST(blocking_pops_that_find_nothing_reply_with_a_nil_array)
     bench_close(&bench);
 }
 
+TEST(a_limit_ends_the_counting_of_an_intersection_early)
+{
+    struct bench bench;
+    bench_open(&bench);
+    fill(&bench, 3000);
+    const uint64_t before = bench.machine.rows_read;
+    EXPECT(run(&bench, NULL, "ZINTERCARD 2 z z LIMIT 3001").integer == 3000);
+    const uint64_t whole = bench.machine.rows_read - before;
+    EXPECT(run(&bench, NULL, "ZINTERCARD 2 z z LIMIT 5").integer == 5);
+    EXPECT(bench.machine.rows_read - before - whole < whole / 2);
+    EXPECT(run(&bench, NULL, "ZINTERCARD 2 z z LIMIT 2500").integer == 2500);
+    bench_close(&bench);
+}
+
 /* One key named often enough is as much work as a large one. */
 TEST(work_past_the_limit_is_refused_and_changes_nothing)
 {
@@ -227,4 +241,5 @@ TEST_MAIN(CASE(random_commands_agree_with_an_array),
           CASE(random_members_are_distinct_and_evenly_drawn),
           CASE(sets_of_both_layouts_are_inputs),
           CASE(blocking_pops_that_find_nothing_reply_with_a_nil_array),
+          CASE(a_limit_ends_the_counting_of_an_intersection_early),
           CASE(work_past_the_limit_is_refused_and_changes_nothing))
