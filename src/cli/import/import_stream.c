@@ -239,7 +239,7 @@ static int read_pages(struct walk *walk, pair_fn make)
                                        : Q_OK; /* Else it was the greatest possible id. */
         }
         from = next;
-        page_count = PAGE_BYTES / (walk->answer->reply_size / page_count + 1) + 1;
+        page_count = PAGE_BYTES * page_count / (walk->answer->reply_size + 1) + 1;
         page_count = page_count < PAGE_COUNT_MAX ? page_count : PAGE_COUNT_MAX;
     }
 }

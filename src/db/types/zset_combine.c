@@ -1,5 +1,6 @@
 /* ZUNION, ZINTER, ZDIFF and their other forms. Inputs are sorted sets, or sets, whose members
  * score 1. One input is open at a time; the result is built in memory. */
+#include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "db/double.h"
@@ -213,6 +214,7 @@ static bool load_item(void *context, struct zset_member member)
 static int load(struct combination *c, size_t source_count)
 {
     uint64_t total = 0;
+    c->item_count = 0;
     for (size_t i = 0; i < source_count; i++) {
         total += c->sources[i].count;
     }
@@ -223,7 +225,6 @@ static int load(struct combination *c, size_t source_count)
     }
     c->item_count_max = total < most ? (size_t)total : most;
     c->items = heap_realloc(c->items, (c->item_count_max + 1) * sizeof *c->items);
-    c->item_count = 0;
     c->is_cut_short = false;
     buf_clear(&c->names);
     (void)buf_reserve(&c->names, 1);
@@ -287,6 +288,7 @@ static int filter(struct combination *c, const struct source *source)
 
 static int compute(struct combination *c)
 {
+    Q_CHECK(c->source_count > 0);
     /* Redis aggregates from the smallest input to the largest, and sums depend on their order. */
     if (c->algebra != DIFFERENCE) {
         qsort(c->sources, c->source_count, sizeof *c->sources, compare_sources);
