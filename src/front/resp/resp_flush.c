@@ -150,12 +150,12 @@ static void run(struct resp_errand *base)
     go_on(LIST_ITEM(base, struct flushing, base));
 }
 
-/* FLUSHALL is about those that SELECT can reach. A provisional one has never been written. */
+/* FLUSHALL is about those that SELECT can reach. Also provisional ones: this node's map may be
+ * older than their first write. */
 static bool is_wanted(const struct call *call, const struct cluster_keyspace *keyspace)
 {
-    return call->command->id == CMD_FLUSHDB
-               ? keyspace->id == call->keyspace->id
-               : keyspace->number != CLUSTER_NUMBER_NONE && !keyspace->is_provisional;
+    return call->command->id == CMD_FLUSHDB ? keyspace->id == call->keyspace->id
+                                            : keyspace->number != CLUSTER_NUMBER_NONE;
 }
 
 struct resp_errand *start_flush(struct call *call)

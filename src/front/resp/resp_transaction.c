@@ -314,9 +314,11 @@ static bool queue_request(struct transaction *transaction, struct call *call)
                                 call->command->name);
         return false;
     }
-    if (key_spec_has_keys(&op_infos[request->op].keys) && !joins_slot(transaction, call)) {
+    const bool has_keys = key_spec_has_keys(&op_infos[request->op].keys);
+    if ((has_keys || op_writes(request->op)) && !joins_slot(transaction, call)) {
         return false;
     }
+    transaction->writes_all_keys |= !has_keys && op_writes(request->op);
     size_t largest = transaction->args_largest;
     largest = request->arg_count > largest ? request->arg_count : largest;
     if (transaction->queued_count == TRANSACTION_COMMANDS_MAX ||
@@ -478,6 +480,13 @@ bool prepare_exec(struct call *call)
         Q_MARK(FRONT_EXEC_ABORTED);
         resp_print_error_format(call->out, "EXECABORT",
                                 "Transaction discarded because of previous errors.");
+        transaction_reset(transaction, front);
+        return false;
+    }
+    if (transaction->writes_all_keys && keyspace_has_slot_rule(call->keyspace)) {
+        resp_print_error_format(call->out, "EXECABORT",
+                                "Transaction discarded because of: the keyspace was resharded, and "
+                                "FLUSHDB inside MULTI needs one shard");
         transaction_reset(transaction, front);
         return false;
     }

@@ -39,6 +39,7 @@ struct queued {
 struct transaction {
     bool is_open;         /* MULTI came. */
     bool is_aborted;      /* A command, or a WATCH, was refused. */
+    bool writes_all_keys; /* FLUSHDB is queued. */
     keyspace_id keyspace; /* Of all its keys, once there is one. */
     /* Owned from here. */
     struct buf key; /* One of its keys: it decides where all of them are, ... */

@@ -258,7 +258,39 @@ TEST(keys_lets_others_run_between_pages_that_are_answered_at_once)
     bench_free(bench);
 }
 
-TEST_MAIN(CASE(keys_lets_others_run_between_pages_that_are_answered_at_once),
+TEST(a_queued_flush_reaches_only_the_selected_keyspace_and_all_of_it)
+{
+    struct bench *bench = open_bench();
+    bench->node.keyspaces[0].shard_count = 1;
+    struct cluster_keyspace *other = fake_keyspace(&bench->node, 1, "other");
+    other->shard_count = 1;
+    EXPECT(says(bench->session, "watch w", ""));
+    struct buf versions = {0};
+    reply_array(&versions, 1);
+    reply_integer(&versions, 7);
+    fake_answer(&bench->node, 0, &versions);
+    buf_deinit(&versions);
+    EXPECT(mentions(bench->session, "select 1\nmulti\nflushdb", "-CROSSSLOT "));
+    EXPECT(mentions(bench->session, "exec", "-EXECABORT "));
+    EXPECT(says(bench->session, "multi\nflushdb", "+OK +QUEUED"));
+    other->shard_count = 2;
+    EXPECT(mentions(bench->session, "exec", "-EXECABORT ") && bench->node.submitted == 1);
+    bench_free(bench);
+}
+
+TEST(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written)
+{
+    struct bench *bench = open_bench();
+    fake_keyspace(&bench->node, 1, "db1")->is_provisional = true;
+    bench->node.answers_at_once = true;
+    EXPECT(says(bench->session, "flushall", "+OK"));
+    EXPECT(bench->node.submitted == 2 && bench->node.requests[1].copy.keyspace == 2);
+    bench_free(bench);
+}
+
+TEST_MAIN(CASE(a_queued_flush_reaches_only_the_selected_keyspace_and_all_of_it),
+          CASE(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written),
+          CASE(keys_lets_others_run_between_pages_that_are_answered_at_once),
           CASE(channels_patterns_and_shard_channels_are_apart),
           CASE(answers_of_other_nodes_are_added_and_names_are_listed_once),
           CASE(a_publish_waits_for_the_earlier_writes_of_its_connection),
