@@ -35,7 +35,7 @@ test-long: ## the same at full length, plus planted bugs, fuzzing, TSan and the 
 
 .PHONY: release
 release: ## set up with the build packages only, then build the programs and libquorate
-	@scripts/install_deps.sh run
+	@scripts/install_deps.sh build
 	@scripts/build.sh release quorate quorate-sim libquorate
 
 .PHONY: check
@@ -154,6 +154,18 @@ bench-overload: ## 1 MiB writes, a million arguments and long pipelines: errors,
 	@scripts/install_deps.sh test
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/overload.py $(ARGS)
+
+.PHONY: bench-families
+bench-families: ## each command family at 1,000 and 1,000,000 elements, beside Redis
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate tools
+	@$(PYTHON) tests/bench/families.py
+
+.PHONY: bench-failover
+bench-failover: ## job queues while the leader is killed, beside Redis with Sentinel (needs root)
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/failover.py
 
 .PHONY: bench-memory
 bench-memory: ## write rates of a container limited to 256 MB and of an unlimited one (needs root)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that a set of targets needs; does nothing when they are all there.
 #
-# usage: scripts/install_deps.sh run|build|runtime|deb|test|test-long|bench|cover [--list]
+# usage: scripts/install_deps.sh run|build|runtime|test|test-long|bench|cover [--list]
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -15,7 +15,6 @@ build_packages=(
 )
 # The clients that the README uses.
 run_packages=(redis-tools curl)
-deb_packages=(build-essential debhelper lintian git)
 # What the built program needs, and no more: the image of containers has these.
 runtime_packages=(
     librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4
@@ -47,11 +46,9 @@ packages=("${build_packages[@]}")
 case ${1:-} in
     build) ;;
     run) packages+=("${run_packages[@]}") ;;
-    deb) packages+=("${deb_packages[@]}") ;;
     runtime) packages=("${runtime_packages[@]}") ;;
     test) packages+=("${test_packages[@]}") ;;
-    test-long)
-        packages+=("${test_packages[@]}" "${test_long_packages[@]}" "${deb_packages[@]}") ;;
+    test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
     *) usage ;;

@@ -322,6 +322,9 @@ def setup_suites(suites, is_long):
         # The tests themselves are in networks that lead nowhere.
         yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],
                     judge_exit(), lane=Lane.FIRST)
+    if any(suite.name == "applications_test.py" for suite in suites):
+        yield Suite("build", "Django", [PYTHON, "tests/e2e/django_package.py"], judge_exit(),
+                    lane=Lane.FIRST)
 
 
 def tidy_suites(is_quick, is_long):

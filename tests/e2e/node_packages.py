@@ -32,6 +32,7 @@ def install():
         NODE.mkdir(parents=True, exist_ok=True)
         shutil.copy(source, NODE / "package.json")
         code, out, err = run(["npm", "install", "--prefix", NODE, "--no-audit", "--no-fund",
+                              "--legacy-peer-deps",
                               "--ignore-scripts", "--no-package-lock", "--fetch-retries", "1"],
                              limit_s=120)
         if code != 0:

@@ -11,8 +11,8 @@ of the page; a line [export] NAME=VALUE sets a variable for the rest of its bloc
 import re
 import shlex
 
-from harness import (QUORATE, ROOT, Dev, Process, case, contains, equal, expect, free_base_port,
-                     main, new_directory, note, run, wait_until)
+from harness import (DEFAULT_SHARDS, QUORATE, ROOT, Dev, Process, case, contains, equal, expect,
+                     free_base_port, main, new_directory, note, run, wait_until)
 
 FIRST_PORT = 7480
 # Of the documents: six nodes, the first three of them under `make run`.
@@ -27,7 +27,8 @@ class Page:
     def __init__(self, path):
         self.path = path
         self.directory = new_directory()
-        self.dev = Dev(3, base=free_base_port(6))  # Three more nodes are started by hand.
+        # Three more nodes are started by hand.
+        self.dev = Dev(3, options=[DEFAULT_SHARDS], base=free_base_port(6))
         self.background = []
         self.variables = []
 
