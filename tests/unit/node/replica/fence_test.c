@@ -1,6 +1,7 @@
 /* node/replica/fence: a replica whose state is wrong answers no reads, never leads, keeps its log
  * and gets another state, whenever it crashes. */
 #include "base/os/heap.h"
+#include "core/cluster/slot.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
@@ -251,14 +252,21 @@ TEST(reads_and_counts_that_wait_at_a_leader_go_to_the_next_one)
     struct answer read = {0};
     struct answer count = {0};
     struct answer local = {0};
+    /* DBSIZE is answered at once, but the keys of a slot are counted in slices. */
+    for (int i = 0; i < KEYS; i++) {
+        char key[24];
+        (void)snprintf(key, sizeof key, "{slot}%d", i);
+        write_at(world, scene.leader, key, "v");
+    }
+    struct request slot_count = {.op = OP_SLOT_COUNT, .a = slot_of_key(bytes_of_text("slot"))};
     answer_get(world, scene.leader, &read, "k7");
-    answer_ask(world, scene.leader, &count, (struct request){.op = OP_DBSIZE}, 0);
+    answer_ask(world, scene.leader, &count, slot_count, 0);
     for (int i = 0; i < 20 && list_is_empty(&world->places[scene.leader].node->requests->counting);
          i++) {
         world_step(world);
     }
-    answer_ask(world, scene.leader, &local, (struct request){.op = OP_DBSIZE, .level = LEVEL_LOCAL},
-               0);
+    slot_count.level = LEVEL_LOCAL;
+    answer_ask(world, scene.leader, &local, slot_count, 0);
     EXPECT(local.count == 0);
     fence_raise(replica);
     EXPECT(answer_starts(&local, "TRYAGAIN"));

@@ -167,7 +167,7 @@ TEST(a_read_that_meets_a_due_key_waits_for_the_tick)
         /* Local reads go by shard time as it is. */
         EXPECT(read_at(&world, leader, OP_EXISTS, LEVEL_LOCAL).integer == 1);
         const node_id asked = i % 2 == 0 ? leader : world_other(&world, leader, leader);
-        ask(&world, asked, &answer, (struct request){.op = ops[i], .a = 1}, "k");
+        ask(&world, asked, &answer, (struct request){.op = ops[i], .a = ops[i] == OP_TTL}, "k");
         EXPECT(answer.count == 0);
         /* Set back, it does not leave the read without an answer. */
         world_run_for(&world, 30);

@@ -330,7 +330,9 @@ TEST(dbsize_counts_in_slices_what_there_was_when_it_began)
     struct world world;
     struct answer sizes[2] = {0};
     struct answer cut = {0};
-    world_open(&world, 1);
+    world_prepare(&world, 1);
+    world.options.version_max = CLUSTER_VERSION_1; /* Later shards keep a count of their keys. */
+    world_start(&world, 1);
     world_settle(&world);
     write_many(&world, 1, 0, 30000);
     write_many(&world, 1, 30000, 30001);
