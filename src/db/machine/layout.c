@@ -108,12 +108,13 @@ int layout_begin(struct machine *machine)
     return count_more(machine);
 }
 
-bool machine_has_keys(const struct machine *machine)
+int machine_find_any_key(const struct machine *machine)
 {
     struct key_walk walk;
     key_walk_begin(&walk, machine, 0);
     const bool has_key = key_walk_next(&walk);
-    return key_walk_end(&walk) != Q_OK || has_key;
+    const int err = key_walk_end(&walk);
+    return err == Q_OK && !has_key ? Q_ENOTFOUND : err;
 }
 
 /* The shard stores exactly the keys that it has, and none of them is frozen. */

@@ -41,8 +41,8 @@ void layout_read(struct reader *r, struct layout *out_layout);
 int layout_begin(struct machine *machine);
 /* Whether an OP_MAINTAIN would find work. */
 bool machine_needs_maintenance(const struct machine *machine);
-/* Whether the engine holds any key of the shard. True after an error. */
-bool machine_has_keys(const struct machine *machine);
+/* Q_OK if the engine holds a key of the shard, Q_ENOTFOUND if none, or the engine's error. */
+int machine_find_any_key(const struct machine *machine);
 /* The keys of the committed state that have not expired, and how many of them will. False when that
  * takes a scan: the count is not complete, a reshard is under way, or many keys await their purge.
  */

@@ -41,7 +41,9 @@ static bool has_old_keys(struct replica *replica)
         applied == maintenance->empty_index) {
         return false;
     }
-    maintenance->empty_index = machine_has_keys(&replica->machine) ? 0 : applied;
+    const int err = machine_find_any_key(&replica->machine);
+    node_judge_read(replica->node, err);
+    maintenance->empty_index = err == Q_ENOTFOUND ? applied : 0;
     return maintenance->empty_index == 0;
 }
 

@@ -31,7 +31,7 @@ static bool answer_at_once(struct replica *replica, struct node_request *request
     uint64_t expiring = 0;
     const bool wants_both = request->request.a == DBSIZE_AT_ONCE;
     if (!machine_count_keys(&replica->machine, &keys, &expiring) &&
-        (!wants_both || machine_has_keys(&replica->machine))) {
+        (!wants_both || machine_find_any_key(&replica->machine) != Q_ENOTFOUND)) {
         if (wants_both) {
             request_fail(replica->node, request, "TRYAGAIN", "the keys are not counted yet");
         }
