@@ -63,6 +63,11 @@ static int open_segment(struct wal_device *device, uint64_t number)
     return sync_log_directory(device);
 }
 
+static int remove_file(struct wal_device *device, const char *path)
+{
+    return device->files->remove(device->files->context, path);
+}
+
 /* Not synced: a spare that comes back after a crash is a spare again. */
 static int remove_spares(struct wal_device *device)
 {
@@ -70,7 +75,7 @@ static int remove_spares(struct wal_device *device)
     while (device->spare_count > 0 && err == Q_OK) {
         char spare[WAL_PATH_SIZE];
         wal_spare_path(device->spares[--device->spare_count], spare);
-        err = device->files->remove(device->files->context, spare);
+        err = remove_file(device, spare);
     }
     return err;
 }
@@ -112,7 +117,7 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
     int err = Q_OK;
     if (retired->is_removed || device->spare_count >= device->spare_max) {
         Q_MARK(WAL_SEGMENT_REMOVED);
-        err = files->remove(files->context, path);
+        err = remove_file(device, path);
     } else {
         Q_MARK(WAL_SEGMENT_SPARED);
         char spare[WAL_PATH_SIZE];
