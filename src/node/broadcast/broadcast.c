@@ -104,7 +104,7 @@ static void end_up_to(struct broadcasts *all, uint64_t number)
 
 static struct exchange *find_exchange(const struct broadcasts *all, node_id id)
 {
-    for (size_t i = 0; i < all->exchange_count; i++) {
+    for (size_t i = 0; all->exchanges != NULL && i < all->exchange_count; i++) {
         if (all->exchanges[i].id == id) {
             return &all->exchanges[i];
         }

@@ -339,7 +339,7 @@ static bool delete (struct node *node, struct retired *retired)
     if (!retired->is_deleted && may_delete(node, retired)) {
         retired->flush_at_ms = 0;
         /* A staged snapshot whose removal is not durable would bring the rows back at a start. */
-        err = node->files->sync_directory(node->files->context, "snapshots");
+        err = snapshot_sync_names(node);
         err = err == Q_OK ? groups_delete_rows(node, retired->group) : err;
         err = err == Q_OK && retired->is_copy ? mark_deleted(node, retired) : err;
         retired->is_deleted = err == Q_OK;

@@ -86,6 +86,8 @@ bool snapshot_is_installing(const struct replica *replica);
 /* snapshot_is_installing, of any group. */
 bool snapshot_installs_any(const struct node *node);
 void snapshot_receive_stop(struct node *node);
+/* Makes it durable which staged files there are. */
+int snapshot_sync_names(struct node *node);
 /* At start: finishes an installation that a crash interrupted. */
 int snapshot_recover(struct node *node, char *error, size_t error_size);
 

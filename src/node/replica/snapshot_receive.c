@@ -481,8 +481,7 @@ static int receive_begin(struct replica *replica, node_id from, const struct sna
     return Q_OK;
 }
 
-/* Makes the staged file's name, and that of its directory, durable. */
-static int sync_names(struct node *node)
+int snapshot_sync_names(struct node *node)
 {
     const struct files *files = node->files;
     const int err = files->sync_directory(files->context, DIRECTORY);
@@ -499,7 +498,7 @@ static int receive_complete(struct node *node)
         err = files->rename(files->context, PATH_INCOMING, PATH_INSTALL);
     }
     if (err == Q_OK) {
-        err = sync_names(node);
+        err = snapshot_sync_names(node);
     }
     if (err == Q_OK) {
         err = install_begin(node, receiver);
@@ -721,7 +720,7 @@ static int install_all(struct node *node, struct snapshot_receiver *receiver)
         return err;
     }
     Q_MARK(SNAPSHOT_INSTALLED_AGAIN);
-    err = sync_names(node);
+    err = snapshot_sync_names(node);
     if (err == Q_OK) {
         err = install_begin(node, receiver);
     }
