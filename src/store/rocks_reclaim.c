@@ -88,7 +88,7 @@ static uint64_t freed_by(const struct reclaimer *reclaimer,
     if (operation->kind == ENGINE_DELETE) {
         return size + key_count * operation->key.size;
     }
-    return size >= 2 * SMALL_VALUE_SIZE ? size - operation->value.size : 0;
+    return size >= (size_t)2 * SMALL_VALUE_SIZE ? size - operation->value.size : 0;
 }
 
 static void sample_rows(struct reclaimer *reclaimer,

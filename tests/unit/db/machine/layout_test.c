@@ -70,7 +70,7 @@ TEST(rename_moves_only_the_row_of_the_key)
     EXPECT(!machine_needs_maintenance(&b.machine) && holds_numbers(&b, "far", 20000));
     EXPECT(says(&b, "EXISTS k", ":0") && says(&b, "PTTL far", ":5000") && counts(&b, 1, 1));
     const int64_t usage = read_one(&b, (struct request){.op = OP_MEMORY, ARGS(T("far"))}).integer;
-    EXPECT(usage > 20000 * 8 && usage < 20000 * 16);
+    EXPECT(usage > INT64_C(20000) * 8 && usage < INT64_C(20000) * 16);
     bench_close(&b);
 }
 
