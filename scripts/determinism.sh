@@ -14,14 +14,17 @@ cd "$(dirname "$0")/.."
 # Linked into quorate-sim, and outside of the run of a seed. The only door from inside to here is
 # what `allowed` names.
 #   base/os/heap*, log, clock  memory; the log on stderr, with the time; the time
-#   store/os_files, rocks*     the real disk and engine: the simulator brings its own
+#   base/os/pages, cpu_clock   memory; the CPU time of a thread
+#   store/os_files, rocks*,
+#   store/dead_bytes           the real disk and engine: the simulator brings its own
 #   sim/main, arguments        the command line
 #   sim/run/campaign, attempt,
 #   sim/crash/campaign         worker processes and the time a campaign may take
 #   sim/run/shrink                 a campaign of its own
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
-outside='base/os/(heap|heap_try|log|clock)|store/(os_files|rocks|rocks_load)'
+outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock)'
+outside+='|store/(os_files|rocks|rocks_load|rocks_reclaim|dead_bytes)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 
@@ -29,6 +32,7 @@ outside+='|sim/audit/heap_count'
 allowed='mem(cpy|move|set|cmp|chr|mem)|__mem[a-z]*_chk|bcmp'
 allowed+='|str(chr|cmp|cspn|len|ncmp|pbrk|rchr|spn|str)'
 allowed+='|heap_(alloc|alloc_raw|realloc|free)|heap_count_(begin|live|peak)'
+allowed+='|pages_(new|free|discard)'
 # Texts: made, and printed where nothing reads them back.
 allowed+='|v?snprintf|v?f?printf|__v?s?n?f?printf_chk|f?puts|f?putc|putchar|fwrite|stdout|stderr'
 allowed+='|log_event'
@@ -38,6 +42,12 @@ allowed+='|strtod|__errno_location'
 allowed+='|qsort'
 # jansson: its tables have a random seed, but are printed in the order of insertion.
 allowed+='|json_[a-z_]*'
+# Scripts: Lua without its io, os and package libraries, the jump out of a script that is ended,
+# SHA-1, and character classes of the "C" locale.
+allowed+='|lua_[a-z]*|luaL_(add|check|opt)[a-z]*'
+allowed+='|luaL_(argerror|buffinit|error|getmetafield|pushresult|register)'
+allowed+='|luaopen_(base|bit|cjson|math|string|table)|_setjmp|__longjmp_chk'
+allowed+='|SHA1Data|__ctype_(b|tolower)_loc'
 # The end of a process, and what the compiler needs.
 allowed+='|check_failed|abort|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__udivti3|__popcountdi2'
 
