@@ -76,7 +76,7 @@ void words_add_text(struct words *words, const char *text)
     words_add(words, quorate_text(text));
 }
 
-int calls_run(struct quorate *db,
+int calls_ask(struct quorate *db,
               struct words *words,
               const struct quorate_options *options,
               int type,
@@ -129,7 +129,7 @@ int quorate_get(struct quorate *db,
     struct quorate_reply *reply = NULL;
     words_add_text(&words, "GET");
     words_add(&words, key);
-    int result = calls_run(db, &words, options, QUORATE_NIL, &reply);
+    int result = calls_ask(db, &words, options, QUORATE_NIL, &reply);
     if (result != QUORATE_OK) {
         return result;
     }
@@ -196,7 +196,7 @@ int quorate_set(struct quorate *db,
                            "a condition is one of enum quorate_condition, and either expire_ms or "
                            "keep_ttl is given");
     }
-    const int result = calls_run(db, &words, &own, QUORATE_NIL, &reply);
+    const int result = calls_ask(db, &words, &own, QUORATE_NIL, &reply);
     const bool is_met = quorate_reply_type(reply) != QUORATE_NIL;
     quorate_reply_free(reply);
     return result == QUORATE_OK && !is_met ? QUORATE_NOT_MET : result;
@@ -209,7 +209,7 @@ static int run_number(struct quorate *db,
                       int64_t *out_number)
 {
     struct quorate_reply *reply = NULL;
-    const int result = calls_run(db, words, options, QUORATE_INTEGER, &reply);
+    const int result = calls_ask(db, words, options, QUORATE_INTEGER, &reply);
     if (result == QUORATE_OK) {
         *out_number = quorate_reply_integer(reply);
     }
@@ -262,7 +262,7 @@ int quorate_token(struct quorate *db, char **out_token)
     struct words words = {0};
     struct quorate_reply *reply = NULL;
     words_add_text(&words, "Q.TOKEN");
-    const int result = calls_run(db, &words, NULL, QUORATE_BYTES, &reply);
+    const int result = calls_ask(db, &words, NULL, QUORATE_BYTES, &reply);
     char *copy = result == QUORATE_OK ? calls_copy(db, quorate_reply_bytes(reply)) : NULL;
     quorate_reply_free(reply);
     if (copy != NULL) {
@@ -280,7 +280,7 @@ int quorate_after(struct quorate *db, const char *token)
     }
     words_add_text(&words, "Q.AFTER");
     words_add_text(&words, token);
-    const int result = calls_run(db, &words, NULL, QUORATE_STATUS, &reply);
+    const int result = calls_ask(db, &words, NULL, QUORATE_STATUS, &reply);
     quorate_reply_free(reply);
     return result;
 }

@@ -12,7 +12,7 @@ struct words {
     size_t room;
     size_t padding_count; /* These two as in struct command_line. */
     bool needs_prefix;
-    bool has_failed; /* No memory; calls_run says so. */
+    bool has_failed; /* No memory; calls_ask says so. */
 };
 
 void words_add(struct words *words, struct quorate_bytes word);
@@ -21,7 +21,7 @@ void words_add_text(struct words *words, const char *text);
 
 /* quorate_command, but takes over the words, and a reply of another type than `type` is refused;
  * QUORATE_NIL: any. *out_reply is the caller's. */
-int calls_run(struct quorate *db,
+int calls_ask(struct quorate *db,
               struct words *words,
               const struct quorate_options *options,
               int type,

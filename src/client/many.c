@@ -63,7 +63,7 @@ int quorate_delete(struct quorate *db,
     if (plain < count && ends_as_option(keys, count)) {
         pad(&words, keys[plain], keys[plain]); /* Once more is no other than once. */
     }
-    const int result = calls_run(db, &words, options, QUORATE_INTEGER, &reply);
+    const int result = calls_ask(db, &words, options, QUORATE_INTEGER, &reply);
     if (result == QUORATE_OK && out_deleted != NULL) {
         *out_deleted = (uint64_t)quorate_reply_integer(reply);
     }
@@ -90,7 +90,7 @@ int quorate_get_many(struct quorate *db,
     if (is_padded) {
         pad(&words, quorate_text("-"), quorate_text("-"));
     }
-    const int result = calls_run(db, &words, options, QUORATE_ARRAY, &reply);
+    const int result = calls_ask(db, &words, options, QUORATE_ARRAY, &reply);
     if (result != QUORATE_OK) {
         return result;
     }
@@ -123,7 +123,7 @@ int quorate_set_many(struct quorate *db,
     if (plain + 1 < count) { /* The last value of that key, so it stays what it is. */
         pad(&words, pairs[2 * plain], pairs[2 * plain + 1]);
     }
-    const int result = calls_run(db, &words, options, QUORATE_STATUS, &reply);
+    const int result = calls_ask(db, &words, options, QUORATE_STATUS, &reply);
     quorate_reply_free(reply);
     return result;
 }
@@ -177,7 +177,7 @@ static int next_page(struct quorate_scan *scan)
     words_add(&words, (struct quorate_bytes){pattern.data, pattern.size});
     words_add_text(&words, "COUNT");
     words_add_text(&words, SCAN_COUNT);
-    const int result = calls_run(scan->db, &words, &scan->options, QUORATE_ARRAY, &page);
+    const int result = calls_ask(scan->db, &words, &scan->options, QUORATE_ARRAY, &page);
     if (result != QUORATE_OK) {
         return result;
     }
