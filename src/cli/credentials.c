@@ -1,13 +1,20 @@
 #include "cli/credentials.h"
 
 #include "base/base64.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 
+/* `$(cat FILE)` keeps the byte order mark and the CR of a file from Windows. They were dropped
+ * when the password was set from that file. */
 static struct bytes get_variable(const char *name)
 {
-    const char *value = getenv(name);
-    return bytes_of_text(value != NULL ? value : "");
+    const char *text = getenv(name);
+    struct bytes value = bytes_of_text(text != NULL ? text : "");
+    while (value.size > 0 && strchr("\r\n", value.data[value.size - 1]) != NULL) {
+        value.size--;
+    }
+    return text_skip_mark(value);
 }
 
 static void set_variable(const char *name, struct bytes value)

@@ -1,7 +1,7 @@
 #include "cli/admin/user.h"
 
-#include "base/os/heap.h"
 #include "cli/terminal.h"
+#include "cli/text_file.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -42,26 +42,30 @@ static const char *add_rules(json_t *rules, const char *text)
     return NULL;
 }
 
-static bool add_password(json_t *rules, const char *line)
+/* NULL, or what is wrong. */
+static const char *add_password(json_t *rules, struct bytes password)
 {
-    const int size = line != NULL ? (int)strcspn(line, "\r\n") : 0;
-    return size > 0 && json_array_append_new(rules, json_sprintf(">%.*s", size, line)) == 0;
+    json_t *rule = json_sprintf(">%.*s", (int)password.size, (const char *)password.data);
+    return json_array_append_new(rules, rule) == 0 ? NULL : "a password must be UTF-8 or UTF-16";
 }
 
-static bool add_passwords(json_t *rules, FILE *in)
+/* NULL, or what is wrong. */
+static const char *add_passwords(json_t *rules, FILE *in)
 {
+    const char *const none = "--password-stdin wants a password on each line, and at least one";
     (void)json_array_append_new(rules, json_string("resetpass"));
     if (isatty(fileno(in)) != 0) {
-        return add_password(rules, getpass("New password: "));
+        const char *typed = getpass("New password: ");
+        return typed != NULL && typed[0] != '\0' ? add_password(rules, bytes_of_text(typed)) : none;
     }
-    char *line = NULL;
-    size_t room = 0;
-    bool is_fine = getline(&line, &room, in) >= 0 && add_password(rules, line);
-    while (is_fine && getline(&line, &room, in) >= 0) {
-        is_fine = add_password(rules, line);
+    struct text_reader reader = {.file = in};
+    struct buf password = {0};
+    const char *mistake = none;
+    while ((mistake == NULL || mistake == none) && text_reader_secret(&reader, &password)) {
+        mistake = add_password(rules, buf_bytes(&password));
     }
-    heap_free(line);
-    return is_fine;
+    buf_deinit(&password);
+    return reader.problem != NULL ? reader.problem : mistake;
 }
 
 /* Takes over `body`; without one the user is deleted. */
@@ -114,8 +118,8 @@ enum cli_exit user_set(const struct cluster_client *client,
     for (size_t i = 0; i < count && mistake == NULL; i++) {
         mistake = add_rules(rules, texts[i]);
     }
-    if (mistake == NULL && passwords != NULL && !add_passwords(rules, passwords)) {
-        mistake = "--password-stdin wants a password on each line, in UTF-8, and at least one";
+    if (mistake == NULL && passwords != NULL) {
+        mistake = add_passwords(rules, passwords);
     }
     json_t *body = json_object();
     if (json_object_set_new(body, "rules", rules) != 0 || mistake != NULL) {
