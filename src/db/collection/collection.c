@@ -258,6 +258,18 @@ static void write_child(struct collection *collection, struct cell *cell, struct
     cell->child->is_dirty = false;
 }
 
+/* The first child from `index` on that is to be written; the count if there is none. */
+static size_t next_unwritten(const struct page *page, size_t index)
+{
+    for (; page->level > 0 && index < page->count; index++) {
+        const struct cell *cell = &page->cells[index];
+        if (cell->child != NULL && (cell->child->is_dirty || cell->number == 0)) {
+            return index;
+        }
+    }
+    return page->count;
+}
+
 /* Children first: a new page gets its number when it is written. */
 static void write_below(struct collection *collection, struct page *root, struct buf *scratch)
 {
@@ -265,14 +277,12 @@ static void write_below(struct collection *collection, struct page *root, struct
     steps[0] = (struct step){root, 0};
     for (size_t depth = 1;;) {
         struct step *step = &steps[depth - 1];
-        if (step->page->level > 0 && step->index < step->page->count) {
-            const struct cell *cell = &step->page->cells[step->index++];
-            if (cell->child != NULL && (cell->child->is_dirty || cell->number == 0)) {
-                steps[depth++] = (struct step){cell->child, 0};
-            }
+        step->index = next_unwritten(step->page, step->index);
+        if (step->index < step->page->count) {
+            steps[depth++] = (struct step){step->page->cells[step->index].child, 0};
         } else if (--depth > 0) {
             step = &steps[depth - 1];
-            write_child(collection, &step->page->cells[step->index - 1], scratch);
+            write_child(collection, &step->page->cells[step->index++], scratch);
         } else {
             return;
         }

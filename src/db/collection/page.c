@@ -7,19 +7,67 @@
 #define LEAF_CELL_WEIGHT  2
 #define INNER_CELL_WEIGHT 8
 
-static inline uint64_t read_varint(struct reader *r)
+/* Decoding is the largest cost of most commands, so these work on plain pointers. Each returns
+ * where the next field begins, or NULL if this one is malformed. */
+static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, uint64_t *out_value)
 {
+    if (__builtin_expect(at < end && *at < 0x80, 1)) {
+        *out_value = *at;
+        return at + 1;
+    }
     uint64_t value = 0;
-    for (unsigned shift = 0; shift < PAGE_NUMBER_BITS && r->at < r->end; shift += 7) {
-        const uint8_t byte = *r->at++;
+    for (unsigned shift = 0; shift < PAGE_NUMBER_BITS && at < end; shift += 7) {
+        const uint8_t byte = *at++;
         value |= (uint64_t)(byte & 0x7f) << shift;
         if (byte < 0x80) {
-            r->failed = r->failed || (byte == 0 && shift > 0);
-            return value;
+            *out_value = value;
+            return byte != 0 ? at : NULL;
         }
     }
-    r->failed = true;
-    return 0;
+    return NULL;
+}
+
+static inline const uint8_t *take_sized(const uint8_t *at, const uint8_t *end, struct bytes *out)
+{
+    uint64_t size = 0;
+    at = take_varint(at, end, &size);
+    if (at == NULL || size > (size_t)(end - at)) {
+        return NULL;
+    }
+    *out = bytes_of(at, size);
+    return at + size;
+}
+
+static const uint8_t *take_entries(const uint8_t *at, const uint8_t *end, struct page *page)
+{
+    const struct cell *last = page->cells + page->count;
+    for (struct cell *cell = page->cells; cell < last && at != NULL; cell++) {
+        at = take_sized(at, end, &cell->key);
+        at = at != NULL ? take_sized(at, end, &cell->value) : NULL;
+        cell->child = NULL;
+        cell->stored_end = at;
+    }
+    return at;
+}
+
+static const uint8_t *take_children(const uint8_t *at, const uint8_t *end, struct page *page)
+{
+    const struct cell *last = page->cells + page->count;
+    for (struct cell *cell = page->cells; cell < last; cell++) {
+        uint64_t number = 0;
+        uint64_t count = 0;
+        at = take_sized(at, end, &cell->key);
+        at = at != NULL ? take_varint(at, end, &number) : NULL;
+        at = at != NULL ? take_varint(at, end, &count) : NULL;
+        if (at == NULL || number == 0 || count == 0) {
+            return NULL;
+        }
+        cell->number = number;
+        cell->count = count;
+        cell->child = NULL;
+        cell->stored_end = at;
+    }
+    return page->cells[0].key.size == 0 ? at : NULL;
 }
 
 static inline uint8_t *put_varint(uint8_t *at, uint64_t value)
@@ -58,36 +106,46 @@ bool page_decode(struct page *page, struct bytes in)
         return false;
     }
     reserve(page, count);
-    for (size_t i = 0; i < count; i++) {
-        struct cell *cell = &page->cells[i];
-        cell->child = NULL;
-        cell->key = read_bytes(&r, read_varint(&r));
-        if (page->level == 0) {
-            cell->value = read_bytes(&r, read_varint(&r));
-            continue;
-        }
-        cell->number = read_varint(&r);
-        cell->count = read_varint(&r);
-        r.failed = r.failed || cell->number == 0 || cell->count == 0;
-    }
     page->count = count;
-    return reader_is_done(&r) && (page->level == 0 || page->cells[0].key.size == 0);
+    if ((page->level == 0 ? take_entries : take_children)(r.at, r.end, page) != r.end) {
+        page->count = 0;
+        return false;
+    }
+    return true;
+}
+
+static void append_cell(struct buf *out, const struct cell *cell, uint8_t level)
+{
+    uint8_t *start = buf_reserve(out, cell_weight(cell, level) + (size_t)3 * VARINT_SIZE_MAX);
+    uint8_t *at = put_sized(start, cell->key);
+    at = level == 0 ? put_sized(at, cell->value)
+                    : put_varint(put_varint(at, cell->number), cell->count);
+    buf_added(out, (size_t)(at - start));
+}
+
+/* Whether the cell is unchanged, and was stored at `at` with a key size of one byte. */
+static bool is_stored_at(const struct cell *cell, const uint8_t *at)
+{
+    return cell->key.data == at + 1 && cell->child == NULL && cell->stored_end != NULL;
 }
 
 void page_encode(const struct page *page, struct buf *out)
 {
     Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
-    uint8_t *start = buf_reserve(out, 2 + page_weight(page) + page->count * 3 * VARINT_SIZE_MAX);
-    uint8_t *at = start;
-    *at++ = page->level;
-    *at++ = (uint8_t)page->count;
-    for (size_t i = 0; i < page->count; i++) {
-        const struct cell *cell = &page->cells[i];
-        at = put_sized(at, cell->key);
-        at = page->level == 0 ? put_sized(at, cell->value)
-                              : put_varint(put_varint(at, cell->number), cell->count);
+    buf_append_uint(out, page->level | page->count << 8, 2);
+    const struct cell *last = page->cells + page->count;
+    for (const struct cell *cell = page->cells; cell < last;) {
+        append_cell(out, cell, page->level);
+        /* Most cells are as they were stored, and are copied in one piece. */
+        const uint8_t *from = cell++->stored_end;
+        const uint8_t *to = from;
+        if (from != NULL) {
+            while (cell < last && is_stored_at(cell, to)) {
+                to = cell++->stored_end;
+            }
+            buf_append(out, bytes_of(from, (size_t)(to - from)));
+        }
     }
-    buf_added(out, (size_t)(at - start));
 }
 
 void page_deinit(struct page *page)
@@ -147,7 +205,14 @@ uint64_t page_entries(const struct page *page)
 
 uint64_t varint_read(struct reader *r)
 {
-    return read_varint(r);
+    uint64_t value = 0;
+    const uint8_t *next = r->failed ? NULL : take_varint(r->at, r->end, &value);
+    if (next == NULL) {
+        r->failed = true;
+        return 0;
+    }
+    r->at = next;
+    return value;
 }
 
 void varint_append(struct buf *out, uint64_t value)

@@ -26,7 +26,9 @@ struct cell {
             uint64_t count;  /* Entries below the child. */
         };
     };
-    struct page *child; /* NULL = not loaded. */
+    struct page *child; /* NULL = not loaded; then `number` and `count` are as stored. */
+    /* In the bytes that it was decoded from. NULL = it is new, or has a new key or value. */
+    const uint8_t *stored_end;
 };
 
 struct page {

@@ -255,6 +255,7 @@ static bool merge(struct tree *tree, struct page *parent, size_t index)
     }
     if (right->level > 0) {
         right->cells[0].key = cell->key;
+        right->cells[0].stored_end = NULL;
     }
     page_insert(left, left->count, right->cells, right->count);
     parent->cells[index].count += cell->count;
@@ -312,6 +313,7 @@ static void replace(struct tree *tree, const struct path *path, struct bytes val
         return;
     }
     cell->value = keep(tree, value);
+    cell->stored_end = NULL;
     note_change(tree, path, 0);
     if (value.size > size_before) {
         split_upwards(tree, path);
