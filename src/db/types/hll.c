@@ -95,28 +95,76 @@ static void raise_register(struct hll *hll, size_t index, uint32_t rank)
     hll->registers[index] = (uint8_t)(rank > hll->registers[index] ? rank : hll->registers[index]);
 }
 
+struct run {
+    size_t length;
+    uint8_t rank;
+};
+
+static inline struct run read_run(struct reader *r)
+{
+    const uint32_t code = read_u8(r);
+    if ((code & RUN_VALUE) != 0) {
+        return (struct run){(code & 3) + 1, (uint8_t)((code >> 2 & 0x1f) + 1)};
+    }
+    const size_t high = code & 0x3f;
+    return (struct run){((code & RUN_LONG_ZEROS) != 0 ? high << 8 | read_u8(r) : high) + 1, 0};
+}
+
+/* Passes over runs, eight at a time, while they have one byte each and end at `limit` or before.
+ * They begin at register `index`; returns the register behind them. */
+static size_t skip_runs(struct reader *r, size_t index, size_t limit)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    const uint64_t pairs = UINT64_C(0x0001000100010001);
+    const uint8_t *at = r->at;
+    for (uint64_t codes = 0; (size_t)(r->end - at) >= sizeof codes; at += sizeof codes) {
+        memcpy(&codes, at, sizeof codes);
+        const uint64_t are_values = codes >> 7 & ones;
+        const uint64_t are_long = codes >> 6 & ones & ~are_values;
+        const uint64_t lengths = (codes & (ones * 0x3f - are_values * 0x3c)) + ones;
+        const size_t sum = ((lengths + (lengths >> 8)) & pairs * 0xff) * pairs >> 48;
+        if (are_long != 0 || index + sum > limit) {
+            break;
+        }
+        index += sum;
+    }
+    r->at = at;
+    return index;
+}
+
+bool hll_sparse_covers(struct bytes stored, struct hll_update update)
+{
+    struct reader r = reader_of(stored);
+    (void)read_bytes(&r, HLL_HEADER_SIZE);
+    size_t index = 0;
+    while (reader_left(&r) > 0 && !r.failed) {
+        index = skip_runs(&r, index, index <= update.index ? update.index : HLL_REGISTERS);
+        for (size_t i = 0; i < sizeof(uint64_t) && reader_left(&r) > 0; i++) {
+            const struct run run = read_run(&r);
+            if (index <= update.index && update.index < index + run.length &&
+                run.rank < update.rank) {
+                return false;
+            }
+            index += run.length;
+        }
+    }
+    return !r.failed && index == HLL_REGISTERS;
+}
+
 static bool merge_sparse(struct hll *hll, struct bytes stored)
 {
     struct reader r = reader_of(stored);
     (void)read_bytes(&r, HLL_HEADER_SIZE);
     size_t index = 0;
     while (reader_left(&r) > 0) {
-        const uint32_t code = read_u8(&r);
-        size_t run = code & 0x3f;
-        uint32_t rank = 0;
-        if ((code & RUN_VALUE) != 0) {
-            run = code & 3;
-            rank = (code >> 2 & 0x1f) + 1;
-        } else if ((code & RUN_LONG_ZEROS) != 0) {
-            run = run << 8 | read_u8(&r);
-        }
-        if (r.failed || run >= HLL_REGISTERS - index) {
+        const struct run run = read_run(&r);
+        if (r.failed || run.length > HLL_REGISTERS - index) {
             return false;
         }
-        for (size_t i = 0; rank > 0 && i <= run; i++) {
-            raise_register(hll, index + i, rank);
+        for (size_t i = 0; run.rank > 0 && i < run.length; i++) {
+            raise_register(hll, index + i, run.rank);
         }
-        index += run + 1;
+        index += run.length;
     }
     return index == HLL_REGISTERS;
 }

@@ -33,6 +33,8 @@ bool hll_is_dense(struct bytes stored);
 uint8_t hll_dense_register(struct bytes stored, size_t index);
 /* Sets a register of a dense sketch in place, and drops its cached count. */
 void hll_dense_set(uint8_t *stored, struct hll_update update);
+/* True when a sparse sketch is valid, and the update would not change it. */
+bool hll_sparse_covers(struct bytes stored, struct hll_update update);
 /* False when the header holds no current count. */
 bool hll_cached_count(struct bytes stored, int64_t *out_count);
 /* Raises each register to that of a stored sketch. False: it is corrupt, and `hll` of no use. */

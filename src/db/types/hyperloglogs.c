@@ -9,6 +9,8 @@
 
 /* Keys of one PFCOUNT or PFMERGE: each costs a pass over all registers. */
 #define HLL_KEYS_MAX 4096
+/* Looking up more elements in a sparse sketch costs more than decoding it. */
+#define LOOKUPS_MAX 8
 
 /* A key opened as a sketch. */
 struct sketch {
@@ -85,10 +87,24 @@ static int add_to_dense(struct sketch *sketch, const struct request *request, st
     return err;
 }
 
+static bool changes_nothing(struct bytes sparse, const struct request *request)
+{
+    bool is_covered = request->arg_count > 1 && request->arg_count <= 1 + LOOKUPS_MAX;
+    for (size_t i = 1; i < request->arg_count && is_covered; i++) {
+        is_covered = hll_sparse_covers(sparse, hll_update_of(request->args[i]));
+    }
+    return is_covered;
+}
+
 static int add(struct sketch *sketch, const struct request *request, struct buf *reply)
 {
     if (sketch->stored.size > 0 && hll_is_dense(sketch->stored)) {
         return add_to_dense(sketch, request, reply);
+    }
+    if (sketch->stored.size > 0 && changes_nothing(sketch->stored, request)) {
+        work_add(sketch->string.machine, 0, HLL_REGISTERS); /* The same as for decoding it. */
+        reply_integer(reply, 0);
+        return Q_OK;
     }
     struct hll hll = {0};
     if (!sketch_merge(sketch, &hll, reply)) {

@@ -57,6 +57,26 @@ TEST(counts_and_sizes_are_those_of_redis)
     EXPECT(hll_count(&hll) == INT64_MAX);
 }
 
+/* A lookup without decoding must say what decoding says, also of a damaged sketch. */
+static void check_lookups(struct prng *prng, struct bytes stored)
+{
+    if (!hll_has_header(stored) || hll_is_dense(stored)) {
+        return;
+    }
+    struct hll hll = {0};
+    const bool is_valid = hll_merge(&hll, stored);
+    for (size_t i = 0; i < 40; i++) {
+        size_t index = i == 0 ? 0 : i == 1 ? HLL_REGISTERS - 1 : prng_below(prng, HLL_REGISTERS);
+        while (i % 2 == 1 && index + 1 < HLL_REGISTERS && hll.registers[index] == 0) {
+            index++;
+        }
+        struct hll_update update = {(uint16_t)index, hll.registers[index]};
+        REQUIRE(hll_sparse_covers(stored, update) == is_valid);
+        update.rank++;
+        REQUIRE(!hll_sparse_covers(stored, update));
+    }
+}
+
 TEST(any_registers_survive_encoding_and_damage_is_harmless)
 {
     for (uint64_t seed = 0; seed < seeds_count(100, 20000); seed++) {
@@ -75,9 +95,12 @@ TEST(any_registers_survive_encoding_and_damage_is_harmless)
         hll_encode(&hll, &stored);
         EXPECT(hll_has_header(buf_bytes(&stored)) && hll_merge(&again, buf_bytes(&stored)));
         EXPECT(memcmp(hll.registers, again.registers, HLL_REGISTERS) == 0);
+        check_lookups(&prng, buf_bytes(&stored));
         const struct bytes cut = bytes_of(stored.data, prng_below(&prng, buf_size(&stored)));
         EXPECT(!hll_has_header(cut) || !hll_merge(&again, cut));
         stored.data[prng_below(&prng, buf_size(&stored))] = (uint8_t)prng_next(&prng);
+        check_lookups(&prng, cut);
+        check_lookups(&prng, buf_bytes(&stored));
         if (hll_has_header(buf_bytes(&stored)) && hll_merge(&again, buf_bytes(&stored))) {
             EXPECT(hll_count(&again) >= 0);
         }
