@@ -113,7 +113,8 @@ struct notifications {
 static uint8_t find_event(struct bytes name)
 {
     for (size_t i = EVENT_SET; i < EVENT_COUNT; i++) {
-        if (bytes_equal(name, bytes_of_text(EVENTS[i].name))) {
+        const bool may_be = name.size > 0 && name.data[0] == (uint8_t)EVENTS[i].name[0];
+        if (may_be && bytes_equal(name, bytes_of_text(EVENTS[i].name))) {
             return (uint8_t)i;
         }
     }
