@@ -3,7 +3,8 @@
 #
 # It is made of the room src/client and of the few files of others that it needs; nothing in it ends
 # a process. Its objects are compiled for themselves: position-independent, all symbols hidden.
-file(GLOB client_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/client/*.c)
+file(GLOB client_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/client/*.c
+  ${CMAKE_SOURCE_DIR}/src/tls/*.c)
 add_library(client_objects OBJECT ${client_sources}
   src/base/bytes.c src/base/glob.c src/base/os/clock.c src/base/os/heap_try.c
   src/core/cluster/slot.c src/db/command.c src/db/key_spec.c src/wire/resp_reply.c)
@@ -21,17 +22,24 @@ target_include_directories(client_objects PRIVATE
 add_library(libquorate_shared SHARED $<TARGET_OBJECTS:client_objects>)
 set_target_properties(libquorate_shared PROPERTIES OUTPUT_NAME quorate LINKER_LANGUAGE C
   VERSION ${PROJECT_VERSION} SOVERSION 0.1)
+target_link_libraries(libquorate_shared PRIVATE ${SSL_LIBRARIES})
 target_link_options(libquorate_shared PRIVATE
   LINKER:--gc-sections,--no-undefined,-z,relro,-z,now,-z,noexecstack)
 
-# One object, whose inner names are local: they cannot clash with those of a program.
+# Two objects, whose inner names are local: they cannot clash with those of a program. The one with
+# quorate_set_tls is linked only into programs that call it, so the others need no OpenSSL.
+set(objects $<TARGET_OBJECTS:client_objects>)
+set(of_tls "src/tls/[a-z_]+[.]c|_tls[.]c")
 set(client_archive ${CMAKE_BINARY_DIR}/libquorate.a)
 add_custom_command(OUTPUT ${client_archive}
   COMMAND ${CMAKE_LINKER} -r --gc-sections --gc-keep-exported -o libquorate.o
-    $<TARGET_OBJECTS:client_objects>
+    "$<FILTER:${objects},EXCLUDE,${of_tls}>"
+  COMMAND ${CMAKE_LINKER} -r --gc-sections --gc-keep-exported -o libquorate_tls.o
+    "$<FILTER:${objects},INCLUDE,${of_tls}|/(transport|heap_try)[.]c>"
   COMMAND ${CMAKE_OBJCOPY} --localize-hidden libquorate.o
+  COMMAND ${CMAKE_OBJCOPY} --localize-hidden libquorate_tls.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${client_archive}
-  COMMAND ${CMAKE_AR} rcs ${client_archive} libquorate.o
+  COMMAND ${CMAKE_AR} rcs ${client_archive} libquorate.o libquorate_tls.o
   DEPENDS client_objects $<TARGET_OBJECTS:client_objects>
   WORKING_DIRECTORY ${CMAKE_BINARY_DIR} COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(libquorate ALL DEPENDS libquorate_shared ${client_archive})
@@ -47,6 +55,7 @@ Description: C client of Quorate, a replicated key-value store
 Version: ${PROJECT_VERSION}
 Cflags: -I\${includedir}
 Libs: -L\${libdir} -lquorate
+Libs.private: -lssl -lcrypto
 ")
 
 install(TARGETS libquorate_shared LIBRARY DESTINATION ${QUORATE_LIBDIR} COMPONENT library

@@ -27,11 +27,12 @@ ROOMS = {
     "db": ["base/", "core/", "db/", "store/engine.h"],
     "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal.h"],
     "front": ["base/", "db/", "front/", "node/", "wire/"],
-    "net": ["base/", "net/", "wire/frame.h"],
-    "cli": ["base/", "cli/", "client/transport.h", "db/types/type.h", "wire/"],
-    "client": ["base/", "client/", "core/cluster/slot.h", "db/command.h", "wire/"],
+    "tls": ["base/", "tls/"],
+    "net": ["base/", "net/", "tls/", "wire/frame.h"],
+    "cli": ["base/", "cli/", "client/transport.h", "db/types/type.h", "tls/", "wire/"],
+    "client": ["base/", "client/", "core/cluster/slot.h", "db/command.h", "tls/", "wire/"],
     "server": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "net/", "cli/",
-               "server/"],
+               "server/", "tls/"],
     "sim": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "sim/"],
 }
 # The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
@@ -49,6 +50,7 @@ NOT_OF_ROOM = {
     "front": ["base/os/clock.h", "base/os/file.h"],
     # These end the process, which is that of a user of the library.
     "client": ["base/os/heap.h", "base/os/buf.h", "base/os/log.h", "base/check.h"],
+    "tls": ["base/os/heap.h", "base/os/buf.h", "base/os/log.h", "base/check.h"],
 }
 
 # Where a library may be seen: elsewhere we use our own interface to it.
@@ -60,7 +62,7 @@ LIBRARIES = {
     r"ini\.h": r"src/(server|cli)/",
     r"editline/.*": r"src/cli/shell/shell_line\.c$",
     r"curl/.*": r"src/cli/http_client\.c$",
-    r"openssl/.*": r"src/server/password_worker\.c$",
+    r"openssl/.*": r"src/(tls/|cli/cert/|server/password_worker\.c$)",
     r"jemalloc/.*": r"src/server/allocator\.c$",
     r"lua5\.1/.*": r"(src/db/script|tests)/",
     r"sha1\.h": r"src/db/script/source\.c$",

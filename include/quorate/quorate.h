@@ -154,6 +154,16 @@ QUORATE_API int quorate_set_keyspace(struct quorate *db, const char *name_or_num
 /* Who the handle is to the cluster; `user` NULL = default. Both are copied. Before the first
  * request only. While the cluster does not accept them, requests end with QUORATE_REFUSED. */
 QUORATE_API int quorate_set_credentials(struct quorate *db, const char *user, const char *password);
+/* Makes all connections TLS. Each node must show a certificate for the host that it is dialled by,
+ * from a CA of `ca_file` (NULL: of the system). `cert_file` and `key_file` are a client
+ * certificate, or both NULL. The PEM files are read during the call. The first call comes before
+ * the first request; later ones replace the files for new connections. If the first fails, the
+ * handle sends nothing until one succeeds. Programs that call it and link statically need -lssl
+ * -lcrypto. */
+QUORATE_API int quorate_set_tls(struct quorate *db,
+                                const char *ca_file,
+                                const char *cert_file,
+                                const char *key_file);
 /* enum quorate_level; max_stale_ms is for QUORATE_LOCAL. Writes to raft keyspaces are linearizable
  * whatever the handle says. */
 QUORATE_API int quorate_set_level(struct quorate *db, int level, uint32_t max_stale_ms);

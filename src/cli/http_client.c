@@ -1,6 +1,7 @@
 #include "cli/http_client.h"
 
 #include "base/err.h"
+#include "cli/cli_tls.h"
 #include "cli/credentials.h"
 #include "cli/resp_info.h"
 
@@ -12,6 +13,8 @@
 
 #define ANSWER_SIZE_MAX ((size_t)64 * 1024 * 1024)
 #define LIBRARY         "libcurl.so.4"
+/* What a port that requires TLS answers to plain HTTP. */
+#define STATUS_UPGRADE_REQUIRED 426
 
 /* clang-format off */
 #define FUNCTIONS(X) X(global_init) X(easy_init) X(easy_setopt) X(easy_perform) X(easy_getinfo) \
@@ -69,10 +72,25 @@ static struct curl_slist *headers_of(const struct http_call *call)
     return list;
 }
 
+static void set_tls(CURL *handle)
+{
+    const struct cli_tls files = cli_tls_files();
+    (void)curl.easy_setopt(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    if (files.ca != NULL) {
+        (void)curl.easy_setopt(handle, CURLOPT_CAINFO, files.ca);
+        (void)curl.easy_setopt(handle, CURLOPT_CAPATH, NULL); /* Not the system's as well. */
+    }
+    (void)curl.easy_setopt(handle, CURLOPT_SSLCERT, files.cert);
+    (void)curl.easy_setopt(handle, CURLOPT_SSLKEY, files.key);
+}
+
 static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *body)
 {
     char url[600];
-    (void)snprintf(url, sizeof url, "http://%s/", call->address);
+    (void)snprintf(url, sizeof url, "%s://%s/", cli_tls_is_on() ? "https" : "http", call->address);
+    if (cli_tls_is_on()) {
+        set_tls(handle);
+    }
     struct curl_slist *headers = headers_of(call);
     (void)curl.easy_setopt(handle, CURLOPT_URL, url);
     (void)curl.easy_setopt(handle, CURLOPT_REQUEST_TARGET, call->path);
@@ -93,6 +111,16 @@ static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *
     const CURLcode code = curl.easy_perform(handle);
     curl.slist_free_all(headers);
     return code;
+}
+
+/* Of the failures that come before the server reads a request, also in TLS 1.3, where a refused
+ * client certificate shows only after the request was sent. */
+static bool is_tls_failure(CURLcode code, const char *detail)
+{
+    return code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
+           code == CURLE_SSL_CERTPROBLEM || code == CURLE_SSL_CACERT_BADFILE ||
+           (code == CURLE_RECV_ERROR && strstr(detail, "alert") != NULL &&
+            (strstr(detail, "certificate") != NULL || strstr(detail, "unknown ca") != NULL));
 }
 
 /* The result of a call that has failed. Once the request has left, it may have been done. */
@@ -147,18 +175,33 @@ int http_call(const struct http_call *call,
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, load_curl);
+    const struct transport_tls *tls = NULL;
+    if (!cli_tls_transport(&tls, error, error_size)) { /* Its messages are better than libcurl's. */
+        return Q_EINVAL;
+    }
     CURL *handle = curl.is_loaded ? curl.easy_init() : NULL;
     if (handle == NULL) {
         (void)snprintf(error, error_size, "cannot load " LIBRARY ": install libcurl");
         return Q_EINVAL;
     }
     struct buf body = {0};
+    char detail[CURL_ERROR_SIZE] = "";
+    (void)curl.easy_setopt(handle, CURLOPT_ERRORBUFFER, detail);
     const CURLcode code =
         is_address(call->address) ? perform(handle, call, &body) : CURLE_URL_MALFORMAT;
-    const int result = code == CURLE_OK ? Q_OK : explain(handle, code, call, error, error_size);
+    long status = 0;
+    (void)curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
+    int result = Q_EUNAVAILABLE;
+    if (is_tls_failure(code, detail)) {
+        const bool is_plain = strstr(detail, "wrong version number") != NULL;
+        (void)snprintf(error, error_size, "no TLS connection to %s: %s", call->address,
+                       is_plain ? "it does not speak TLS" : detail);
+    } else if (status == STATUS_UPGRADE_REQUIRED && tls == NULL) {
+        (void)snprintf(error, error_size, "%s requires TLS" CLI_TLS_HINT, call->address);
+    } else {
+        result = code == CURLE_OK ? Q_OK : explain(handle, code, call, error, error_size);
+    }
     if (result == Q_OK) {
-        long status = 0;
-        (void)curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
         (void)buf_reserve(&body, 1); /* Callers may look at an empty body. */
         *out_answer = (struct http_answer){.status = (int)status, .body = body};
     } else {

@@ -3,10 +3,12 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/cli_tls.h"
 #include "cli/credentials.h"
 #include "cli/resp_batch.h"
 #include "cli/socket.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 int resp_connection_send(struct resp_connection *connection, struct bytes commands, int timeout_ms)
@@ -135,10 +137,20 @@ static int enter(struct resp_connection *connection,
     (void)snprintf(number, sizeof number, "%u", (unsigned)keyspace);
     const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(number)};
     struct bytes login[3];
+    errno = 0;
     int result =
         credentials_command(login) ? expect_status(connection, login, 3, timeout_ms) : Q_OK;
     if (result == Q_OK) {
         result = expect_status(connection, words, 2, timeout_ms);
+    }
+    if (result == Q_EUNKNOWN && errno == EPROTO) { /* TLS 1.3 refuses a client only now. */
+        (void)snprintf(error, error_size, "no TLS connection to %s: %s", address,
+                       transport_failure(&connection->transport, EPROTO));
+        return Q_EUNAVAILABLE;
+    }
+    if (resp_connection_failed(connection, "ERR this port requires TLS")) {
+        (void)snprintf(error, error_size, "%s requires TLS" CLI_TLS_HINT, address);
+        return Q_EUNAVAILABLE;
     }
     if (result == Q_EUNKNOWN) {
         (void)snprintf(error, error_size, "%s does not answer as a Redis server would", address);
@@ -162,10 +174,25 @@ int resp_connection_dial(const char *address,
                          char *error,
                          size_t error_size)
 {
+    const struct transport_tls *tls = NULL;
+    *out_connection = NULL;
+    return cli_tls_transport(&tls, error, error_size)
+               ? resp_connection_dial_with(address, tls, timeout_ms, out_connection, error,
+                                           error_size)
+               : Q_EINVAL;
+}
+
+int resp_connection_dial_with(const char *address,
+                              const struct transport_tls *tls,
+                              int timeout_ms,
+                              struct resp_connection **out_connection,
+                              char *error,
+                              size_t error_size)
+{
     struct transport transport;
     *out_connection = NULL;
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
-    const int result = socket_dial(address, until_ms, &transport, error, error_size);
+    const int result = socket_dial_with(address, tls, until_ms, &transport, error, error_size);
     if (result != Q_OK) {
         return result;
     }

@@ -42,6 +42,13 @@ int resp_connection_dial(const char *address,
                          struct resp_connection **out_connection,
                          char *error,
                          size_t error_size);
+/* As resp_connection_dial, to a server that is no node: with `tls`, or plain if that is NULL. */
+int resp_connection_dial_with(const char *address,
+                              const struct transport_tls *tls,
+                              int timeout_ms,
+                              struct resp_connection **out_connection,
+                              char *error,
+                              size_t error_size);
 /* NULL is fine. */
 void resp_connection_free(struct resp_connection *connection);
 

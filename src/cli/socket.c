@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/cli_tls.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -30,9 +31,23 @@ static bool wait_for(int fd, short events, uint64_t until_ms)
 int socket_dial(
     const char *address, uint64_t until_ms, struct transport *out, char *error, size_t size)
 {
-    int result = transport_open(out, address, error, size);
+    const struct transport_tls *tls = NULL;
+    *out = (struct transport){.fd = -1};
+    return cli_tls_transport(&tls, error, size)
+               ? socket_dial_with(address, tls, until_ms, out, error, size)
+               : Q_EINVAL;
+}
+
+int socket_dial_with(const char *address,
+                     const struct transport_tls *tls,
+                     uint64_t until_ms,
+                     struct transport *out,
+                     char *error,
+                     size_t size)
+{
+    int result = transport_open(out, address, tls, error, size);
     while (result == Q_OK && !out->is_connected) {
-        const bool goes_on = wait_for(out->fd, POLLOUT, until_ms)
+        const bool goes_on = wait_for(out->fd, out->awaits_input ? POLLIN : POLLOUT, until_ms)
                                  ? transport_advance(out, error, size)
                                  : transport_try_next(out, ETIMEDOUT, error, size);
         result = goes_on ? Q_OK : Q_EUNAVAILABLE;
@@ -48,7 +63,7 @@ bool socket_reaches(const char *address, int timeout_ms)
     char error[200];
     struct transport transport;
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
-    const int result = socket_dial(address, until_ms, &transport, error, sizeof error);
+    const int result = socket_dial_with(address, NULL, until_ms, &transport, error, sizeof error);
     transport_close(&transport);
     return result == Q_OK;
 }

@@ -5,10 +5,17 @@
 #include "base/os/buf.h"
 #include "client/transport.h"
 
-/* Connects to HOST:PORT. Q_OK: the caller calls transport_close; Q_EINVAL, Q_EUNAVAILABLE: `error`
- * says why. */
+/* Connects to HOST:PORT, with TLS if cli/cli_tls.h says so. Q_OK: the caller calls transport_close;
+ * Q_EINVAL, Q_EUNAVAILABLE: `error` says why. */
 int socket_dial(
     const char *address, uint64_t until_ms, struct transport *out, char *error, size_t size);
+/* The same for a server that is no node: with `tls`, or plain if that is NULL. */
+int socket_dial_with(const char *address,
+                     const struct transport_tls *tls,
+                     uint64_t until_ms,
+                     struct transport *out,
+                     char *error,
+                     size_t size);
 /* Whether anybody takes connections at HOST:PORT, whatever is spoken there. */
 bool socket_reaches(const char *address, int timeout_ms);
 /* Sends all of it. A server may wait for its replies to be taken before it reads on, so what comes

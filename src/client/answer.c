@@ -318,6 +318,5 @@ void answer_connection_failed(struct quorate *db, struct connection *connection,
 
 void answer_connection_broke(struct quorate *db, struct connection *connection)
 {
-    const char *why = errno == 0 ? "it has closed the connection" : strerrordesc_np(errno);
-    answer_connection_failed(db, connection, why != NULL ? why : "it cannot be reached");
+    answer_connection_failed(db, connection, transport_failure(&connection->transport, errno));
 }

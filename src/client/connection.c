@@ -10,7 +10,11 @@
 /* Of one connection in one go, so that others get their turn. */
 #define READS_MAX 16
 
-struct connection *connection_new(struct place *place, enum route route, char *error, size_t size)
+struct connection *connection_new(struct place *place,
+                                  enum route route,
+                                  const struct transport_tls *tls,
+                                  char *error,
+                                  size_t size)
 {
     struct connection *connection = heap_try_alloc(sizeof *connection);
     struct ticket *tickets = heap_try_alloc(TICKETS_MAX * sizeof *tickets);
@@ -25,7 +29,7 @@ struct connection *connection_new(struct place *place, enum route route, char *e
     connection->tickets = tickets;
     list_init(&connection->link);
     list_init(&connection->held);
-    if (transport_open(&connection->transport, place->address, error, size) != Q_OK) {
+    if (transport_open(&connection->transport, place->address, tls, error, size) != Q_OK) {
         connection_free(connection);
         return NULL;
     }

@@ -82,7 +82,11 @@ struct connection {
 };
 
 /* Begins to connect. NULL after writing why to `error`; the caller owns the result. */
-struct connection *connection_new(struct place *place, enum route route, char *error, size_t size);
+struct connection *connection_new(struct place *place,
+                                  enum route route,
+                                  const struct transport_tls *tls,
+                                  char *error,
+                                  size_t size);
 /* Has let go of its requests before. */
 void connection_free(struct connection *connection);
 

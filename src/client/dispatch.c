@@ -75,7 +75,12 @@ static void log_in(const struct quorate *db, struct connection *connection)
 
 struct connection *dispatch_connect(struct quorate *db, struct place *place, enum route route)
 {
-    struct connection *connection = connection_new(place, route, db->trouble, sizeof db->trouble);
+    struct connection *connection = NULL;
+    if (db->lacks_tls) {
+        (void)snprintf(db->trouble, sizeof db->trouble, "quorate_set_tls has failed");
+    } else {
+        connection = connection_new(place, route, db->tls, db->trouble, sizeof db->trouble);
+    }
     if (connection == NULL) {
         place->failures++;
         place->avoid_until_ms = clock_monotonic_ms() + 1000;

@@ -100,6 +100,7 @@ void quorate_close(struct quorate *db)
     order_deinit(db);
     tokens_deinit(&db->tokens);
     poll_deinit(db);
+    transport_tls_free(db->tls);
     explicit_bzero(db->password, sizeof db->password);
     heap_try_free(db);
 }

@@ -103,6 +103,8 @@ struct quorate {
     struct keyspace keyspace;
     char user[64]; /* Empty: it does not log in. */
     char password[513];
+    struct transport_tls *tls; /* Owned; NULL = plain. */
+    bool lacks_tls;            /* It was asked for and failed: nothing may be sent in the clear. */
     int level;
     uint32_t max_stale_ms;
     uint32_t timeout_ms;

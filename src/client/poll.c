@@ -17,8 +17,8 @@
 
 void poll_register(struct quorate *db, struct connection *connection)
 {
-    const bool writes =
-        !connection->transport.is_connected || stream_bytes(&connection->out).size > 0;
+    const bool writes = connection->transport.is_connected ? stream_bytes(&connection->out).size > 0
+                                                           : !connection->transport.awaits_input;
     const uint32_t wanted = EPOLLIN | (writes ? (uint32_t)EPOLLOUT : 0);
     if (connection->is_dead || connection->transport.fd < 0 || connection->watched == wanted) {
         return;

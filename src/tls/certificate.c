@@ -1,0 +1,147 @@
+#include "tls/certificate.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Debian's bundle of all public CAs has about 220 KiB. */
+#define FILE_SIZE_MAX (4 * 1024 * 1024)
+#define HOST_FLAGS    (X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS)
+
+/* Only regular files: a node reads them on its event loop, where a pipe could block. */
+static BIO *open_file(const char *path, char *error, size_t error_size)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    struct stat status;
+    const char *reason = NULL;
+    if (fd < 0 || fstat(fd, &status) != 0) {
+        reason = strerrordesc_np(errno);
+    } else if (!S_ISREG(status.st_mode)) {
+        reason = "it is not a regular file";
+    } else if (status.st_size > (off_t)FILE_SIZE_MAX) {
+        reason = "it is larger than 4 MiB";
+    }
+    FILE *stream = reason == NULL ? fdopen(fd, "r") : NULL;
+    BIO *file = stream != NULL ? BIO_new_fp(stream, BIO_CLOSE) : NULL;
+    if (file != NULL) {
+        return file;
+    }
+    (void)snprintf(error, error_size, "cannot read %s: %s", path,
+                   reason != NULL ? reason : "out of memory");
+    if (stream != NULL) {
+        (void)fclose(stream);
+    } else if (fd >= 0) {
+        (void)close(fd);
+    }
+    return NULL;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): the type is OpenSSL's. */
+static int refuse_passphrase(char *passphrase, int size, int is_writing, void *out_was_asked)
+{
+    (void)passphrase;
+    (void)size;
+    (void)is_writing;
+    *(bool *)out_was_asked = true;
+    return -1;
+}
+
+certificate_list *certificates_read(const char *path, char *error, size_t error_size)
+{
+    BIO *file = open_file(path, error, error_size);
+    if (file == NULL) {
+        return NULL;
+    }
+    ERR_clear_error();
+    certificate_list *list = sk_X509_new_null();
+    bool was_asked = false;
+    X509 *next = PEM_read_bio_X509_AUX(file, NULL, refuse_passphrase, &was_asked);
+    while (next != NULL && sk_X509_push(list, next) > 0) {
+        next = PEM_read_bio_X509_AUX(file, NULL, refuse_passphrase, &was_asked);
+    }
+    const bool is_at_end =
+        next == NULL && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    X509_free(next);
+    BIO_free(file);
+    ERR_clear_error();
+    if (is_at_end && sk_X509_num(list) > 0) {
+        return list;
+    }
+    if (is_at_end) {
+        (void)snprintf(error, error_size,
+                       "%s has no certificate in PEM format (-----BEGIN CERTIFICATE-----)", path);
+    } else {
+        (void)snprintf(error, error_size, "certificate %d in %s is damaged or cut off",
+                       sk_X509_num(list) + 1, path);
+    }
+    certificates_free(list);
+    return NULL;
+}
+
+void certificates_free(certificate_list *certificates)
+{
+    sk_X509_pop_free(certificates, X509_free);
+}
+
+EVP_PKEY *certificate_read_key(const char *path, char *error, size_t error_size)
+{
+    BIO *file = open_file(path, error, error_size);
+    if (file == NULL) {
+        return NULL;
+    }
+    bool is_encrypted = false;
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(file, NULL, refuse_passphrase, &is_encrypted);
+    BIO_free(file);
+    ERR_clear_error();
+    if (key == NULL) {
+        (void)snprintf(error, error_size, "%s %s", path,
+                       is_encrypted ? "is encrypted; `openssl pkey` writes it without a passphrase"
+                                    : "has no private key in PEM format");
+    }
+    return key;
+}
+
+bool certificate_is_node(X509 *certificate)
+{
+    const uint32_t both = XKU_SSL_SERVER | XKU_SSL_CLIENT;
+    return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) != 0 &&
+           (X509_get_extended_key_usage(certificate) & both) == both;
+}
+
+bool certificate_has_host(X509 *certificate, const char *host)
+{
+    const int as_address = X509_check_ip_asc(certificate, host, 0);
+    if (as_address >= 0) {
+        return as_address == 1;
+    }
+    size_t size = strlen(host);
+    size -= size > 1 && host[size - 1] == '.' ? 1 : 0;
+    return size > 0 && X509_check_host(certificate, host, size, HOST_FLAGS, NULL) == 1;
+}
+
+bool certificate_has_any_name(X509 *certificate, const char *names)
+{
+    const char *separators = ", \t";
+    for (names += strspn(names, separators); *names != '\0'; names += strspn(names, separators)) {
+        const size_t size = strcspn(names, separators);
+        char name[256];
+        (void)snprintf(name, sizeof name, "%.*s", (int)size, names);
+        /* To OpenSSL a leading dot means any subdomain. */
+        if (certificate_has_host(certificate, strncmp(name, "*.", 2) == 0 ? name + 1 : name)) {
+            return true;
+        }
+        names += size;
+    }
+    return false;
+}
+
+int64_t certificate_expiry(const X509 *certificate)
+{
+    struct tm end = {0};
+    return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? (int64_t)timegm(&end) : 0;
+}
