@@ -23,6 +23,13 @@ set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined or thre
 option(QUORATE_COVERAGE "instrument for gcov" OFF)
 option(QUORATE_FAST_BUILD "line tables only, lld, and no optimisation outside hot code" OFF)
 
+# Each compiler release brings new warnings, which must not stop a user's build.
+if(QUORATE_WERROR AND NOT "${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}" MATCHES
+    "^(GNU 12|Clang 14)\\.")
+  message(STATUS "Warnings are errors only with gcc 12 and clang 14")
+  set(QUORATE_WERROR OFF)
+endif()
+
 find_program(CCACHE ccache)
 if(CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
@@ -134,9 +141,12 @@ function(cold)
   endif()
 endfunction()
 
-# llhttp: Debian 12 ships its C sources, which are compiled here with their own flags and never
-# copied. Other systems have a library, which is strict by default from version 9 on.
-if(EXISTS /usr/share/llhttp/llhttp.c)
+# llhttp: most systems have a library, which is strict by default from version 9 on. Debian 12 ships
+# only the C sources, which are compiled here with their own flags and never copied.
+pkg_check_modules(LLHTTP QUIET IMPORTED_TARGET GLOBAL libllhttp>=9)
+if(LLHTTP_FOUND)
+  add_library(llhttp ALIAS PkgConfig::LLHTTP)
+elseif(EXISTS /usr/share/llhttp/llhttp.c)
   add_library(llhttp STATIC
     /usr/share/llhttp/api.c /usr/share/llhttp/http.c /usr/share/llhttp/llhttp.c)
   target_include_directories(llhttp SYSTEM PUBLIC /usr/share/include/llhttp)
@@ -145,8 +155,7 @@ if(EXISTS /usr/share/llhttp/llhttp.c)
   target_compile_options(llhttp PRIVATE -w -fPIE)
   set_target_properties(llhttp PROPERTIES C_CLANG_TIDY "")
 else()
-  pkg_check_modules(LLHTTP REQUIRED IMPORTED_TARGET GLOBAL libllhttp>=9)
-  add_library(llhttp ALIAS PkgConfig::LLHTTP)
+  message(FATAL_ERROR "llhttp is missing: install version 9 or later, or Debian's node-llhttp")
 endif()
 
 room(q_base src/base)
@@ -210,19 +219,7 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/src/server/main.c)
     target_link_libraries(quorate PRIVATE ${allocator})
   endif()
   install(TARGETS quorate RUNTIME DESTINATION bin COMPONENT program)
-  # What the program says of itself.
-  install(CODE "
-    function(install_text path)
-      set(file \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/share/\${path}\")
-      get_filename_component(directory \"\${file}\" DIRECTORY)
-      file(MAKE_DIRECTORY \"\${directory}\")
-      message(STATUS \"Installing: \${file}\")
-      execute_process(COMMAND ${CMAKE_BINARY_DIR}/quorate \${ARGN} OUTPUT_FILE \"\${file}\"
-        COMMAND_ERROR_IS_FATAL ANY)
-    endfunction()
-    install_text(man/man1/quorate.1 manual)
-    install_text(bash-completion/completions/quorate completion bash)
-    install_text(fish/vendor_completions.d/quorate.fish completion fish)" COMPONENT program)
+  include(scripts/install_manual.cmake)
 endif()
 if(NOT QUORATE_SANITIZE AND NOT QUORATE_COVERAGE)
   include(scripts/client_library.cmake)

@@ -1,15 +1,27 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that a set of targets needs; does nothing when they are all there.
 #
-# usage: scripts/install_deps.sh run|build|runtime|test|test-long|bench|cover [--list]
+# usage: scripts/install_deps.sh run|build|runtime|deb|test|test-long|bench|cover [--list]
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
 set -euo pipefail
 
+# Names that differ between releases. Debian 12 has llhttp only as C sources. The names of Debian 13
+# also serve for its successors and for other distributions.
+if grep -qsx 'VERSION_CODENAME=bookworm' /etc/os-release; then
+    llhttp=node-llhttp
+    versioned_libraries=(librocksdb7.8 libuv1 libssl3 libcurl4)
+    clang_packages=(clang-14 libclang-rt-14-dev)
+else
+    llhttp=libllhttp-dev
+    versioned_libraries=(librocksdb9.10 libuv1t64 libssl3t64 libcurl4t64 libllhttp9.2)
+    clang_packages=(libclang-rt-dev)
+fi
+
 build_packages=(
-    gcc libc6-dev make cmake ninja-build pkg-config ccache
-    librocksdb-dev libuv1-dev node-llhttp libjansson-dev libxxhash-dev libjemalloc-dev libinih-dev
+    gcc libc6-dev make cmake ninja-build pkg-config ccache nodejs npm
+    librocksdb-dev libuv1-dev "$llhttp" libjansson-dev libxxhash-dev libjemalloc-dev libinih-dev
     libedit-dev libssl-dev libcurl4-openssl-dev
     liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev
 )
@@ -17,20 +29,22 @@ build_packages=(
 run_packages=(redis-tools curl)
 # What the built program needs, and no more: the image of containers has these.
 runtime_packages=(
-    librocksdb7.8 libuv1 libjansson4 libinih1 libjemalloc2 libedit2 libssl3 libcurl4
+    "${versioned_libraries[@]}" libjansson4 libinih1 libjemalloc2 libedit2
     liblua5.1-0 lua-cjson lua-bitop libmd0
 )
+deb_packages=(build-essential debhelper)
 test_packages=(
-    libcmocka-dev clang clang-14 clang-format clang-tidy libclang-rt-14-dev binutils lld
+    libcmocka-dev clang "${clang_packages[@]}" clang-format clang-tidy binutils lld chromium
     flake8 mypy shellcheck git patch
     python3 python3-redis python3-thrift thrift-compiler
     redis-server redis-tools libhiredis-dev nodejs npm curl
     ruby-redis libredis-perl php-cli php-redis
-    strace iproute2 e2fsprogs util-linux mount procps python3-yaml
+    strace iproute2 e2fsprogs util-linux mount procps python3-yaml systemd
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
 )
 test_long_packages=(
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
+    "${deb_packages[@]}" lintian systemd-container
 )
 bench_packages=(
     redis-server redis-tools etcd-server etcd-client python3 python3-matplotlib procps libcmocka-dev
@@ -47,6 +61,7 @@ case ${1:-} in
     build) ;;
     run) packages+=("${run_packages[@]}") ;;
     runtime) packages=("${runtime_packages[@]}") ;;
+    deb) packages+=("${deb_packages[@]}") ;;
     test) packages+=("${test_packages[@]}") ;;
     test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
