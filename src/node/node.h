@@ -116,6 +116,8 @@ struct node_options {
     uint32_t resume_delay_ms;
     /* Of the hints that it keeps for other nodes (leaderless/hints.h); 0 = no hinted handoff. */
     size_t hint_bytes_max;
+    /* No new member is let in while the map has no users: it might serve anybody meanwhile. */
+    bool joins_need_users;
     /* After a restart it serves what needs no Raft majority though too few others have said what
      * they remember of it. It still asks, and stops when its directory is an old copy. */
     bool resume_alone;

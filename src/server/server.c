@@ -183,7 +183,8 @@ static void open_users(struct server *server)
 {
     const struct password_hasher hasher =
         password_worker_init(&server->password_worker, server->loop);
-    (void)directory_new(&server->front, &hasher, server->config.skips_auth); /* The front has it. */
+    (void)directory_new(&server->front, &hasher, server->config.skips_auth,
+                        bytes_of_text(server->config.admin_password)); /* The front has it. */
     if (server->config.skips_auth) {
         log_event(LOG_WARN, "auth_skipped", "reason=\"%s\"",
                   "--skip-auth: whoever reaches this node may do everything");

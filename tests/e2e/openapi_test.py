@@ -46,6 +46,8 @@ def pages():
     ask(200, "GET", "/metrics")
     ask(200, "GET", "/readyz")
     ask(400, "GET", "/readyz?level=quorum")
+    ask(200, "GET", "/health")
+    ask(200, "GET", "/healthz")
     expect(ask(200, "GET", "/openapi.json") == API.document, "built from another file")
     wait_until(lambda: server.status(1)["map_group"]["leader"], 10, "a leader of the map")
     ask(200, "GET", "/status")
@@ -250,7 +252,7 @@ def foreign_pages():
             equal(answer["error"], "foreign_origin")
 
 
-@case("users: all but four pages need a login, and a permission")
+@case("users: all but the open pages need a login, and a permission")
 def users():
     def basic(name):
         return JSON | {"Authorization": b"Basic " + base64.b64encode(name + b":")}
@@ -268,7 +270,7 @@ def users():
     set_user(200, "default", "off")
     for template, item in API.document["paths"].items():
         here = re.sub(r"{\w+}", "1", re.sub(r"{(keyspace|name)}", "default", template))
-        if template in ("/livez", "/readyz", "/version", "/openapi.json"):
+        if template in ("/livez", "/readyz", "/health", "/healthz", "/version", "/openapi.json"):
             ask(200, "GET", here)
             continue
         headers = basic(b"guest") | (BYTES if "{key}" in template else {})
@@ -276,6 +278,16 @@ def users():
             ask(401, method.upper(), here)
             ask(403, method.upper(), here, headers, b'[{"op": "get", "key": "k"}]')
     set_user(200, "default", "on", basic(b"root"))
+    records = "/v1/cluster/user-records"
+    guest = next(user for user in ask(200, "GET", records)["users"] if user["name"] == "guest")
+    expect(not ask(200, "POST", records, JSON, json.dumps(guest))["added"])
+    for size in range(0, len(guest["record"]), 4):
+        ask(400, "POST", records, JSON, json.dumps(guest | {"record": guest["record"][:size]}))
+    ask(400, "POST", records, JSON, json.dumps(guest | {"name": "other"}))
+    ask(413, "POST", records, JSON, TOO_MUCH)
+    ask(415, "POST", records, BYTES, b"{}")
+    ask(200, "DELETE", f"{path}/guest")
+    expect(ask(200, "POST", records, JSON, json.dumps(guest))["added"])
     ask(200, "DELETE", f"{path}/guest")
     ask(404, "DELETE", f"{path}/guest")
     ask(409, "DELETE", f"{path}/default")

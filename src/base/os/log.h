@@ -1,6 +1,6 @@
 /* Logging on stderr: one event a line, `time level event key=value...` (logfmt) or JSON.
  *
- * Only node, net and server log. Event names are stable: they are documented in
+ * Only node, net, server and front/acl log. Event names are stable: they are documented in
  * docs/reference/logs.
  */
 #ifndef Q_BASE_OS_LOG_H

@@ -2,7 +2,9 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/os/log.h"
 #include "front/acl/http_access.h"
+#include "front/acl/initial_admin.h"
 #include "front/acl/resp_access.h"
 #include "front/acl/user_change.h"
 
@@ -11,11 +13,6 @@ static const struct cluster_user open_default = {.name = USER_DEFAULT,
                                                  .takes_any_password = true,
                                                  .keys = "~*",
                                                  .commands = "+@all"};
-
-static uint64_t now_of(const struct front *front)
-{
-    return front->env->monotonic_ms(front->env->context);
-}
 
 /* The one behind `session`, or the first when that is NULL; NULL at the end. */
 static struct session *next_session(struct front *front, struct session *session)
@@ -85,15 +82,22 @@ static void follow(struct directory *directory, const struct cluster_map *map)
         review(s, was_anonymous);
     }
     heap_free(before);
+    const struct user *anonymous = directory->anonymous;
+    if (directory->initial != NULL && anonymous != NULL && anonymous->is_admin) {
+        log_event(LOG_WARN, "cluster_open", "reason=\"%s\"",
+                  "the user default may do everything without a password; --admin-password-file "
+                  "counts only while a cluster has no users: run quorate user set default off");
+    }
 }
 
 /* Those that wait for a first map, when it is there or their time is up. */
 static void wake_waiting(struct directory *directory)
 {
     struct front *front = directory->front;
-    const uint64_t now_ms = now_of(front);
+    const uint64_t now_ms = directory_now_ms(directory);
     for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
-        if (s->login.is_waiting && (directory->has_map || now_ms >= s->login.map_until_ms)) {
+        const bool awaits_map = s->login.is_waiting && s->login.attempt == NULL;
+        if (awaits_map && (directory->has_map || now_ms >= s->login.map_until_ms)) {
             s->login.is_waiting = false;
             session_wake(s);
         }
@@ -102,7 +106,8 @@ static void wake_waiting(struct directory *directory)
 
 struct directory *directory_new(struct front *front,
                                 const struct password_hasher *hasher,
-                                bool is_open_to_all)
+                                bool is_open_to_all,
+                                struct bytes admin_password)
 {
     struct directory *directory = heap_alloc(sizeof *directory);
     directory->front = front;
@@ -112,6 +117,9 @@ struct directory *directory_new(struct front *front,
     list_init(&directory->attempts_hashing);
     list_init(&directory->attempts_waiting);
     list_init(&directory->changes);
+    if (admin_password.size > 0) {
+        directory->initial = initial_admin_new(directory, admin_password);
+    }
     front->directory = directory;
     directory_turn(directory);
     return directory;
@@ -123,6 +131,7 @@ void directory_free(struct directory *directory)
         return;
     }
     Q_CHECK(list_is_empty(&directory->attempts_hashing) && list_is_empty(&directory->changes));
+    initial_admin_free(directory->initial);
     heap_free(directory->users);
     heap_free(directory);
 }
@@ -131,25 +140,55 @@ void directory_turn(struct directory *directory)
 {
     const struct cluster_map *map = node_map(directory->front->node);
     const bool had_map = directory->has_map;
-    if (map != NULL && (!had_map || map->users_changed != directory->version)) {
+    if (directory->initial != NULL && initial_admin_is_needed(map)) {
+        directory->has_map = false;
+        directory->anonymous = NULL;
+        initial_admin_turn(directory->initial, map);
+    } else if (map != NULL && (!had_map || map->users_changed != directory->version)) {
         follow(directory, map);
     }
     if (!had_map) {
         wake_waiting(directory);
     }
     user_changes_turn(directory);
-    directory->front->checks_access =
-        map == NULL || map->user_count > 0 || !list_is_empty(&directory->changes);
+    audit_turn(directory);
+    directory->front->checks_access = map == NULL || map->user_count > 0 || !directory->has_map ||
+                                      !list_is_empty(&directory->changes);
 }
 
 const struct user *directory_find(const struct directory *directory, struct bytes name)
 {
+    if (front_awaits_users(directory->front)) {
+        const bool is_admin = bytes_equal(name, bytes_of_text(USER_ADMIN));
+        return is_admin ? initial_admin_user(directory->initial) : NULL;
+    }
     for (size_t i = 0; i < directory->user_count; i++) {
         if (bytes_equal(bytes_of_text(directory->users[i].record.name), name)) {
             return &directory->users[i];
         }
     }
     return NULL;
+}
+
+uint64_t directory_now_ms(const struct directory *directory)
+{
+    const struct env *env = directory->front->env;
+    return env->monotonic_ms(env->context);
+}
+
+bool front_awaits_users(const struct front *front)
+{
+    const struct directory *directory = front->directory;
+    return directory != NULL && directory->initial != NULL && !directory->has_map;
+}
+
+bool front_guards_dialects(const struct front *front)
+{
+    if (!front->checks_access) {
+        return false;
+    }
+    const struct user *user = directory_find(front->directory, bytes_of_text(USER_DEFAULT));
+    return front->directory->initial != NULL || (user != NULL && !user->has_all_keyspaces);
 }
 
 /* ---- sessions ---- */
@@ -166,11 +205,32 @@ enum cluster_level session_user_level(const struct session *session)
     return user != NULL ? user->record.level : 0;
 }
 
+bool session_has_keyspace(const struct session *session, const struct cluster_keyspace *keyspace)
+{
+    if (!session->front->checks_access) {
+        return true;
+    }
+    const struct user *user = session_user(session);
+    return user != NULL && user_has_keyspace(user, keyspace);
+}
+
+bool session_has_dialect(const struct session *session, const char *keyspace, bool writes)
+{
+    const struct node *node = session->front->node;
+    const struct user *user = session_user(session);
+    const struct cluster_keyspace *own = keyspace != NULL
+                                             ? node_keyspace_by_name(node, bytes_of_text(keyspace))
+                                             : node_keyspace(node, KEYSPACE_NONE);
+    return user != NULL && user->has_all_keys && user_has_keyspace(user, own) &&
+           (writes ? user_may_run(user, "set") && user_may_run(user, "del")
+                   : user_may_run(user, "get"));
+}
+
 bool session_awaits_map(struct session *session)
 {
     const struct node *node = session->front->node;
     struct login *login = &session->login;
-    const uint64_t now_ms = now_of(session->front);
+    const uint64_t now_ms = directory_now_ms(session->front->directory);
     if (login->map_until_ms == 0) {
         login->map_until_ms = now_ms + node_request_timeout_ms(node);
     }

@@ -27,9 +27,10 @@ struct known_password {
 struct directory {
     struct front *front;
     struct password_hasher hasher;
-    bool has_map;
-    uint64_t version;   /* The map's users_changed. */
-    struct user *users; /* Owned; by name, `default` among them. */
+    bool has_map; /* And, if there is an initial administrator, the map has its users. */
+    struct initial_admin *initial; /* Owned; NULL = the node has no --admin-password-file. */
+    uint64_t version;              /* The map's users_changed. */
+    struct user *users;            /* Owned; by name, `default` among them. */
     size_t user_count;
     struct user unrestricted;     /* `default` while the map says nothing of it. */
     const struct user *anonymous; /* Of sessions that have not logged in; NULL = they must. */
@@ -42,23 +43,37 @@ struct directory {
     size_t known_count;                               /* Ever. */
 
     struct list changes; /* user_change.c: all that are under way. */
+    struct audit_limit audit_limits[AUDIT_EVENT_COUNT];
 };
 
-/* Becomes front->directory. The caller owns the result. */
+/* Becomes front->directory. `admin_password` is that of the initial administrator, or empty. The
+ * caller owns the result. */
 struct directory *directory_new(struct front *front,
                                 const struct password_hasher *hasher,
-                                bool is_open_to_all);
+                                bool is_open_to_all,
+                                struct bytes admin_password);
 /* When no session and no job of the hasher is left. NULL is fine. */
 void directory_free(struct directory *directory);
 /* After each turn of the node. */
 void directory_turn(struct directory *directory);
 /* NULL when there is none. Borrowed until the next turn, as the next one. */
 const struct user *directory_find(const struct directory *directory, struct bytes name);
+/* Monotonic. */
+uint64_t directory_now_ms(const struct directory *directory);
+/* True while a node with an initial administrator waits for the users of its cluster. */
+bool front_awaits_users(const struct front *front);
+/* The ports of dialects ask for users only on a node with an initial administrator, or once
+ * `default` is limited to keyspaces: in release 0.1.0 they are open whatever the users are. */
+bool front_guards_dialects(const struct front *front);
 
 /* Whose rights it has; NULL = nobody's. Its front has a directory. */
 const struct user *session_user(const struct session *session);
 /* Its user's; 0 = none. */
 enum cluster_level session_user_level(const struct session *session);
+/* Its user is not limited to other keyspaces. This one whether access is checked or not. */
+bool session_has_keyspace(const struct session *session, const struct cluster_keyspace *keyspace);
+/* It may read, or write, every key of a dialect's keyspace; NULL names that of number 0. */
+bool session_has_dialect(const struct session *session, const char *keyspace, bool writes);
 /* There is no map. True: hold the command, the session will be woken. False: refuse it. */
 bool session_awaits_map(struct session *session);
 

@@ -31,6 +31,10 @@ static bool log_in(struct http_session *http, struct bytes header)
         base64_decode(bytes_of(header.data + skip, header.size - skip), text, &size);
     const uint8_t *colon = is_basic ? memchr(text, ':', size) : NULL;
     if (colon == NULL) {
+        struct buf line = {0};
+        buf_append_format(&line, "user=- client=%s protocol=http reason=malformed",
+                          http->session->peer);
+        audit_write(http->session->front->directory, AUDIT_LOGIN_FAILED, &line);
         return refuse_login(http, "Authorization must be Basic, with user:password in base64");
     }
     const size_t name_size = (size_t)(colon - text);
@@ -47,13 +51,24 @@ static bool log_in(struct http_session *http, struct bytes header)
     return err == Q_OK || refuse_login(http, "invalid username-password pair or user is disabled");
 }
 
-/* A node without a map has no keys and no users; what it waits for it tells anybody. */
+static bool refuse_anonymous(struct http_session *http)
+{
+    return refuse_login(http, "authentication required: send user and password (Basic)");
+}
+
+/* A node without a map has no keys and no users. What it waits for it tells its initial
+ * administrator, or anybody if it has none. */
 static bool admits_without_map(struct http_session *http, enum http_need need)
 {
-    if (need == HTTP_NEED_INFO) {
-        return true;
+    const bool is_closed = front_awaits_users(http->session->front);
+    struct bytes header = {0};
+    if (is_closed && !http_header_find(&http->request, "AUTHORIZATION", &header)) {
+        return refuse_anonymous(http);
     }
-    if (need != HTTP_NEED_KEYS || !session_awaits_map(http->session)) {
+    if (need == HTTP_NEED_INFO) {
+        return !is_closed || log_in(http, header);
+    }
+    if ((need != HTTP_NEED_KEYS && !is_closed) || !session_awaits_map(http->session)) {
         struct node_status status;
         node_status(http->session->front->node, &status);
         http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
@@ -85,7 +100,18 @@ static const char *command_of(enum op op)
     return "@all";
 }
 
-bool http_access_admits(struct http_session *http, enum http_need need)
+static bool forbid_administration(struct http_session *http, const struct user *user)
+{
+    audit_request_denied(http);
+    return forbid(
+        http,
+        user->has_all_keyspaces
+            ? "this user has no permissions for administration"
+            : "this user has no permissions for administration: it is limited to keyspaces",
+        bytes_of_text("@admin"));
+}
+
+static bool admits(struct http_session *http, enum http_need need)
 {
     struct session *session = http->session;
     session->login.user = NULL; /* Each request says whose it is: a proxy sends those of many. */
@@ -102,13 +128,85 @@ bool http_access_admits(struct http_session *http, enum http_need need)
     }
     const struct user *user = session_user(session);
     if (user == NULL) {
-        return refuse_login(http, "authentication required: send user and password (Basic)");
+        return refuse_anonymous(http);
     }
-    if (need == HTTP_NEED_ADMIN && !user->is_admin) {
-        return forbid(http, "this user has no permissions for administration",
-                      bytes_of_text("@admin"));
+    if ((need == HTTP_NEED_ADMIN && !user->is_admin) ||
+        (need == HTTP_NEED_BACKUP && !user->may_back_up)) {
+        return forbid_administration(http, user);
     }
-    return need != HTTP_NEED_INFO || user->is_admin || may_run(http, "info");
+    return need != HTTP_NEED_INFO || user->may_back_up || may_run(http, "info");
+}
+
+static bool is_reading(const struct http_session *http)
+{
+    return http->is_head || http->request.method == HTTP_METHOD_GET;
+}
+
+/* These may carry passwords, and user_change.c logs them without. */
+static bool is_about_users(const struct http_session *http)
+{
+    const struct bytes prefix = bytes_of_text("/v1/cluster/user");
+    const struct bytes path = http->request.path;
+    return path.size >= prefix.size && memcmp(path.data, prefix.data, prefix.size) == 0;
+}
+
+bool http_access_admits(struct http_session *http, enum http_need need)
+{
+    if (!admits(http, need)) {
+        return false;
+    }
+    if (need == HTTP_NEED_ADMIN && !is_reading(http) && !is_about_users(http)) {
+        audit_request_begin(http, AUDIT_ADMIN_REQUEST);
+    } else if (need == HTTP_NEED_BACKUP && http->request.method == HTTP_METHOD_POST) {
+        audit_request_begin(http, AUDIT_BACKUP_REQUEST);
+    }
+    return true;
+}
+
+bool http_access_admits_dialect(struct http_session *http)
+{
+    if (!front_guards_dialects(http->session->front)) {
+        return admits(http, HTTP_NEED_NOTHING);
+    }
+    return admits(http, HTTP_NEED_KEYS) &&
+           (session_has_dialect(http->session, http->dialect->keyspace, !is_reading(http)) ||
+            forbid(http, "this user needs the keyspace of this port, all keys, and the commands",
+                   bytes_of_text(is_reading(http) ? "get" : "set del")));
+}
+
+bool http_access_may_change_view(struct http_session *http)
+{
+    if (front_guards_dialects(http->session->front) && !session_user(http->session)->is_admin) {
+        return forbid_administration(http, session_user(http->session));
+    }
+    audit_request_begin(http, AUDIT_ADMIN_REQUEST);
+    return true;
+}
+
+bool http_access_has_keyspace(struct http_session *http,
+                              const struct cluster_keyspace *keyspace,
+                              struct bytes name)
+{
+    struct cluster_keyspace missing = {.number = CLUSTER_NUMBER_NONE};
+    if (keyspace == NULL && name.size > 0 && cluster_name_set(&missing.name, name) == Q_OK) {
+        keyspace = &missing; /* Who has the name may learn that it is not there. */
+    }
+    return session_has_keyspace(http->session, keyspace) ||
+           forbid(http, "this user has no permissions to access the keyspace", name);
+}
+
+bool http_access_has_shard(struct http_session *http, group_id group)
+{
+    if (!http->session->front->checks_access) {
+        return true;
+    }
+    const struct cluster_map *map = node_map(http->session->front->node);
+    const struct cluster_shard *shard = cluster_map_shard(map, group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    return session_has_keyspace(http->session, keyspace) ||
+           forbid(http, "this user has no permissions to access the keyspace of the shard",
+                  bytes_of(NULL, 0));
 }
 
 bool http_access_has_key(struct http_session *http, enum op op, struct bytes key)
@@ -140,8 +238,7 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
 void http_access_revoke(struct http_session *http)
 {
     struct http_errand *errand = http->errand;
-    const bool reads = http->is_head || http->request.method == HTTP_METHOD_GET;
-    if (http->dialect == &http_native && errand != NULL && reads) {
+    if (http->dialect == &http_native && errand != NULL && is_reading(http)) {
         http_errand_ended(http);
         errand->abandon(errand);
         http->is_closing = true;

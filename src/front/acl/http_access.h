@@ -11,6 +11,16 @@
 /* First, for every request. False also when it has to wait (login.is_waiting): then the session
  * holds the request and serves it again. */
 bool http_access_admits(struct http_session *http, enum http_need need);
+/* Instead of that, for a request to a dialect. */
+bool http_access_admits_dialect(struct http_session *http);
+/* Then, if it changes the members or the shards; the request is logged. */
+bool http_access_may_change_view(struct http_session *http);
+/* `keyspace` is NULL when there is none of that name. */
+bool http_access_has_keyspace(struct http_session *http,
+                              const struct cluster_keyspace *keyspace,
+                              struct bytes name);
+/* The keyspace of that shard. */
+bool http_access_has_shard(struct http_session *http, group_id group);
 bool http_access_has_key(struct http_session *http, enum op op, struct bytes key);
 /* The command, on all keys that begin with ?prefix=. */
 bool http_access_has_prefix(struct http_session *http, const char *command);

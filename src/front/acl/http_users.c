@@ -1,5 +1,7 @@
 #include "front/acl/http_users.h"
 
+#include "base/base64.h"
+#include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/rules.h"
@@ -7,6 +9,9 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
+
+/* No encoded user is larger than its struct and the sizes of its three texts. */
+#define RECORD_SIZE_MAX (sizeof(struct cluster_user) + 6)
 
 struct change_errand {
     struct http_errand base;
@@ -24,6 +29,20 @@ static bool has_directory(struct http_session *http)
     return true;
 }
 
+/* Null for all. */
+static json_t *make_keyspaces(const struct cluster_user *user)
+{
+    json_t *names = rules_limit_keyspaces(user) ? json_array() : json_null();
+    const char *rest = user->keys;
+    struct bytes name;
+    while (rules_take_pattern(&rest, '=', &name)) {
+        if (name.size > 0) {
+            (void)json_array_append_new(names, http_json_of_bytes(name));
+        }
+    }
+    return names;
+}
+
 static json_t *make_user(const struct cluster_user *user)
 {
     json_t *json = json_object();
@@ -39,6 +58,7 @@ static json_t *make_user(const struct cluster_user *user)
     rules_print_patterns(user, '&', patterns);
     (void)json_object_set_new(json, "channels", json_text_of(bytes_of_text(patterns)));
     (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
+    (void)json_object_set_new(json, "keyspaces", make_keyspaces(user));
     return json;
 }
 
@@ -57,6 +77,12 @@ static void answer(struct http_session *http, const struct user_change_outcome *
     } else {
         json_t *json = json_object();
         (void)json_object_set_new(json, "version", http_json_of_count(outcome->version));
+        if (outcome->user != NULL) {
+            (void)json_object_set_new(json, "user", make_user(&outcome->user->record));
+        }
+        if (http->request.method == HTTP_METHOD_POST) {
+            (void)json_object_set_new(json, "added", json_boolean(!outcome->is_kept));
+        }
         http_answer_json(http, 200, json);
     }
 }
@@ -129,4 +155,64 @@ void http_users_delete(struct http_session *http, const struct http_words *words
     if (has_directory(http)) {
         start(http, user_change_new_delete(http->session, words->at, 1));
     }
+}
+
+static json_t *make_record(const struct cluster_user *user)
+{
+    uint8_t record[RECORD_SIZE_MAX];
+    uint8_t text[2 * RECORD_SIZE_MAX];
+    struct writer w = writer_of(record, sizeof record);
+    cluster_user_write(&w, user);
+    Q_CHECK(!w.failed);
+    base64_encode(bytes_of(record, writer_size(&w)), text);
+    return json_pack("{s:s, s:s%}", "name", user->name, "record", (const char *)text,
+                     base64_size(writer_size(&w)));
+}
+
+void http_users_export(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (!has_directory(http)) {
+        return;
+    }
+    const struct cluster_map *map = node_map(http->session->front->node);
+    json_t *users = json_array();
+    for (size_t i = 0; i < map->user_count; i++) {
+        (void)json_array_append_new(users, make_record(&map->users[i]));
+    }
+    audit_request_begin(http, AUDIT_BACKUP_REQUEST);
+    http_answer_json(http, 200, json_pack("{s:o}", "users", users));
+}
+
+static bool read_record(const json_t *json, struct cluster_user *out_user)
+{
+    const char *name = json_string_value(json_object_get(json, "name"));
+    const char *text = json_string_value(json_object_get(json, "record"));
+    uint8_t record[2 * RECORD_SIZE_MAX];
+    size_t size = 0;
+    if (name == NULL || text == NULL || json_object_size(json) != 2 ||
+        strlen(text) > sizeof record || !base64_decode(bytes_of_text(text), record, &size)) {
+        return false;
+    }
+    struct reader r = reader_of(bytes_of(record, size));
+    cluster_user_read(&r, out_user);
+    return reader_is_done(&r) && strcmp(out_user->name, name) == 0;
+}
+
+void http_users_import(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (!has_directory(http) || !http_cluster_may_change(http)) {
+        return;
+    }
+    json_t *json = json_text_load(http->request.body, JSON_REJECT_DUPLICATES);
+    struct cluster_user record;
+    if (read_record(json, &record)) {
+        start(http, user_change_new_add(http->session, &record));
+    } else {
+        http_answer_error(http, 400, "bad_field",
+                          "the body must be one element of what GET /v1/cluster/user-records lists",
+                          bytes_of_text("record"));
+    }
+    json_decref(json);
 }

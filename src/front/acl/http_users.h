@@ -7,5 +7,8 @@
 void http_users_list(struct http_session *http, const struct http_words *words);
 void http_users_set(struct http_session *http, const struct http_words *words);
 void http_users_delete(struct http_session *http, const struct http_words *words);
+/* /v1/cluster/user-records: the same with their password hashes, for backup and restore. */
+void http_users_export(struct http_session *http, const struct http_words *words);
+void http_users_import(struct http_session *http, const struct http_words *words);
 
 #endif

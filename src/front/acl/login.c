@@ -12,7 +12,9 @@ struct login_attempt {
     bool is_put_off; /* Done without a look at its password. */
     struct directory *directory;
     struct session *session;      /* NULL: gone, while it is hashing. */
-    char host[SESSION_PEER_SIZE]; /* Of the client. */
+    char peer[SESSION_PEER_SIZE]; /* The client's address, ... */
+    char host[SESSION_PEER_SIZE]; /* ... and that without its port. */
+    enum session_kind kind;
     char name[USER_NAME_SIZE]; /* Empty for all that nobody can log in with: they share a turn. */
     struct password_hash fingerprint;
     struct password_job job;
@@ -27,6 +29,29 @@ static struct login_attempt *attempt_at(struct list *link)
 static const struct user *user_of(const struct login_attempt *attempt)
 {
     return directory_find(attempt->directory, bytes_of_text(attempt->name));
+}
+
+static void log_failure(struct directory *directory,
+                        struct bytes name,
+                        const char *peer,
+                        enum session_kind kind,
+                        const char *reason)
+{
+    /* A name that is nobody's may be a password in the wrong field. */
+    const struct user *user = directory_find(directory, name);
+    struct buf line = {0};
+    buf_append_format(&line, "user=%s client=%s protocol=%s reason=%s",
+                      user != NULL ? user->record.name : "-", peer,
+                      kind == SESSION_HTTP ? "http" : "resp", reason);
+    audit_write(directory, AUDIT_LOGIN_FAILED, &line);
+}
+
+/* False when the user was made anew meanwhile: the hash then says nothing about the password. */
+static bool has_current_salt(const struct login_attempt *attempt)
+{
+    const struct user *user = user_of(attempt);
+    return user == NULL ||
+           memcmp(&user->record.salt, &attempt->job.salt, sizeof attempt->job.salt) == 0;
 }
 
 /* ---- passwords that were right ---- */
@@ -123,15 +148,19 @@ static void on_hashed(struct password_job *job)
     list_remove(&attempt->link);
     if (user != NULL && user_accepts(user, &job->hash)) {
         remember(attempt);
-    } else {
+    } else if (has_current_salt(attempt)) {
         put_off_host(attempt);
     }
     pass_turn(attempt);
     if (attempt->session != NULL) {
         finish(attempt);
-    } else {
-        heap_free(attempt);
+        return;
     }
+    if (user == NULL || !user_accepts(user, &job->hash)) {
+        log_failure(attempt->directory, bytes_of_text(attempt->name), attempt->peer, attempt->kind,
+                    "abandoned");
+    }
+    heap_free(attempt);
 }
 
 /* `user` is NULL where no password will do: that takes as long as a wrong one. */
@@ -146,6 +175,8 @@ static struct login_attempt *attempt_new(struct session *session,
     list_init(&attempt->link);
     attempt->directory = directory;
     attempt->session = session;
+    attempt->kind = session->kind;
+    memcpy(attempt->peer, session->peer, sizeof attempt->peer);
     memcpy(attempt->host, session->peer, colon != NULL ? (size_t)(colon - session->peer) : 0);
     if (user != NULL) {
         memcpy(attempt->name, user->record.name, sizeof attempt->name);
@@ -162,6 +193,9 @@ static struct login_attempt *attempt_new(struct session *session,
 bool login_prepare(struct session *session, struct bytes name, struct bytes password)
 {
     struct login *login = &session->login;
+    if (login->attempt != NULL && !has_current_salt(login->attempt)) {
+        login_cancel(session);
+    }
     if (login->attempt != NULL) {
         return login->attempt->state == ATTEMPT_DONE;
     }
@@ -192,6 +226,7 @@ int login_finish(struct session *session, struct bytes name)
     const struct login_attempt *attempt = login->attempt;
     if (attempt != NULL && attempt->is_put_off) {
         login_cancel(session);
+        log_failure(session->front->directory, name, session->peer, session->kind, "throttled");
         return Q_EBUSY;
     }
     const bool has_proof = attempt != NULL && attempt->state == ATTEMPT_DONE;
@@ -203,6 +238,11 @@ int login_finish(struct session *session, struct bytes name)
         login->user = user;
         login->proof = *proof;
         login->fingerprint = has_proof ? attempt->fingerprint : none;
+    } else {
+        const char *reason = user == NULL               ? "unknown_user"
+                             : !user->record.is_enabled ? "disabled"
+                                                        : "wrong_password";
+        log_failure(session->front->directory, name, session->peer, session->kind, reason);
     }
     login_cancel(session);
     return is_accepted ? Q_OK : Q_ENOTFOUND;

@@ -14,6 +14,7 @@
 #ifndef Q_FRONT_ACL_LOGIN_H
 #define Q_FRONT_ACL_LOGIN_H
 
+#include "front/acl/audit.h"
 #include "front/acl/password.h"
 
 struct session;
@@ -27,6 +28,8 @@ struct login {
     struct user_change *change;       /* Borrowed: that it waits for; NULL = none. */
     uint64_t map_until_ms;            /* So long it waits for a first map; 0 = it never did. */
     bool is_waiting;                  /* For a hash or the map; it will be woken. */
+    struct buf audited; /* Owned: the fields of an HTTP request that is logged when it ends. */
+    enum audit_event audited_as;
 };
 
 /* False: hold the command, and call again with the same when the session is woken. True:

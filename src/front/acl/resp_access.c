@@ -5,6 +5,9 @@
 #include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
+#include "front/resp/resp_select.h"
+
+#include <stdio.h>
 
 /* ---- logging in ---- */
 
@@ -34,8 +37,9 @@ static bool find_credentials(const struct call *call, struct credentials *out)
 
 static bool must_log_in(const struct session *session)
 {
-    return session->front->checks_access && session->front->directory->has_map &&
-           session_user(session) == NULL;
+    const struct front *front = session->front;
+    return front_awaits_users(front) ||
+           (front->checks_access && front->directory->has_map && session_user(session) == NULL);
 }
 
 static bool log_in(struct call *call, struct bytes name)
@@ -91,10 +95,67 @@ static bool may_run(const struct call *call, const struct user *user)
         command->id == CMD_CLIENT_ON_ERROR || command->id == CMD_CLIENT_TRAILING_OPTIONS) {
         return true;
     }
-    resp_print_error_format(
-        call->out, "NOPERM", "this user has no permissions to run the '%s%s%s' command",
-        parent != NULL ? parent->name : "", parent != NULL ? "|" : "", command->name);
+    const bool is_beyond = !user->has_all_keyspaces &&
+                           ((command->flags & COMMAND_ADMIN) != 0 || command->id == CMD_FLUSHALL);
+    resp_print_error_format(call->out, "NOPERM",
+                            "this user has no permissions to run the '%s%s%s' command%s",
+                            parent != NULL ? parent->name : "", parent != NULL ? "|" : "",
+                            command->name, is_beyond ? ": it is limited to keyspaces" : "");
     return false;
+}
+
+/* ---- keyspaces ---- */
+
+/* Of a database that SELECT would create, too. */
+static bool has_database(const struct node *node, const struct user *user, int64_t number)
+{
+    if (user->has_all_keyspaces || number < 0 || number > CLUSTER_NUMBER_MAX) {
+        return user->has_all_keyspaces;
+    }
+    const struct cluster_keyspace *keyspace = node_keyspace_by_number(node, (uint16_t)number);
+    struct cluster_keyspace future = {.number = (uint16_t)number};
+    if (keyspace == NULL && number < DATABASE_COUNT) {
+        (void)snprintf(future.name.text, sizeof future.name.text, "db%u", future.number);
+    }
+    return user_has_keyspace(user, keyspace != NULL ? keyspace : &future);
+}
+
+static bool refuse_database(const struct call *call, int64_t number)
+{
+    resp_print_error_format(call->out, "NOPERM",
+                            "this user has no permissions to access the keyspace of database %lld",
+                            (long long)number);
+    return false;
+}
+
+static bool has_selected_keyspace(const struct call *call, const struct user *user)
+{
+    const struct resp_session *resp = call->resp;
+    const struct node *node = resp->session->front->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, resp->keyspace);
+    /* One that is gone may be replaced by whatever has its number. */
+    return (keyspace != NULL ? user_has_keyspace(user, keyspace)
+                             : has_database(node, user, resp->keyspace_number)) ||
+           refuse_database(call, resp->keyspace_number);
+}
+
+/* What Q.EXPLAIN asks about is checked by resp_access_has_keys. */
+static bool uses_keyspace(const struct command *command)
+{
+    return strcmp(command->group, "pubsub") != 0 &&
+           (command_takes_options(command) || command_handlers[command->id].start != NULL ||
+            (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0);
+}
+
+static bool has_keyspace(const struct call *call, const struct user *user)
+{
+    int64_t number = 0;
+    if (call->command->id == CMD_SELECT && call->arg_count == 2 &&
+        bytes_to_int64(call->args[1], &number)) {
+        return has_database(call->resp->session->front->node, user, number) ||
+               refuse_database(call, number);
+    }
+    return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
 }
 
 /* ---- commands that tell of keys which they do not name ---- */
@@ -126,20 +187,26 @@ static bool has_notified_keys(const struct user *user, struct bytes channel, boo
     return is_pattern ? user_has_matches(user, key) : user_has_key(user, key);
 }
 
-static bool has_channel(const struct user *user, struct bytes channel, bool is_pattern)
+static bool has_channel(const struct session *session, struct bytes channel, bool is_pattern)
 {
-    return user_has_channel(user, channel, is_pattern) &&
-           (user->has_all_keys || !is_notification_channel(channel) ||
-            has_notified_keys(user, channel, is_pattern));
+    const struct user *user = session_user(session);
+    if (user == NULL || !user_has_channel(user, channel, is_pattern)) {
+        return false;
+    }
+    /* A pattern for any keyspace gets the notifications of the user's own. */
+    const int64_t number = notification_database(channel, is_pattern);
+    return !is_notification_channel(channel) ||
+           ((user->has_all_keys || has_notified_keys(user, channel, is_pattern)) &&
+            (number < 0 || has_database(session->front->node, user, number)));
 }
 
-static bool has_channels(const struct call *call, const struct user *user)
+static bool has_channels(const struct call *call)
 {
     const enum command_id id = call->command->id;
     const bool publishes = id == CMD_PUBLISH || id == CMD_SPUBLISH;
     const bool subscribes = id == CMD_SUBSCRIBE || id == CMD_PSUBSCRIBE || id == CMD_SSUBSCRIBE;
     for (size_t i = 1; i < call->arg_count && (subscribes || (publishes && i == 1)); i++) {
-        if (!has_channel(user, call->args[i], id == CMD_PSUBSCRIBE)) {
+        if (!has_channel(call->resp->session, call->args[i], id == CMD_PSUBSCRIBE)) {
             resp_print_error_format(call->out, "NOPERM",
                                     "this user has no permissions to access one of the channels "
                                     "used as arguments");
@@ -193,10 +260,20 @@ static enum access_verdict refuse(struct call *call)
     return ACCESS_REFUSED;
 }
 
-/* A node without a map has no keys and no users; of itself it tells anybody. */
+static enum access_verdict refuse_anonymous(struct call *call)
+{
+    resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
+    return refuse(call);
+}
+
+/* A node without a map has no keys and no users. Of itself it tells anybody, unless it has an
+ * initial administrator. */
 static enum access_verdict judge_without_map(struct call *call, bool logs_in)
 {
     const struct command *command = call->command;
+    if (front_awaits_users(call->resp->session->front) && (command->flags & COMMAND_NO_AUTH) == 0) {
+        return refuse_anonymous(call);
+    }
     const struct command *sub =
         call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;
     const bool changes_node =
@@ -242,13 +319,16 @@ static enum access_verdict judge(struct call *call)
     }
     const struct user *user = session_user(session);
     if (user == NULL) {
-        resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
-        return refuse(call);
+        return refuse_anonymous(call);
     }
     /* What becomes a request is checked by resp_access_has_keys. */
     const bool is_request = command_takes_options(call->command) && call_start(call) == NULL;
-    const bool is_granted = may_run(call, user) && has_channels(call, user) &&
+    const bool is_granted = may_run(call, user) && has_channels(call) &&
+                            (user->has_all_keyspaces || has_keyspace(call, user)) &&
                             (user->has_all_keys || is_request || has_unnamed_keys(call, user));
+    if (!is_granted) {
+        audit_command_denied(call);
+    }
     return is_granted ? ACCESS_GRANTED : refuse(call);
 }
 
@@ -272,6 +352,9 @@ bool resp_access_has_keys(struct call *call)
     if (!may_run(call, user)) { /* It may be the command inside Q.EXPLAIN. */
         return false;
     }
+    if (!user->has_all_keyspaces && !has_selected_keyspace(call, user)) {
+        return false;
+    }
     if (user->has_all_keys) {
         return true;
     }
@@ -290,11 +373,7 @@ bool resp_access_has_keys(struct call *call)
 
 bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel)
 {
-    if (!resp->session->front->checks_access) {
-        return true;
-    }
-    const struct user *user = session_user(resp->session);
-    return user != NULL && has_channel(user, channel, false);
+    return !resp->session->front->checks_access || has_channel(resp->session, channel, false);
 }
 
 void resp_access_limit_input(struct resp_session *resp)

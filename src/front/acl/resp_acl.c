@@ -49,6 +49,13 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
     buf_append_format(&text, "%s%s%s", rules_limit_channels(user) ? "resetchannels " : "", patterns,
                       patterns[0] != '\0' ? " " : "");
     buf_append_text(&text, user->commands);
+    buf_append_text(&text, rules_limit_keyspaces(user) ? " resetkeyspaces" : "");
+    const char *rest = user->keys;
+    struct bytes name;
+    while (rules_take_pattern(&rest, '=', &name)) {
+        buf_append_text(&text, name.size > 0 ? " keyspace=" : "");
+        buf_append(&text, name);
+    }
     if (user->level != 0) {
         buf_append_format(&text, " level=%s", cluster_level_text(user->level));
     }
@@ -89,9 +96,27 @@ void answer_acl_whoami(struct call *call)
     resp_print_text(call->out, user != NULL ? user->record.name : USER_DEFAULT);
 }
 
+static void print_keyspaces(struct buf *out, const struct cluster_user *user)
+{
+    struct buf names = {0};
+    size_t count = 0;
+    const char *rest = user->keys;
+    struct bytes name;
+    while (rules_take_pattern(&rest, '=', &name)) {
+        if (name.size > 0) {
+            resp_print_bulk(&names, name);
+            count++;
+        }
+    }
+    resp_print_array(out, count);
+    buf_append(out, buf_bytes(&names));
+    buf_deinit(&names);
+}
+
 static void print_fields(struct buf *out, int protocol, const struct cluster_user *user)
 {
-    resp_print_map(out, protocol, user->level != 0 ? 7 : 6);
+    resp_print_map(out, protocol,
+                   (user->level != 0 ? 7U : 6U) + (rules_limit_keyspaces(user) ? 1U : 0U));
     resp_print_text(out, "flags");
     resp_print_set(out, protocol, user->takes_any_password ? 2 : 1);
     resp_print_text(out, user->is_enabled ? "on" : "off");
@@ -119,6 +144,10 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
     if (user->level != 0) {
         resp_print_text(out, "level");
         resp_print_text(out, cluster_level_text(user->level));
+    }
+    if (rules_limit_keyspaces(user)) {
+        resp_print_text(out, "keyspaces");
+        print_keyspaces(out, user);
     }
 }
 

@@ -1,10 +1,12 @@
 #include "front/acl/rules.h"
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/glob.h"
 #include "front/acl/category.h"
 
 static const char level_prefix[] = "level=";
+static const char keyspace_prefix[] = "keyspace=";
 
 /* ---- texts of rules ---- */
 
@@ -12,9 +14,8 @@ static const char *append(char text[USER_RULES_SIZE], struct bytes rule)
 {
     size_t used = strlen(text);
     if (used + (used > 0 ? 1 : 0) + rule.size >= USER_RULES_SIZE) {
-        return "The rules of a user may have 511 bytes for keys and channels and as many for "
-               "commands; use "
-               "wider patterns, or categories";
+        return "The rules of a user may have 511 bytes for keys, channels and keyspaces and as "
+               "many for commands; use wider patterns, or categories";
     }
     if (used > 0) {
         text[used++] = ' ';
@@ -55,7 +56,7 @@ static const char *apply_command(struct cluster_user *user, struct bytes rule)
     return refusal;
 }
 
-/* Removes the rules that begin with `sign`; keys and channels share a text. */
+/* Removes the rules that begin with `sign`; keys, channels and keyspaces share a text. */
 static void remove_patterns(struct cluster_user *user, char sign)
 {
     char kept[USER_RULES_SIZE] = "";
@@ -101,6 +102,33 @@ static const char *apply_channel(struct cluster_user *user, struct bytes rule)
     return is_all ? NULL : add_pattern(user, rule);
 }
 
+static const char *apply_keyspace(struct cluster_user *user, struct bytes name)
+{
+    struct cluster_name checked;
+    if (name.size == 0 || cluster_name_set(&checked, name) != Q_OK) {
+        return "Give the name or the number of one keyspace; repeat the rule for more, or use "
+               "allkeyspaces";
+    }
+    if (rules_have(user->keys, bytes_of_text("="))) {
+        remove_patterns(user, '=');
+    }
+    uint8_t rule[1 + sizeof checked.text] = {'='};
+    memcpy(rule + 1, name.data, name.size);
+    return add_pattern(user, bytes_of(rule, 1 + name.size));
+}
+
+static bool has_prefix(struct bytes rule, const char *prefix)
+{
+    return rule.size >= strlen(prefix) &&
+           glob_matches(bytes_of_text(prefix), bytes_of(rule.data, strlen(prefix)),
+                        GLOB_IGNORE_CASE);
+}
+
+static struct bytes after_prefix(struct bytes rule, const char *prefix)
+{
+    return bytes_of(rule.data + strlen(prefix), rule.size - strlen(prefix));
+}
+
 static bool remove_password(struct cluster_user *user, const struct password_hash *hash)
 {
     for (size_t i = 0; i < user->password_count; i++) {
@@ -133,7 +161,6 @@ static const char *apply_level(struct cluster_user *user, struct bytes name)
 
 static const char *apply_word(struct cluster_user *user, struct bytes rule)
 {
-    const size_t prefix = sizeof level_prefix - 1;
     if (bytes_equal_word(rule, "ON") || bytes_equal_word(rule, "OFF")) {
         user->is_enabled = bytes_equal_word(rule, "ON");
     } else if (bytes_equal_word(rule, "NOPASS") || bytes_equal_word(rule, "RESETPASS")) {
@@ -155,8 +182,15 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         return apply_command(user, bytes_of_text("+@all"));
     } else if (bytes_equal_word(rule, "NOCOMMANDS")) {
         return apply_command(user, bytes_of_text("-@all"));
-    } else if (rule.size >= prefix && memcmp(rule.data, level_prefix, prefix) == 0) {
-        return apply_level(user, bytes_of(rule.data + prefix, rule.size - prefix));
+    } else if (bytes_equal_word(rule, "ALLKEYSPACES")) {
+        remove_patterns(user, '=');
+    } else if (bytes_equal_word(rule, "RESETKEYSPACES")) {
+        remove_patterns(user, '=');
+        return add_pattern(user, bytes_of_text("="));
+    } else if (has_prefix(rule, keyspace_prefix)) {
+        return apply_keyspace(user, after_prefix(rule, keyspace_prefix));
+    } else if (has_prefix(rule, level_prefix)) {
+        return apply_level(user, after_prefix(rule, level_prefix));
     } else {
         return "Syntax error";
     }
@@ -250,6 +284,13 @@ bool rules_limit_channels(const struct cluster_user *user)
     const char *rest = user->keys;
     struct bytes unused;
     return rules_take_pattern(&rest, '&', &unused);
+}
+
+bool rules_limit_keyspaces(const struct cluster_user *user)
+{
+    const char *rest = user->keys;
+    struct bytes unused;
+    return rules_take_pattern(&rest, '=', &unused);
 }
 
 void rules_print_patterns(const struct cluster_user *user, char sign, char out[USER_RULES_SIZE])

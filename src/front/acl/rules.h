@@ -17,12 +17,15 @@ const char *rule_apply(struct cluster_user *user,
 bool rules_take(const char **text, struct bytes *out_rule);
 bool rules_have(const char *text, struct bytes rule);
 
-/* The `keys` of a record has the patterns of keys, with the sign '~', and of channels, with '&'. */
+/* The `keys` of a record has the patterns of keys, with the sign '~', those of channels, with '&',
+ * and the names or numbers of keyspaces, with '='. No '&' or '=' means all; a lone one, none. */
 
 /* Takes the next pattern with that sign off it, and the sign off the pattern. */
 bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern);
 /* False: it has all channels. A record that limits them needs cluster version 2. */
 bool rules_limit_channels(const struct cluster_user *user);
+/* The same for keyspaces. */
+bool rules_limit_keyspaces(const struct cluster_user *user);
 /* The rules with that sign, as ACL GETUSER shows them. */
 void rules_print_patterns(const struct cluster_user *user, char sign, char out[USER_RULES_SIZE]);
 

@@ -18,11 +18,24 @@ static struct bytes literal_of(struct bytes pattern)
     return bytes_of(pattern.data, size);
 }
 
+/* Administration is about the whole cluster, and so is FLUSHALL. MONITOR is filtered instead. */
+static void remove_cluster_commands(struct command_set *commands)
+{
+    struct command_set removed = {0};
+    (void)command_set_of_category(bytes_of_text("admin"), &removed); /* It exists. */
+    removed.rows[CMD_FLUSHALL] = UINT32_MAX;
+    removed.rows[CMD_MONITOR] = 0;
+    for (size_t i = 0; i < COMMAND_SET_ROWS; i++) {
+        commands->rows[i] &= ~removed.rows[i];
+    }
+}
+
 void user_init(struct user *user, const struct cluster_user *record)
 {
     *user = (struct user){.record = *record,
                           .has_all_keys = rules_have(record->keys, bytes_of_text("~*")),
-                          .has_all_channels = !rules_limit_channels(record)};
+                          .has_all_channels = !rules_limit_channels(record),
+                          .has_all_keyspaces = !rules_limit_keyspaces(record)};
     const char *rest = record->commands;
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
@@ -36,6 +49,11 @@ void user_init(struct user *user, const struct cluster_user *record)
         }
     }
     user->is_admin = user_may_run(user, "@admin");
+    user->may_back_up = user->is_admin && (user->has_all_keyspaces || user->has_all_keys);
+    if (!user->has_all_keyspaces) {
+        user->is_admin = false;
+        remove_cluster_commands(&user->commands);
+    }
 }
 
 bool user_accepts(const struct user *user, const struct password_hash *hash)
@@ -110,6 +128,33 @@ bool user_has_channel(const struct user *user, struct bytes name, bool is_patter
     return user->has_all_channels;
 }
 
+bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *keyspace)
+{
+    const char *rest = user->record.keys;
+    struct bytes own;
+    while (!user->has_all_keyspaces && keyspace != NULL && rules_take_pattern(&rest, '=', &own)) {
+        int64_t number = 0;
+        if (bytes_equal(own, cluster_name_bytes(&keyspace->name)) ||
+            (keyspace->number != CLUSTER_NUMBER_NONE && bytes_to_int64(own, &number) &&
+             number == keyspace->number)) {
+            return true;
+        }
+    }
+    return user->has_all_keyspaces;
+}
+
+static bool includes_keyspaces(const struct user *user, const struct user *other)
+{
+    const char *rest = other->record.keys;
+    struct bytes rule;
+    while (!user->has_all_keyspaces && rules_take(&rest, &rule)) {
+        if (rule.data[0] == '=' && rule.size > 1 && !rules_have(user->record.keys, rule)) {
+            return false;
+        }
+    }
+    return user->has_all_keyspaces || !other->has_all_keyspaces;
+}
+
 static bool includes_channels(const struct user *user, const struct user *other)
 {
     const char *rest = other->record.keys;
@@ -131,6 +176,6 @@ bool user_includes(const struct user *user, const struct user *other)
             return false;
         }
     }
-    return includes_channels(user, other) &&
+    return includes_channels(user, other) && includes_keyspaces(user, other) &&
            command_set_includes(&user->commands, &other->commands);
 }

@@ -12,7 +12,10 @@ struct user {
     struct command_set commands;
     bool has_all_keys;
     bool has_all_channels;
-    bool is_admin; /* Has all commands of @admin. */
+    /* Without it, `commands` lacks those that reach beyond a keyspace, whatever the rules say. */
+    bool has_all_keyspaces;
+    bool is_admin;    /* Has all commands of @admin. */
+    bool may_back_up; /* Its keyspaces: it is an administrator, or would be with all of them. */
 };
 
 void user_init(struct user *user, const struct cluster_user *record);
@@ -28,6 +31,8 @@ bool user_has_prefix(const struct user *user, struct bytes prefix);
 bool user_has_matches(const struct user *user, struct bytes pattern);
 /* By its channel rules alone. A pattern of PSUBSCRIBE must be one of its own, as in Redis. */
 bool user_has_channel(const struct user *user, struct bytes name, bool is_pattern);
+/* By its name or its number. NULL, one that is not there, is only for who has all. */
+bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *keyspace);
 /* May surely do all that `other` may. */
 bool user_includes(const struct user *user, const struct user *other);
 

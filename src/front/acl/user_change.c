@@ -31,8 +31,12 @@ struct user_change {
     const char *refusal; /* Known before it starts; NULL = none. */
 
     bool deletes;
-    struct cluster_name name;                  /* Of the user to be set. */
-    struct buf memory;                         /* Of the words. */
+    bool adds;
+    bool is_kept;
+    struct cluster_user added;
+    struct buf actor;         /* For the audit log: the change may log its own author out. */
+    struct cluster_name name; /* Of the user to be set. */
+    struct buf memory;        /* Of the words. */
     struct bytes words[USER_CHANGE_WORDS_MAX]; /* Rules, or the names to be deleted. */
     size_t word_count;
     size_t next_name;
@@ -44,6 +48,7 @@ struct user_change {
     size_t hash_count;
 
     struct map_change proposal;
+    bool was_proposed;
     uint64_t made_for;
     unsigned stale_count;
     uint64_t until_ms; /* Of waiting for a map. */
@@ -51,16 +56,40 @@ struct user_change {
 
 static void decide(struct user_change *change);
 
-static uint64_t now_of(const struct directory *directory)
-{
-    return directory->front->env->monotonic_ms(directory->front->env->context);
-}
-
 static void release(struct user_change *change)
 {
     list_remove(&change->link);
     buf_deinit(&change->memory);
+    buf_deinit(&change->actor);
     heap_free(change);
+}
+
+/* Rules are shown only once all of them were understood: a wrong one may be a password. */
+static void log_change(const struct user_change *change, const char *result)
+{
+    const bool shows_words = change->deletes || change->was_proposed;
+    struct buf words = {0};
+    for (size_t i = 0; shows_words && i < change->word_count; i++) {
+        const struct bytes word = change->words[i];
+        const bool is_secret = rule_has_password(word);
+        buf_append_text(&words, i > 0 ? " " : "");
+        buf_append(&words, is_secret ? bytes_of(word.data, 1) : word);
+        buf_append_text(&words, is_secret ? "***" : "");
+    }
+    struct buf line = {0};
+    buf_append(&line, buf_bytes(&change->actor));
+    buf_append_format(&line, " action=%s result=%s",
+                      change->deletes ? "delete"
+                      : change->adds  ? "restore"
+                                      : "set",
+                      result);
+    audit_append_text(&line, "target",
+                      change->deletes ? buf_bytes(&words) : cluster_name_bytes(&change->name));
+    if (!change->deletes && buf_size(&words) > 0) {
+        audit_append_text(&line, "rules", buf_bytes(&words));
+    }
+    buf_deinit(&words);
+    audit_write(change->directory, AUDIT_USER_CHANGED, &line);
 }
 
 static void end(struct user_change *change, int result, const char *text)
@@ -69,10 +98,16 @@ static void end(struct user_change *change, int result, const char *text)
     (void)snprintf(whole, sizeof whole, "%s%s",
                    change->deleted_count > 0 ? "the first users are deleted; of the next: " : "",
                    text);
+    const struct user *user = directory_find(change->directory, cluster_name_bytes(&change->name));
     const struct user_change_outcome outcome = {.result = result,
                                                 .text = whole,
                                                 .deleted_count = change->deleted_count,
+                                                .user = user,
+                                                .is_kept = change->is_kept,
                                                 .version = change->proposal.version};
+    if (!change->is_kept) {
+        log_change(change, result == Q_OK ? "ok" : result == Q_EUNKNOWN ? "unknown" : "refused");
+    }
     change->session->login.change = NULL;
     change->done(change->owner, &outcome);
     release(change);
@@ -88,7 +123,7 @@ static void on_proposed(struct map_change *proposal)
         return;
     }
     change->stage = proposal->result == Q_OK ? STAGE_COMMITTED : STAGE_STALE;
-    change->until_ms = now_of(change->directory) + MAP_CHANGE_MS_MAX;
+    change->until_ms = directory_now_ms(change->directory) + MAP_CHANGE_MS_MAX;
 }
 
 static bool can_change_users(const struct user *user)
@@ -113,6 +148,14 @@ static bool locks_out(const struct directory *directory, const struct cluster_us
 static void propose(struct user_change *change, const struct cluster_user *record)
 {
     struct node *node = change->directory->front->node;
+    if ((rules_limit_channels(record) || rules_limit_keyspaces(record)) &&
+        !node_has_version(node, CLUSTER_VERSION_2)) {
+        end(change, Q_EINVAL,
+            rules_limit_channels(record)
+                ? "channel rules need cluster version 2: run `quorate upgrade finalize` first"
+                : "keyspace rules need cluster version 2: run `quorate upgrade finalize` first");
+        return;
+    }
     if (locks_out(change->directory, record)) {
         end(change, Q_EINVAL,
             "nobody would be left who can log in and run ACL SETUSER: make such a user first");
@@ -128,6 +171,7 @@ static void propose(struct user_change *change, const struct cluster_user *recor
                                                                     : CLUSTER_COMMAND_SET_USER,
                                             .made_for = change->directory->version,
                                             .user = *record};
+    change->was_proposed = true;
     change->made_for = command.made_for;
     change->stage = STAGE_PROPOSED;
     change->proposal.done = on_proposed;
@@ -200,13 +244,18 @@ static void decide_set(struct user_change *change)
             return;
         }
     }
-    if (rules_limit_channels(&record) &&
-        !node_has_version(change->directory->front->node, CLUSTER_VERSION_2)) {
-        end(change, Q_EINVAL,
-            "channel rules need cluster version 2: run `quorate upgrade finalize` first");
-        return;
-    }
     propose(change, &record);
+}
+
+static void decide_add(struct user_change *change)
+{
+    const struct user *user = directory_find(change->directory, cluster_name_bytes(&change->name));
+    change->is_kept = user != NULL && user->record.salt.iterations > 0;
+    if (change->is_kept) {
+        end(change, Q_OK, "");
+    } else {
+        propose(change, &change->added);
+    }
 }
 
 /* Also of a user that is not known here: the map of this node may be late. */
@@ -227,6 +276,8 @@ static void decide(struct user_change *change)
         end(change, Q_EINVAL, "this user may not change users any more; nothing was done");
     } else if (change->deletes) {
         decide_delete(change);
+    } else if (change->adds) {
+        decide_add(change);
     } else {
         decide_set(change);
     }
@@ -248,7 +299,7 @@ static void go_on(struct user_change *change)
 {
     const struct directory *directory = change->directory;
     const struct cluster_map *map = node_map(directory->front->node);
-    const bool is_late = now_of(directory) >= change->until_ms;
+    const bool is_late = directory_now_ms(directory) >= change->until_ms;
     if (change->stage == STAGE_COMMITTED) {
         if (is_late || (map != NULL && map->version >= change->proposal.version)) {
             go_on_committed(change);
@@ -271,6 +322,7 @@ static struct user_change *change_new(struct session *session,
     list_init(&change->link);
     change->session = session;
     change->directory = session->front->directory;
+    audit_append_actor(&change->actor, session);
     if (count > USER_CHANGE_WORDS_MAX) {
         change->refusal = "at most 256 rules or users can be named at once";
         return change;
@@ -308,6 +360,15 @@ struct user_change *user_change_new_set(struct session *session,
     return change;
 }
 
+struct user_change *user_change_new_add(struct session *session, const struct cluster_user *record)
+{
+    struct user_change *change = change_new(session, NULL, 0);
+    change->adds = true;
+    change->added = *record;
+    (void)cluster_name_set(&change->name, bytes_of_text(record->name)); /* A record's is valid. */
+    return change;
+}
+
 struct user_change *user_change_new_delete(struct session *session,
                                            const struct bytes *names,
                                            size_t count)
@@ -340,6 +401,9 @@ void user_change_start(struct user_change *change, user_change_done_fn done, voi
 
 void user_change_cancel(struct user_change *change)
 {
+    if (change->was_proposed) {
+        log_change(change, change->stage == STAGE_COMMITTED ? "ok" : "unknown");
+    }
     change->session->login.change = NULL;
     change->session = NULL;
     if (change->stage != STAGE_HASHING) {

@@ -17,16 +17,20 @@ struct user_change_outcome {
     int result;       /* Q_OK, Q_EINVAL, Q_EUNAVAILABLE or Q_EUNKNOWN, as of a struct map_change. */
     const char *text; /* Why not. */
     size_t deleted_count;
-    uint64_t version; /* Of the map that has it. */
+    const struct user *user; /* That was set, as this node knows it; else NULL. Borrowed. */
+    bool is_kept;            /* The user to be added was there, and stays as it is. */
+    uint64_t version;        /* Of the map that has it. */
 };
 
 typedef void (*user_change_done_fn)(void *owner, const struct user_change_outcome *outcome);
 
-/* Both copy what they are given. The directory has a map. */
+/* These copy what they are given. The directory has a map. */
 struct user_change *user_change_new_set(struct session *session,
                                         struct bytes name,
                                         const struct bytes *rules,
                                         size_t count);
+/* Adds a user of a backup, unless the map has one of that name. */
+struct user_change *user_change_new_add(struct session *session, const struct cluster_user *record);
 struct user_change *user_change_new_delete(struct session *session,
                                            const struct bytes *names,
                                            size_t count);

@@ -7,6 +7,7 @@
 
 static void print_head(struct http_session *http, struct http_head *head)
 {
+    audit_request_end(http, head->status);
     struct buf *out = &http->session->output;
     const size_t head_max = HTTP_HEAD_PRINTED_MAX + buf_size(&http->headers);
     struct writer w = writer_of(buf_reserve(out, head_max), head_max);

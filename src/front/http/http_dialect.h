@@ -18,6 +18,7 @@ struct http_session;
 
 struct http_dialect {
     const char *name;
+    const char *keyspace; /* Of an older system: the name of its own; NULL = that of number 0. */
     void (*serve)(struct http_session *http);
     /* Answers bytes that are no request; the connection is closed after it. `reason` is a sentence
      * without its period. */

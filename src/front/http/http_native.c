@@ -5,6 +5,7 @@
  * (the cluster as this node sees it), /metrics and /version.
  */
 #include "db/reply.h"
+#include "front/acl/directory.h"
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
 #include "front/http/admin/http_cluster.h"
@@ -102,6 +103,10 @@ static void serve_readyz(struct http_session *http, const struct http_words *wor
         answer_not_ready(http, "starting", bytes_of_text(status.waiting_for));
         return;
     }
+    if (front_awaits_users(http->session->front)) {
+        answer_not_ready(http, "starting", bytes_of_text("the administrator is being created"));
+        return;
+    }
     http->node_request = (struct node_request){.request = {.op = OP_NOTHING, .level = http->level},
                                                .timeout_ms = HTTP_READY_TIMEOUT_MS};
     http_ask_node(http, on_ready);
@@ -134,6 +139,8 @@ static void serve_openapi(struct http_session *http, const struct http_words *wo
 
 /* The first one that fits counts: what has words of its own stands above what takes any. */
 static const struct http_route routes[] = {
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/health", serve_readyz, PAGE | HTTP_TAKES(READY_LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/healthz", serve_livez, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/livez", serve_livez, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/metrics", serve_metrics, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/openapi.json", serve_openapi, PAGE},
@@ -142,12 +149,12 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts, PAGE},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_show, PAGE},
-    {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}", http_cluster_cut_close,
+    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_cluster_cut_show, PAGE},
+    {HTTP_METHOD_DELETE, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_cluster_cut_close,
      NO_KEYS},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records,
+    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/records", http_cluster_cut_records,
      CUT_PAGES},
-    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots,
+    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots,
      CUT_PAGES},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces", http_cluster_create_keyspace,
@@ -167,9 +174,12 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
      NO_KEYS | BODY},
-    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/cut", http_cluster_cut, BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/cut", http_cluster_cut, BODY},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize,
+     NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/user-records", http_users_export, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/user-records", http_users_import,
      NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/users", http_users_list, PAGE},
     {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/users/{user}", http_users_set,

@@ -9,7 +9,8 @@
 /* These are answered within a second, whatever the cluster does. */
 static bool is_probe(struct bytes path)
 {
-    static const char *const paths[] = {"/livez", "/readyz", "/metrics", "/status"};
+    static const char *const paths[] = {"/livez",   "/readyz",  "/health",
+                                        "/healthz", "/metrics", "/status"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (bytes_equal(path, bytes_of_text(paths[i]))) {
             return true;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/acl/http_access.h"
 #include "front/http/admin/http_change.h"
 #include "front/http/admin/http_cut.h"
 #include "front/http/http_overflow.h"
@@ -36,6 +37,7 @@ void http_session_free(struct http_session *http)
     if (http == NULL) {
         return;
     }
+    audit_request_end(http, 0);
     if (http->change != NULL) {
         http_change_free(http->change);
     } else if (http->cut != NULL) {
@@ -138,9 +140,16 @@ static void hold_request(struct http_session *http, size_t size)
     buf_append(input, bytes_of(all.data + size, all.size - size));
 }
 
+static void serve(struct http_session *http)
+{
+    if (http->dialect == &http_native || http_access_admits_dialect(http)) {
+        http->dialect->serve(http);
+    }
+}
+
 static void serve_held(struct http_session *http)
 {
-    http->dialect->serve(http);
+    serve(http);
     if (!http->session->login.is_waiting) {
         buf_deinit(&http->held);
     }
@@ -178,7 +187,7 @@ void http_session_process(struct http_session *http)
         http->is_last =
             http->is_overflow || (http->session->is_finishing && consumed == buf_size(input));
         if (http_overflow_admits(http)) {
-            http->dialect->serve(http);
+            serve(http);
         }
         if (http->session->login.is_waiting) {
             hold_request(http, consumed);

@@ -95,6 +95,11 @@ static int64_t number_of(enum topic_kind kind, struct bytes name)
     return bytes_to_int64(bytes_of(at + 1, digits), &number) ? number : NUMBER_NONE;
 }
 
+int64_t notification_database(struct bytes name, bool is_pattern)
+{
+    return number_of(is_pattern ? TOPIC_PATTERN : TOPIC_CHANNEL, name);
+}
+
 /* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after they
  * were asked for by CONFIG SET, and only if its user may see all keys. */
 static bool is_active(const struct subscriber *subscriber, const struct candidate *candidate)
@@ -285,7 +290,7 @@ static void update_keyspace(struct subscriber *subscriber, const struct cluster_
         at = at->next;
     }
     const struct interest interest = interest_in(subscriber, keyspace->number);
-    if (!interest.is_any) {
+    if (!interest.is_any || !session_has_keyspace(subscriber->resp->session, keyspace)) {
         if (at != end) {
             unfollow(followed_at(at));
         }

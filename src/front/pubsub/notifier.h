@@ -17,6 +17,8 @@
 
 /* Whether it begins with "__key". Such a name needs access to the keys that it can tell of. */
 bool is_notification_channel(struct bytes name);
+/* The number of the keyspace that it names; negative when that may be any, or is none. */
+int64_t notification_database(struct bytes name, bool is_pattern);
 
 /* False when the subscription would be one too many. */
 bool notifier_has_room(const struct subscriber *subscriber,

@@ -1,5 +1,6 @@
 #include "front/resp/resp_observe.h"
 
+#include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
@@ -99,10 +100,13 @@ void monitors_show(const struct call *call)
     }
     struct buf line = {0};
     print_line(call, &line);
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(call->resp->session->front->node, call->resp->keyspace);
     for (struct list *at = end->next; at != end; at = at->next) {
         struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
         /* Its own commands would look like their replies. */
-        if (monitor != call->resp && push_is_possible(monitor)) {
+        if (monitor != call->resp && session_has_keyspace(monitor->session, keyspace) &&
+            push_is_possible(monitor)) {
             buf_append(&monitor->session->output, buf_bytes(&line));
             session_wake(monitor->session);
         }

@@ -652,6 +652,7 @@ static bool serve(struct resp_session *resp)
     }
     if (access == ACCESS_GRANTED && !is_refused) {
         monitors_show(&call);
+        audit_command(&call);
     }
     if (access == ACCESS_REFUSED) {
         answer_now(resp, call.command, buf_bytes(&resp->scratch));

@@ -370,8 +370,9 @@ static void let_in(struct node *node, const struct join_wish *asked)
         command.old = old->id;
         command.made_for = old->changed;
     }
-    if (old == NULL && invitation == NULL && node->options.invited_only) {
-        wish->nonce = 0; /* It goes on asking, and may be invited later. */
+    const bool is_early = node->options.joins_need_users && map->user_count == 0;
+    if (old == NULL && (is_early || (invitation == NULL && node->options.invited_only))) {
+        wish->nonce = 0; /* It goes on asking, and may be let in later. */
         return;
     }
     if (old == NULL || old != holder || is_vacant(node, wish, old->id)) {

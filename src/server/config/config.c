@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/os/log.h"
+#include "cli/text_file.h"
 #include "compat/common/server/profile.h"
 #include "compat/replicas/front/replicas.h"
 #include "core/cluster/map.h"
@@ -76,6 +77,10 @@ static const struct option_spec specs[] = {
      "own peer address as it stands in --cluster; default --peer", 0, 0, NULL},
     {"insecure", OPTION_SWITCH, false, "false",
      "allow addresses that others can reach, without TLS", 0, 0, NULL},
+    {"admin-password-file", OPTION_PATH, false, "",
+     "file with the first password of the user admin: a cluster without users gets that user, and "
+     "serves nobody who does not log in; the same on each node",
+     0, 0, NULL},
     {"skip-auth", OPTION_SWITCH, false, "false",
      "whoever does not log in may do everything here: to replace a lost password", 0, 0, NULL},
     {"heartbeat-ms", OPTION_NUMBER, false, "50", "pause between a leader's heartbeats", 5, 60000,
@@ -526,6 +531,29 @@ static void read_disk(const struct options *options, struct config *config)
     config->heals_damage = options_switch(options, "heal-damage");
 }
 
+static bool read_admin_password(const struct options *options,
+                                struct config *config,
+                                char *error,
+                                size_t size)
+{
+    if (!options_is_set(options, "admin-password-file") || options_switch(options, "skip-auth")) {
+        return true;
+    }
+    struct buf password = {0};
+    char reason[600] = "a password has at most 512 bytes";
+    const bool is_read = text_file_read_secret(options_text(options, "admin-password-file"),
+                                               &password, reason, sizeof reason) &&
+                         buf_size(&password) <= PASSWORD_SIZE_MAX;
+    if (is_read) {
+        memcpy(config->admin_password, buf_bytes(&password).data, buf_size(&password));
+        config->node.joins_need_users = true;
+    } else {
+        (void)snprintf(error, size, "admin-password-file: %s", reason);
+    }
+    buf_deinit(&password);
+    return is_read;
+}
+
 bool config_from_options(struct options *options,
                          struct config *out_config,
                          char *error,
@@ -545,6 +573,7 @@ bool config_from_options(struct options *options,
         !probe_name_check(options_text(options, "probe-socket"), error, error_size) ||
         !read_cluster(options, &config.node, error, error_size) ||
         !read_contacts(options, &config.node, error, error_size) ||
+        !read_admin_password(options, &config, error, error_size) ||
         !read_listeners(options, &config, error, error_size) ||
         !read_native_http(options, &config, error, error_size)) {
         return false;

@@ -2,6 +2,7 @@
 #ifndef Q_SERVER_CONFIG_CONFIG_H
 #define Q_SERVER_CONFIG_CONFIG_H
 
+#include "front/acl/password.h"
 #include "front/session.h"
 #include "net/address.h"
 #include "node/node.h"
@@ -62,6 +63,7 @@ struct config {
     uint32_t idle_timeout_ms;
     uint64_t slow_log_us;
     bool skips_auth;
+    char admin_password[PASSWORD_SIZE_MAX + 1]; /* Empty = none, as always with skips_auth. */
     bool gives_up_cells;
     bool heals_damage;
     uint32_t drain_ms;

@@ -32,7 +32,8 @@ struct waiting {
 static void serve(struct http_session *http)
 {
     const struct waiting *waiting = (const void *)http->dialect;
-    if (bytes_equal(http->request.path, bytes_of_text("/livez"))) {
+    if (bytes_equal(http->request.path, bytes_of_text("/livez")) ||
+        bytes_equal(http->request.path, bytes_of_text("/healthz"))) {
         http_answer_json(http, 200, json_pack("{s:b}", "alive", 1));
         return;
     }
@@ -80,7 +81,7 @@ static void on_signal(uv_signal_t *handle, int number)
 
 static void open_waiting(struct waiting *waiting, const struct config *config)
 {
-    waiting->dialect = (struct http_dialect){"damaged", serve, refuse};
+    waiting->dialect = (struct http_dialect){.name = "damaged", .serve = serve, .refuse = refuse};
     waiting->env.monotonic_ms = now_ms;
     waiting->front.env = &waiting->env;
     (void)snprintf(waiting->why, sizeof waiting->why, "they are about to be set aside");

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "compat/common/front/view.h"
 #include "db/reply.h"
+#include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 
 #define NAME       "partitioned"
@@ -210,7 +211,9 @@ static void serve_page(struct http_session *http, const struct partitioning *par
             continue;
         }
         if (http->request.method == pages[i].method) {
-            pages[i].serve(http, partitions);
+            if (pages[i].method == HTTP_METHOD_GET || http_access_may_change_view(http)) {
+                pages[i].serve(http, partitions);
+            }
         } else {
             partitioned_refuse(http, 405, "method not allowed");
         }
@@ -255,4 +258,4 @@ static void serve(struct http_session *http)
 }
 
 const struct http_dialect partitioned_dialect = {
-    .name = NAME, .serve = serve, .refuse = partitioned_refuse};
+    .name = NAME, .keyspace = NAME, .serve = serve, .refuse = partitioned_refuse};

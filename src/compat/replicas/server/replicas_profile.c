@@ -114,6 +114,12 @@ static bool offer_settings(struct options *options,
             return false;
         }
     }
+    if (options_is_set(options, "admin-password-file")) {
+        (void)snprintf(error.text, error.size,
+                       "admin-password-file: profile replicas has no users; its clients send the "
+                       "--token");
+        return false;
+    }
     char directory[2 * OPTION_VALUE_SIZE_MAX];
     (void)snprintf(directory, sizeof directory, "%s/replicas-%s:%u",
                    options_text(options, "data-dir"), config->listen.host,

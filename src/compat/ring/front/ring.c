@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"
+#include "front/acl/directory.h"
 
 #define NAME "ring"
 
@@ -278,8 +279,24 @@ static void serve_server(struct ring_session *ring)
     }
 }
 
+/* Thrift has no login: every client is the user `default`. */
+static bool is_allowed(const struct ring_session *ring)
+{
+    const bool writes =
+        ring->call.method == THRIFT_CLIENT_PUT || ring->call.method == THRIFT_SERVER_PUT ||
+        ring->call.method == THRIFT_SERVER_DELETE || ring->call.method == THRIFT_RESEND_HINTS;
+    return !front_guards_dialects(ring->session->front) ||
+           session_has_dialect(ring->session, NAME, writes);
+}
+
 void ring_serve(struct ring_session *ring)
 {
+    if (!is_allowed(ring)) {
+        const char *why = "NOPERM this port acts as the user default, which may not do that";
+        ring_reply(ring,
+                   &(struct thrift_reply){.kind = THRIFT_REFUSAL, .text = bytes_of_text(why)});
+        return;
+    }
     const char digit[] = {(char)('0' + own_number(ring))};
     switch (ring->call.method) {
     case THRIFT_CLIENT_GET: client_get(ring); return;

@@ -379,6 +379,7 @@ static void serve(struct http_session *http)
 
 const struct http_dialect sharded_dialect = {
     .name = "sharded",
+    .keyspace = SHARDED_KEYSPACE,
     .serve = serve,
     .refuse = refuse,
 };

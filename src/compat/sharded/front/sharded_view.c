@@ -2,6 +2,7 @@
 #include "compat/common/front/view.h"
 #include "compat/sharded/front/sharded.h"
 #include "db/reply.h"
+#include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 #include "node/health/reachability.h"
 #include "node/rebalance/reservation.h"
@@ -255,7 +256,9 @@ bool sharded_view_serve(struct http_session *http, struct bytes path)
             continue;
         }
         if (pages[i].method == http->request.method) {
-            serve_page(http, &pages[i], id);
+            if (pages[i].method == HTTP_METHOD_GET || http_access_may_change_view(http)) {
+                serve_page(http, &pages[i], id);
+            }
             return true;
         }
         used += (size_t)snprintf(allow + used, sizeof allow - used, "%s%s", used > 0 ? ", " : "",

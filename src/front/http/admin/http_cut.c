@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/record.h"
+#include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 #include "node/backup/cut.h"
 
@@ -63,6 +64,16 @@ static bool read_number(struct http_session *http, struct bytes word, uint64_t *
     return true;
 }
 
+/* The number of a cut that the user may have. False: answered. */
+static bool read_cut(struct http_session *http, struct bytes word, uint64_t *out_number)
+{
+    const struct front *front = http->session->front;
+    struct node_cut cut;
+    return read_number(http, word, out_number) &&
+           (!front->checks_access || !node_cut_renew(front->node, *out_number, &cut) ||
+            http_access_has_shard(http, cut.group));
+}
+
 /* ---- opening ---- */
 
 static json_t *make_cut(const struct node *node, const struct node_cut *cut)
@@ -114,13 +125,16 @@ static void on_opened(struct cut_opening *opening)
 
 void http_cut_open(struct http_session *http, struct bytes id)
 {
-    uint64_t group = 0;
-    if (!read_number(http, id, &group)) {
+    uint64_t number = 0;
+    if (!read_number(http, id, &number)) {
+        return;
+    }
+    const group_id group = number <= UINT32_MAX ? (group_id)number : 0;
+    if (!http_access_has_shard(http, group)) {
         return;
     }
     struct http_cut *cut = begin(http, true);
-    cut->opening = (struct cut_opening){
-        .group = group <= UINT32_MAX ? (group_id)group : 0, .done = on_opened, .owner = cut};
+    cut->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = cut};
     node_cut_open(http->session->front->node, &cut->opening);
 }
 
@@ -138,7 +152,7 @@ void http_cut_show(struct http_session *http, struct bytes id)
     struct node *node = http->session->front->node;
     struct node_cut cut;
     uint64_t number = 0;
-    if (!read_number(http, id, &number)) {
+    if (!read_cut(http, id, &number)) {
         return;
     }
     if (node_cut_renew(node, number, &cut)) {
@@ -151,7 +165,7 @@ void http_cut_show(struct http_session *http, struct bytes id)
 void http_cut_close(struct http_session *http, struct bytes id)
 {
     uint64_t number = 0;
-    if (!read_number(http, id, &number)) {
+    if (!read_cut(http, id, &number)) {
         return;
     }
     if (node_cut_close(http->session->front->node, number)) {
@@ -212,7 +226,7 @@ void http_cut_read(struct http_session *http, struct bytes id, bool records)
     uint64_t to = CUT_SLOT_END;
     uint64_t alive_ms = 0;
     uint64_t format = RECORD_FORMAT_1;
-    if (!read_number(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
+    if (!read_cut(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
         !take_number(http, "from", CUT_SLOT_END, &from) ||
         !take_number(http, "to", CUT_SLOT_END, &to) ||
         !take_number(http, "alive", INT64_MAX, &alive_ms) ||

@@ -2,6 +2,7 @@
 
 #include "db/request_id.h"
 #include "front/acl/directory.h"
+#include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 #include "front/http/keys/http_causal.h"
 #include "front/request_level.h"
@@ -13,6 +14,9 @@ const struct cluster_keyspace *http_options_keyspace(struct http_session *http, 
 {
     const struct node *node = http->session->front->node;
     const struct cluster_keyspace *keyspace = node_keyspace_by_name(node, name);
+    if (!http_access_has_keyspace(http, keyspace, name)) {
+        return NULL;
+    }
     if (keyspace == NULL && node_keyspace_count(node) == 0) {
         struct node_status status;
         node_status(node, &status);

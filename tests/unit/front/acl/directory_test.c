@@ -95,7 +95,7 @@ static void as_root(const char *line)
 static void open_directory(void)
 {
     const struct password_hasher hasher = {&jobs, new_salt, start, fingerprint};
-    (void)directory_new(&bench->front, &hasher, false);
+    (void)directory_new(&bench->front, &hasher, false, bytes_of(NULL, 0));
 }
 
 /* With users root and app, and a session that has not logged in. */

@@ -1,0 +1,113 @@
+#include "front/acl/initial_admin.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "front/acl/directory.h"
+#include "front/acl/rules.h"
+#include "node/map/map_change.h"
+
+/* Before a proposal is repeated for the same version of the users. */
+#define RETRY_MS 250
+
+struct initial_admin {
+    struct directory *directory;
+    struct user admin; /* Has no password until the hash is done. */
+    struct password_job job;
+    bool has_begun_hash;
+    struct map_change proposal;
+    bool is_proposing;
+    bool proposes_admin;
+    uint64_t made_for;
+    uint64_t retry_at_ms;
+    uint8_t password[PASSWORD_SIZE_MAX];
+};
+
+static void on_hashed(struct password_job *job)
+{
+    struct cluster_user *record = &LIST_ITEM(job, struct initial_admin, job)->admin.record;
+    record->passwords[0] = job->hash;
+    record->password_count = 1;
+}
+
+static void on_proposed(struct map_change *proposal)
+{
+    struct initial_admin *initial = proposal->owner;
+    initial->is_proposing = false;
+    initial->retry_at_ms = directory_now_ms(initial->directory) + RETRY_MS;
+    if (proposal->result == Q_OK && initial->proposes_admin) {
+        log_event(LOG_INFO, "admin_created", "user=%s", USER_ADMIN);
+    }
+}
+
+static void propose(struct initial_admin *initial, const struct cluster_map *map)
+{
+    const struct password_hasher *hasher = &initial->directory->hasher;
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_SET_USER,
+                                      .made_for = map->users_changed,
+                                      .user = initial->admin.record};
+    initial->proposes_admin = map->user_count > 0;
+    if (!initial->proposes_admin) {
+        command.user = rules_new_user(bytes_of_text(USER_DEFAULT));
+        command.user.salt = hasher->new_salt(hasher->context);
+    }
+    initial->is_proposing = true;
+    initial->made_for = command.made_for;
+    initial->proposal.done = on_proposed;
+    initial->proposal.owner = initial;
+    node_change_map(initial->directory->front->node, &initial->proposal, &command, 0);
+}
+
+struct initial_admin *initial_admin_new(struct directory *directory, struct bytes password)
+{
+    Q_CHECK(password.size > 0 && password.size <= PASSWORD_SIZE_MAX);
+    const struct password_hasher *hasher = &directory->hasher;
+    const struct cluster_user record = {.name = USER_ADMIN,
+                                        .is_enabled = true,
+                                        .salt = hasher->new_salt(hasher->context),
+                                        .keys = "~*",
+                                        .commands = "+@all"};
+    struct initial_admin *initial = heap_alloc(sizeof *initial);
+    initial->directory = directory;
+    user_init(&initial->admin, &record);
+    memcpy(initial->password, password.data, password.size);
+    initial->job = (struct password_job){.salt = record.salt,
+                                         .password = bytes_of(initial->password, password.size),
+                                         .done = on_hashed};
+    return initial;
+}
+
+void initial_admin_free(struct initial_admin *initial)
+{
+    heap_free(initial);
+}
+
+bool initial_admin_is_needed(const struct cluster_map *map)
+{
+    return map == NULL || map->user_count == 0 ||
+           (map->user_count == 1 && !map->users[0].is_enabled &&
+            strcmp(map->users[0].name, USER_DEFAULT) == 0);
+}
+
+void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map)
+{
+    const struct password_hasher *hasher = &initial->directory->hasher;
+    if (!initial->has_begun_hash) {
+        initial->has_begun_hash = true;
+        hasher->start(hasher->context, &initial->job);
+    }
+    if (map == NULL || initial->is_proposing ||
+        (map->user_count > 0 && initial->admin.record.password_count == 0)) {
+        return;
+    }
+    if (map->users_changed != initial->made_for ||
+        directory_now_ms(initial->directory) >= initial->retry_at_ms) {
+        propose(initial, map);
+    }
+}
+
+const struct user *initial_admin_user(const struct initial_admin *initial)
+{
+    return &initial->admin;
+}
