@@ -9,7 +9,8 @@ install(CODE "
     get_filename_component(directory \"\${file}\" DIRECTORY)
     file(MAKE_DIRECTORY \"\${directory}\")
     message(STATUS \"Installing: \${file}\")
-    execute_process(COMMAND ${CMAKE_CROSSCOMPILING_EMULATOR} \"${CMAKE_BINARY_DIR}/quorate\" \${ARGN}
+    execute_process(COMMAND ${CMAKE_CROSSCOMPILING_EMULATOR} \"${CMAKE_BINARY_DIR}/quorate\"
+                    \${ARGN}
       OUTPUT_FILE \"\${file}\" COMMAND_ERROR_IS_FATAL ANY)
   endfunction()
   install_text(man/man1/quorate.1 manual)
