@@ -1,43 +1,10 @@
 #include "net/address.h"
 
-#include "base/bytes.h"
-
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
-
-bool address_parse(const char *text, struct address *out_address)
-{
-    const char *colon = strrchr(text, ':');
-    if (colon == NULL) {
-        return false;
-    }
-    const char *host = text;
-    size_t host_size = (size_t)(colon - text);
-    if (host_size >= 2 && host[0] == '[' && host[host_size - 1] == ']') {
-        host++;
-        host_size -= 2;
-    } else if (memchr(host, ':', host_size) != NULL) {
-        return false; /* A bare IPv6 address: which colon begins the port is anybody's guess. */
-    }
-    int64_t port = 0;
-    if (!bytes_to_int64(bytes_of_text(colon + 1), &port) || port < 0 || port > 65535) {
-        return false;
-    }
-    if (host_size == 0) {
-        host = "0.0.0.0";
-        host_size = strlen(host);
-    }
-    if (host_size >= ADDRESS_HOST_SIZE_MAX) {
-        return false;
-    }
-    memcpy(out_address->host, host, host_size);
-    out_address->host[host_size] = '\0';
-    out_address->port = (uint16_t)port;
-    return true;
-}
 
 bool address_resolve(const struct address *address, struct sockaddr_storage *out_socket_address)
 {

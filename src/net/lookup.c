@@ -15,7 +15,7 @@ struct lookup {
     lookup_done_fn done;
     void *context;
     /* Written before `async` is sent. */
-    struct sockaddr_storage found;
+    struct lookup_answer answer;
     int status; /* Of getaddrinfo. */
     pthread_mutex_t mutex;
     bool is_closing;      /* Under the mutex: `async` may not be sent any more. */
@@ -40,10 +40,17 @@ static void resolve(struct lookup *lookup, int flags)
     char port[8];
     (void)snprintf(port, sizeof port, "%u", (unsigned)lookup->address.port);
     lookup->status = getaddrinfo(lookup->address.host, port, &hints, &found);
-    if (lookup->status == 0) {
-        memcpy(&lookup->found, found->ai_addr, found->ai_addrlen);
-        freeaddrinfo(found);
+    if (lookup->status != 0) {
+        return;
     }
+    struct lookup_answer *answer = &lookup->answer;
+    answer->is_literal = flags == AI_NUMERICHOST;
+    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
+        if (answer->count < LOOKUP_ADDRESSES_MAX && at->ai_addrlen <= sizeof *answer->addresses) {
+            memcpy(&answer->addresses[answer->count++], at->ai_addr, at->ai_addrlen);
+        }
+    }
+    freeaddrinfo(found);
 }
 
 static void *run(void *context)
@@ -89,7 +96,7 @@ static void on_resolved(uv_async_t *async)
     struct lookup *lookup = async->data;
     lookup_cancel(lookup); /* Its memory stays until the handle is closed. */
     if (lookup->status == 0) {
-        lookup->done(lookup->context, (const struct sockaddr *)&lookup->found, NULL);
+        lookup->done(lookup->context, &lookup->answer, NULL);
     } else {
         lookup->done(lookup->context, NULL, gai_strerror(lookup->status));
     }

@@ -10,10 +10,28 @@
 #include "net/address.h"
 #include "net/loop.h"
 
+#include <netinet/in.h>
+
+/* Further addresses of a name are ignored. */
+#define LOOKUP_ADDRESSES_MAX 16
+
 struct lookup;
 
-/* `found` NULL: it failed, and `error` says why. Both are borrowed. */
-typedef void (*lookup_done_fn)(void *context, const struct sockaddr *found, const char *error);
+union lookup_address {
+    uint8_t bytes[sizeof(struct sockaddr_in6)]; /* Zero past the address, for comparing. */
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+struct lookup_answer {
+    union lookup_address addresses[LOOKUP_ADDRESSES_MAX]; /* In the resolver's order. */
+    size_t count;
+    bool is_literal; /* The host is a number. */
+};
+
+/* `answer` NULL: it failed, and `error` says why. Both are borrowed. */
+typedef void (*lookup_done_fn)(void *context, const struct lookup_answer *answer, const char *error);
 
 /* `done` is called once, in a later turn of the loop; the lookup is gone then. Cannot fail. */
 struct lookup *lookup_start(struct loop *loop,

@@ -5,35 +5,30 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "net/lookup.h"
+#include "net/dialer.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define BACKOFF_FIRST_MS 50
 #define BACKOFF_MAX_MS   500
-/* A SYN into a partition would otherwise be retried by the kernel at 1, 3, 7 s, long after the
- * partition healed. */
-#define DIAL_TIMEOUT_MS       1000
 #define UNACKNOWLEDGED_MAX_MS 3000
-/* A resolver that has lost a query may block for half a minute. The limit doubles each time it is
- * reached, so that a slow name server still gets to answer, and few abandoned lookups pile up. */
-#define LOOKUP_LIMIT_FIRST_MS 2000
-#define LOOKUP_LIMIT_MAX_MS   64000
+/* While dialling fails, a new reason is logged at most this often. */
+#define REASON_EVERY_MS 5000
 /* A connection that ends sooner was refused by the peer (another cluster, a wrong list): dialling
  * it anew at once, and saying so each time, would only make noise. */
 #define SHORT_LIFE_MS 1000
 /* A queue that grew past this is given back when empty. */
 #define KEEP_SIZE ((size_t)16 * 1024 * 1024)
 
-enum link_state { LINK_WAITING, LINK_RESOLVING, LINK_DIALLING, LINK_CONNECTED, LINK_BREAKING };
+enum link_state { LINK_WAITING, LINK_DIALLING, LINK_CONNECTED, LINK_BREAKING };
 
 struct peer_link {
-    uv_tcp_t socket; /* Open in DIALLING, CONNECTED and BREAKING. */
+    uv_tcp_t socket; /* Open in CONNECTED and BREAKING. */
     uv_timer_t timer;
-    struct lookup *lookup; /* In RESOLVING. */
-    uv_connect_t connect;
+    struct dialer *dialer; /* Owned until it is closing. */
     uv_write_t write;
     struct loop_work work;
     struct loop *loop;
@@ -47,10 +42,11 @@ struct peer_link {
     bool is_closing;
     bool timer_is_open;
     uint32_t backoff_ms;
-    uint32_t lookup_limit_ms;
     uint32_t failures;    /* Dials in a row without success: only the first is logged. */
     uint32_t short_lives; /* Connections in a row that ended at once; likewise. */
     uint64_t connected_at_ms;
+    char reason[DIALER_REASON_SIZE]; /* Of the failure that was logged last. */
+    uint64_t reason_at_ms;
     struct peer_link_stats stats;
     /* The peer seldom writes here; reading also tells us when it hangs up. */
     uint8_t input[PEER_BACK_SIZE_MAX];
@@ -92,31 +88,25 @@ static void note_life(struct peer_link *link)
     }
 }
 
-/* The connection, or the attempt, is over. */
+/* The connection is over. */
 static void break_off(struct peer_link *link, const char *reason)
 {
-    if (link->state == LINK_BREAKING || link->state == LINK_WAITING) {
+    if (link->state != LINK_CONNECTED) {
         return;
     }
-    const bool was_connected = link->state == LINK_CONNECTED;
-    const bool is_repeat = was_connected ? link->short_lives > 0 : link->failures > 0;
-    if (was_connected) {
-        note_life(link);
-    } else {
-        link->failures++;
+    if (!link->is_closing && link->short_lives == 0) {
+        log_event(LOG_WARN, "peer_lost", "peer=%u address=\"%s:%u\" reason=\"%s\"",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  reason);
     }
-    if (!link->is_closing && !is_repeat) {
-        log_event(LOG_WARN, was_connected ? "peer_lost" : "peer_unreachable",
-                  "peer=%u address=\"%s:%u\" reason=\"%s\"", link->options.peer,
-                  link->options.address.host, link->options.address.port, reason);
-    }
+    note_life(link);
     link->state = LINK_BREAKING;
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->socket, socket_closed);
     if (!link->in_message) {
         buf_clear(&link->queue);
     }
-    if (was_connected && !link->is_closing) {
+    if (!link->is_closing) {
         link->options.changed(link->options.context, link->options.peer, false);
     }
 }
@@ -210,31 +200,44 @@ static void flush(struct loop_work *work)
     }
 }
 
-static void on_connected(uv_connect_t *request, int status)
+static void on_dial_failed(void *context, const char *reason, bool is_refused)
 {
-    struct peer_link *link = request->data;
-    if (link->state != LINK_DIALLING) {
-        return;
+    struct peer_link *link = context;
+    const uint64_t now_ms = clock_monotonic_ms();
+    const bool is_news =
+        strcmp(reason, link->reason) != 0 && now_ms >= link->reason_at_ms + REASON_EVERY_MS;
+    if (link->failures++ == 0 || is_news) {
+        (void)snprintf(link->reason, sizeof link->reason, "%s", reason);
+        link->reason_at_ms = now_ms;
+        log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  reason);
     }
-    (void)uv_timer_stop(&link->timer);
-    if (status != 0) {
-        break_off(link, uv_strerror(status));
-        if (status == UV_ECONNREFUSED && link->options.refused != NULL) {
-            link->options.refused(link->options.context, link->options.peer);
-        }
+    link->state = LINK_WAITING;
+    dial_later(link);
+    if (is_refused && link->options.refused != NULL) {
+        link->options.refused(link->options.context, link->options.peer);
+    }
+}
+
+static void on_dialled(void *context, int fd)
+{
+    struct peer_link *link = context;
+    Q_CHECK(uv_tcp_init(loop_uv(link->loop), &link->socket) == 0);
+    link->socket.data = link;
+    if (uv_tcp_open(&link->socket, fd) != 0) {
+        (void)close(fd);
+        link->state = LINK_BREAKING;
+        uv_close((uv_handle_t *)&link->socket, socket_closed);
         return;
     }
     /* These fail only on a socket that is dead already; reading it will tell. */
     (void)uv_tcp_nodelay(&link->socket, 1);
-    uv_os_fd_t fd = -1;
-    if (uv_fileno((const uv_handle_t *)&link->socket, &fd) == 0) {
-        const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
-    }
+    const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
-    link->lookup_limit_ms = LOOKUP_LIMIT_FIRST_MS;
     link->input_size = 0;
     link->ignores_input = false;
     link->stats.connects++;
@@ -250,53 +253,23 @@ static void on_connected(uv_connect_t *request, int status)
     link->options.changed(link->options.context, link->options.peer, true);
 }
 
-static void dial_timed_out(uv_timer_t *timer)
+/* Frames of a node without a number are for whoever is there, so a wrong node takes them. */
+static bool is_in_doubt(void *context)
 {
-    break_off(timer->data, "no answer");
+    const struct peer_link *link = context;
+    return link->options.self(link->options.context) == NODE_NONE;
 }
 
-static void on_resolved(void *context, const struct sockaddr *found, const char *error)
+static void on_moved(void *context)
 {
-    struct peer_link *link = context;
-    link->state = LINK_WAITING;
-    (void)uv_timer_stop(&link->timer);
-    if (found == NULL) {
-        if (link->failures++ == 0) {
-            log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
-                      link->options.peer, link->options.address.host, link->options.address.port,
-                      error);
-        }
-        dial_later(link);
-        return;
-    }
-    Q_CHECK(uv_tcp_init(loop_uv(link->loop), &link->socket) == 0);
-    link->socket.data = link;
-    link->state = LINK_DIALLING;
-    link->connect.data = link;
-    const int result = uv_tcp_connect(&link->connect, &link->socket, found, on_connected);
-    if (result != 0) {
-        break_off(link, uv_strerror(result));
-        return;
-    }
-    (void)uv_timer_start(&link->timer, dial_timed_out, DIAL_TIMEOUT_MS, 0);
-}
-
-static void lookup_timed_out(uv_timer_t *timer)
-{
-    struct peer_link *link = timer->data;
-    lookup_cancel(link->lookup);
-    if (link->lookup_limit_ms < LOOKUP_LIMIT_MAX_MS) {
-        link->lookup_limit_ms *= 2;
-    }
-    on_resolved(link, NULL, "no answer from the name server");
+    break_off(context, "its name has another address now");
 }
 
 static void dial(uv_timer_t *timer)
 {
     struct peer_link *link = timer->data;
-    link->state = LINK_RESOLVING;
-    link->lookup = lookup_start(link->loop, &link->options.address, on_resolved, link);
-    (void)uv_timer_start(&link->timer, lookup_timed_out, link->lookup_limit_ms, 0);
+    link->state = LINK_DIALLING;
+    dialer_start(link->dialer, link->short_lives > 0);
 }
 
 static void dial_later(struct peer_link *link)
@@ -317,7 +290,12 @@ struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_option
         link->options.queue_size_max = PEER_QUEUE_SIZE_MAX;
     }
     link->backoff_ms = BACKOFF_FIRST_MS;
-    link->lookup_limit_ms = LOOKUP_LIMIT_FIRST_MS;
+    const struct dialer_owner owner = {.context = link,
+                                       .connected = on_dialled,
+                                       .failed = on_dial_failed,
+                                       .is_in_doubt = is_in_doubt,
+                                       .moved = on_moved};
+    link->dialer = dialer_new(loop, &options->address, &owner);
     loop_work_init(&link->work, flush);
     (void)uv_timer_init(loop_uv(loop), &link->timer);
     link->timer.data = link;
@@ -341,8 +319,8 @@ void peer_link_close(struct peer_link *link)
     link->is_closing = true;
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->timer, timer_closed);
-    if (link->state == LINK_RESOLVING) {
-        lookup_cancel(link->lookup);
+    dialer_close(link->dialer);
+    if (link->state == LINK_DIALLING) {
         link->state = LINK_WAITING;
     } else {
         break_off(link, "shutting down");
