@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 
-#define ADDRESS_HOST_SIZE_MAX 256 /* A DNS name and its terminator. */
+#define ADDRESS_HOST_SIZE_MAX 256                         /* A DNS name and its terminator. */
 #define ADDRESS_SIZE_MAX      (ADDRESS_HOST_SIZE_MAX + 8) /* With brackets and port. */
 
 #define PORT_RESP 7480
