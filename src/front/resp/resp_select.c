@@ -31,12 +31,14 @@ static void choose(struct resp_session *resp, const struct cluster_keyspace *key
 
 void answer_select(struct call *call)
 {
+    const struct node *node = call->resp->session->front->node;
     int64_t number = 0;
-    if (!call_integer(call, call->args[1], &number)) {
-        return;
+    const struct cluster_keyspace *keyspace = bytes_to_int64(call->args[1], &number)
+                                                  ? keyspace_numbered(node, number)
+                                                  : node_keyspace_by_name(node, call->args[1]);
+    if (keyspace == NULL && !call_integer(call, call->args[1], &number)) {
+        return; /* An unknown name gets the error of Redis. */
     }
-    const struct cluster_keyspace *keyspace =
-        keyspace_numbered(call->resp->session->front->node, number);
     if (keyspace == NULL) {
         resp_print_error_format(call->out, "ERR",
                                 "DB index is out of range: no keyspace has the number %lld; "
