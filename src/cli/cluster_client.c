@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
+#include "cli/locator.h"
 
 #include <poll.h>
 #include <stdarg.h>
@@ -131,12 +132,15 @@ static json_t *fetch(const struct cluster_client *client,
 {
     struct http_answer answer;
     char error[400];
-    const int result =
-        http_get(client->http, path, client->timeout_ms, &answer, error, sizeof error);
+    int result = http_get(client->http, path, client->timeout_ms, &answer, error, sizeof error);
+    const bool follows = client->locator != NULL && client->http == client->locator->address;
+    if (result != Q_OK && follows && locator_fail_over(client->locator)) {
+        result = http_get(client->http, path, client->timeout_ms, &answer, error, sizeof error);
+    }
     if (result != Q_OK) {
         if (errors != NULL) {
             cluster_complain(client, "%s%s", error,
-                             result != Q_EINVAL ? "; --http names another node" : "");
+                             result != Q_EINVAL ? "; --url names another node" : "");
         }
         return NULL;
     }
@@ -173,6 +177,33 @@ json_t *cluster_fetch_version(const struct cluster_client *client, uint64_t vers
         json_decref(cluster);
         (void)poll(NULL, 0, VERSION_POLL_MS);
     }
+}
+
+bool cluster_keyspace_name(const struct cluster_client *client,
+                           const char *text,
+                           char out_name[KEYSPACE_NAME_SIZE])
+{
+    int64_t number = 0;
+    (void)snprintf(out_name, KEYSPACE_NAME_SIZE, "%s", text);
+    if (!bytes_to_int64(bytes_of_text(text), &number)) {
+        return true;
+    }
+    json_t *cluster = cluster_fetch(client, client->errors);
+    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    bool is_name = false;
+    for (size_t i = 0; i < json_array_size(keyspaces) && !is_name; i++) {
+        char scratch[24];
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const json_t *own = json_object_get(keyspace, "number");
+        const char *name = cluster_field(keyspace, "name", scratch);
+        is_name = strcmp(name, text) == 0;
+        if (is_name || (json_is_integer(own) && json_integer_value(own) == number)) {
+            (void)snprintf(out_name, KEYSPACE_NAME_SIZE, "%s", name);
+        }
+    }
+    const bool is_answered = cluster != NULL;
+    json_decref(cluster);
+    return is_answered;
 }
 
 static int append_json(const char *text, size_t size, void *out)

@@ -10,10 +10,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct locator;
+
 struct cluster_client {
     const char *command; /* "member drain": begins every message. */
     const char *http;    /* host:port of any node. */
-    int timeout_ms;      /* Of one request. */
+    /* The nodes that the user has named; may be NULL. While `http` points to its address, a GET
+     * that gets no answer is repeated at another of them. */
+    struct locator *locator;
+    int timeout_ms; /* Of one request. */
     enum cli_output output;
     FILE *out;
     FILE *errors; /* Also for progress, so that `out` can be piped. */
@@ -27,6 +32,14 @@ json_t *cluster_get(const struct cluster_client *client, const char *path, const
 json_t *cluster_fetch(const struct cluster_client *client, FILE *errors);
 /* As cluster_fetch, but waits, for a second, until the node knows this version. */
 json_t *cluster_fetch_version(const struct cluster_client *client, uint64_t version);
+
+#define KEYSPACE_NAME_SIZE 128
+
+/* The name of the keyspace that `text` names or numbers. A name wins; a text that is neither is
+ * passed on, for the node to refuse. False after a sentence: the cluster cannot be asked. */
+bool cluster_keyspace_name(const struct cluster_client *client,
+                           const char *text,
+                           char out_name[KEYSPACE_NAME_SIZE]);
 
 /* Asks for a change; takes over `body`, which may be NULL. CLI_OK; else a sentence was printed.
  * `out_id` and `out_version` are of the answer. */

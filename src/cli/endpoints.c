@@ -1,13 +1,14 @@
 #include "cli/endpoints.h"
 
+#include "base/address.h"
 #include "base/err.h"
+#include "cli/credentials.h"
+#include "cli/http_client.h"
 #include "cli/resp_connection.h"
 
-#define DEFAULT_HOST      "127.0.0.1"
-#define DEFAULT_RESP_PORT 7480u
-#define DEFAULT_HTTP_PORT 7481u
-#define CANDIDATES_MAX    4
-#define REASON_SIZE       400
+#define LOCAL_HOST     "127.0.0.1"
+#define NO_CLUSTER     "0000000000000000"
+#define CANDIDATES_MAX 12
 
 /* Addresses to try, the most likely one first. */
 struct candidates {
@@ -15,37 +16,31 @@ struct candidates {
     size_t count;
 };
 
-/* What a node reports over RESP. */
-struct resp_identity {
-    char cluster_id[CLUSTER_ID_TEXT_SIZE];
-    char http[ENDPOINT_SIZE]; /* As advertised; empty on 0.1.0 and for a wildcard address. */
-    bool has_option_prefix;
-};
-
-static void join(char out[ENDPOINT_SIZE], const char *host, unsigned port)
+static void join(char out[ENDPOINT_SIZE], const char *host, uint16_t port)
 {
-    (void)snprintf(out, ENDPOINT_SIZE, "%.280s:%u", host, port);
+    struct address address = {.port = port};
+    (void)snprintf(address.host, sizeof address.host, "%.255s", host);
+    address_format(&address, out);
 }
 
-/* Returns the port; 0 when `address` has none. */
-static unsigned split(const char *address, char out_host[ENDPOINT_SIZE])
+/* Port 0 when `text` is NULL or no address. */
+static struct address split(const char *text)
 {
-    const char *colon = strrchr(address, ':');
-    (void)snprintf(out_host, ENDPOINT_SIZE, "%.*s", colon != NULL ? (int)(colon - address) : 0,
-                   address);
-    int64_t port = 0;
-    const bool has_port = colon != NULL && bytes_to_int64(bytes_of_text(colon + 1), &port);
-    return has_port && port > 0 && port <= UINT16_MAX ? (unsigned)port : 0;
+    struct address address = {0};
+    if (text != NULL) {
+        (void)address_parse(text, &address);
+    }
+    return address;
 }
 
 /* Unless the port is none, or the address is there already. */
-static void add_candidate(struct candidates *candidates, const char *host, unsigned port)
+static void add_candidate(struct candidates *candidates, const char *host, int64_t port)
 {
-    if (port == 0 || port > UINT16_MAX || candidates->count == CANDIDATES_MAX) {
+    if (port <= 0 || port > UINT16_MAX || candidates->count == CANDIDATES_MAX) {
         return;
     }
     char *address = candidates->addresses[candidates->count];
-    join(address, host, port);
+    join(address, host, (uint16_t)port);
     for (size_t i = 0; i < candidates->count; i++) {
         if (strcmp(candidates->addresses[i], address) == 0) {
             return;
@@ -54,33 +49,74 @@ static void add_candidate(struct candidates *candidates, const char *host, unsig
     candidates->count++;
 }
 
-static bool identify(const char *address,
-                     int timeout_ms,
-                     struct resp_identity *out_identity,
-                     char reason[REASON_SIZE])
+static bool is_zero(struct bytes info, const char *field)
+{
+    return bytes_equal(resp_info_field(info, field), bytes_of_text("0"));
+}
+
+int endpoints_identify(const char *resp,
+                       int timeout_ms,
+                       struct endpoints *out_endpoints,
+                       char error[ENDPOINT_ERROR_SIZE])
 {
     struct resp_connection *connection = NULL;
-    if (resp_connection_open(address, 0, timeout_ms, &connection, reason, REASON_SIZE) != Q_OK) {
-        return false;
+    int result =
+        resp_connection_open(resp, "0", timeout_ms, &connection, error, ENDPOINT_ERROR_SIZE);
+    if (result != Q_OK) {
+        return result;
     }
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("quorate")};
     const bool is_answered = resp_connection_negotiate_options(connection, timeout_ms) == Q_OK &&
                              resp_connection_ask(connection, words, 2, timeout_ms) == Q_OK;
     const struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
-    const bool is_node = resp_info_cluster_id(info, out_identity->cluster_id);
-    if (is_node) {
+    if (resp_info_cluster_id(info, out_endpoints->cluster_id)) {
         const struct bytes http = resp_info_field(info, "http_address");
-        (void)snprintf(out_identity->http, ENDPOINT_SIZE, "%.*s", (int)http.size,
+        (void)snprintf(out_endpoints->http, ENDPOINT_SIZE, "%.*s", (int)http.size,
                        (const char *)http.data);
-        out_identity->has_option_prefix = connection->has_option_prefix;
+        (void)snprintf(out_endpoints->resp, ENDPOINT_SIZE, "%s", resp);
+        out_endpoints->has_option_prefix = connection->has_option_prefix;
+        /* A node without a replica of the first shard is in no term, and forwards. */
+        out_endpoints->has_leader =
+            !is_zero(info, "booted") && (!is_zero(info, "leader") || is_zero(info, "term"));
     } else if (is_answered && connection->items[0].type == RESP_TYPE_ERROR) {
-        (void)snprintf(reason, REASON_SIZE, "%.100s refuses INFO: %.*s", address, (int)info.size,
-                       (const char *)info.data);
+        (void)snprintf(error, ENDPOINT_ERROR_SIZE, "%.100s refuses INFO: %.*s%s", resp,
+                       (int)info.size, (const char *)info.data,
+                       resp_connection_failed(connection, "NO") ? CREDENTIALS_HINT : "");
+        result = Q_EINVAL;
     } else {
-        (void)snprintf(reason, REASON_SIZE, "%.300s is no node of Quorate", address);
+        (void)snprintf(error, ENDPOINT_ERROR_SIZE, "%.300s is no node of Quorate", resp);
+        result = Q_EUNAVAILABLE;
     }
     resp_connection_free(connection);
-    return is_node;
+    return result;
+}
+
+json_t *endpoints_status(const char *http, int timeout_ms, char error[ENDPOINT_ERROR_SIZE])
+{
+    struct http_answer answer;
+    if (http_get(http, "/status", timeout_ms, &answer, error, ENDPOINT_ERROR_SIZE) != Q_OK) {
+        return NULL;
+    }
+    const struct bytes body = buf_bytes(&answer.body);
+    json_t *status = json_loadb((const char *)body.data, body.size, JSON_ALLOW_NUL, NULL);
+    buf_deinit(&answer.body);
+    if (answer.status == 200 && json_is_array(json_object_get(status, "nodes"))) {
+        return status;
+    }
+    const char *message = json_string_value(json_object_get(status, "message"));
+    (void)snprintf(error, ENDPOINT_ERROR_SIZE, "%.300s answered %d to /status: %.200s%s", http,
+                   answer.status, message != NULL ? message : "no status of a node",
+                   credentials_hint(answer.status));
+    json_decref(status);
+    return NULL;
+}
+
+/* The id of a node begins with that of its cluster. */
+static void cluster_id_of(const json_t *status, char out[CLUSTER_ID_TEXT_SIZE])
+{
+    const json_t *node = json_array_get(json_object_get(status, "nodes"), 0);
+    const char *id = json_string_value(json_object_get(node, "id"));
+    (void)snprintf(out, CLUSTER_ID_TEXT_SIZE, "%.16s", id != NULL ? id : NO_CLUSTER);
 }
 
 /* ---- from HTTP to RESP ---- */
@@ -90,130 +126,135 @@ static void list_resp_candidates(const json_t *status,
                                  const struct endpoint_flags *flags,
                                  struct candidates *out)
 {
-    char http_host[ENDPOINT_SIZE];
-    char advertised_host[ENDPOINT_SIZE];
-    char name[24];
-    char address[24];
-    const json_t *listener = json_array_get(json_object_get(status, "listeners"), 0);
+    const struct address given = split(http);
+    const char *host = flags->host != NULL ? flags->host : given.host;
+    const json_t *listeners = json_object_get(status, "listeners");
     const json_t *node = cluster_node(status, cluster_number(status, "self"));
-    const unsigned advertised_port =
-        split(cluster_field(json_object_get(node, "addresses"),
-                            cluster_field(listener, "name", name), address),
-              advertised_host);
-    (void)split(http, http_host);
-    const char *host = flags->host != NULL ? flags->host : http_host;
-    if (flags->port != 0) {
-        add_candidate(out, host, flags->port);
-    } else {
-        add_candidate(out, host, (unsigned)cluster_number(listener, "port"));
-        add_candidate(out, flags->host != NULL ? host : advertised_host, advertised_port);
+    add_candidate(out, host, flags->port);
+    for (size_t i = 0; i < json_array_size(listeners) && flags->port == 0; i++) {
+        char name[24];
+        const json_t *listener = json_array_get(listeners, i);
+        const struct address advertised = split(json_string_value(json_object_get(
+            json_object_get(node, "addresses"), cluster_field(listener, "name", name))));
+        add_candidate(out, host, cluster_number(listener, "port"));
+        add_candidate(out, flags->host != NULL ? host : advertised.host, advertised.port);
     }
-    /* What 0.1.0 used, which is still right behind a tunnel to the default port. */
-    add_candidate(out, flags->host != NULL ? host : DEFAULT_HOST,
-                  flags->port != 0 ? flags->port : DEFAULT_RESP_PORT);
+    if (flags->tries_local) { /* As in 0.1.0, which is right behind a tunnel. */
+        add_candidate(out, flags->host != NULL ? host : LOCAL_HOST,
+                      flags->port != 0 ? flags->port : PORT_RESP);
+    }
 }
 
-static bool find_resp(const struct cluster_client *client,
-                      const struct candidates *candidates,
-                      struct endpoints *endpoints)
+bool endpoints_from_http(const char *http,
+                         const struct endpoint_flags *flags,
+                         int timeout_ms,
+                         struct endpoints *out_endpoints,
+                         char error[ENDPOINT_ERROR_SIZE])
 {
-    char reasons[CANDIDATES_MAX][REASON_SIZE] = {""};
-    for (size_t i = 0; i < candidates->count; i++) {
-        const char *address = candidates->addresses[i];
-        struct resp_identity identity;
-        if (!identify(address, client->timeout_ms, &identity, reasons[i])) {
+    json_t *status = endpoints_status(http, timeout_ms, error);
+    if (status == NULL) {
+        return false;
+    }
+    char id[CLUSTER_ID_TEXT_SIZE];
+    struct candidates candidates = {0};
+    cluster_id_of(status, id);
+    list_resp_candidates(status, http, flags, &candidates);
+    json_decref(status);
+    char first_reason[ENDPOINT_ERROR_SIZE] = "it does not serve Redis clients";
+    for (size_t i = 0; i < candidates.count; i++) {
+        char *reason = i == 0 ? first_reason : error;
+        if (endpoints_identify(candidates.addresses[i], timeout_ms, out_endpoints, reason) !=
+            Q_OK) {
             continue;
         }
-        if (strcmp(identity.cluster_id, endpoints->cluster_id) == 0) {
-            memcpy(endpoints->resp, address, ENDPOINT_SIZE);
-            endpoints->has_option_prefix = identity.has_option_prefix;
+        if (strcmp(out_endpoints->cluster_id, id) == 0) {
+            (void)snprintf(out_endpoints->http, ENDPOINT_SIZE, "%s", http);
             return true;
         }
-        (void)snprintf(reasons[i], REASON_SIZE, "%.300s belongs to a different cluster, %s",
-                       address, identity.cluster_id);
+        (void)snprintf(reason, ENDPOINT_ERROR_SIZE, "%.300s belongs to a different cluster, %s",
+                       candidates.addresses[i], out_endpoints->cluster_id);
     }
-    cluster_complain(client,
-                     "%s is a node of cluster %s, but %s. Nothing was changed; --host and --port "
-                     "name where that cluster serves Redis clients",
-                     endpoints->http, endpoints->cluster_id, reasons[0]);
+    (void)snprintf(error, ENDPOINT_ERROR_SIZE,
+                   "%.300s is a node of cluster %s, but %.400s. Nothing was changed; --host and "
+                   "--port name where that cluster serves Redis clients",
+                   http, id, first_reason);
     return false;
-}
-
-static bool resolve_from_http(const struct cluster_client *client,
-                              const struct endpoint_flags *flags,
-                              struct endpoints *endpoints)
-{
-    json_t *cluster = cluster_fetch(client, client->errors);
-    json_t *status = cluster != NULL ? cluster_get(client, "/status", "nodes") : NULL;
-    bool is_found = false;
-    if (status != NULL) {
-        struct candidates candidates = {0};
-        char scratch[24];
-        (void)snprintf(endpoints->http, ENDPOINT_SIZE, "%s", client->http);
-        (void)snprintf(endpoints->cluster_id, CLUSTER_ID_TEXT_SIZE, "%.16s",
-                       cluster_field(cluster, "cluster", scratch));
-        list_resp_candidates(status, client->http, flags, &candidates);
-        is_found = find_resp(client, &candidates, endpoints);
-    }
-    json_decref(status);
-    json_decref(cluster);
-    return is_found;
 }
 
 /* ---- from RESP to HTTP ---- */
 
-static bool serves_cluster(const struct cluster_client *client, const char *http, const char *id)
+static bool find_http(const char *resp,
+                      bool tries_local,
+                      int timeout_ms,
+                      struct endpoints *endpoints,
+                      char error[ENDPOINT_ERROR_SIZE])
 {
-    struct cluster_client there = *client;
-    char scratch[24];
-    there.http = http;
-    json_t *cluster = cluster_fetch(&there, NULL);
-    const bool is_same = strcmp(cluster_field(cluster, "cluster", scratch), id) == 0;
-    json_decref(cluster);
-    return is_same;
-}
-
-static bool resolve_from_resp(const struct cluster_client *client,
-                              const struct endpoint_flags *flags,
-                              struct endpoints *endpoints)
-{
-    const char *host = flags->host != NULL ? flags->host : DEFAULT_HOST;
-    const unsigned port = flags->port != 0 ? flags->port : DEFAULT_RESP_PORT;
-    struct resp_identity identity;
-    char reason[REASON_SIZE];
-    join(endpoints->resp, host, port);
-    if (!identify(endpoints->resp, client->timeout_ms, &identity, reason)) {
-        cluster_complain(client, "%s; --host and --port name another node", reason);
+    if (endpoints_identify(resp, timeout_ms, endpoints, error) != Q_OK) {
         return false;
     }
-    memcpy(endpoints->cluster_id, identity.cluster_id, CLUSTER_ID_TEXT_SIZE);
-    endpoints->has_option_prefix = identity.has_option_prefix;
+    const struct address given = split(resp);
+    const struct address advertised = split(endpoints->http);
     struct candidates candidates = {0};
-    char advertised_host[ENDPOINT_SIZE];
-    const unsigned advertised_port = split(identity.http, advertised_host);
-    /* By default, and in `quorate dev`, the HTTP port follows the RESP port. */
-    add_candidate(&candidates, host, advertised_port != 0 ? advertised_port : port + 1);
-    add_candidate(&candidates, advertised_host, advertised_port);
-    add_candidate(&candidates, host, DEFAULT_HTTP_PORT);
-    add_candidate(&candidates, DEFAULT_HOST, DEFAULT_HTTP_PORT); /* What 0.1.0 used. */
+    add_candidate(&candidates, given.host, advertised.port);
+    add_candidate(&candidates, advertised.host, advertised.port);
+    /* Behind port mappings, and for 0.1.0: by default the HTTP port follows the RESP port. */
+    add_candidate(&candidates, given.host, given.port + 1);
+    add_candidate(&candidates, given.host, PORT_HTTP);
+    add_candidate(&candidates, LOCAL_HOST, tries_local ? PORT_HTTP : 0);
+    char first_reason[ENDPOINT_ERROR_SIZE] = "";
     for (size_t i = 0; i < candidates.count; i++) {
-        if (serves_cluster(client, candidates.addresses[i], endpoints->cluster_id)) {
+        char *reason = i == 0 ? first_reason : error;
+        json_t *status = endpoints_status(candidates.addresses[i], timeout_ms, reason);
+        if (status == NULL) {
+            continue;
+        }
+        char id[CLUSTER_ID_TEXT_SIZE];
+        cluster_id_of(status, id);
+        json_decref(status);
+        if (strcmp(id, endpoints->cluster_id) == 0) {
             memcpy(endpoints->http, candidates.addresses[i], ENDPOINT_SIZE);
             return true;
         }
+        (void)snprintf(reason, ENDPOINT_ERROR_SIZE, "%.300s belongs to a different cluster, %s",
+                       candidates.addresses[i], id);
     }
-    cluster_complain(client,
-                     "%s is a node of cluster %s, but that cluster does not serve HTTP at %s. "
-                     "Nothing was changed; --http names its HTTP address",
-                     endpoints->resp, endpoints->cluster_id, candidates.addresses[0]);
+    (void)snprintf(error, ENDPOINT_ERROR_SIZE,
+                   "%.300s is a node of cluster %s, but its HTTP address was not found: %.400s. "
+                   "Nothing was changed; --http names it",
+                   resp, endpoints->cluster_id, first_reason);
     return false;
+}
+
+bool endpoints_from_resp(const char *resp,
+                         int timeout_ms,
+                         struct endpoints *out_endpoints,
+                         char error[ENDPOINT_ERROR_SIZE])
+{
+    return find_http(resp, false, timeout_ms, out_endpoints, error);
 }
 
 bool endpoints_resolve(const struct cluster_client *client,
                        const struct endpoint_flags *flags,
                        struct endpoints *out_endpoints)
 {
+    char error[ENDPOINT_ERROR_SIZE];
+    char resp[ENDPOINT_SIZE];
+    join(resp, flags->host != NULL ? flags->host : LOCAL_HOST,
+         flags->port != 0 ? flags->port : PORT_RESP);
     const bool has_resp = flags->host != NULL || flags->port != 0;
-    return has_resp && !flags->has_http ? resolve_from_resp(client, flags, out_endpoints)
-                                        : resolve_from_http(client, flags, out_endpoints);
+    const bool is_found =
+        has_resp && !flags->has_http
+            ? find_http(resp, flags->tries_local, client->timeout_ms, out_endpoints, error)
+            : endpoints_from_http(client->http, flags, client->timeout_ms, out_endpoints, error);
+    if (!is_found) {
+        cluster_complain(client, "%s", error);
+        return false;
+    }
+    if (strcmp(out_endpoints->cluster_id, NO_CLUSTER) == 0) {
+        cluster_complain(
+            client, "%s does not know its cluster yet; `quorate status` says what it waits for",
+            out_endpoints->http);
+        return false;
+    }
+    return true;
 }

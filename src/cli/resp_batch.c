@@ -218,11 +218,14 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
     if (result != Q_OK) {
         return result;
     }
-    char text[80];
+    char text[160];
+    char number[8];
     char reply[REPLY_SIZE];
     char level[REPLY_SIZE] = "+";
     const bool has_level = target->level != NULL;
-    (void)snprintf(text, sizeof text, "SELECT %u\r\n%s%s%s", target->keyspace,
+    (void)snprintf(number, sizeof number, "%u", target->keyspace);
+    (void)snprintf(text, sizeof text, "SELECT %.63s\r\n%s%s%s",
+                   target->keyspace_name != NULL ? target->keyspace_name : number,
                    has_level ? "CLIENT LEVEL " : "", has_level ? target->level : "",
                    has_level ? "\r\n" : "");
     if (!send_all(target, bytes_of_text(text), until_ms) || !read_line(target, until_ms, reply) ||

@@ -46,7 +46,8 @@ struct bytes resp_word_of(struct bytes command, size_t place);
 /* A connection that comes back. */
 struct resp_target {
     const char *address;                /* host:port */
-    uint16_t keyspace;                  /* Its number. */
+    uint16_t keyspace;                  /* Its number, */
+    const char *keyspace_name;          /* ... unless this names it. */
     int timeout_ms;                     /* So long without any progress, and it is given up. */
     struct resp_connection *connection; /* Owned; NULL = not connected. */
     const char *level;       /* Of the connection, where the keyspace has it; NULL = its own. */

@@ -125,17 +125,15 @@ static int expect_status(struct resp_connection *connection,
     return connection->items[0].type == RESP_TYPE_STATUS ? Q_OK : Q_EINVAL;
 }
 
-/* Logs in, and goes into the keyspace of that number. */
+/* Logs in, and selects the keyspace. */
 static int enter(struct resp_connection *connection,
                  const char *address,
-                 uint16_t keyspace,
+                 const char *keyspace,
                  int timeout_ms,
                  char *error,
                  size_t error_size)
 {
-    char number[8];
-    (void)snprintf(number, sizeof number, "%u", (unsigned)keyspace);
-    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(number)};
+    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(keyspace)};
     struct bytes login[3];
     errno = 0;
     int result =
@@ -158,8 +156,13 @@ static int enter(struct resp_connection *connection,
     }
     const bool may_not_select = resp_connection_failed(connection, "NOAUTH") ||
                                 resp_connection_failed(connection, "NOPERM");
-    if (result == Q_OK || (may_not_select && keyspace == 0)) { /* That is where it begins. */
-        return Q_OK;
+    if (result == Q_OK || (may_not_select && strcmp(keyspace, "0") == 0)) {
+        return Q_OK; /* That is where it begins. */
+    }
+    if (resp_connection_failed(connection, "ERR value is not an integer")) {
+        (void)snprintf(error, error_size,
+                       "there is no keyspace '%.100s': see quorate keyspace list", keyspace);
+        return Q_EINVAL;
     }
     const struct bytes answer = connection->items[0].bytes;
     const bool is_about_user = may_not_select || resp_connection_failed(connection, "WRONGPASS");
@@ -203,7 +206,7 @@ int resp_connection_dial_with(const char *address,
 }
 
 int resp_connection_open(const char *address,
-                         uint16_t keyspace,
+                         const char *keyspace,
                          int timeout_ms,
                          struct resp_connection **out_connection,
                          char *error,

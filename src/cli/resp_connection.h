@@ -27,11 +27,11 @@ struct resp_connection {
 };
 
 /* Connects to `address` (host:port), logs in (cli/credentials) and chooses the keyspace of that
- * number. Q_OK: the caller owns *out_connection: resp_connection_free. Else it is NULL, and `error`
- * says why: Q_EUNAVAILABLE, nobody answers there; Q_EINVAL, there is no such address, or no such
- * keyspace yet. */
+ * name or number. Q_OK: the caller owns *out_connection: resp_connection_free. Else it is NULL, and
+ * `error` says why: Q_EUNAVAILABLE, nobody answers there; Q_EINVAL, there is no such address, or no
+ * such keyspace yet. */
 int resp_connection_open(const char *address,
-                         uint16_t keyspace,
+                         const char *keyspace,
                          int timeout_ms,
                          struct resp_connection **out_connection,
                          char *error,

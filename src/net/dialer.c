@@ -141,9 +141,9 @@ static void note_failure(struct attempt *attempt, int error)
 {
     attempt->was_refused = attempt->was_refused || error == ECONNREFUSED;
     /* The others say that this machine lacks the address family. */
-    attempt->was_unanswered = attempt->was_unanswered ||
-                              (error != ECONNREFUSED && error != ENETUNREACH &&
-                               error != EADDRNOTAVAIL && error != EAFNOSUPPORT);
+    attempt->was_unanswered =
+        attempt->was_unanswered || (error != ECONNREFUSED && error != ENETUNREACH &&
+                                    error != EADDRNOTAVAIL && error != EAFNOSUPPORT);
     const size_t used = strlen(attempt->reason);
     char where[ADDRESS_TEXT_SIZE_MAX] = "";
     if (!attempt->addresses.is_literal) {

@@ -41,8 +41,8 @@ struct dialer *dialer_new(struct loop *loop,
 /* No callback comes after it; may be called from one. */
 void dialer_close(struct dialer *dialer);
 
-/* One attempt, which ends in `connected` or `failed` in a later turn. `avoids_last`: try the address
- * of the last connection after all others. */
+/* One attempt, which ends in `connected` or `failed` in a later turn. `avoids_last`: try the
+ * address of the last connection after all others. */
 void dialer_start(struct dialer *dialer, bool avoids_last);
 
 #endif

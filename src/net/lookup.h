@@ -31,7 +31,9 @@ struct lookup_answer {
 };
 
 /* `answer` NULL: it failed, and `error` says why. Both are borrowed. */
-typedef void (*lookup_done_fn)(void *context, const struct lookup_answer *answer, const char *error);
+typedef void (*lookup_done_fn)(void *context,
+                               const struct lookup_answer *answer,
+                               const char *error);
 
 /* `done` is called once, in a later turn of the loop; the lookup is gone then. Cannot fail. */
 struct lookup *lookup_start(struct loop *loop,

@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define BACKOFF_FIRST_MS 50
-#define BACKOFF_MAX_MS   500
+#define BACKOFF_FIRST_MS      50
+#define BACKOFF_MAX_MS        500
 #define UNACKNOWLEDGED_MAX_MS 3000
 /* While dialling fails, a new reason is logged at most this often. */
 #define REASON_EVERY_MS 5000

@@ -6,6 +6,7 @@
 #include "cli/admin/upgrade.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
+#include "cli/member_addresses.h"
 
 #include <math.h>
 #include <stdarg.h>
@@ -294,12 +295,6 @@ static void check_lag(struct doctor *doctor,
     }
 }
 
-/* Its HTTP address as the others know it; NULL when they do not. */
-static const char *address_of(const json_t *node)
-{
-    return json_string_value(json_object_get(json_object_get(node, "addresses"), "http"));
-}
-
 /* The number of the node that answers at that address; -1 when it has no cluster, 0 when it does
  * not say. */
 static int64_t number_at(const struct doctor *doctor, const char *address)
@@ -342,9 +337,14 @@ static bool check_identity(struct doctor *doctor, int64_t number, const char *ad
 static void check_node(struct doctor *doctor, const json_t *nodes, const json_t *node)
 {
     const int64_t number = cluster_number(node, "number");
-    const char *address = address_of(node);
+    const char *address = member_address(node);
     char error[FINDING_SIZE] = "the others do not know its HTTP address";
     struct page page = {0};
+    if (member_address_problem(node) != NULL) {
+        find(doctor, number, "answers", WORTH_KNOWING,
+             "not examined, and backups cannot read from it: %.300s", member_address_problem(node));
+        return;
+    }
     if (address == NULL || !fetch(doctor, address, &page, error)) {
         find(doctor, number, "answers", WRONG, "%.200s: start it, or look at its log and network",
              error);
@@ -415,7 +415,7 @@ static json_t *leader_in(const json_t *cluster, int64_t id)
 static void learn_leaders(const struct doctor *doctor, json_t *status, const json_t *node)
 {
     struct cluster_client client = *doctor->client;
-    client.http = address_of(node);
+    client.http = member_address(node);
     const json_t *shards = json_object_get(status, "shards");
     json_t *cluster = NULL;
     for (size_t i = 0; client.http != NULL && i < json_array_size(shards); i++) {
@@ -554,6 +554,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     if (status == NULL) {
         return CLI_ERROR;
     }
+    member_addresses_correct(client, client->http, status);
     struct doctor doctor = {.client = client, .findings = json_array()};
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");

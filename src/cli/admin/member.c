@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "cli/admin/quorum.h"
+#include "cli/locator.h"
 
 #include <poll.h>
 
@@ -57,7 +58,7 @@ static void tell_unknown_leaders(const struct cluster_client *client, const json
     if (unknown > 0) {
         cluster_complain(client,
                          "this node does not know who leads %zu of the shards, and counts only "
-                         "those that it knows; --http names another node",
+                         "those that it knows; --url names another node",
                          unknown);
     }
 }
@@ -119,10 +120,11 @@ static bool check_node(const struct member_request *request, const json_t *clust
                          (long long)request->node);
         return false;
     }
-    if (leaves && request->waits && cluster_number(cluster, "self") == request->node) {
+    if (leaves && request->waits && cluster_number(cluster, "self") == request->node &&
+        !locator_fail_over(client->locator)) {
         cluster_complain(client,
                          "%s is node %lld itself, which is to leave and would not see the end of "
-                         "it: ask another one by --http, or say --no-wait",
+                         "it: ask another one by --http or --url, or say --no-wait",
                          client->http, (long long)request->node);
         return false;
     }
@@ -256,6 +258,7 @@ static enum cli_exit carry_out(const struct member_request *request,
         (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/%s", (long long)request->node,
                        step->verb);
     }
+    (void)fflush(request->client.out); /* The forecast comes before the progress, also in a pipe. */
     uint64_t id = 0;
     uint64_t version = 0;
     const enum cli_exit result =
@@ -297,6 +300,21 @@ static json_t *look_twice(const struct cluster_client *client)
     return cluster_fetch(client, client->errors);
 }
 
+/* Adding a member again changes nothing, so there is no quorum to forecast. */
+static bool is_member_already(const struct member_request *request, const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        char scratch[24];
+        const json_t *node = json_array_get(nodes, i);
+        if (strcmp(cluster_field(node, "address", scratch), request->address) == 0 &&
+            strcmp(cluster_field(node, "state", scratch), "removing") != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum cli_exit change_members(const struct member_request *request, const struct step *step)
 {
     json_t *cluster = look_twice(&request->client);
@@ -306,8 +324,12 @@ static enum cli_exit change_members(const struct member_request *request, const 
     struct quorum quorum = {0};
     const bool names_node = step->change != QUORUM_JOINS;
     enum cli_exit result = CLI_ERROR;
+    const bool is_repeat = !names_node && is_member_already(request, cluster);
+    if (is_repeat) {
+        cluster_complain(&request->client, "%s is a member already", request->address);
+    }
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
-        check_quorum(request, cluster, step->change, &quorum)) {
+        (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
         result = carry_out(request, step, &quorum);
     }
     quorum_deinit(&quorum);

@@ -221,7 +221,7 @@ int status_run(const struct status_request *request, FILE *out, FILE *errors)
     if (result != Q_OK) {
         (void)fprintf(
             errors, "quorate status: %s%s\n", error,
-            result == Q_EUNAVAILABLE || result == Q_EUNKNOWN ? "; --http names another node" : "");
+            result == Q_EUNAVAILABLE || result == Q_EUNKNOWN ? "; --url names another node" : "");
         return 1;
     }
     json_error_t reason;

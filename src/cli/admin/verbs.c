@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "cli/cluster_client.h"
 #include "cli/credentials.h"
+#include "cli/locator.h"
 #include "cli/resp_connection.h"
 #include "cli/terminal.h"
 
@@ -186,7 +187,9 @@ static enum cli_exit ask(struct request *request)
         }
         is_in_doubt = is_in_doubt || (outcome == OUTCOME_LOST && request->is_write);
         const bool is_harmless = !is_in_doubt || request->has_id;
-        may_repeat = is_harmless && (outcome != OUTCOME_UNREACHABLE || is_in_doubt) &&
+        const bool has_moved = is_harmless && request->connection == NULL && result != Q_EINVAL &&
+                               locator_fail_over(request->verb->locator);
+        may_repeat = is_harmless && (outcome != OUTCOME_UNREACHABLE || is_in_doubt || has_moved) &&
                      clock_monotonic_ms() < until_ms;
         (void)usleep(may_repeat ? RETRY_US : 0);
     }

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
+#include "cli/member_addresses.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -27,13 +28,17 @@ static void note_addresses(struct cut_client *cuts, const char *asked)
     }
     const struct bytes body = buf_bytes(&answer.body);
     json_t *status = json_loadb((const char *)body.data, body.size, 0, NULL);
+    member_addresses_correct(&cuts->client, asked, status);
     const json_t *nodes = json_object_get(status, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        json_t *address = json_object_get(json_object_get(node, "addresses"), "http");
-        char number[24];
-        if (json_is_string(address)) {
-            (void)json_object_set(cuts->addresses, cluster_field(node, "number", number), address);
+        const char *problem = member_address_problem(node);
+        char scratch[24];
+        const char *number = cluster_field(node, "number", scratch);
+        if (member_address(node) != NULL) {
+            (void)json_object_set_new(cuts->addresses, number, json_string(member_address(node)));
+        } else if (problem != NULL && json_object_get(cuts->addresses, number) == NULL) {
+            (void)json_object_set_new(cuts->addresses, number, json_pack("{ss}", "why", problem));
         }
     }
     json_decref(status);
@@ -225,6 +230,21 @@ static int try_open(const struct cut_client *cuts,
     return result;
 }
 
+/* Says so if the node runs, and waiting will not make it reachable from here. */
+static bool is_out_of_reach(const struct cut_client *cuts, int64_t node, int64_t shard)
+{
+    char number[24];
+    (void)snprintf(number, sizeof number, "%" PRId64, node);
+    const char *why =
+        json_string_value(json_object_get(json_object_get(cuts->addresses, number), "why"));
+    if (why == NULL || !cluster_truth(cluster_node(cuts->cluster, node), "alive")) {
+        return false;
+    }
+    cluster_complain(&cuts->client, "node %" PRId64 " leads shard %" PRId64 ", but %s", node, shard,
+                     why);
+    return true;
+}
+
 int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
 {
     const uint64_t until_ms = clock_monotonic_ms() + OPEN_MS;
@@ -233,6 +253,9 @@ int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
     while (result == Q_EUNAVAILABLE && clock_monotonic_ms() < until_ms) {
         const char *address = node > 0 ? address_of(cuts, node) : NULL;
         int64_t next = 0;
+        if (is_out_of_reach(cuts, node, shard)) {
+            return Q_EUNAVAILABLE;
+        }
         if (address != NULL && is_of_cluster(cuts, address)) {
             result = try_open(cuts, address, shard, out_cut, &next);
         }
@@ -251,10 +274,12 @@ int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
     } else if (result == Q_EINVAL) {
         cluster_complain(&cuts->client, "this needs a user with @admin" CREDENTIALS_HINT);
     } else if (result != Q_OK) {
-        cluster_complain(&cuts->client,
-                         "no node that leads shard %" PRId64 " has answered within %d s: "
-                         "`quorate status` shows what is wrong",
-                         shard, OPEN_MS / 1000);
+        const char *address = address_of(cuts, node);
+        cluster_complain(
+            &cuts->client,
+            "no node that leads shard %" PRId64 " has answered within %d s (node %" PRId64
+            " was asked last, at %s): `quorate doctor` shows what is wrong",
+            shard, OPEN_MS / 1000, node, address != NULL ? address : "no known HTTP address");
     }
     return result;
 }

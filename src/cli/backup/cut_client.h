@@ -12,7 +12,7 @@
 struct cut_client {
     struct cluster_client client;
     json_t *cluster;   /* Owned: what was heard last, from whomever. */
-    json_t *addresses; /* Owned: HTTP addresses of nodes by number, as text. */
+    json_t *addresses; /* Owned: by number, a node's HTTP address, or {"why"} it has none. */
     json_t *checked;   /* Owned: by address, whether a node of this cluster answered there. */
     int64_t home;      /* The node at client.http; others are found by their own addresses. */
 };

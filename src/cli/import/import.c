@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/shell/shell.h"
 
 /* Sends all of the source to a sink, whose own error is `error`. */
 static bool pass(struct import *import,
@@ -80,7 +81,7 @@ static bool is_source_distinct(struct import *import)
     }
     cluster_complain(&request->client,
                      "source and target are both keyspace %u of cluster %s, and nothing was done. "
-                     "--host, --port and --keyspace name the target",
+                     "--url and --keyspace name the target",
                      import->reader.keyspace, id);
     return false;
 }
@@ -110,10 +111,10 @@ static enum cli_exit may_begin(struct import *import)
         return CLI_OK;
     }
     cluster_complain(&request->client,
-                     "keyspace %u has %llu keys, and nothing was done. --replace lets the "
+                     "keyspace %s has %llu keys, and nothing was done. --replace lets the "
                      "source's keys take the place of those of the same name, also to go on after "
                      "an import that broke off; --skip leaves every key that is there as it is",
-                     import->reader.keyspace, (unsigned long long)count);
+                     import->reader.label, (unsigned long long)count);
     return CLI_CONDITION_FAILED;
 }
 
@@ -179,6 +180,41 @@ static enum cli_exit report_all(const struct import_request *request,
     return code;
 }
 
+bool import_keyspace_number(const struct cluster_client *client,
+                            const char *resp,
+                            const char *text,
+                            uint16_t *out_number)
+{
+    int64_t number = IMPORT_UNNUMBERED;
+    if (bytes_to_int64(bytes_of_text(text), &number)) {
+        if (number >= IMPORT_UNNUMBERED) {
+            cluster_complain(client, "no keyspace has the number %s", text);
+        }
+        *out_number = (uint16_t)number;
+        return number < IMPORT_UNNUMBERED;
+    }
+    char error[IMPORT_READER_ERROR_SIZE] = "INFO keyspace was not answered";
+    struct resp_connection *connection = NULL;
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    const bool is_answered = resp_connection_open(resp, "0", client->timeout_ms, &connection, error,
+                                                  sizeof error) == Q_OK &&
+                             resp_connection_ask(connection, words, 2, client->timeout_ms) == Q_OK;
+    struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
+    struct bytes listed;
+    struct bytes name;
+    while (shell_next_keyspace(&info, &listed, &name)) {
+        if (bytes_equal(name, bytes_of_text(text))) {
+            (void)bytes_to_int64(listed, &number);
+        }
+    }
+    resp_connection_free(connection);
+    if (!is_answered) {
+        cluster_complain(client, "%s: %s", resp, error);
+    }
+    *out_number = (uint16_t)number;
+    return is_answered;
+}
+
 enum cli_exit import_run(const struct import_request *request,
                          const struct import_job *jobs,
                          size_t count)
@@ -191,6 +227,12 @@ enum cli_exit import_run(const struct import_request *request,
         imports[i].reader = (struct import_reader){.address = request->resp,
                                                    .keyspace = jobs[i].keyspace,
                                                    .timeout_ms = request->client.timeout_ms};
+        char *label = imports[i].reader.label;
+        if (jobs[i].keyspace == IMPORT_UNNUMBERED) {
+            (void)snprintf(label, sizeof imports[i].reader.label, "%s", request->keyspace_name);
+        } else {
+            (void)snprintf(label, sizeof imports[i].reader.label, "%u", jobs[i].keyspace);
+        }
         code = code == CLI_OK ? may_begin(&imports[i]) : code;
     }
     for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {

@@ -14,6 +14,7 @@
 struct import_request {
     struct cluster_client client; /* Without `http`. */
     const char *resp;             /* host:port of any node. */
+    const char *keyspace_name;    /* Of the jobs whose keyspace is IMPORT_UNNUMBERED. */
     /* What becomes of keys that are there; with none of them the keyspace must be empty. */
     bool replaces;
     bool skips;
@@ -26,6 +27,13 @@ struct import_job {
     struct import_source *source;
     uint16_t keyspace;
 };
+
+/* The number of the keyspace that `text` names or numbers; IMPORT_UNNUMBERED for a name that the
+ * node does not list, which may be that of a keyspace without a number. False after a message. */
+bool import_keyspace_number(const struct cluster_client *client,
+                            const char *resp,
+                            const char *text,
+                            uint16_t *out_number);
 
 /* Writes nothing unless every job may begin. Takes over the sources. */
 enum cli_exit import_run(const struct import_request *request,

@@ -9,10 +9,12 @@
 #include "cli/resp_connection.h"
 
 #define IMPORT_READER_ERROR_SIZE 600
+#define IMPORT_UNNUMBERED        UINT16_MAX
 
 struct import_reader {
-    const char *address; /* host:port */
-    uint16_t keyspace;
+    const char *address;                /* host:port */
+    uint16_t keyspace;                  /* Its number, or IMPORT_UNNUMBERED. */
+    char label[64];                     /* For SELECT and messages: its number, or else its name. */
     int timeout_ms;                     /* So long without an answer, and it is given up. */
     struct resp_connection *connection; /* Owned; NULL = it has to be opened. */
     bool has_option_prefix; /* The node knows Q.WITH, and trailing options are turned off. */

@@ -214,8 +214,9 @@ struct import_source *import_redis_open(const struct import_redis_options *optio
     redis->source.keyspace = options->database;
     (void)snprintf(redis->source.name, IMPORT_NAME_SIZE, "%.300s (database %u)", options->address,
                    options->database);
-    int result = resp_connection_dial(options->address, options->timeout_ms, &redis->connection,
-                                      redis->source.error, IMPORT_ERROR_SIZE);
+    int result =
+        resp_connection_dial_with(options->address, options->tls, options->timeout_ms,
+                                  &redis->connection, redis->source.error, IMPORT_ERROR_SIZE);
     result = result == Q_OK ? log_in(redis) : result;
     result = result == Q_OK ? enter(redis) : result;
     result = result == Q_OK ? redis_survey(redis) : result;

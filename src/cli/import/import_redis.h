@@ -10,6 +10,7 @@ struct import_redis_options {
     const char *address; /* host:port */
     const char *user;    /* NULL = none. */
     const char *password;
+    const struct transport_tls *tls; /* Borrowed while the source is open; NULL = plain. */
     unsigned database;
     int timeout_ms; /* Of each answer. */
 };

@@ -37,13 +37,13 @@ static void write_verdict(const struct import *import, struct buf *out)
 {
     const struct import_check *check = &import->check;
     const struct import_source *source = import->source;
-    const unsigned keyspace = import->reader.keyspace;
+    const char *keyspace = import->reader.label;
     const wide keys = key_count(import);
     if (check->same == keys) {
-        buf_append_format(out, "all %llu keys of %s are in keyspace %u, with the same contents",
+        buf_append_format(out, "all %llu keys of %s are in keyspace %s, with the same contents",
                           keys, source->name, keyspace);
     } else {
-        buf_append_format(out, "of %llu keys of %s %llu are in keyspace %u with the same contents",
+        buf_append_format(out, "of %llu keys of %s %llu are in keyspace %s with the same contents",
                           keys, source->name, (wide)check->same, keyspace);
     }
     if (check->different.count > 0) {
@@ -99,7 +99,10 @@ static json_t *make_json(const struct import *import, const char *verdict)
     }
     (void)json_object_set_new(json, "verdict", json_string(verdict));
     (void)json_object_set_new(json, "source", json_string(source->name));
-    set_number(json, "keyspace", import->reader.keyspace);
+    (void)json_object_set_new(json, "keyspace",
+                              import->reader.keyspace != IMPORT_UNNUMBERED
+                                  ? json_integer(import->reader.keyspace)
+                                  : json_string(import->reader.label));
     set_number(json, "keys", key_count(import));
     if (!import->request->verify_only) {
         set_number(json, "skipped", import->writer.kept);

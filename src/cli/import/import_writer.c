@@ -31,7 +31,7 @@ static bool take_refusal(void *context, struct bytes command, const char *reply)
 void import_writer_init(struct import_writer *writer, struct import_reader *reader)
 {
     *writer = (struct import_writer){.target = {.address = reader->address,
-                                                .keyspace = reader->keyspace,
+                                                .keyspace_name = reader->label,
                                                 .timeout_ms = reader->timeout_ms,
                                                 .level = "quorum",
                                                 .refused = take_refusal,

@@ -29,8 +29,8 @@ struct load_plan {
     const struct load_protocol *protocol;
     const char *nodes;    /* HOST:PORT,... */
     load_slot_fn slot_of; /* Not NULL: requests go to the leader of their key's hash slot. */
-    uint16_t keyspace;
-    const char *level; /* Empty: the keyspace's. */
+    const char *keyspace; /* Its name or number. */
+    const char *level;    /* Empty: the keyspace's. */
 
     size_t client_count;
     size_t pipeline;

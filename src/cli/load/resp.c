@@ -57,7 +57,7 @@ static bool open_link(struct load_link *link,
 {
     struct resp_connection *connection = NULL;
     struct bytes login[3];
-    const int err = plan->keyspace == 0 && !credentials_command(login)
+    const int err = strcmp(plan->keyspace, "0") == 0 && !credentials_command(login)
                         ? resp_connection_dial(link->address, plan->timeout_ms, &connection, error,
                                                LOAD_ERROR_SIZE)
                         : resp_connection_open(link->address, plan->keyspace, plan->timeout_ms,

@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/credentials.h"
+#include "cli/locator.h"
 #include "cli/resp_connection.h"
 
 #include <string.h>
@@ -16,9 +17,9 @@
 struct talk {
     const struct shell *shell;
     struct resp_connection *connection; /* Owned; NULL = none. */
-    uint16_t keyspace;
-    char level[LEVEL_SIZE]; /* Empty: none was chosen. */
-    char number[8];         /* Of a keyspace that was named; a word may borrow it. */
+    char keyspace[KEYSPACE_NAME_SIZE];  /* Its name or number. */
+    char level[LEVEL_SIZE];             /* Empty: none was chosen. */
+    char number[8];                     /* Of a keyspace that was named; a word may borrow it. */
     bool tells_time;
     bool is_in_multi; /* Also when the connection that knew of it is gone. */
     bool is_wrong;    /* The last line could not be understood. */
@@ -61,8 +62,13 @@ static bool connect_again(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
     char error[300];
-    if (resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms, &talk->connection,
-                             error, sizeof error) != Q_OK) {
+    int result = resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms,
+                                      &talk->connection, error, sizeof error);
+    if (result == Q_EUNAVAILABLE && locator_fail_over(shell->locator)) {
+        result = resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms,
+                                      &talk->connection, error, sizeof error);
+    }
+    if (result != Q_OK) {
         (void)fprintf(shell->out, "%s\n", error);
         return false;
     }
@@ -73,7 +79,6 @@ static bool connect_again(struct talk *talk)
 static void note_choice(struct talk *talk)
 {
     const struct shell_words *words = &talk->words;
-    int64_t number = 0;
     if (words->count == 1 &&
         (is_word(words->words[0], "EXEC") || is_word(words->words[0], "DISCARD"))) {
         talk->is_in_multi = false;
@@ -86,7 +91,7 @@ static void note_choice(struct talk *talk)
     }
     if (is_word(words->words[0], "RESET")) {
         talk->is_in_multi = false;
-        talk->keyspace = 0;
+        (void)snprintf(talk->keyspace, sizeof talk->keyspace, "0");
         talk->level[0] = '\0';
         credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
     }
@@ -94,9 +99,9 @@ static void note_choice(struct talk *talk)
         credentials_replace(words->count == 3 ? words->words[1] : bytes_of(NULL, 0),
                             words->words[words->count - 1]);
     }
-    if (words->count == 2 && is_word(words->words[0], "SELECT") &&
-        bytes_to_int64(words->words[1], &number)) {
-        talk->keyspace = (uint16_t)number;
+    if (words->count == 2 && is_word(words->words[0], "SELECT") && !talk->is_in_multi) {
+        (void)snprintf(talk->keyspace, sizeof talk->keyspace, "%.*s", (int)words->words[1].size,
+                       (const char *)words->words[1].data);
     }
     if (words->count == 3 && is_word(words->words[0], "CLIENT") &&
         is_word(words->words[1], "LEVEL")) {
@@ -187,7 +192,16 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
             return true;
         }
     }
-    (void)fputs("no keyspace of that name was found: `INFO keyspace` lists them\n",
+    /* One without a number is not listed. */
+    const struct bytes words[] = {bytes_of_text("SELECT"), *word};
+    if (talk->connection != NULL && !talk->is_in_multi) {
+        if (resp_connection_ask(talk->connection, words, 2, talk->shell->timeout_ms) != Q_OK) {
+            hang_up(talk);
+        } else if (!resp_connection_failed(talk->connection, "ERR")) {
+            return true;
+        }
+    }
+    (void)fputs("no keyspace of that name was found: `quorate keyspace list` shows them\n",
                 talk->shell->out);
     return false;
 }
@@ -270,9 +284,9 @@ static bool serve_here(struct talk *talk, enum cli_exit *out_code)
 
 static void print_prompt(const struct talk *talk, char out[PROMPT_SIZE])
 {
-    char number[16] = "";
-    if (talk->keyspace != 0) {
-        (void)snprintf(number, sizeof number, "[%u]", (unsigned)talk->keyspace);
+    char number[48] = "";
+    if (strcmp(talk->keyspace, "0") != 0) {
+        (void)snprintf(number, sizeof number, "[%.40s]", talk->keyspace);
     }
     (void)snprintf(out, PROMPT_SIZE, "%.300s%s%s%s> ", talk->shell->address, number,
                    talk->level[0] != '\0' ? " " : "", talk->level);
@@ -342,8 +356,9 @@ static bool read_command(struct talk *talk)
 
 enum cli_exit shell_run(const struct shell *shell)
 {
-    struct talk talk = {.shell = shell, .keyspace = shell->keyspace};
+    struct talk talk = {.shell = shell};
     enum cli_exit code = CLI_OK;
+    (void)snprintf(talk.keyspace, sizeof talk.keyspace, "%s", shell->keyspace);
     (void)snprintf(talk.level, sizeof talk.level, "%s", shell->level);
     if (shell->is_terminal) {
         shell_line_begin(list_choices, &talk);

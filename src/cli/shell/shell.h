@@ -11,13 +11,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct locator;
+
 struct shell {
-    const char *address; /* host:port of any node, for Redis clients. */
-    uint16_t keyspace;   /* Its number. */
-    const char *level;   /* Empty: the keyspace's. */
-    int timeout_ms;      /* Of each command. */
-    bool is_terminal;    /* Else there is no prompt, and values are printed as they are. */
-    FILE *in;            /* When it is no terminal. */
+    const char *address;     /* host:port of any node, for Redis clients. */
+    struct locator *locator; /* Changes `address` when that node fails; may be NULL. */
+    const char *keyspace;    /* Its name or number. */
+    const char *level;       /* Empty: the keyspace's. */
+    int timeout_ms;          /* Of each command. */
+    bool is_terminal;        /* Else there is no prompt, and values are printed as they are. */
+    FILE *in;                /* When it is no terminal. */
     FILE *out;
     /* What can be typed, for completion; the last one is NULL. */
     const char *const *names;

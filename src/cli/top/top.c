@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/member_addresses.h"
 #include "cli/top/top_fetch.h"
 #include "cli/top/top_picture.h"
 #include "cli/top/top_terminal.h"
@@ -46,8 +47,7 @@ static void follow_members(struct top *top)
     for (size_t i = 0; i < count; i++) {
         const json_t *node = json_array_get(nodes, i);
         const uint32_t number = (uint32_t)cluster_number(node, "number");
-        const char *address =
-            json_string_value(json_object_get(json_object_get(node, "addresses"), "http"));
+        const char *address = member_address(node);
         struct top_source *known = source_of(top, number);
         if (known != NULL) {
             sources[i] = *known;
@@ -77,6 +77,7 @@ static void take_status(struct top *top, struct top_page *page)
         top->status = json_loads((const char *)buf_bytes(&page->body).data, 0, NULL);
     }
     if (json_is_array(json_object_get(top->status, "nodes"))) {
+        member_addresses_correct(&top->request->client, top->asked, top->status);
         follow_members(top);
         return;
     }
@@ -91,13 +92,17 @@ static void take_status(struct top *top, struct top_page *page)
     }
 }
 
-static void take_metrics(struct top_source *source, const struct top_page *page)
+static void take_metrics(const struct top *top,
+                         struct top_source *source,
+                         const struct top_page *page)
 {
+    const char *problem = member_address_problem(cluster_node(top->status, source->number));
     const struct bytes body = buf_bytes(&page->body);
     source->has_before = source->answers;
     source->answers = page->error[0] == '\0';
     (void)snprintf(source->error, sizeof source->error, "%s",
                    source->address[0] != '\0' ? page->error
+                   : problem != NULL          ? problem
                                               : "the asked node does not know its HTTP address");
     if (source->answers) {
         const struct top_sample before = source->before;
@@ -154,7 +159,7 @@ static bool ask_all(struct top *top)
     }
     top_fetch_end(&fetch);
     for (size_t i = 1; i < count; i++) {
-        take_metrics(&top->sources[i - 1], &top->pages[i]);
+        take_metrics(top, &top->sources[i - 1], &top->pages[i]);
     }
     take_status(top, &top->pages[0]); /* Last: the sources may be others then. */
     for (size_t i = 0; i < count; i++) {

@@ -6,7 +6,7 @@
 
 static const struct option_spec backup_specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"keyspace", OPTION_TEXT, false, "", "this one alone", 0, 0, NULL},
+    {"keyspace", OPTION_TEXT, false, "", "name or number of the only keyspace to copy", 0, 0, NULL},
     {"since", OPTION_PATH, false, "", "an earlier backup: what has not changed is taken from there",
      0, 0, NULL},
 };
@@ -43,7 +43,7 @@ const struct option_table backup_options = {
 const struct option_table restore_options = {
     .command = "restore",
     .purpose = "Fills a new cluster from a backup, and compares the two.",
-    .examples = "  quorate restore /backups/monday --http 10.0.0.1:7481\n"
+    .examples = "  quorate restore /backups/monday --url http://db1\n"
                 "  quorate restore /backups/monday --verify-only\n",
     .specs = restore_specs,
     .count = COUNT(restore_specs),
@@ -60,22 +60,67 @@ static const char *text_or_null(const struct options *options, const char *name)
 
 static enum cli_exit run_backup(const struct options *options, const struct cluster_client *client)
 {
-    const struct backup_request request = {.client = *client,
-                                           .directory = options->operands[0],
-                                           .since = text_or_null(options, "since"),
-                                           .keyspace = text_or_null(options, "keyspace")};
+    char name[KEYSPACE_NAME_SIZE];
+    if (!cluster_keyspace_name(client, options_text(options, "keyspace"), name)) {
+        return CLI_ERROR;
+    }
+    /* A copy, which stays: a backup moves to other nodes by itself. */
+    char http[ENDPOINT_SIZE];
+    memcpy(http, client->locator->address, sizeof http);
+    struct backup_request request = {.client = *client,
+                                     .directory = options->operands[0],
+                                     .since = text_or_null(options, "since"),
+                                     .keyspace = name[0] != '\0' ? name : NULL};
+    request.client.http = http;
     return backup_run(&request);
+}
+
+/* Restore speaks both protocols. `out_resp` holds the host that the flags borrow. False after a
+ * message. */
+static bool locate_both(const struct options *options,
+                        struct locator *locator,
+                        struct endpoint_flags *out_flags,
+                        struct address *out_resp)
+{
+    const bool has_resp =
+        cluster_options_has(options, "host") || cluster_options_has(options, "port");
+    const bool has_http = cluster_options_has(options, "http");
+    *out_flags =
+        (struct endpoint_flags){.has_http = has_http || !has_resp || locator->url.count > 1,
+                                .tries_local = has_http || has_resp};
+    if (out_flags->has_http && !cluster_options_locate(options, locator)) {
+        return false;
+    }
+    const struct cluster_url_node *entry = &locator->url.nodes[locator->chosen];
+    struct url host = {0};
+    if (has_http && has_resp) {
+        const char *text = options_text(options, "host");
+        if (url_read(bytes_of_text(text), &host) != NULL) { /* IPv6 without brackets, or none. */
+            (void)snprintf(host.address.host, sizeof host.address.host, "%.255s", text);
+        }
+        if (options_is_set(options, "port")) {
+            host.address.port = (uint16_t)options_number(options, "port");
+        }
+    } else if (entry->protocol == URL_RESP) {
+        host.address = entry->address;
+    }
+    *out_resp = host.address;
+    out_flags->host = out_resp->host[0] != '\0' ? out_resp->host : NULL;
+    out_flags->port = out_resp->port;
+    return true;
 }
 
 static enum cli_exit run_restore(const struct options *options, const struct cluster_client *client)
 {
+    struct endpoint_flags flags = {0};
+    struct address resp;
+    if (!options_switch(options, "verify-only") &&
+        !locate_both(options, client->locator, &flags, &resp)) {
+        return CLI_ERROR;
+    }
     const struct restore_request request = {
         .client = *client,
-        .flags = {.has_http = strcmp(options_origin(options, "http"), "default") != 0,
-                  .host = text_or_null(options, "host"),
-                  .port = options_is_set(options, "port")
-                              ? (uint16_t)options_number(options, "port")
-                              : 0},
+        .flags = flags,
         .directory = options->operands[0],
         .shards =
             options_is_set(options, "shards") ? (int64_t)options_number(options, "shards") : 0,
@@ -93,5 +138,5 @@ int backup_main(int argc, char *const *argv, char *const *environment)
 int restore_main(int argc, char *const *argv, char *const *environment)
 {
     const struct subcommand command = {"restore", &restore_options, run_restore};
-    return subcommand_run_one(&command, argc, argv, environment);
+    return subcommand_run_unlocated(&command, argc, argv, environment);
 }

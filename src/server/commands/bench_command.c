@@ -14,12 +14,12 @@
 #define IN_FLIGHT_SIZE_MAX (1024 * MIB)
 
 static const struct option_spec specs[] = {
-    {"nodes", OPTION_ADDRESSES, false, "127.0.0.1:7480",
-     "addresses for Redis clients; clients connect to them in turn", 0, 0, NULL},
+    CLUSTER_OPTIONS,
+    {"nodes", OPTION_URLS, false, "127.0.0.1:7480",
+     "instead: addresses for Redis clients; clients connect to them in turn", 0, 0, NULL},
     {"cluster-aware", OPTION_SWITCH, false, "false",
      "send each request to the node that leads its key at the start", 0, 0, NULL},
-    {"keyspace", OPTION_NUMBER, false, "0",
-     "number of the keyspace; `quorate keyspace list` has them", 0, 65534, NULL},
+    KEYSPACE_OPTION,
     {"level", OPTION_TEXT, false, "", "as LEVEL of Redis commands; empty: the keyspace's", 0, 0,
      NULL},
     {"clients", OPTION_NUMBER, false, "50", "clients, each with its own connections", 1, 10000,
@@ -66,9 +66,8 @@ static struct load_plan plan_of(const struct options *options, const struct load
     const char form = options_text(options, "output")[0];
     return (struct load_plan){
         .protocol = protocol,
-        .nodes = options_text(options, "nodes"),
         .slot_of = options_switch(options, "cluster-aware") ? slot_of_key : NULL,
-        .keyspace = (uint16_t)options_number(options, "keyspace"),
+        .keyspace = options_text(options, "keyspace"),
         .level = options_text(options, "level"),
         .client_count = options_number(options, "clients"),
         .pipeline = options_number(options, "pipeline"),
@@ -136,6 +135,28 @@ static enum cli_exit run(const struct load_plan *plan)
     return code;
 }
 
+/* Of a URL, the nodes that answer take the load; of --nodes, all must. */
+static enum cli_exit locate_and_run(struct options *options, const struct load_protocol *protocol)
+{
+    struct locator *locator = cluster_options_read(options, NULL);
+    if (locator == NULL) {
+        return CLI_USAGE;
+    }
+    struct buf nodes = {0};
+    char error[LOCATOR_ERROR_SIZE];
+    enum cli_exit code = CLI_ERROR;
+    if (locator_find_all(locator, cluster_options_has(options, "nodes"), &nodes, error)) {
+        struct load_plan plan = plan_of(options, protocol);
+        plan.nodes = (const char *)buf_bytes(&nodes).data;
+        code = run(&plan);
+    } else {
+        (void)fprintf(stderr, "quorate bench: %s\n", error);
+    }
+    buf_deinit(&nodes);
+    heap_free(locator);
+    return code;
+}
+
 int bench_load_main(const struct load_protocol *protocol,
                     int argc,
                     char *const *argv,
@@ -144,8 +165,7 @@ int bench_load_main(const struct load_protocol *protocol,
     struct options options;
     int code = CLI_OK;
     if (options_begin(&options, &bench_options, argc, argv, environment, &code)) {
-        const struct load_plan plan = plan_of(&options, protocol);
-        code = (int)run(&plan);
+        code = (int)locate_and_run(&options, protocol);
     }
     options_deinit(&options);
     return code;

@@ -8,8 +8,8 @@
 
 static const struct option_spec key_specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"keyspace", OPTION_TEXT, false, "default", "name of the keyspace that the key is in", 0, 0,
-     NULL},
+    {"keyspace", OPTION_TEXT, false, "default", "name or number of the keyspace that the key is in",
+     0, 0, NULL},
 };
 
 static const struct option_table key_options = {
@@ -27,9 +27,12 @@ static const struct option_table key_options = {
 
 static enum cli_exit run_key(const struct options *options, const struct cluster_client *client)
 {
-    const struct inspect_request request = {.client = *client,
-                                            .keyspace = options_text(options, "keyspace"),
-                                            .key = options->operands[0]};
+    char name[KEYSPACE_NAME_SIZE];
+    if (!cluster_keyspace_name(client, options_text(options, "keyspace"), name)) {
+        return CLI_ERROR;
+    }
+    const struct inspect_request request = {
+        .client = *client, .keyspace = name, .key = options->operands[0]};
     return inspect_key(&request);
 }
 

@@ -224,8 +224,12 @@ static enum cli_exit run_create(const struct options *options, const struct clus
 
 static enum cli_exit run_alter(const struct options *options, const struct cluster_client *client)
 {
+    char name[KEYSPACE_NAME_SIZE];
+    if (!cluster_keyspace_name(client, options->operands[0], name)) {
+        return CLI_ERROR;
+    }
     const struct keyspace_request request = {
-        .client = *client, .name = options->operands[0], .body = make_body(options)};
+        .client = *client, .name = name, .body = make_body(options)};
     if (request.body == NULL) {
         return CLI_USAGE;
     }
@@ -240,10 +244,11 @@ static enum cli_exit run_alter(const struct options *options, const struct clust
 
 static enum cli_exit run_drop(const struct options *options, const struct cluster_client *client)
 {
-    const struct keyspace_request request = {.client = *client,
-                                             .name = options->operands[0],
-                                             .is_forced = options_switch(options, "force")};
-    return keyspace_drop(&request);
+    char name[KEYSPACE_NAME_SIZE];
+    const struct keyspace_request request = {
+        .client = *client, .name = name, .is_forced = options_switch(options, "force")};
+    return cluster_keyspace_name(client, options->operands[0], name) ? keyspace_drop(&request)
+                                                                     : CLI_ERROR;
 }
 
 static const struct subcommand subcommands[] = {

@@ -112,6 +112,21 @@ static bool read_node(const struct cluster_client *client, const char *text, int
     return false;
 }
 
+/* Completes the operand with the default port. False, and said why, when it is no address. */
+static bool read_peer(const struct cluster_client *client,
+                      const char *text,
+                      char out_address[ADDRESS_SIZE_MAX])
+{
+    struct address address;
+    const char *problem = address_read(bytes_of_text(text), PORT_PEER, &address);
+    if (problem != NULL) {
+        cluster_complain(client, "'%.100s' is not a peer address HOST:PORT: %s", text, problem);
+        return false;
+    }
+    address_format(&address, out_address);
+    return true;
+}
+
 static enum cli_exit run_list(const struct options *options, const struct cluster_client *client)
 {
     (void)options;
@@ -121,8 +136,9 @@ static enum cli_exit run_list(const struct options *options, const struct cluste
 static enum cli_exit run_add(const struct options *options, const struct cluster_client *client)
 {
     struct member_request request = make_request(options, client);
-    request.address = options->operands[0];
-    return member_add(&request);
+    char address[ADDRESS_SIZE_MAX];
+    request.address = address;
+    return read_peer(client, options->operands[0], address) ? member_add(&request) : CLI_USAGE;
 }
 
 static enum cli_exit run_remove(const struct options *options, const struct cluster_client *client)
@@ -135,9 +151,11 @@ static enum cli_exit run_remove(const struct options *options, const struct clus
 static enum cli_exit run_replace(const struct options *options, const struct cluster_client *client)
 {
     struct member_request request = make_request(options, client);
-    request.address = options->operands[1];
-    return read_node(client, options->operands[0], &request.node) ? member_replace(&request)
-                                                                  : CLI_USAGE;
+    char address[ADDRESS_SIZE_MAX];
+    request.address = address;
+    const bool is_read = read_node(client, options->operands[0], &request.node) &&
+                         read_peer(client, options->operands[1], address);
+    return is_read ? member_replace(&request) : CLI_USAGE;
 }
 
 static enum cli_exit run_drain(const struct options *options, const struct cluster_client *client)

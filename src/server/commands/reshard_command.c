@@ -11,7 +11,8 @@ static const struct option_spec specs[] = {
      0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false",
      "although clients use atomic operations across hash slots, which will then fail", 0, 0, NULL},
-    {"detach", OPTION_SWITCH, false, "false", "do not wait until it is done", 0, 0, NULL},
+    {"no-wait", OPTION_SWITCH, false, "false", "do not wait until it is done", 0, 0, NULL},
+    {"detach", OPTION_SWITCH, false, "false", "the same as --no-wait", 0, 0, NULL},
 };
 
 const struct option_table reshard_options = {
@@ -30,12 +31,17 @@ const struct option_table reshard_options = {
 
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
+    char name[KEYSPACE_NAME_SIZE];
+    if (!cluster_keyspace_name(client, options->operands[0], name)) {
+        return CLI_ERROR;
+    }
     struct reshard_request request = {.client = *client,
-                                      .keyspace = options->operands[0],
+                                      .keyspace = name,
                                       .splits = json_array(),
                                       .is_cancelled = options_switch(options, "cancel"),
                                       .is_forced = options_switch(options, "force"),
-                                      .is_detached = options_switch(options, "detach")};
+                                      .is_detached = options_switch(options, "detach") ||
+                                                     options_switch(options, "no-wait")};
     if (options_is_set(options, "shards")) {
         request.shards = (int64_t)options_number(options, "shards");
     }

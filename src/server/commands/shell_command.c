@@ -1,6 +1,7 @@
 /* `quorate shell`: a conversation with a node, or with a cluster that speaks a dialect. The work is
  * done in cli/shell, compat/ring/cli/ring_shell and compat/replicas/cli/replicas_shell. */
 #include "base/check.h"
+#include "base/os/heap.h"
 #include "cli/shell/shell.h"
 #include "compat/replicas/cli/replicas_shell.h"
 #include "compat/replicas/front/replicas.h"
@@ -15,7 +16,8 @@
 #include <unistd.h>
 
 static const struct option_spec specs[] = {
-    {"keyspace", OPTION_NUMBER, false, "0", "number of the keyspace to begin with", 0, 9999, NULL},
+    CLUSTER_OPTIONS,
+    KEYSPACE_OPTION,
     {"level", OPTION_TEXT, false, "", "to begin with; empty: the keyspace's", 0, 0, NULL},
     {"profile", OPTION_CHOICE, false, "", "whose dialect is spoken instead", 0, 0, "ring|replicas"},
     {"token", OPTION_TEXT, false, REPLICAS_TOKEN_DEFAULT,
@@ -39,7 +41,7 @@ const struct option_table shell_options = {
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
     .flags_only = true,
-    .operands = "[HOST:PORT]",
+    .operands = "[URL]",
     .operands_max = 1,
 };
 
@@ -89,7 +91,7 @@ static bool explain(const char *name, FILE *out)
     return true;
 }
 
-static enum cli_exit run_redis(const struct options *options)
+static enum cli_exit run_redis(struct options *options)
 {
     static const char *const OWN[] = {"help", "level", "keyspace", "timing", "exit"};
     const char *names[NAMES_MAX] = {NULL};
@@ -100,9 +102,13 @@ static enum cli_exit run_redis(const struct options *options)
         names[i] = commands[i].name;
     }
     memcpy(names + count, OWN, sizeof OWN);
-    const struct shell shell = {.address = options->operand_count > 0 ? options->operands[0]
-                                                                      : "127.0.0.1:7480",
-                                .keyspace = (uint16_t)options_number(options, "keyspace"),
+    struct locator *locator = cluster_options_read(options, options->operands[0]);
+    if (locator == NULL) {
+        return CLI_USAGE;
+    }
+    const struct shell shell = {.address = locator->address,
+                                .locator = locator,
+                                .keyspace = options_text(options, "keyspace"),
                                 .level = options_text(options, "level"),
                                 .timeout_ms = (int)options_number(options, "timeout-ms"),
                                 .is_terminal = isatty(STDIN_FILENO) == 1,
@@ -110,28 +116,26 @@ static enum cli_exit run_redis(const struct options *options)
                                 .out = stdout,
                                 .names = names,
                                 .explain = explain};
-    return shell_run(&shell);
+    const enum cli_exit code =
+        cluster_options_locate(options, locator) ? shell_run(&shell) : CLI_ERROR;
+    heap_free(locator);
+    return code;
 }
 
 /* ---- the command ---- */
 
-/* By profile; the first one speaks to all other nodes. */
-static const struct {
-    const char *profile;
-    enum cli_exit (*run)(const struct options *options);
-} shells[] = {
-    {"", run_redis},
-    {"ring", run_ring},
-    {"replicas", run_replicas},
-};
-
-static int run(const struct options *options)
+static int run(struct options *options)
 {
-    size_t place = 0;
-    while (strcmp(shells[place].profile, options_text(options, "profile")) != 0) {
-        place++; /* Its choices are those of the table. */
+    if (!options_is_set(options, "profile")) {
+        return (int)run_redis(options);
     }
-    return (int)shells[place].run(options);
+    if (options_is_set(options, "url")) {
+        (void)fputs("quorate shell: with --profile, give the server as HOST:PORT, not by --url\n",
+                    stderr);
+        return EXIT_USAGE;
+    }
+    const bool is_ring = strcmp(options_text(options, "profile"), "ring") == 0;
+    return (int)(is_ring ? run_ring(options) : run_replicas(options));
 }
 
 int shell_main(int argc, char *const *argv, char *const *environment)

@@ -1,5 +1,6 @@
 #include "server/commands/subcommand.h"
 
+#include "base/os/heap.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
 
@@ -23,33 +24,60 @@ static void print_usage(const struct subcommands *commands, FILE *out)
     }
 }
 
+static int run_with(const struct subcommand *command, struct options *options, bool locates)
+{
+    const bool has_cluster = options_find(command->table, "url") != NULL;
+    struct locator *locator = has_cluster ? cluster_options_read(options, NULL) : NULL;
+    if (has_cluster && locator == NULL) {
+        return EXIT_USAGE;
+    }
+    const char form = options_text(options, "output")[0];
+    const struct cluster_client client = {
+        .command = command->table->command,
+        .http = has_cluster && locator->protocol == URL_HTTP ? locator->address : NULL,
+        .locator = locator,
+        .timeout_ms = (int)options_number(options, "timeout-ms"),
+        .output = form == 'j'   ? CLI_JSON
+                  : form == 'p' ? CLI_PLAIN
+                                : CLI_TABLE,
+        .out = stdout,
+        .errors = stderr,
+    };
+    const bool can_run = !has_cluster || !locates || cluster_options_locate(options, locator);
+    const int code = can_run ? (int)command->run(options, &client) : EXIT_ERROR;
+    heap_free(locator);
+    return fflush(stdout) != 0 || ferror(stdout) != 0 ? EXIT_ERROR : code;
+}
+
+static int run_one(const struct subcommand *command,
+                   int argc,
+                   char *const *argv,
+                   char *const *environment,
+                   bool locates)
+{
+    struct options options;
+    int code = EXIT_OK;
+    if (options_begin(&options, command->table, argc, argv, environment, &code)) {
+        code = run_with(command, &options, locates);
+    }
+    options_deinit(&options);
+    return code;
+}
+
 int subcommand_run_one(const struct subcommand *command,
                        int argc,
                        char *const *argv,
                        char *const *environment)
 {
-    struct options options;
-    int code = EXIT_OK;
-    if (options_begin(&options, command->table, argc, argv, environment, &code)) {
-        const char form = options_text(&options, "output")[0];
-        const struct cluster_client client = {
-            .command = command->table->command,
-            .http = options_find(command->table, "http") != NULL ? options_text(&options, "http")
-                                                                 : NULL,
-            .timeout_ms = (int)options_number(&options, "timeout-ms"),
-            .output = form == 'j'   ? CLI_JSON
-                      : form == 'p' ? CLI_PLAIN
-                                    : CLI_TABLE,
-            .out = stdout,
-            .errors = stderr,
-        };
-        code = (int)command->run(&options, &client);
-        if (fflush(stdout) != 0 || ferror(stdout) != 0) {
-            code = EXIT_ERROR;
-        }
-    }
-    options_deinit(&options);
-    return code;
+    return run_one(command, argc, argv, environment, true);
+}
+
+int subcommand_run_unlocated(const struct subcommand *command,
+                             int argc,
+                             char *const *argv,
+                             char *const *environment)
+{
+    return run_one(command, argc, argv, environment, false);
 }
 
 int subcommand_run(const struct subcommands *commands,

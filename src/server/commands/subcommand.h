@@ -4,7 +4,7 @@
 #define Q_SERVER_COMMANDS_SUBCOMMAND_H
 
 #include "cli/cluster_client.h"
-#include "server/config/options.h"
+#include "server/commands/cluster_options.h"
 
 struct subcommand {
     const char *name;                 /* "drain" */
@@ -25,20 +25,28 @@ int subcommand_run(const struct subcommands *commands,
                    char *const *argv,
                    char *const *environment);
 
-/* One command, also of a single word; argv begins behind it. */
+/* One command, also of a single word; argv begins behind it. If it has CLUSTER_OPTIONS, a node is
+ * chosen first: client->locator has its address, and so has client->http if the command has --http.
+ */
 int subcommand_run_one(const struct subcommand *command,
                        int argc,
                        char *const *argv,
                        char *const *environment);
 
+/* Likewise, but the command calls cluster_options_locate itself if it needs a node. */
+int subcommand_run_unlocated(const struct subcommand *command,
+                             int argc,
+                             char *const *argv,
+                             char *const *environment);
+
 /* The settings of those that ask a node; the others have at least "output" and "timeout-ms". */
+/* clang-format off */
 #define SUBCOMMAND_OPTIONS                                                                         \
-    {"http", OPTION_ADDRESS, false, "127.0.0.1:7481", "HTTP address of any node", 0, 0, NULL},     \
-        {"output", OPTION_CHOICE,     false, "table", "form of the answer, also -o", 0,            \
-         0,        "table|json|plain"},                                                            \
-    {                                                                                              \
-        "timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1,        \
-            600000, NULL                                                                           \
-    }
+    HTTP_CLUSTER_OPTIONS,                                                                          \
+    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,                 \
+     "table|json|plain"},                                                                          \
+    {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,   \
+     NULL}
+/* clang-format on */
 
 #endif

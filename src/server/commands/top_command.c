@@ -3,7 +3,7 @@
 #include "server/commands/commands.h"
 
 static const struct option_spec specs[] = {
-    {"http", OPTION_ADDRESS, false, "127.0.0.1:7481", "HTTP address of any node", 0, 0, NULL},
+    HTTP_CLUSTER_OPTIONS,
     {"once", OPTION_SWITCH, false, "false", "show what happens within one step, and end", 0, 0,
      NULL},
     {"every-ms", OPTION_NUMBER, false, "1000", "from one step to the next", 100, 60000, NULL},

@@ -10,36 +10,24 @@
 
 #define READ_SIZE 65536
 
+/* clang-format off */
 #define VERB_OPTIONS                                                                               \
-    {"host", OPTION_TEXT, false, "127.0.0.1", "of any node", 0, 0, NULL},                          \
-        {"port", OPTION_NUMBER, false, "7480", "its port for Redis clients", 1, 65535, NULL},      \
-        {"keyspace",                                                                               \
-         OPTION_NUMBER,                                                                            \
-         false,                                                                                    \
-         "0",                                                                                      \
-         "number of the keyspace; `quorate keyspace list` has them",                               \
-         0,                                                                                        \
-         65534,                                                                                    \
-         NULL},                                                                                    \
-        {"level", OPTION_TEXT, false, "", "as LEVEL of Redis commands; empty: the keyspace's",     \
-         0,       0,           NULL},                                                              \
-        {"output", OPTION_CHOICE,     false, "table", "form of the answer, also -o", 0,            \
-         0,        "table|json|plain"},                                                            \
-    {                                                                                              \
-        "timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for an answer", 1, 600000,  \
-            NULL                                                                                   \
-    }
+    RESP_CLUSTER_OPTIONS,                                                                          \
+    KEYSPACE_OPTION,                                                                               \
+    {"level", OPTION_TEXT, false, "", "as LEVEL of Redis commands; empty: the keyspace's", 0, 0,   \
+     NULL},                                                                                        \
+    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,                 \
+     "table|json|plain"},                                                                          \
+    {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for an answer", 1, 600000, NULL}
+/* clang-format on */
 
-static struct verb verb_of(const struct options *options,
-                           const struct cluster_client *client,
-                           char address[300])
+static struct verb verb_of(const struct options *options, const struct cluster_client *client)
 {
-    (void)snprintf(address, 300, "%.250s:%u", options_text(options, "host"),
-                   (unsigned)options_number(options, "port"));
     return (struct verb){.command = client->command,
-                         .address = address,
+                         .address = client->locator->address,
+                         .locator = client->locator,
                          .level = options_text(options, "level"),
-                         .keyspace = (uint16_t)options_number(options, "keyspace"),
+                         .keyspace = options_text(options, "keyspace"),
                          .timeout_ms = client->timeout_ms,
                          .output = client->output,
                          .out = client->out,
@@ -89,8 +77,7 @@ const struct option_table get_options = {
 
 static enum cli_exit run_get(const struct options *options, const struct cluster_client *client)
 {
-    char address[300];
-    const struct verb verb = verb_of(options, client, address);
+    const struct verb verb = verb_of(options, client);
     return verb_get(&verb, bytes_of_text(options->operands[0]));
 }
 
@@ -121,9 +108,8 @@ const struct option_table put_options = {
 
 static enum cli_exit run_put(const struct options *options, const struct cluster_client *client)
 {
-    char address[300];
     struct buf in = {0};
-    const struct verb verb = verb_of(options, client, address);
+    const struct verb verb = verb_of(options, client);
     /* An empty value is one as well. */
     const bool has_expected = strcmp(options_origin(options, "if-value"), "default") != 0;
     const struct verb_terms terms = {.only_new = options_switch(options, "if-new"),
@@ -159,9 +145,8 @@ const struct option_table append_options = {
 
 static enum cli_exit run_append(const struct options *options, const struct cluster_client *client)
 {
-    char address[300];
     struct buf in = {0};
-    const struct verb verb = verb_of(options, client, address);
+    const struct verb verb = verb_of(options, client);
     struct bytes value;
     const enum cli_exit code = take_value(options, client, &in, &value)
                                    ? verb_append(&verb, bytes_of_text(options->operands[0]), value)
@@ -188,8 +173,7 @@ const struct option_table delete_options = {
 
 static enum cli_exit run_delete(const struct options *options, const struct cluster_client *client)
 {
-    char address[300];
-    const struct verb verb = verb_of(options, client, address);
+    const struct verb verb = verb_of(options, client);
     return verb_delete(&verb, options->operands, options->operand_count);
 }
 
@@ -211,8 +195,8 @@ const struct option_table scan_options = {
 
 static enum cli_exit run_scan(const struct options *options, const struct cluster_client *client)
 {
-    char address[300];
-    const struct verb verb = verb_of(options, client, address);
+    struct verb verb = verb_of(options, client);
+    verb.locator = NULL; /* A cursor belongs to its node. */
     return verb_scan(&verb, bytes_of_text(options->operand_count > 0 ? options->operands[0] : ""));
 }
 

@@ -31,13 +31,14 @@ static const struct option_spec specs[] = {
      "/var/lib/quorate as root, else ~/.local/share/quorate",
      0, 0, NULL},
     {"cluster", OPTION_ADDRESSES, false, "",
-     "peer addresses of all nodes, the same list on each; empty: a cluster of one", 0, 0, NULL},
+     "peer addresses of all nodes, the same list on each; empty: a cluster of one", PORT_PEER, 0,
+     NULL},
     {"bootstrap", OPTION_CHOICE, false, "all",
      "who must be up at the same time before the nodes of --cluster form it; the same on each", 0,
      0, "all|majority"},
     {"join", OPTION_ADDRESSES, false, "",
-     "peer addresses of members: a new data directory joins their cluster; not with --cluster", 0,
-     0, NULL},
+     "peer addresses of members: a new data directory joins their cluster; not with --cluster",
+     PORT_PEER, 0, NULL},
     {"await-invite", OPTION_SWITCH, false, "false",
      "a new data directory waits until a member is told to add this node; not with --cluster", 0, 0,
      NULL},
@@ -66,13 +67,15 @@ static const struct option_spec specs[] = {
     {"cell-port-step", OPTION_NUMBER, false, "100",
      "with several cells, cell k has ports of its own, k times so much above those given", 1, 30000,
      NULL},
-    {"listen", OPTION_ADDRESS, false, "127.0.0.1:7480", "where Redis clients connect", 0, 0, NULL},
+    {"listen", OPTION_ADDRESS, false, "127.0.0.1:7480", "where Redis clients connect", PORT_RESP, 0,
+     NULL},
     {"listener", OPTION_LISTENERS, false, "",
      "another place for Redis clients, or more about that of --listen (name=client); may be given "
      "several times",
      0, 0, NULL},
-    {"http", OPTION_ADDRESS, false, "127.0.0.1:7481", "where HTTP is served", 0, 0, NULL},
-    {"peer", OPTION_ADDRESS, false, "127.0.0.1:7482", "where the other nodes connect", 0, 0, NULL},
+    {"http", OPTION_ADDRESS, false, "127.0.0.1:7481", "where HTTP is served", PORT_HTTP, 0, NULL},
+    {"peer", OPTION_ADDRESS, false, "127.0.0.1:7482", "where the other nodes connect", PORT_PEER, 0,
+     NULL},
     {"advertise", OPTION_TEXT, false, "",
      "own peer address as it stands in --cluster; default --peer", 0, 0, NULL},
     {"insecure", OPTION_SWITCH, false, "false",
@@ -251,16 +254,20 @@ static bool read_cluster(const struct options *options,
                          char *error,
                          size_t size)
 {
-    const char *self = options_text(options, "advertise");
-    if (self[0] == '\0') {
-        self = options_text(options, "peer");
-    }
-    struct address address;
-    if (!address_parse(self, &address) || strlen(self) >= sizeof node->self) {
-        (void)snprintf(error, size, "advertise: '%.100s' is not an address HOST:PORT", self);
+    const char *peer = options_text(options, "peer");
+    const char *given =
+        options_is_set(options, "advertise") ? options_text(options, "advertise") : peer;
+    struct address address = {0};
+    (void)address_parse(peer, &address); /* It was checked. */
+    const char *problem = address_read(bytes_of_text(given), address.port, &address);
+    char self[ADDRESS_SIZE_MAX] = "";
+    address_format(&address, self);
+    if (problem != NULL || strlen(self) >= sizeof node->self) {
+        (void)snprintf(error, size, "advertise: '%.100s' is not an address HOST:PORT: %s", given,
+                       problem != NULL ? problem : "it is too long");
         return false;
     }
-    (void)snprintf(node->self, sizeof node->self, "%s", self);
+    memcpy(node->self, self, strlen(self) + 1);
     const char *list = options_text(options, "cluster");
     bool has_self = list[0] == '\0';
     for (const char *at = list[0] != '\0' ? list : self; at != NULL;) {

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "cli/credentials.h"
-#include "net/address.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
 
@@ -95,26 +94,6 @@ static bool is_choice(const char *choices, const char *text)
     return false;
 }
 
-static bool are_addresses(const char *text)
-{
-    char one[ADDRESS_HOST_SIZE_MAX + 8];
-    for (const char *at = text; at != NULL;) {
-        const char *comma = strchr(at, ',');
-        const size_t length = comma != NULL ? (size_t)(comma - at) : strlen(at);
-        struct address address;
-        if (length >= sizeof one) {
-            return false;
-        }
-        memcpy(one, at, length);
-        one[length] = '\0';
-        if (!address_parse(one, &address)) {
-            return false;
-        }
-        at = comma != NULL ? comma + 1 : NULL;
-    }
-    return true;
-}
-
 /* How an error names a setting: as the user wrote it. */
 static void name_place(const struct option_spec *spec, const char *origin, char *out, size_t size)
 {
@@ -133,16 +112,15 @@ static bool is_auto(const struct option_spec *spec, const char *text)
 /* NULL, or what the value should have been. */
 static const char *expectation(const struct option_spec *spec, const char *text)
 {
-    struct address address;
     uint64_t number = 0;
     switch (spec->kind) {
     case OPTION_TEXT:
     case OPTION_TEXTS:
     case OPTION_PATH:
-    case OPTION_LISTENERS: return NULL;
-    case OPTION_ADDRESS: return address_parse(text, &address) ? NULL : "an address HOST:PORT";
+    case OPTION_URLS:
     case OPTION_ADDRESSES:
-        return text[0] == '\0' || are_addresses(text) ? NULL : "a list HOST:PORT,HOST:PORT...";
+    case OPTION_LISTENERS: return NULL;
+    case OPTION_ADDRESS: return text[0] != '\0' ? NULL : "an address HOST:PORT";
     case OPTION_NUMBER: return parse_number(spec->kind, text, &number) ? NULL : "a number";
     case OPTION_SIZE:
         return is_auto(spec, text) || parse_number(spec->kind, text, &number)
@@ -162,6 +140,16 @@ bool options_set(struct options *options,
 {
     char place[OPTION_ORIGIN_SIZE_MAX + NAME_SIZE_MAX];
     name_place(spec, origin, place, sizeof place);
+    char addresses[OPTION_VALUE_SIZE_MAX];
+    if (spec->kind == OPTION_ADDRESS || spec->kind == OPTION_ADDRESSES) {
+        char why[300];
+        if (!options_read_addresses(spec, text, addresses,
+                                    (struct option_error){why, sizeof why})) {
+            (void)snprintf(error.text, error.size, "%s: %s", place, why);
+            return false;
+        }
+        text = addresses;
+    }
     const char *wanted = expectation(spec, text);
     if (wanted != NULL) {
         (void)snprintf(error.text, error.size, "%s: '%.100s' is not %s%s", place, text,
@@ -297,6 +285,11 @@ static bool load_flags(struct options *options,
             (void)snprintf(error.text, error.size, "'%.100s' is one word too many", word);
             return false;
         }
+        if (strcmp(word, "-h") == 0 && i + 1 < argc && argv[i + 1][0] != '-' &&
+            options_find(options->table, "url") != NULL) {
+            (void)snprintf(error.text, error.size, "-h asks for help; a host is named by --url");
+            return false;
+        }
         if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) {
             options->wants_help = true;
             return true;
@@ -364,7 +357,8 @@ static bool load_environment(struct options *options,
         name_of_variable(entry, (size_t)(equals - entry), name);
         char origin[NAME_SIZE_MAX];
         (void)snprintf(origin, sizeof origin, "%.*s", (int)(equals - entry), entry);
-        if (strcmp(origin, CREDENTIALS_USER) == 0 || strcmp(origin, CREDENTIALS_PASSWORD) == 0) {
+        if (strcmp(origin, CREDENTIALS_USER) == 0 || strcmp(origin, CREDENTIALS_PASSWORD) == 0 ||
+            strcmp(origin, "QUORATE_URL") == 0) {
             continue;
         }
         const struct option_spec *spec = options_find(options->table, name);
@@ -493,6 +487,7 @@ static const char *placeholder(const struct option_spec *spec)
     case OPTION_PATH: return " PATH";
     case OPTION_ADDRESS: return " HOST:PORT";
     case OPTION_ADDRESSES: return " HOST:PORT,...";
+    case OPTION_URLS: return " URL,...";
     case OPTION_LISTENERS: return " name=NAME,...";
     case OPTION_NUMBER: return " N";
     case OPTION_SIZE: return " SIZE";

@@ -20,8 +20,9 @@ enum option_kind {
     OPTION_TEXT,
     OPTION_TEXTS,     /* May be given several times; options_texts tells them apart. */
     OPTION_PATH,      /* Of a file or directory; not looked at. */
-    OPTION_ADDRESS,   /* host:port. */
-    OPTION_ADDRESSES, /* host:port,host:port... */
+    OPTION_ADDRESS,   /* host:port; `min` is the default port, 0 = none. */
+    OPTION_ADDRESSES, /* host:port,host:port..., likewise. */
+    OPTION_URLS,      /* Read by commands/cluster_options.h, which keeps passwords out of errors. */
     OPTION_LISTENERS, /* Entries key=value,key=value..., blanks between; the setting may be given
                        * several times in one place (listener_config.h). */
     OPTION_NUMBER,    /* Decimal, min..max. */

@@ -39,6 +39,13 @@ bool options_offer(struct options *options,
                    const char *origin,
                    struct option_error error);
 
+/* The value of an OPTION_ADDRESS or OPTION_ADDRESSES with default ports added and blanks removed.
+ * False: `error` says why it is refused, without naming the setting. */
+bool options_read_addresses(const struct option_spec *spec,
+                            const char *text,
+                            char out[OPTION_VALUE_SIZE_MAX],
+                            struct option_error error);
+
 /* Adds what the file says to what is still at its default. */
 bool options_load_file(struct options *options, const char *path, struct option_error error);
 

@@ -29,11 +29,13 @@ static const char *const introduction =
     "An\n"
     "  address that others can reach is refused unless `insecure` is true. Port 0 lets the system\n"
     "  choose for `listen` and `http`; the log line `serving` tells which.\n"
+    "- Without a port, `listen` has 7480, `http` 7481, and `peer`, `cluster` and `join` 7482;\n"
+    "  `advertise` has the port of `peer`.\n"
     "- `listener` is `name=NAME,listen=HOST:PORT,advertise=HOST:PORT,moved=auto|always|never`;\n"
     "  with `mode=standalone` it presents itself as one Redis server without cluster commands;\n"
     "  it may be given several times, and several may stand in one value with blanks between.\n"
-    "  `advertise` is what cluster-aware clients are told and needs to be said when `listen` is\n"
-    "  0.0.0.0 or [::] and the own peer address is no help; without `moved` it is `auto`. The\n"
+    "  `advertise` is what cluster-aware clients are told; `name=http,advertise=...` is what\n"
+    "  `backup`, `doctor` and `top` are told of the HTTP port. Without `moved` it is `auto`. The\n"
     "  listener of `listen` is called `client`: `name=client,advertise=...,moved=...` says more "
     "of\n"
     "  it. See [clients.md](clients.md). With the part `trailing-options=off`, connections start\n"
@@ -85,6 +87,7 @@ static void write_kind(const struct option_spec *spec, FILE *out)
     case OPTION_PATH: (void)fputs("path", out); break;
     case OPTION_ADDRESS: (void)fputs("HOST:PORT", out); break;
     case OPTION_ADDRESSES: (void)fputs("HOST:PORT,...", out); break;
+    case OPTION_URLS: (void)fputs("[URL,...](cli.md#naming-a-cluster)", out); break;
     case OPTION_LISTENERS: (void)fputs("see above", out); break;
     case OPTION_SWITCH: (void)fputs("switch", out); break;
     case OPTION_CHOICE: write_cell(spec->choices, out); break;

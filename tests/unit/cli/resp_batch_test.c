@@ -210,7 +210,7 @@ static struct resp_connection *open_connection(const struct canned *canned)
 {
     char error[200];
     struct resp_connection *connection = NULL;
-    REQUIRE(resp_connection_open(canned->address, 1, 2000, &connection, error, sizeof error) ==
+    REQUIRE(resp_connection_open(canned->address, "1", 2000, &connection, error, sizeof error) ==
             Q_OK);
     return connection;
 }

@@ -87,8 +87,9 @@ static struct resp_connection *ask(struct replicas *replicas,
     char error[200];
     struct resp_connection *fresh = NULL;
     (void)snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)node->child.port);
-    (void)resp_connection_open(address, REPLICAS_KEYSPACE_NUMBER, REPLICAS_ASK_MS, &fresh, error,
-                               sizeof error);
+    char keyspace[8];
+    (void)snprintf(keyspace, sizeof keyspace, "%d", REPLICAS_KEYSPACE_NUMBER);
+    (void)resp_connection_open(address, keyspace, REPLICAS_ASK_MS, &fresh, error, sizeof error);
     if (fresh != NULL && resp_connection_ask(fresh, words, count, REPLICAS_ASK_MS) != Q_OK) {
         resp_connection_free(fresh);
         return NULL;

@@ -96,7 +96,7 @@ TEST(what_is_wrong_in_a_file_is_named_with_key_file_and_line)
         {"[node]\nheartbeat-ms = 50\n", ":2: unknown section [node]"},
         {"heartbeat-ms\n", ":1: not a line 'name = value'"},
         {"listen = 7480\n", ":1: listen: '7480' is not an address HOST:PORT"},
-        {"cluster = a:1,,b:2\n", ":1: cluster: 'a:1,,b:2' is not a list"},
+        {"cluster = a:1,,b:2\n", ":1: cluster: '' is not an address HOST:PORT: it is empty"},
         {"insecure = yes\n", ":1: insecure: 'yes' is not true or false"},
         {"log-level = loud\n", ":1: log-level: 'loud' is not one of debug|info|warn|error|off"},
         {"value-size-max = 17M\n", ":1: value-size-max: 17M is not within 1..16777216"},

@@ -1,0 +1,51 @@
+/* The flags by which a command names its cluster, and what they come to.
+ *
+ * `--url` and the older flags (`--http`, `--host` and `--port`, `--nodes`, the operand of `shell`)
+ * all end in one cli/locator. A flag wins over QUORATE_URL, of which nothing is used then.
+ */
+#ifndef Q_SERVER_COMMANDS_CLUSTER_OPTIONS_H
+#define Q_SERVER_COMMANDS_CLUSTER_OPTIONS_H
+
+#include "cli/locator.h"
+#include "server/config/options.h"
+
+/* clang-format off */
+#define CLUSTER_OPTIONS                                                                            \
+    {"url", OPTION_URLS, false, "",                                                                \
+     "nodes of the cluster, as redis[s]:// or http[s]:// URLs; default $QUORATE_URL", 0, 0, NULL}, \
+    {"tls", OPTION_SWITCH, false, "false", "use TLS with addresses that have no scheme", 0, 0,     \
+     NULL},                                                                                        \
+    {"tls-ca", OPTION_PATH, false, "",                                                             \
+     "CA of the nodes; implies --tls; default $QUORATE_TLS_CA, else the system's", 0, 0, NULL},    \
+    {"tls-cert", OPTION_PATH, false, "", "client certificate; default $QUORATE_TLS_CERT", 0, 0,    \
+     NULL},                                                                                        \
+    {"tls-key", OPTION_PATH, false, "", "its key; default $QUORATE_TLS_KEY", 0, 0, NULL}
+
+/* Of a command that speaks HTTP, */
+#define HTTP_CLUSTER_OPTIONS                                                                       \
+    CLUSTER_OPTIONS,                                                                               \
+    {"http", OPTION_URLS, false, "127.0.0.1:7481", "instead: HTTP address of any node", 0, 0, NULL}
+
+/* ... and of one that speaks RESP. */
+#define RESP_CLUSTER_OPTIONS                                                                       \
+    CLUSTER_OPTIONS,                                                                               \
+    {"host", OPTION_TEXT, false, "127.0.0.1", "instead: host of any node", 0, 0, NULL},            \
+    {"port", OPTION_NUMBER, false, "7480", "its port for Redis clients", 1, 65535, NULL}
+
+#define KEYSPACE_OPTION                                                                            \
+    {"keyspace", OPTION_TEXT, false, "0",                                                          \
+     "name or number of the keyspace; wins over the path of the URL", 0, 0, NULL}
+/* clang-format on */
+
+/* Reads the flags, and sets up the login and TLS of this process; asks no node. The URL's keyspace
+ * replaces the default of a --keyspace that has one. `operand`: a RESP address given as an operand,
+ * or NULL. NULL after a message: wrong usage. The caller owns the result (heap_free). */
+struct locator *cluster_options_read(struct options *options, const char *operand);
+
+/* locator_find, with a message when it fails. */
+bool cluster_options_locate(const struct options *options, struct locator *locator);
+
+/* The command has that flag, and it was given. */
+bool cluster_options_has(const struct options *options, const char *name);
+
+#endif
