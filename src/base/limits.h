@@ -46,6 +46,10 @@
  * Each leader has its own window, and with thousands of groups a disk that hangs would fill the
  * memory. */
 #define LOG_PENDING_MAX ((size_t)256 * 1024 * 1024)
+/* From this size on, a write of the log is given time at that rate before the disk counts as hung.
+ */
+#define LOG_WRITE_LARGE      ((uint64_t)1024 * 1024)
+#define LOG_BYTES_PER_MS_MIN ((uint64_t)16 * 1024)
 /* Messages to peers that wait for the log device: while it hangs each heartbeat adds one. Past it
  * they are lost, as on a network. */
 #define GATED_MESSAGES_MAX 4096

@@ -135,6 +135,10 @@ static uint64_t earliest(const struct node *node,
 static void start_log(struct node *node)
 {
     if (node->failure == Q_OK && wal_job_begin(node->wal)) {
+        const uint64_t size = wal_appended(node->wal) - wal_durable(node->wal);
+        if (size >= LOG_WRITE_LARGE) {
+            node->log_due_ms = node->now_ms + size / LOG_BYTES_PER_MS_MIN;
+        }
         node->env->log_start(node->env->context);
     }
 }

@@ -20,13 +20,19 @@ void raft_peer_is_busy(struct raft *raft, uint64_t now_ms, node_id peer)
     }
 }
 
+void raft_expect_saves_at(struct raft *raft, uint64_t at_ms)
+{
+    for (size_t i = 0; i < raft->save_count; i++) {
+        struct raft_save *save = &raft->saves[(raft->save_first + i) % RAFT_SAVES_MAX];
+        save->emitted_at_ms = save->emitted_at_ms < at_ms ? at_ms : save->emitted_at_ms;
+    }
+}
+
 void raft_was_busy(struct raft *raft, uint64_t now_ms)
 {
     /* Saves have waited for this node, not for its disk. */
     raft_observe_time(raft, now_ms);
-    for (size_t i = 0; i < raft->save_count; i++) {
-        raft->saves[(raft->save_first + i) % RAFT_SAVES_MAX].emitted_at_ms = raft->now_ms;
-    }
+    raft_expect_saves_at(raft, raft->now_ms);
     if (raft->role != RAFT_LEADER) {
         keep_following(raft, now_ms);
         return;

@@ -381,6 +381,7 @@ static void hand_over(struct replica *replica)
     const node_id preferred = shard->replicas.nodes[0];
     if (node->rebalance->placing.hand_overs == HAND_OVERS_MAX ||
         node->now_ms < placing->led_since_ms + node->options.prefer_after_ms ||
+        node->now_ms < node->log_due_ms + node->options.election_max_ms ||
         node->now_ms < placing->hand_over_at_ms || !may_act(replica) ||
         !can_lead(replica, preferred)) {
         return;

@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/raft/busy.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/peer/peers.h"
@@ -668,6 +669,7 @@ void replica_tick(struct replica *replica)
 {
     /* While a snapshot is being installed this replica must not campaign. */
     if (replica_is_running(replica)) {
+        raft_expect_saves_at(&replica->raft, replica->node->log_due_ms);
         raft_tick(&replica->raft, replica->node->now_ms);
     }
 }

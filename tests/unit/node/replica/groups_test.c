@@ -484,6 +484,36 @@ TEST(a_follower_whose_disk_hangs_takes_only_so_much_and_catches_up_later)
     world_close(&world);
 }
 
+TEST(a_leader_keeps_its_term_during_a_large_log_write_but_not_if_it_hangs)
+{
+    struct world world;
+    open_groups(&world, 3, 1);
+    settle(&world, 1);
+    const node_id leader = leader_of(&world, 1);
+    const raft_term term = raft_at(&world, leader, 1)->hard.term;
+    const size_t size = (size_t)1 << 20;
+    char *value = heap_alloc(size + 1);
+    memset(value, 'v', size);
+    struct answer answers[16] = {0};
+    world.places[leader].disk_holds = true;
+    for (size_t i = 0; i < 16; i++) {
+        answer_set(&world, leader, &answers[i], "key", value);
+    }
+    /* 16 MiB may take a second longer than a small write. */
+    world_run_for(&world, world.options.election_max_ms + 800);
+    EXPECT(leader_of(&world, 1) == leader && raft_at(&world, leader, 1)->hard.term == term);
+    world_run_for(&world, 1000);
+    EXPECT(raft_at(&world, leader, 1)->role != RAFT_LEADER);
+    world.places[leader].disk_holds = false;
+    world.places[leader].job = true;
+    world_do_job(&world.places[leader]);
+    world_close(&world);
+    for (size_t i = 0; i < 16; i++) {
+        answer_deinit(&answers[i]);
+    }
+    heap_free(value);
+}
+
 struct frames {
     size_t raft;
     size_t batches;
@@ -529,4 +559,5 @@ TEST_MAIN(CASE(each_key_has_one_group_and_the_groups_share_the_slots_evenly),
           CASE(an_idle_group_does_not_keep_the_disk_from_being_given_back),
           CASE(a_replica_that_goes_leaves_the_others_and_its_requests_are_answered),
           CASE(a_follower_whose_disk_hangs_takes_only_so_much_and_catches_up_later),
+          CASE(a_leader_keeps_its_term_during_a_large_log_write_but_not_if_it_hangs),
           CASE(heartbeats_of_many_groups_leave_in_few_frames))
