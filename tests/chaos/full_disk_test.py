@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import re
+import time
 
 from chaos import (Cluster, Error, Resp, case, contains, equal, expect, main, mount, note,
                    private_mounts, run, scratch_directory, wait_until)
@@ -173,19 +174,24 @@ def quota():
             wait_until(lambda: answer(client, "SET", "k", "v") == "OK", LIMIT_S, "a write")
 
 
-def expect_space_back(remove):
-    with Cluster(1, PATIENT) as cluster:
+def expect_space_back(remove, nodes=1):
+    """Each node has one shard of 200 MB / nodes; node 1 is watched."""
+    with Cluster(nodes, PATIENT) as cluster:
         cluster.start_all()
-        keyspace(cluster, "create", "bulk", "--number", "1", "--shards", "2")
+        keyspace(cluster, "create", "bulk", "--number", "1", "--shards", nodes, "--rf", "1")
         with Resp(cluster.resp(1), LIMIT_S) as client:
             equal(answer(client, "SELECT", 1), "OK")
             for key in range(2000):
                 equal(answer(client, "SET", f"k{key}", os.urandom(VALUE_SIZE)), "OK")
             before = directory_size(cluster.data_directory(1))
+            values = 2000 * VALUE_SIZE / nodes
+            expect(before > values / 2, "node 1 holds no shard")
             remove(cluster, client)
-        wait_until(lambda: directory_size(cluster.data_directory(1)) < 2000 * VALUE_SIZE / 5, 300,
+        began = time.monotonic()
+        wait_until(lambda: directory_size(cluster.data_directory(1)) < values / 5, 300,
                    "four fifths of the values' space are back")
-        note(f"{before >> 20} MiB, then {directory_size(cluster.data_directory(1)) >> 20} MiB")
+        note(f"{before >> 20} MiB, then {directory_size(cluster.data_directory(1)) >> 20} MiB "
+             f"after {time.monotonic() - began:.0f} s")
 
 
 @case("an idle node gives back the space of deleted keys, log included", long_only=True)
@@ -202,6 +208,11 @@ def back_after_expiry():
 @case("and that of a dropped keyspace", long_only=True)
 def back_after_drop():
     expect_space_back(lambda cluster, _: keyspace(cluster, "drop", "bulk", "--force"))
+
+
+@case("and that of a replica that has moved to another node", long_only=True)
+def back_after_move():
+    expect_space_back(lambda cluster, _: equal(cli(cluster, "member", "drain", "1")[0], 0), nodes=4)
 
 
 main()
