@@ -1,14 +1,28 @@
-# Alarms for Prometheus: `rule_files: [alerts.yml]`. All metrics: docs/reference/metrics.md.
+# Alerts for Prometheus: `rule_files: [alerts.yml]`. All metrics: docs/reference/metrics.md.
+# Scrape each cluster as one job, with "quorate" in its name. Under another name, a cluster that is
+# down counts for one day after it was last scraped, and not at all if it never was.
 groups:
   - name: quorate
     rules:
+      - alert: QuorateClusterDown
+        expr: >-
+          (count by (job) (up{job=~".*quorate.*"}) or count by (job) (last_over_time(quorate_info[1d])))
+          unless count by (job) (up{job=~".*quorate.*"} == 1 or quorate_info)
+        for: 1m
+        annotations:
+          summary: "No node of {{ $labels.job }} can be scraped: all are down, or Prometheus' password or CA is wrong."
+      - alert: QuorateTargetDown
+        expr: up == 0 and on (job, instance) (up{job=~".*quorate.*"} or last_over_time(quorate_info[1d]))
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped, so no other alert can fire for it."
       - alert: QuorateNodeDown
-        expr: min by (node) (quorate_peer_alive) == 0
+        expr: min by (job, node) (quorate_peer_alive) == 0
         for: 1m
         annotations:
           summary: "Node {{ $labels.node }} is down, or another node cannot reach it. `quorate status` says what it costs."
       - alert: QuorateShardWithoutLeader
-        expr: max by (shard) (quorate_shard_leader) == 0
+        expr: max by (job, shard) (quorate_shard_leader) == 0
         for: 15s
         annotations:
           summary: "Shard {{ $labels.shard }} has no leader: a majority of its replicas is away."
@@ -22,7 +36,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will reach its disk reserve within six hours."
       - alert: QuorateQuotaNearlyReached
-        expr: max by (keyspace) (quorate_keyspace_size_bytes / quorate_keyspace_quota_bytes) > 0.9
+        expr: max by (job, keyspace) (quorate_keyspace_size_bytes / quorate_keyspace_quota_bytes) > 0.9
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} has used 90 % of its quota."
       - alert: QuorateDiskSlow
@@ -31,12 +45,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: one write to the log in a hundred takes over 50 ms."
       - alert: QuorateReplicaBehind
-        expr: max by (node) (quorate_peer_lag_entries) > 10000
+        expr: max by (job, node) (quorate_peer_lag_entries) > 10000
         for: 5m
         annotations:
           summary: "Node {{ $labels.node }} does not catch up with its leaders."
       - alert: QuorateBacklog
-        expr: max by (node) (quorate_backlog_seconds) > 600
+        expr: max by (job, node) (quorate_backlog_seconds) > 600
         annotations:
           summary: "Node {{ $labels.node }} lacks writes to leaderless keyspaces that are ten minutes old."
       - alert: QuorateReplicasDiffer
@@ -44,7 +58,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} held something wrong, and has mended it: test its memory and disk."
       - alert: QuorateFilesRunOut
-        expr: process_open_fds / process_max_fds > 0.8
+        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) quorate_info
         annotations:
           summary: "{{ $labels.instance }} may soon refuse clients: raise LimitNOFILE."
       - alert: QuorateClientsRefused
@@ -56,3 +70,13 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }}: its clock is off. Keys expire at the wrong time, and leaderless keyspaces refuse its writes."
+      - alert: QuorateCertificateExpiresSoon
+        expr: quorate_tls_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days, or has expired: renew it."
+      - alert: QuorateCertificateReloadFailing
+        expr: quorate_tls_reload_failing == 1
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its changed TLS files; the log event tls_reload_failed says why."

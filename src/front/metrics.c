@@ -268,9 +268,9 @@ static void print_shards(struct buf *out, const struct front *front)
         const char *help;
     } FAMILIES[] = {
         {"quorate_shard_leader", "gauge", "Number of the node that leads the shard; 0: none."},
-        {"quorate_shard_term", "counter", "Its term."},
-        {"quorate_shard_commit_index", "counter", "Its last committed entry."},
-        {"quorate_shard_applied_index", "counter", "Its last entry that is in the state."},
+        {"quorate_shard_term", "gauge", "Its term."},
+        {"quorate_shard_commit_index", "gauge", "Its last committed entry."},
+        {"quorate_shard_applied_index", "gauge", "Its last entry that is in the state."},
     };
     for (size_t family = 0; family < sizeof FAMILIES / sizeof FAMILIES[0]; family++) {
         metrics_family(out, FAMILIES[family].name, FAMILIES[family].type, FAMILIES[family].help);

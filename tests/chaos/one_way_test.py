@@ -55,7 +55,7 @@ def expect_alert_for(cluster, scraped, down):
     """QuorateNodeDown, by Prometheus itself where it is installed."""
     rules = yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]
     expression = next(rule["expr"] for rule in rules if rule["alert"] == "QuorateNodeDown")
-    equal(expression, "min by (node) (quorate_peer_alive) == 0")
+    equal(expression, "min by (job, node) (quorate_peer_alive) == 0")
     equal({node for alive in scraped.values() for node in alive if alive[node] == 0}, down)
     if shutil.which("promtool"):
         path = cluster.directory / "alert_test.yml"

@@ -150,8 +150,10 @@ def used():
     expect(len(expressions) > 40, "all of them were found")
     for expression, text in expressions:
         names = re.findall(r"\b(?:quorate|process)_\w+", expression)
+        if any(name.startswith("quorate_tls_") for name in names):
+            continue  # This cluster has no TLS; alerts_test.py holds them against the reference.
         expect(names and set(names) <= set(labels), f"no such metric: {expression}")
-        known = {"instance"}.union(*(labels[name] for name in names))
+        known = {"job", "instance"}.union(*(labels[name] for name in names))
         for name, chosen in re.findall(r"\b(quorate_\w+|process_\w+)\{([^}]*)\}", expression):
             wrong = set(re.findall(r"(\w+) *[=!]", chosen)) - labels[name] - {"instance"}
             expect(not wrong, f"{name} has no {wrong}: {expression}")
@@ -201,6 +203,9 @@ def prometheus():
             wait_until(lambda: scraped() and data(expression), 15, f"data for {expression}")
     rules = ask("/api/v1/rules")["groups"][0]["rules"]
     equal(len(rules), len(alarms()))
+    code, out, err = run([need("promtool"), "check", "metrics"],
+                         stdin=http_get(dev.http(1), "/metrics")[2])
+    equal(code, 0, out + err)
 
 
 @case("the doctor finds nothing wrong with a cluster that is well, and a node that is gone")

@@ -1,0 +1,92 @@
+#!/usr/bin/python3
+"""packaging/alerts.yml and the dashboard's headline figures, evaluated by promtool."""
+# long only: needs promtool, which comes with Debian's prometheus package
+import json
+import re
+
+import yaml
+
+from harness import ROOT, case, equal, expect, main, need, new_directory, run
+
+ALERTS = ROOT / "packaging" / "alerts.yml"
+DOWN = "1x4 0x30"   # Of `up`, a sample a minute, ...
+GONE = "1x4 stale"  # ... and of what the target served.
+
+
+def check(series, expression, wanted):
+    """After 20 minutes the expression gives exactly {labels: value}."""
+    path = new_directory() / "test.yml"
+    path.write_text(yaml.safe_dump({"rule_files": [str(ALERTS)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [{"expr": expression, "eval_time": "20m", "exp_samples": [
+            {"labels": labels, "value": value} for labels, value in wanted.items()]}]}]}))
+    code, out, err = run([need("promtool"), "test", "rules", path])
+    equal(code, 0, out + err)
+
+
+def expect_firing(series, *alerts):
+    """`alerts` are (name, job); no other fires."""
+    check(series, 'max by (alertname, job) (ALERTS{alertstate="firing"})',
+          {f'{{alertname="Quorate{name}", job="{job}"}}': 1 for name, job in alerts})
+
+
+def node(job, number, up="1x30", info="1x30"):
+    labels = f'{{job="{job}", instance="db{number}"}}'
+    return {"up" + labels: up} | ({"quorate_info" + labels: info} if info else {})
+
+
+@case("an alert fires when every node is down, whatever the job is called and however many")
+def all_down():
+    for job in ("quorate", "kv"):
+        expect_firing(node(job, 1) | node(job, 2))
+        first = node(job, 1, DOWN, GONE)
+        for series in (first, first | node(job, 2, DOWN, GONE)):
+            expect_firing(series | node("quorate-2", 3), ("ClusterDown", job), ("TargetDown", job))
+        expect_firing(node(job, 1, DOWN, GONE) | node(job, 2), ("TargetDown", job))
+
+
+@case("it fires when discovery drops the targets, and when they were never up")
+def never_seen():
+    expect_firing(node("pods", 1, GONE, GONE) | node("pods", 2, info=None), ("ClusterDown", "pods"))
+    expect_firing(node("quorate", 1, "0x30", None), ("ClusterDown", "quorate"),
+                  ("TargetDown", "quorate"))
+
+
+@case("one cluster does not hide another, and other programs raise no alert")
+def jobs():
+    expect_firing({'quorate_shard_leader{job="a", shard="1"}': "2x30",
+                   'quorate_shard_leader{job="b", shard="1"}': "0x30"}, ("ShardWithoutLeader", "b"))
+    files = {f'process_{name}_fds{{job="{job}", instance="db1"}}': values
+             for job in ("postgres", "kv") for name, values in (("open", "9x30"), ("max", "10x30"))}
+    expect_firing(files | node("kv", 1) | node("postgres", 1, DOWN, None), ("FilesRunOut", "kv"))
+
+
+@case("a certificate raises an alert 14 days before it expires, and when it cannot be reloaded")
+def certificates():
+    series = {f'quorate_tls_expiry_timestamp_seconds{{job="in-{days}", certificate="node"}}':
+              f"{days * 86400}x30" for days in (0, 13, 15)}
+    expect_firing(series | {'quorate_tls_reload_failing{job="a"}': "1x30"},
+                  ("CertificateExpiresSoon", "in-0"), ("CertificateExpiresSoon", "in-13"),
+                  ("CertificateReloadFailing", "a"))
+
+
+@case("the dashboard shows no figure, rather than 0 nodes away, when every node is down")
+def dashboard():
+    board = json.loads((ROOT / "packaging" / "grafana-dashboard.json").read_text())
+    for panel in board["panels"][1:3]:
+        for values, wanted in (("1x30", {"{}": 0}), (GONE, {})):
+            series = {name: values for name in ("quorate_info", 'quorate_peer_alive{node="2"}',
+                                                'quorate_shard_leader{shard="1"}')}
+            check(series, panel["targets"][0]["expr"], wanted)
+
+
+@case("every metric of an alert is in the reference")
+def documented():
+    reference = (ROOT / "docs" / "reference" / "metrics.md").read_text()
+    for name in re.findall(r"\bquorate_\w+", ALERTS.read_text()):
+        expect(f"`{name.removesuffix('_bucket')}`" in reference, name)
+
+
+if __name__ == "__main__":
+    main()
