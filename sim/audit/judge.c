@@ -4,6 +4,7 @@
 #include "sim/fault/atlas.h"
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
+#include "sim/fault/new_addresses.h"
 #include "sim/fault/split_brain.h"
 #include "sim/world/world.h"
 
@@ -304,6 +305,9 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         split_brain_judge(world->options.seed, &world->violation);
+    }
+    if (!world->violation.found) {
+        new_addresses_judge(world->options.seed, &world->violation);
     }
     if (!world->violation.found) {
         empty_restarts_judge(world->options.seed, &world->violation);

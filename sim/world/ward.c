@@ -29,9 +29,10 @@ static uint64_t wall_ms(void *context)
     return ward->wall_ms + ward->now_ms;
 }
 
-static void set_address(char out[NODE_ADDRESS_SIZE_MAX], node_id place)
+void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRESS_SIZE_MAX])
 {
-    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", place);
+    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.%u.%u:7482", ward->places[place_id].network,
+                   place_id);
 }
 
 /* Where that link leads to; NULL when nobody is there. */
@@ -42,7 +43,7 @@ static struct ward_place *find_place(const struct ward_place *from, node_id link
         node_link_at(from->node, i, &link);
         for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
             char address[NODE_ADDRESS_SIZE_MAX];
-            set_address(address, id);
+            ward_address(from->ward, id, address);
             if (strcmp(address, link.address) == 0) {
                 struct ward_place *place = &from->ward->places[id];
                 return place->node != NULL ? place : NULL;
@@ -157,7 +158,7 @@ int ward_start(struct ward *ward,
     struct ward_place *place = &ward->places[place_id];
     Q_CHECK(place->node == NULL);
     struct node_options options = ward->options;
-    set_address(options.self, place_id);
+    ward_address(ward, place_id, options.self);
     options.seed = ward->options.seed + place_id;
     renew_links(ward);
     place->files = files;

@@ -1,7 +1,7 @@
 /* A few nodes on disks that are given, with nothing to disturb them but what the caller sets up.
  *
  * Each message takes a millisecond, each log job no time. Nodes are named by their place, the last
- * part of their address 10.0.0.N.
+ * part of their address 10.0.NETWORK.N.
  */
 #ifndef Q_SIM_WORLD_WARD_H
 #define Q_SIM_WORLD_WARD_H
@@ -17,6 +17,7 @@ struct ward;
 struct ward_place {
     struct ward *ward;
     node_id id;
+    uint8_t network;       /* May be changed while no node runs there. */
     struct files *files;   /* Borrowed. */
     struct engine *engine; /* Borrowed. */
     struct env env;
@@ -48,6 +49,8 @@ int ward_start(struct ward *ward,
                struct engine *engine,
                char *error,
                size_t error_size);
+/* The peer address of that place. */
+void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRESS_SIZE_MAX]);
 /* Kills the node there, if there is one. */
 void ward_stop(struct ward *ward, node_id place_id);
 /* What is parked for that place arrives now, also from nodes that have stopped since. */

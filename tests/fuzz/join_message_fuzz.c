@@ -23,7 +23,7 @@ static void try_wish(struct reader r)
     r = reader_of(bytes_of(back, writer_size(&w)));
     join_wish_read(&r, &again);
     Q_CHECK(!r.failed && again.is_member == wish.is_member && again.lost_disk == wish.lost_disk &&
-            again.node.nonce == wish.node.nonce &&
+            again.node.nonce == wish.node.nonce && strcmp(again.alias.text, wish.alias.text) == 0 &&
             strcmp(again.node.peer.text, wish.node.peer.text) == 0);
 }
 
@@ -43,13 +43,17 @@ static void try_answer(struct reader r, struct bytes in)
 static void try_who(struct reader r, struct bytes in)
 {
     struct cluster_address address;
-    join_who_read(&r, &address);
+    struct cluster_address alias;
+    join_who_read_with_alias(&r, &address, &alias);
     if (r.failed) {
         return;
     }
-    uint8_t back[WHO_SIZE_MAX];
+    uint8_t back[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(back, sizeof back);
     join_who_write(&w, &address);
+    if (alias.text[0] != '\0') {
+        join_who_write(&w, &alias);
+    }
     Q_CHECK(!w.failed && bytes_equal(bytes_of(back, writer_size(&w)), in));
 }
 

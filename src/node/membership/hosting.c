@@ -119,11 +119,24 @@ static void ask_who(struct node *node, const struct node_invitation *invitation)
     const int err = cluster_address_set(&to, bytes_of_text(invitation->address));
     const int self_err = cluster_address_set(&self, bytes_of_text(node->options.self));
     Q_CHECK(err == Q_OK && self_err == Q_OK);
-    uint8_t body[WHO_SIZE_MAX];
+    uint8_t body[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_who_write(&w, &self);
+    if (node_has_version(node, CLUSTER_VERSION_2)) {
+        join_who_write(&w, &to);
+    }
     Q_CHECK(!w.failed);
     strangers_tell(node, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
+}
+
+/* The invited node goes by another address than the operator has typed, a name for example. */
+static void follow_alias(struct node *node, const struct join_wish *asked)
+{
+    struct node_invitation *invitation = invitation_at(node, &asked->alias);
+    if (invitation != NULL) {
+        strangers_unsay(node, &asked->alias, PEER_WHO);
+        memcpy(invitation->address, asked->node.peer.text, sizeof invitation->address);
+    }
 }
 
 /* Whoever has the address and is neither leaving nor the one to be replaced. */
@@ -471,6 +484,10 @@ void hosting_receive(struct node *node,
     }
     const struct cluster_map *map = node->view.map;
     const struct cluster_node *member = cluster_map_node_by_nonce(map, asked.node.nonce);
+    follow_alias(node, &asked);
+    if (member != NULL && member->id == from && node_peer(node, from) != NULL) {
+        peers_redirect(node, node_peer(node, from), &asked.node.peer, header->from_incarnation);
+    }
     if (member != NULL && !is_at_its_place(member, &asked.node)) {
         move(node, member, &asked);
     } else if (member != NULL && !asked.is_member) {

@@ -16,6 +16,9 @@
 
 #include <stdio.h>
 
+/* So many addresses of the options are tried at a time; strangers are few. */
+#define LISTED_KNOCKS_MAX 4
+
 /* ---- who asks ---- */
 
 static void own_wish(const struct node *node, struct join_wish *out_wish)
@@ -29,6 +32,11 @@ static void own_wish(const struct node *node, struct join_wish *out_wish)
     const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(node->options.self));
     const int zone_err = cluster_name_set(&out_wish->node.zone, bytes_of_text(node->options.zone));
     Q_CHECK(err == Q_OK && zone_err == Q_OK); /* node_start has looked at them. */
+    const struct cluster_node *self =
+        node->booted ? cluster_map_node(node->view.map, node->self) : NULL;
+    if (self != NULL && node->options.zone[0] == '\0') {
+        out_wish->node.zone = self->zone;
+    }
 }
 
 /* The body of a JOIN; returns its size. */
@@ -38,6 +46,19 @@ static size_t write_wish(const struct join_wish *wish, uint8_t body[JOIN_SIZE_MA
     join_wish_write(&w, wish);
     Q_CHECK(!w.failed);
     return writer_size(&w);
+}
+
+static void tell_wish(struct node *node,
+                      const struct cluster_address *to,
+                      const struct cluster_address *alias)
+{
+    struct join_wish wish;
+    own_wish(node, &wish);
+    if (alias != NULL) {
+        wish.alias = *alias;
+    }
+    uint8_t body[JOIN_SIZE_MAX];
+    strangers_tell(node, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
 }
 
 /* ---- without a number ---- */
@@ -113,12 +134,8 @@ static void ask(struct node *node)
     const bool may_be_late = joining->has_lost_disk && node->options.boots_by_majority;
     joining->ask_at_ms = node->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
     if (joining->contacts.count > 0) {
-        struct join_wish wish;
-        own_wish(node, &wish);
-        uint8_t body[JOIN_SIZE_MAX];
-        const size_t size = write_wish(&wish, body);
         const size_t place = joining->next++ % joining->contacts.count;
-        strangers_tell(node, &joining->contacts.addresses[place], PEER_JOIN, bytes_of(body, size));
+        tell_wish(node, &joining->contacts.addresses[place], place == 0 ? &joining->alias : NULL);
     }
 }
 
@@ -194,7 +211,12 @@ void joining_asked_who(struct node *node, struct reader *r)
 {
     struct joining *joining = &node->membership->joining;
     struct cluster_address member;
-    join_who_read(r, &member);
+    struct cluster_address alias;
+    join_who_read_with_alias(r, &member, &alias);
+    if (!r->failed && node->booted && alias.text[0] != '\0' &&
+        peers_id_at(node, &member) != NODE_NONE) {
+        tell_wish(node, &member, &alias); /* It is a member already. */
+    }
     if (r->failed || !joining->is_wanted ||
         !(node->options.await_invite || joining->has_lost_disk) ||
         strcmp(member.text, node->options.self) == 0) {
@@ -202,6 +224,7 @@ void joining_asked_who(struct node *node, struct reader *r)
     }
     joining->contacts.addresses[0] = member; /* Whoever asked last: an operator tries again. */
     joining->contacts.count = 1;
+    joining->alias = alias;
     joining->ask_at_ms = node->now_ms;
 }
 
@@ -335,7 +358,7 @@ static node_id next_to_knock(const struct node *node)
     node_id first = NODE_NONE;
     for (size_t i = 0; i < node_peer_count(node); i++) {
         const struct peer *peer = node_peer_at(node, i);
-        if (!peer->connected || !(tells_all || is_silent(node, peer))) {
+        if (!peer->connected || !(tells_all || is_silent(node, peer) || peer_is_redirected(peer))) {
             continue;
         }
         if (peer->id > node->membership->joining.knocked) {
@@ -346,6 +369,31 @@ static node_id next_to_knock(const struct node *node)
     return first;
 }
 
+/* The others may have moved too. Then only --cluster or --join says where they are. */
+static void knock_at_listed(struct node *node)
+{
+    const struct node_options *options = &node->options;
+    const struct cluster_node *self = own_entry(node);
+    if (self == NULL || strcmp(self->peer.text, options->self) == 0) {
+        return;
+    }
+    const size_t count = options->address_count + options->contact_count;
+    size_t knock_count = 0;
+    for (size_t i = 0; i < count && knock_count < LISTED_KNOCKS_MAX; i++) {
+        const size_t place = node->membership->joining.next_listed++ % count;
+        const char *text = place < options->address_count
+                               ? options->addresses[place]
+                               : options->contacts[place - options->address_count];
+        struct cluster_address address;
+        if (strcmp(text, options->self) != 0 &&
+            cluster_address_set(&address, bytes_of_text(text)) == Q_OK &&
+            peers_id_at(node, &address) == NODE_NONE) {
+            tell_wish(node, &address, NULL);
+            knock_count++;
+        }
+    }
+}
+
 static void knock(struct node *node)
 {
     struct joining *joining = &node->membership->joining;
@@ -353,6 +401,7 @@ static void knock(struct node *node)
         return;
     }
     joining->ask_at_ms = node->now_ms + JOIN_ASK_EVERY_MS;
+    knock_at_listed(node);
     const node_id to = next_to_knock(node);
     struct buf *out = to != NODE_NONE ? node_send_begin(node, to, PEER_JOIN) : NULL;
     if (out == NULL) {
@@ -361,10 +410,6 @@ static void knock(struct node *node)
     joining->knocked = to;
     struct join_wish wish;
     own_wish(node, &wish);
-    const struct cluster_node *self = own_entry(node);
-    if (self != NULL && node->options.zone[0] == '\0') {
-        wish.node.zone = self->zone;
-    }
     uint8_t body[JOIN_SIZE_MAX];
     buf_append(out, bytes_of(body, write_wish(&wish, body)));
     node_send_end(node, to);

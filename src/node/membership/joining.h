@@ -9,6 +9,9 @@
  * another address or zone than it has it says so to one peer after the other (the same message),
  * and its address is mended. It says so to those, too, who are connected and were not heard for
  * JOIN_SILENCE_MS: when it has left the cluster, they tell it. A node that has left stops.
+ *
+ * A node that has moved also tells the addresses of its options, where the others may be now.
+ * Whoever hears it dials it at once (peers_redirect), so that a majority can change the map.
  */
 #ifndef Q_NODE_MEMBERSHIP_JOINING_H
 #define Q_NODE_MEMBERSHIP_JOINING_H

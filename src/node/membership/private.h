@@ -10,13 +10,15 @@ struct joining {
     bool is_wanted;               /* There is no cluster yet, and this node is to join one. */
     struct cluster_list contacts; /* Members it was told of; not sorted. */
     size_t next;
+    struct cluster_address alias; /* Under which the only contact has invited it; may be empty. */
     uint64_t ask_at_ms;
     uint64_t log_at_ms;
     bool has_lost_disk;      /* The cluster has a member at this address, with another directory. */
     uint64_t answered_at_ms; /* 0 = never. */
     struct join_answer answer;
 
-    node_id knocked; /* The peer that was asked last whether it knows this node. */
+    node_id knocked;    /* The peer that was asked last whether it knows this node. */
+    size_t next_listed; /* Likewise, among the addresses of its options. */
     struct map_change ready;
     uint64_t report_at_ms;
     bool is_reporting;

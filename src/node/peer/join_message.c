@@ -7,27 +7,45 @@
 
 #define IS_MEMBER 1u
 #define LOST_DISK 2u
+#define HAS_ALIAS 4u
+
+static void read_address(struct reader *r, struct cluster_address *out_address)
+{
+    const struct bytes text = read_bytes(r, read_u16(r));
+    r->failed = r->failed || cluster_address_set(out_address, text) != Q_OK;
+}
 
 void join_wish_write(struct writer *w, const struct join_wish *wish)
 {
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_JOIN, .node = wish->node};
-    write_u8(w, (uint8_t)((wish->is_member ? IS_MEMBER : 0) | (wish->lost_disk ? LOST_DISK : 0)));
+    const bool has_alias = wish->alias.text[0] != '\0';
+    write_u8(w, (uint8_t)((wish->is_member ? IS_MEMBER : 0) | (wish->lost_disk ? LOST_DISK : 0) |
+                          (has_alias ? HAS_ALIAS : 0)));
+    if (has_alias) {
+        join_who_write(w, &wish->alias);
+    }
     cluster_command_write(w, &command);
 }
 
 void join_wish_read(struct reader *r, struct join_wish *out_wish)
 {
     const uint8_t flags = read_u8(r);
+    struct cluster_address alias = {0};
+    if ((flags & HAS_ALIAS) != 0) {
+        read_address(r, &alias);
+    }
     const struct bytes body = read_bytes(r, reader_left(r));
     struct cluster_command command;
-    if (r->failed || (flags & ~(IS_MEMBER | LOST_DISK)) != 0 || body.size > JOIN_COMMAND_MAX ||
-        cluster_command_read(body, &command) != Q_OK || command.kind != CLUSTER_COMMAND_JOIN) {
+    if (r->failed || (flags & ~(IS_MEMBER | LOST_DISK | HAS_ALIAS)) != 0 ||
+        body.size > JOIN_COMMAND_MAX || cluster_command_read(body, &command) != Q_OK ||
+        command.kind != CLUSTER_COMMAND_JOIN) {
         r->failed = true;
         return;
     }
     *out_wish = (struct join_wish){.is_member = (flags & IS_MEMBER) != 0,
                                    .lost_disk = (flags & LOST_DISK) != 0,
-                                   .node = command.node};
+                                   .node = command.node,
+                                   .alias = alias};
 }
 
 void join_invitation_write(struct writer *w, const struct join_invitation *invitation)
@@ -87,8 +105,17 @@ void join_who_write(struct writer *w, const struct cluster_address *address)
 
 void join_who_read(struct reader *r, struct cluster_address *out_address)
 {
-    const struct bytes text = read_bytes(r, read_u16(r));
-    if (r->failed || reader_left(r) > 0 || cluster_address_set(out_address, text) != Q_OK) {
-        r->failed = true;
+    read_address(r, out_address);
+    r->failed = r->failed || reader_left(r) > 0;
+}
+
+void join_who_read_with_alias(struct reader *r,
+                              struct cluster_address *out_address,
+                              struct cluster_address *out_alias)
+{
+    *out_alias = (struct cluster_address){0};
+    read_address(r, out_address);
+    if (!r->failed && reader_left(r) > 0) {
+        join_who_read(r, out_alias);
     }
 }

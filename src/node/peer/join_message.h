@@ -1,12 +1,15 @@
 /* What nodes say to each other around joining: bodies behind the header of node/peer/peer_message.
  *
- *   JOIN         flags u8, a join command (core/cluster/change) of at most JOIN_COMMAND_MAX bytes:
+ *   JOIN         flags u8, with flag 4 an alias (u16 size + bytes), and
+ *                a join command (core/cluster/change) of at most JOIN_COMMAND_MAX bytes:
  *                data directory, own address, zone. From a node without a number to a member that
  *                it was told of, or from a member whom nobody seems to know any more.
  *   INVITE       number u32, nonce u64, the whole cluster map: to the directory with that nonce,
  *                which is that node from now on
  *   JOIN_ANSWER  nonce u64, text u16 size + bytes: why it is not let in, and what to do
- *   WHO          address u16 size + bytes: of a member; whoever waits to be invited asks it to join
+ *   WHO          address u16 size + bytes: of a member; whoever waits to be invited asks it to
+ * join. From cluster version 2 on an alias may follow: the address that the member has dialled,
+ * which JOIN gives back
  */
 #ifndef Q_NODE_PEER_JOIN_MESSAGE_H
 #define Q_NODE_PEER_JOIN_MESSAGE_H
@@ -19,7 +22,7 @@
 #define HOSTING_ALIVE_MS 5000
 
 #define JOIN_COMMAND_MAX 4096
-#define JOIN_SIZE_MAX    (1 + JOIN_COMMAND_MAX)
+#define JOIN_SIZE_MAX    (1 + WHO_SIZE_MAX + JOIN_COMMAND_MAX)
 #define JOIN_TEXT_MAX    1024
 #define JOIN_ANSWER_MAX  (10 + JOIN_TEXT_MAX)
 #define WHO_SIZE_MAX     (2 + CLUSTER_ADDRESS_SIZE_MAX)
@@ -29,7 +32,8 @@
 struct join_wish {
     bool is_member; /* It has a number already, that of the message's sender. */
     bool lost_disk; /* Its address is a member's, whose data directory it no longer has. */
-    struct cluster_node node; /* nonce, first_cell, zone, peer; the rest is zero. */
+    struct cluster_node node;     /* nonce, first_cell, zone, peer; the rest is zero. */
+    struct cluster_address alias; /* Under which it was invited; empty = unknown. */
 };
 
 void join_wish_write(struct writer *w, const struct join_wish *wish);
@@ -55,5 +59,9 @@ void join_answer_read(struct reader *r, struct join_answer *out_answer);
 
 void join_who_write(struct writer *w, const struct cluster_address *address);
 void join_who_read(struct reader *r, struct cluster_address *out_address);
+/* The whole of a WHO; the alias is empty when it has none. */
+void join_who_read_with_alias(struct reader *r,
+                              struct cluster_address *out_address,
+                              struct cluster_address *out_alias);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/peer/private.h"
 #include "node/peer/strangers.h"
@@ -76,6 +77,7 @@ static void add(struct node *node, const struct wanted *wanted)
     struct peer *peer = heap_alloc(sizeof *peer);
     peer->id = wanted->id;
     peer->address = *wanted->address;
+    peer->listed = *wanted->address;
     peer->known_at_ms = node->now_ms;
     list_init(&peer->batch_link);
     list_init(&peer->said_link);
@@ -116,7 +118,8 @@ static void follow(struct node *node, const struct wanted *wanted, size_t count)
             drop(node, peer);
             continue;
         }
-        if (cluster_address_compare(&peer->address, wanted[i].address) != 0) {
+        if (cluster_address_compare(&peer->listed, wanted[i].address) != 0) {
+            peer->listed = *wanted[i].address;
             peer->address = *wanted[i].address;
             node->peering->peers_version++;
         }
@@ -153,6 +156,27 @@ void peers_follow_map(struct node *node)
         }
     }
     follow(node, wanted, count);
+}
+
+void peers_redirect(struct node *node,
+                    struct peer *peer,
+                    const struct cluster_address *address,
+                    uint64_t incarnation)
+{
+    if (incarnation < peer->incarnation || incarnation < peer->redirected_by) {
+        return;
+    }
+    peer->redirected_by = incarnation;
+    if (cluster_address_compare(&peer->address, address) != 0) {
+        log_event(LOG_INFO, "peer_moved", "node=%u address=\"%s\"", peer->id, address->text);
+        peer->address = *address;
+        node->peering->peers_version++;
+    }
+}
+
+bool peer_is_redirected(const struct peer *peer)
+{
+    return cluster_address_compare(&peer->address, &peer->listed) != 0;
 }
 
 void peers_deinit(struct node *node)

@@ -59,9 +59,12 @@ struct peer {
     bool is_wall_set;   /* ... and that it goes by the nodes' common time already. */
     bool is_stepping;   /* Its time has stepped to cluster time, and the others are to follow. */
     uint8_t disk_level; /* As it has reported (node/replica/disk_space.h), ... */
-    struct cluster_address address;
-    uint64_t disk_level_until_ms; /* ... which counts until then. */
-    uint64_t incarnation;         /* Largest seen; 0 = not heard from. */
+    struct cluster_address
+        address; /* Where it is dialled: `listed`, unless it has said otherwise. */
+    struct cluster_address listed; /* In the map or the list. */
+    uint64_t redirected_by;        /* The incarnation that has said where it is; 0 = none. */
+    uint64_t disk_level_until_ms;  /* ... which counts until then. */
+    uint64_t incarnation;          /* Largest seen; 0 = not heard from. */
     uint64_t heard_at_ms;
     uint64_t known_at_ms;   /* When it became a peer. */
     uint64_t invite_at_ms;  /* Of a reserved seat: when its address is asked next. */
@@ -105,6 +108,13 @@ bool peer_answers(const struct node *node, const struct peer *peer);
 void peers_follow_list(struct node *node);
 /* The peers are the members of node->view.map, but for this node. Call it after each newer map. */
 void peers_follow_map(struct node *node);
+/* That process of the peer says where it runs. It is dialled there until the map says something
+ * new: changing the map takes a majority, which may have moved as well. */
+void peers_redirect(struct node *node,
+                    struct peer *peer,
+                    const struct cluster_address *address,
+                    uint64_t incarnation);
+bool peer_is_redirected(const struct peer *peer);
 void peers_deinit(struct node *node);
 /* The peers by place, sorted by id. */
 size_t node_peer_count(const struct node *node);

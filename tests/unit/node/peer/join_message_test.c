@@ -47,7 +47,7 @@ TEST(a_wish_that_is_cut_off_or_too_long_or_of_another_kind_is_none)
         EXPECT(!wish_reads(data, i, &back));
     }
     EXPECT(!wish_reads(data, size + 1, &back));
-    data[0] |= 4; /* A flag that nobody knows. */
+    data[0] |= 8; /* A flag that nobody knows. */
     EXPECT(!wish_reads(data, size, &back));
 
     const struct cluster_command leave = {.kind = CLUSTER_COMMAND_STATE,
@@ -144,7 +144,34 @@ TEST(a_question_who_is_there_names_an_address)
     EXPECT(r.failed);
 }
 
-TEST_MAIN(CASE(a_wish_is_read_as_it_was_written),
+TEST(an_alias_goes_out_with_who_and_comes_back_with_a_wish)
+{
+    struct join_wish wish = a_wish();
+    uint8_t data[JOIN_SIZE_MAX];
+    REQUIRE(cluster_address_set(&wish.alias, bytes_of_text("10.0.0.4:7004")) == Q_OK);
+    struct writer w = writer_of(data, sizeof data);
+    join_who_write(&w, &wish.node.peer);
+    const size_t plain_size = writer_size(&w);
+    join_who_write(&w, &wish.alias);
+    for (size_t size = 0; size <= writer_size(&w); size++) {
+        struct cluster_address member;
+        struct cluster_address alias;
+        struct reader r = reader_of(bytes_of(data, size));
+        join_who_read_with_alias(&r, &member, &alias);
+        EXPECT(r.failed == (size != plain_size && size != writer_size(&w)));
+        EXPECT(r.failed || strcmp(alias.text, size == plain_size ? "" : wish.alias.text) == 0);
+    }
+    w = writer_of(data, sizeof data);
+    join_wish_write(&w, &wish);
+    struct join_wish back;
+    for (size_t size = 0; size <= writer_size(&w); size++) {
+        EXPECT(wish_reads(data, size, &back) == (size == writer_size(&w)));
+    }
+    EXPECT(strcmp(back.alias.text, wish.alias.text) == 0 && back.node.nonce == wish.node.nonce);
+}
+
+TEST_MAIN(CASE(an_alias_goes_out_with_who_and_comes_back_with_a_wish),
+          CASE(a_wish_is_read_as_it_was_written),
           CASE(a_wish_that_is_cut_off_or_too_long_or_of_another_kind_is_none),
           CASE(an_invitation_is_read_as_it_was_written_and_names_a_node_and_a_directory),
           CASE(an_answer_is_a_printable_sentence_of_limited_length),

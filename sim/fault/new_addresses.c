@@ -1,0 +1,218 @@
+#include "sim/fault/new_addresses.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/prng.h"
+#include "db/reply.h"
+#include "sim/world/clock.h"
+#include "sim/world/disk.h"
+#include "sim/world/engine.h"
+#include "sim/world/ward.h"
+
+#include <string.h>
+
+#define CHECKER     "new_addresses"
+#define ONE_SEED_IN 16
+#define ROUNDS      2
+#define PATIENCE_MS 60000
+
+struct scenario {
+    struct violation *violation; /* Borrowed. */
+    struct prng prng;
+    node_id count;
+    struct disk *disks[SIM_NODES_MAX + 1]; /* Owned, as are the engines. */
+    struct engine *engines[SIM_NODES_MAX + 1];
+    struct ward ward;
+};
+
+struct call {
+    struct node_request request;
+    bool is_answered;
+    bool is_done;
+    uint8_t value;
+};
+
+static struct node *node_at(const struct scenario *scenario, node_id id)
+{
+    return scenario->ward.places[id].node;
+}
+
+static void power_off(struct scenario *scenario, node_id id)
+{
+    if (node_at(scenario, id) != NULL) {
+        disk_power_loss(scenario->disks[id]);
+        sim_engine_power_off(scenario->engines[id]);
+        ward_stop(&scenario->ward, id);
+    }
+}
+
+/* With the list of everybody's present address. */
+static void start(struct scenario *scenario, node_id id)
+{
+    struct ward *ward = &scenario->ward;
+    for (node_id each = 1; each <= scenario->count; each++) {
+        ward_address(ward, each, ward->options.addresses[each - 1]);
+    }
+    disk_boot(scenario->disks[id]);
+    sim_engine_power_on(scenario->engines[id]);
+    ward->options.seed = prng_next(&scenario->prng);
+    char error[512] = "";
+    if (ward_start(ward, id, disk_files(scenario->disks[id]), scenario->engines[id], error,
+                   sizeof error) != Q_OK) {
+        violation_report(scenario->violation, CHECKER, "node %u does not start: %s", id, error);
+    }
+}
+
+static void run_for(struct scenario *scenario, uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
+        ward_step(&scenario->ward);
+    }
+    for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
+        const char *error = "";
+        if (node_at(scenario, id) != NULL && node_health(node_at(scenario, id), &error) != Q_OK) {
+            violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
+        }
+    }
+}
+
+static bool knows_all(const struct scenario *scenario, node_id at)
+{
+    const struct node *node = node_at(scenario, at);
+    bool knows = node_takes_part(node) && node_self(node) == at &&
+                 node_map(node)->node_count == scenario->count;
+    for (node_id id = 1; id <= scenario->count && knows; id++) {
+        char address[NODE_ADDRESS_SIZE_MAX];
+        ward_address(&scenario->ward, id, address);
+        const struct cluster_node *member = cluster_map_node(node_map(node), id);
+        knows = member != NULL && strcmp(member->peer.text, address) == 0;
+    }
+    return knows;
+}
+
+static void await_addresses(struct scenario *scenario)
+{
+    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        while (!scenario->violation->found && !knows_all(scenario, id)) {
+            run_for(scenario, 20);
+            if (scenario->ward.now_ms >= until_ms) {
+                violation_report(scenario->violation, CHECKER,
+                                 "node %u never takes part with everybody's address", id);
+            }
+        }
+    }
+}
+
+static void answered(struct node_request *request, struct bytes reply)
+{
+    struct call *call = request->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_ERROR};
+    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
+    call->is_answered = true;
+    call->is_done = item.kind != REPLY_ERROR;
+    call->value = item.kind == REPLY_BULK && item.bytes.size == 1 ? item.bytes.data[0] : 0;
+}
+
+/* Repeats a SET or GET of the round's key until it is done. Returns the value that was read. */
+static uint8_t insist(struct scenario *scenario, node_id at, enum op op, uint8_t round)
+{
+    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const struct bytes args[] = {bytes_of(&round, 1), bytes_of(&round, 1)};
+    struct call call = {0};
+    while (!call.is_done && !scenario->violation->found) {
+        call = (struct call){.request = {.done = answered, .owner = &call}};
+        call.request.request =
+            (struct request){.op = op, .args = args, .arg_count = op == OP_SET ? 2 : 1};
+        node_submit(node_at(scenario, at), &call.request);
+        do {
+            run_for(scenario, 10);
+        } while (!call.is_answered && !scenario->violation->found);
+        node_cancel(node_at(scenario, at), &call.request);
+        if (!call.is_done && scenario->ward.now_ms >= until_ms) {
+            violation_report(scenario->violation, CHECKER, "node %u never serves", at);
+        }
+    }
+    return call.value;
+}
+
+static void move_some(struct scenario *scenario, uint8_t network)
+{
+    struct prng *prng = &scenario->prng;
+    const bool moves_all = prng_chance(prng, 1, 2);
+    for (node_id id = 1; id <= scenario->count; id++) {
+        if (moves_all || prng_chance(prng, 2, 3)) {
+            power_off(scenario, id);
+            scenario->ward.places[id].network = network;
+        }
+    }
+    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 2) * 10;
+    for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
+        if (node_at(scenario, id) == NULL) {
+            start(scenario, id);
+            run_for(scenario, prng_below(prng, 2) * prng_below(prng, 2500));
+        }
+    }
+    const node_id victim = (node_id)prng_between(prng, 1, scenario->count);
+    if (prng_chance(prng, 1, 2) && !scenario->violation->found) {
+        power_off(scenario, victim);
+        start(scenario, victim);
+    }
+}
+
+static void play(struct scenario *scenario)
+{
+    for (node_id id = 1; id <= scenario->count; id++) {
+        start(scenario, id);
+    }
+    await_addresses(scenario);
+    for (uint8_t round = 1; round <= ROUNDS && !scenario->violation->found; round++) {
+        (void)insist(scenario, 1, OP_SET, round);
+        move_some(scenario, round);
+        await_addresses(scenario);
+        scenario->ward.loss_percent = 0;
+        for (node_id id = 1; id <= scenario->count; id++) {
+            if (insist(scenario, id, OP_GET, round) != round && !scenario->violation->found) {
+                violation_report(scenario->violation, CHECKER, "node %u lacks write %u", id, round);
+            }
+        }
+    }
+}
+
+void new_addresses_judge(uint64_t seed, struct violation *violation)
+{
+    struct prng prng;
+    prng_init(&prng, seed ^ UINT64_C(0x4144445253000001));
+    if (!prng_chance(&prng, 1, ONE_SEED_IN)) {
+        return;
+    }
+    struct scenario *scenario = heap_alloc(sizeof *scenario);
+    scenario->violation = violation;
+    scenario->count = prng_chance(&prng, 1, 2) ? 3 : 5;
+    const struct node_options options = {.address_count = scenario->count,
+                                         .seed = prng_next(&prng),
+                                         .rejoin = true,
+                                         .heartbeat_ms = 50,
+                                         .election_min_ms = 300,
+                                         .election_max_ms = 600,
+                                         .request_timeout_ms = 1000,
+                                         .value_size_max = VALUE_SIZE_DEFAULT,
+                                         .log_keep_bytes = UINT64_C(64) * 1024,
+                                         .wal_segment_size = UINT64_C(256) * 1024,
+                                         .parked_max = 1000};
+    for (node_id id = 1; id <= scenario->count; id++) {
+        scenario->disks[id] = disk_new(prng_next(&prng));
+        scenario->engines[id] = sim_engine_new(prng_next(&prng), 0, 1, 0);
+    }
+    scenario->prng = prng;
+    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    play(scenario);
+    for (node_id id = 1; id <= scenario->count; id++) {
+        power_off(scenario, id);
+        disk_free(scenario->disks[id]);
+        sim_engine_free(scenario->engines[id]);
+    }
+    ward_deinit(&scenario->ward);
+    heap_free(scenario);
+}
