@@ -5,6 +5,7 @@
 #include "compat/common/server/profile.h"
 #include "server/allocator.h"
 #include "server/commands/commands.h"
+#include "server/config/unused_settings.h"
 #include "server/damage/damage.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
@@ -227,15 +228,15 @@ int serve_main(int argc, char *const *argv, char *const *environment)
         code = EXIT_OK;
         goto out;
     }
-    if (options.warning[0] != '\0') {
-        (void)fprintf(stderr, "quorate serve: warning: %s\n", options.warning);
-    }
+    options_print_warnings(&options);
     if (profile_chosen(&options) != NULL && options_number(&options, "cells") > 1) {
         (void)fprintf(stderr, "quorate serve: cells: to the clients of a profile a process is one "
                               "node; leave --cells out\n");
         goto out;
     }
     if (profile_chosen(&options) != NULL && profile_chosen(&options)->run != NULL) {
+        unused_settings_warn(&options);
+        options_print_warnings(&options);
         code = profile_chosen(&options)->run(&options);
         goto out;
     }
@@ -243,6 +244,8 @@ int serve_main(int argc, char *const *argv, char *const *environment)
         (void)fprintf(stderr, "quorate serve: %s\n", error);
         goto out;
     }
+    unused_settings_warn(&options);
+    options_print_warnings(&options);
     if (options_switch(&options, "print-config")) {
         options_print(&options, stdout);
         code = EXIT_OK;

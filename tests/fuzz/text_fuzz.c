@@ -1,8 +1,9 @@
-/* libFuzzer target: the readers of text and quantities. UTF-16 becomes valid UTF-8, other bytes
- * lose only their mark, and a quantity that was read can be printed and read again. */
+/* libFuzzer target: the readers of text, settings and quantities. UTF-16 becomes valid UTF-8, other
+ * bytes lose only their mark, and a quantity that was read can be printed and read again. */
 #include "base/check.h"
 #include "base/os/buf.h"
 #include "base/quantity.h"
+#include "base/setting_line.h"
 #include "base/text.h"
 #include "base/utf8.h"
 
@@ -43,6 +44,20 @@ static void check_quantities(struct bytes input)
     Q_CHECK(!quantity_parse_boolean(input, &truth) || text_trim(input).size <= strlen("false"));
 }
 
+/* A value is a part of its line, and one that needs no quotes has none to lose. */
+static void check_setting(struct bytes input)
+{
+    const struct setting_line line = setting_line_parse(input);
+    if (line.kind != SETTING_LINE_VALUE) {
+        return;
+    }
+    Q_CHECK(line.name.size > 0 && line.value.data > line.name.data + line.name.size);
+    Q_CHECK(line.value.data + line.value.size <= input.data + input.size);
+    Q_CHECK(line.literal.data + line.literal.size <= input.data + input.size);
+    Q_CHECK(setting_quote_for(line.value)[0] != '\0' ||
+            bytes_equal(setting_unquote(line.value), line.value));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct bytes input = bytes_of(data, size);
@@ -50,5 +65,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     Q_CHECK(text_blank_size(trimmed) == 0 && bytes_equal(text_trim(trimmed), trimmed));
     check_decoder(input);
     check_quantities(input);
+    check_setting(input);
     return 0;
 }

@@ -3,11 +3,16 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/quantity.h"
+#include "base/setting_line.h"
 #include "cli/credentials.h"
+#include "cli/terminal.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
 
+#include <stdarg.h>
 #include <string.h>
+#include <unistd.h>
 
 #define ENVIRONMENT_PREFIX "QUORATE_"
 #define NAME_SIZE_MAX      64
@@ -42,14 +47,6 @@ bool options_is_default(const struct options *options, const struct option_spec 
 }
 
 /* ASCII only: the names of settings must not depend on the locale. */
-static char upper(char c)
-{
-    if (c < 'a' || c > 'z') {
-        return c;
-    }
-    return (char)(c - 'a' + 'A');
-}
-
 static char lower(char c)
 {
     if (c < 'A' || c > 'Z') {
@@ -58,40 +55,13 @@ static char lower(char c)
     return (char)(c - 'A' + 'a');
 }
 
-/* Decimal; SIZE may have a unit. False: not a number, or past uint64. */
-static bool parse_number(enum option_kind kind, const char *text, uint64_t *out_value)
+const struct option_spec *options_find_loosely(const struct option_table *table, struct bytes name)
 {
-    size_t size = strlen(text);
-    uint64_t unit = 1;
-    if (kind == OPTION_SIZE && size > 1) {
-        const char *units = "KMG";
-        const char *found = strchr(units, upper(text[size - 1]));
-        if (found != NULL && *found != '\0') {
-            unit = (uint64_t)1 << (10 * (found - units + 1));
-            size--;
-        }
+    char exact[NAME_SIZE_MAX] = "";
+    for (size_t i = 0; name.size < sizeof exact && i < name.size; i++) {
+        exact[i] = lower((char)(name.data[i] == '_' ? '-' : name.data[i]));
     }
-    int64_t number = 0;
-    if (!bytes_to_int64(bytes_of(text, size), &number) || number < 0 ||
-        (uint64_t)number > UINT64_MAX / unit) {
-        return false;
-    }
-    *out_value = (uint64_t)number * unit;
-    return true;
-}
-
-static bool is_choice(const char *choices, const char *text)
-{
-    const size_t size = strlen(text);
-    for (const char *at = choices; at != NULL;) {
-        const char *bar = strchr(at, '|');
-        const size_t length = bar != NULL ? (size_t)(bar - at) : strlen(at);
-        if (length == size && memcmp(at, text, size) == 0) {
-            return true;
-        }
-        at = bar != NULL ? bar + 1 : NULL;
-    }
-    return false;
+    return options_find(table, exact);
 }
 
 /* How an error names a setting: as the user wrote it. */
@@ -104,74 +74,59 @@ static void name_place(const struct option_spec *spec, const char *origin, char 
     }
 }
 
-static bool is_auto(const struct option_spec *spec, const char *text)
-{
-    return strcmp(spec->fallback, OPTION_AUTO) == 0 && strcmp(text, OPTION_AUTO) == 0;
-}
-
-/* NULL, or what the value should have been. */
-static const char *expectation(const struct option_spec *spec, const char *text)
-{
-    uint64_t number = 0;
-    switch (spec->kind) {
-    case OPTION_TEXT:
-    case OPTION_TEXTS:
-    case OPTION_PATH:
-    case OPTION_URLS:
-    case OPTION_ADDRESSES:
-    case OPTION_LISTENERS: return NULL;
-    case OPTION_ADDRESS: return text[0] != '\0' ? NULL : "an address HOST:PORT";
-    case OPTION_NUMBER: return parse_number(spec->kind, text, &number) ? NULL : "a number";
-    case OPTION_SIZE:
-        return is_auto(spec, text) || parse_number(spec->kind, text, &number)
-                   ? NULL
-                   : "a size such as 1048576, 1024K or 1M";
-    case OPTION_SWITCH: return is_choice("true|false", text) ? NULL : "true or false";
-    case OPTION_CHOICE: return is_choice(spec->choices, text) ? NULL : spec->choices;
-    }
-    return NULL;
-}
-
 bool options_set(struct options *options,
                  const struct option_spec *spec,
                  const char *text,
                  const char *origin,
                  struct option_error error)
 {
-    char place[OPTION_ORIGIN_SIZE_MAX + NAME_SIZE_MAX];
-    name_place(spec, origin, place, sizeof place);
-    char addresses[OPTION_VALUE_SIZE_MAX];
-    if (spec->kind == OPTION_ADDRESS || spec->kind == OPTION_ADDRESSES) {
-        char why[300];
-        if (!options_read_addresses(spec, text, addresses,
-                                    (struct option_error){why, sizeof why})) {
-            (void)snprintf(error.text, error.size, "%s: %s", place, why);
-            return false;
-        }
-        text = addresses;
-    }
-    const char *wanted = expectation(spec, text);
-    if (wanted != NULL) {
-        (void)snprintf(error.text, error.size, "%s: '%.100s' is not %s%s", place, text,
-                       spec->kind == OPTION_CHOICE ? "one of " : "", wanted);
+    struct option_value value;
+    char reason[400];
+    if (!options_read_value(options, spec, text, value.text,
+                            (struct option_error){reason, sizeof reason})) {
+        char place[OPTION_ORIGIN_SIZE_MAX + NAME_SIZE_MAX];
+        name_place(spec, origin, place, sizeof place);
+        (void)snprintf(error.text, error.size, "%s: %s", place, reason);
         return false;
     }
-    if (strlen(text) >= OPTION_VALUE_SIZE_MAX) {
-        (void)snprintf(error.text, error.size, "%s: longer than %d bytes", place,
-                       OPTION_VALUE_SIZE_MAX - 1);
-        return false;
-    }
-    uint64_t number = 0;
-    if ((spec->kind == OPTION_NUMBER || spec->kind == OPTION_SIZE) && !is_auto(spec, text) &&
-        (!parse_number(spec->kind, text, &number) || number < spec->min || number > spec->max)) {
-        (void)snprintf(error.text, error.size, "%s: %s is not within %llu..%llu", place, text,
-                       (unsigned long long)spec->min, (unsigned long long)spec->max);
-        return false;
-    }
-    struct option_value *value = value_of(options, spec);
-    (void)snprintf(value->text, sizeof value->text, "%s", text);
-    (void)snprintf(value->origin, sizeof value->origin, "%s", origin);
+    (void)snprintf(value.origin, sizeof value.origin, "%s", origin);
+    *value_of(options, spec) = value;
     return true;
+}
+
+void options_warn(struct options *options, const char *format, ...)
+{
+    char text[1000];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    buf_append_format(&options->warnings, "quorate %s: warning: ", options->table->command);
+    terminal_append(&options->warnings, bytes_of_text(text), TERMINAL_MESSAGE);
+    buf_append_text(&options->warnings, "\n");
+}
+
+void options_print_warnings(struct options *options)
+{
+    (void)fwrite(buf_bytes(&options->warnings).data, 1, buf_size(&options->warnings), stderr);
+    buf_clear(&options->warnings);
+}
+
+void options_keep_literal_path(struct options *options,
+                               const struct option_spec *spec,
+                               struct bytes literal)
+{
+    struct option_value *value = value_of(options, spec);
+    char path[OPTION_VALUE_SIZE_MAX];
+    (void)snprintf(path, sizeof path, "%.*s", (int)literal.size, (const char *)literal.data);
+    if (spec->kind != OPTION_PATH || strcmp(path, value->text) == 0 || access(path, F_OK) != 0) {
+        return;
+    }
+    options_warn(options,
+                 "%s: '%.300s' exists as it is written, so it is used; to use '%.300s', stop the "
+                 "program and move it there",
+                 spec->name, path, value->text);
+    (void)snprintf(value->text, sizeof value->text, "%s", path);
 }
 
 bool options_append(struct options *options,
@@ -203,6 +158,7 @@ void options_init(struct options *options, const struct option_table *table)
 void options_deinit(struct options *options)
 {
     heap_free(options->values);
+    buf_deinit(&options->warnings);
     *options = (struct options){0};
 }
 
@@ -251,6 +207,11 @@ static bool load_flag(
     const char *text = equals != NULL ? equals + 1 : NULL;
     if (text == NULL && spec->kind == OPTION_SWITCH) {
         text = "true";
+        bool unused = false;
+        if (*at + 1 < argc && quantity_parse_boolean(bytes_of_text(argv[*at + 1]), &unused)) {
+            options->switch_before_boolean = spec->name;
+            options->boolean = argv[*at + 1];
+        }
     } else if (text == NULL) {
         if (*at + 1 >= argc) {
             (void)snprintf(error.text, error.size, "--%s needs a value", name);
@@ -266,7 +227,24 @@ static bool load_flag(
         (void)snprintf(error.text, error.size, "--%s is given twice", name);
         return false;
     }
-    return options_set(options, spec, text, "flag", error);
+    if (!options_set(options, spec, text, "flag", error)) {
+        return false;
+    }
+    options_keep_literal_path(options, spec, bytes_of_text(text));
+    return true;
+}
+
+bool options_refuse_switch_value(const struct options *options, struct option_error error)
+{
+    const char *name = options->switch_before_boolean;
+    if (name != NULL) {
+        bool value = false;
+        (void)quantity_parse_boolean(bytes_of_text(options->boolean), &value); /* It is one. */
+        (void)snprintf(error.text, error.size,
+                       "--%s takes no separate value: write --%s or --%s=%s", name, name, name,
+                       value ? "true" : "false");
+    }
+    return name != NULL;
 }
 
 static bool load_flags(struct options *options,
@@ -318,7 +296,11 @@ static bool load_flags(struct options *options,
             continue;
         }
         const bool is_flag = word[0] == '-' && word[1] != '\0'; /* "-" stands for stdin. */
-        if (is_flag || options->operand_count == options->table->operands_max) {
+        const bool is_full = options->operand_count == options->table->operands_max;
+        if (!is_flag && is_full && options_refuse_switch_value(options, error)) {
+            return false;
+        }
+        if (is_flag || is_full) {
             (void)snprintf(error.text, error.size, "unexpected '%.100s'; see quorate %s --help",
                            word, options->table->command);
             return false;
@@ -328,51 +310,67 @@ static bool load_flags(struct options *options,
     return true;
 }
 
-/* QUORATE_HEARTBEAT_MS -> heartbeat-ms. */
-static void name_of_variable(const char *variable, size_t size, char *out)
+/* `docker run --env-file` keeps the quotes of a value, and a file from Windows leaves its CR. Free
+ * text may be a secret, and loses only the CR. */
+static bool load_variable(struct options *options,
+                          const struct option_spec *spec,
+                          const char *text,
+                          const char *origin,
+                          struct option_error error)
 {
-    const size_t prefix = strlen(ENVIRONMENT_PREFIX);
-    size_t used = 0;
-    for (size_t i = prefix; i < size && used + 1 < NAME_SIZE_MAX; i++) {
-        const char c = variable[i];
-        out[used++] = '-';
-        if (c != '_') {
-            out[used - 1] = lower(c);
-        }
+    struct bytes value = bytes_of_text(text);
+    if (spec->kind != OPTION_TEXT) {
+        value = setting_unquote(value);
+    } else if (value.size > 0 && value.data[value.size - 1] == '\r') {
+        value.size--;
     }
-    out[used] = '\0';
+    char bare[OPTION_VALUE_SIZE_MAX + 1]; /* What is too long stays so. */
+    (void)snprintf(bare, sizeof bare, "%.*s", (int)value.size, (const char *)value.data);
+    if (!options_set(options, spec, bare, origin, error)) {
+        return false;
+    }
+    options_keep_literal_path(options, spec, bytes_of_text(text));
+    return true;
 }
 
 static bool load_environment(struct options *options,
                              char *const *environment,
                              struct option_error error)
 {
+    char unknown[NAME_SIZE_MAX] = "";
+    size_t unknown_count = 0;
     for (size_t i = 0; environment[i] != NULL; i++) {
         const char *entry = environment[i];
         const char *equals = strchr(entry, '=');
         if (equals == NULL || strncmp(entry, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) != 0) {
             continue;
         }
-        char name[NAME_SIZE_MAX];
-        name_of_variable(entry, (size_t)(equals - entry), name);
         char origin[NAME_SIZE_MAX];
         (void)snprintf(origin, sizeof origin, "%.*s", (int)(equals - entry), entry);
         if (strcmp(origin, CREDENTIALS_USER) == 0 || strcmp(origin, CREDENTIALS_PASSWORD) == 0 ||
             strcmp(origin, "QUORATE_URL") == 0) {
             continue;
         }
-        const struct option_spec *spec = options_find(options->table, name);
+        const struct option_spec *spec = options_find_loosely(
+            options->table, bytes_of_text(origin + strlen(ENVIRONMENT_PREFIX)));
         if (spec == NULL) {
             /* Not an error: Kubernetes puts QUORATE_SERVICE_HOST and its like into the environment
              * of everything that stands beside a service called quorate. */
-            (void)snprintf(options->warning, sizeof options->warning,
-                           "environment variable %s is not a setting", origin);
+            if (unknown_count++ == 0) {
+                (void)snprintf(unknown, sizeof unknown, "%s", origin);
+            }
             continue;
         }
         if (options_is_default(options, spec) &&
-            !options_set(options, spec, equals + 1, origin, error)) {
+            !load_variable(options, spec, equals + 1, origin, error)) {
             return false;
         }
+    }
+    if (unknown_count == 1) {
+        options_warn(options, "environment variable %s is not a setting", unknown);
+    } else if (unknown_count > 1) {
+        options_warn(options, "environment variable %s is not a setting, nor are %zu more", unknown,
+                     unknown_count - 1);
     }
     return true;
 }
@@ -456,7 +454,7 @@ uint64_t options_number(const struct options *options, const char *name)
     const struct option_spec *spec = options_find(options->table, name);
     Q_CHECK(spec != NULL && (spec->kind == OPTION_NUMBER || spec->kind == OPTION_SIZE));
     uint64_t number = 0;
-    Q_CHECK(parse_number(spec->kind, value_of(options, spec)->text, &number));
+    Q_CHECK(quantity_parse_size(bytes_of_text(value_of(options, spec)->text), &number));
     return number;
 }
 
@@ -472,9 +470,12 @@ void options_print(const struct options *options, FILE *out)
         if (!spec->not_in_file) {
             const struct option_value *value = value_of(options, spec);
             /* What was unset could not be read back: it stays as a comment. */
-            const bool is_unset = expectation(spec, value->text) != NULL;
-            (void)fprintf(out, "%s%s = %s  ; %s\n", is_unset ? "; " : "", spec->name, value->text,
-                          value->origin);
+            char unused[OPTION_VALUE_SIZE_MAX];
+            const bool is_unset = !options_read_value(options, spec, value->text, unused,
+                                                      (struct option_error){NULL, 0});
+            const char *quote = setting_quote_for(bytes_of_text(value->text));
+            (void)fprintf(out, "%s%s = %s%s%s  ; %s\n", is_unset ? "; " : "", spec->name, quote,
+                          value->text, quote, value->origin);
         }
     }
 }
@@ -547,5 +548,6 @@ bool options_begin(struct options *options,
         *out_code = EXIT_OK;
         return false;
     }
+    options_print_warnings(options);
     return true;
 }

@@ -11,6 +11,8 @@
 #ifndef Q_SERVER_CONFIG_OPTIONS_H
 #define Q_SERVER_CONFIG_OPTIONS_H
 
+#include "base/os/buf.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -19,16 +21,16 @@
 enum option_kind {
     OPTION_TEXT,
     OPTION_TEXTS,     /* May be given several times; options_texts tells them apart. */
-    OPTION_PATH,      /* Of a file or directory; not looked at. */
+    OPTION_PATH,      /* Of a file or directory; ~/ is the home directory. */
     OPTION_ADDRESS,   /* host:port; `min` is the default port, 0 = none. */
     OPTION_ADDRESSES, /* host:port,host:port..., likewise. */
     OPTION_URLS,      /* Read by commands/cluster_options.h, which keeps passwords out of errors. */
     OPTION_LISTENERS, /* Entries key=value,key=value..., blanks between; the setting may be given
                        * several times in one place (listener_config.h). */
-    OPTION_NUMBER,    /* Decimal, min..max. */
-    OPTION_SIZE,      /* As NUMBER, and may end in K, M or G (1024). */
+    OPTION_NUMBER,    /* Decimal, min..max; a duration if the name ends in -us, -ms or -s. */
+    OPTION_SIZE,      /* Bytes, min..max, with or without a unit (base/quantity.h). */
     OPTION_SWITCH,    /* true or false; the bare flag means true. */
-    OPTION_CHOICE     /* One of `choices`. */
+    OPTION_CHOICE     /* One of `choices`, in any case. */
 };
 
 /* As the default of a SIZE: the program finds the value, and this word may be given for it. */
@@ -76,7 +78,10 @@ struct options {
     size_t rest_count;
     char *const *environment; /* Borrowed: what options_load was given; NULL before. */
     bool wants_help;
-    char warning[200]; /* Not empty: a QUORATE_ variable that is not a setting. */
+    /* Of `--insecure true`: the switch and the word after it. NULL = there is no such pair. */
+    const char *switch_before_boolean;
+    const char *boolean;
+    struct buf warnings; /* Owned. Lines that are not printed yet. */
 };
 
 /* Every setting at its default. */
@@ -122,7 +127,13 @@ const char *options_variable(const struct options *options, const char *name);
 /* Replaces a default that is only known at run time. */
 void options_set_default(struct options *options, const char *name, const char *text);
 
-/* `name = value  # origin`, one a line: itself a valid file. */
+/* Notes something that is accepted, but may not be what the user meant. options_begin prints the
+ * warnings of loading; others wait for options_print_warnings, which writes them to stderr. */
+void options_warn(struct options *options, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void options_print_warnings(struct options *options);
+
+/* `name = value  ; origin`, one a line: itself a valid file. */
 void options_print(const struct options *options, FILE *out);
 void options_print_help(const struct option_table *table, FILE *out);
 

@@ -1,115 +1,144 @@
-/* The configuration file: `name = value` lines, read by inih. */
+/* The configuration file: its lines (setting_line.h) become settings. */
+#include "base/setting_line.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "cli/text_file.h"
 #include "server/config/options_private.h"
 
-#include <errno.h>
-#include <ini.h>
 #include <string.h>
 
-#define LINE_SIZE_MAX 4096
+#define LINE_SIZE_MAX 4094
+#define FILE_SIZE_MAX ((size_t)1 << 20)
+#define SHOWN_SIZE    101
 
-/* What one pass over the file knows. inih tells its handler no line numbers, so the reader counts
- * them, and it must refuse long lines itself: inih would cut them in two without a word. */
 struct reading {
     struct options *options;
-    FILE *file;
-    const char *path;
-    int line;
-    bool failed;
+    char origin[OPTION_ORIGIN_SIZE_MAX]; /* Of the current line. */
+    char section[SHOWN_SIZE];
+    const struct option_spec *last; /* The setting before this line, or NULL. */
     struct option_error error;
 };
 
-static char *read_line(char *out, int size, void *stream)
+static void show(struct bytes text, char out[SHOWN_SIZE])
 {
-    struct reading *reading = stream;
-    if (reading->failed || fgets(out, size, reading->file) == NULL) {
-        return NULL;
-    }
-    reading->line++;
-    const size_t length = strlen(out);
-    if (length + 1 == (size_t)size && out[length - 1] != '\n') {
-        (void)snprintf(reading->error.text, reading->error.size,
-                       "%s:%d: the line is longer than %d characters", reading->path, reading->line,
-                       size - 2);
-        reading->failed = true;
-        return NULL;
-    }
-    return out;
+    out[utf8_copy_printable(text, out, SHOWN_SIZE - 1)] = '\0';
 }
 
 /* True when this same file has set it already. */
 static bool is_repeated(const struct reading *reading, const char *name)
 {
     const char *origin = options_origin(reading->options, name);
-    const size_t size = strlen(reading->path);
-    return strncmp(origin, reading->path, size) == 0 && origin[size] == ':';
+    const size_t size = (size_t)(strrchr(reading->origin, ':') - reading->origin);
+    return strncmp(origin, reading->origin, size + 1) == 0;
 }
 
-/* inih's contract: 0 stops with an error. */
-static int handle(void *user, const char *section, const char *name, const char *value)
+static bool store(struct reading *reading,
+                  const struct option_spec *spec,
+                  const struct setting_line *line)
 {
-    struct reading *reading = user;
-    char origin[OPTION_ORIGIN_SIZE_MAX];
-    (void)snprintf(origin, sizeof origin, "%.200s:%d", reading->path, reading->line);
-    const struct option_spec *spec = options_find(reading->options->table, name);
-    reading->failed = true;
-    if (section[0] != '\0') {
-        (void)snprintf(reading->error.text, reading->error.size,
-                       "%s: unknown section [%.100s]; settings stand without one", origin, section);
-        return 0;
+    struct options *options = reading->options;
+    char value[LINE_SIZE_MAX + 1];
+    (void)snprintf(value, sizeof value, "%.*s", (int)line->value.size,
+                   (const char *)line->value.data);
+    reading->last = spec;
+    if (is_repeated(reading, spec->name) && spec->kind == OPTION_LISTENERS) {
+        return options_append(options, spec, value, reading->origin, reading->error);
     }
-    if (spec == NULL || spec->not_in_file) {
-        (void)snprintf(reading->error.text, reading->error.size,
-                       "%s: unknown key '%.100s'; see quorate %s --help", origin, name,
-                       reading->options->table->command);
-        return 0;
+    if (is_repeated(reading, spec->name)) {
+        (void)snprintf(reading->error.text, reading->error.size, "%s: %s is given twice",
+                       reading->origin, spec->name);
+        return false;
     }
-    if (is_repeated(reading, name) && spec->kind == OPTION_LISTENERS) {
-        reading->failed = !options_append(reading->options, spec, value, origin, reading->error);
-        return !reading->failed;
-    }
-    if (is_repeated(reading, name)) {
-        (void)snprintf(reading->error.text, reading->error.size, "%s: %s is given twice", origin,
-                       name);
-        return 0;
-    }
-    if (!options_is_default(reading->options, spec)) {
+    if (!options_is_default(options, spec)) {
         /* A flag or the environment has set it; the value must be sound all the same. */
-        const struct option_value kept =
-            reading->options->values[spec - reading->options->table->specs];
-        const bool is_sound = options_set(reading->options, spec, value, origin, reading->error);
-        reading->options->values[spec - reading->options->table->specs] = kept;
-        reading->failed = !is_sound;
+        const struct option_value kept = options->values[spec - options->table->specs];
+        const bool is_sound = options_set(options, spec, value, reading->origin, reading->error);
+        options->values[spec - options->table->specs] = kept;
         return is_sound;
     }
-    reading->failed = !options_set(reading->options, spec, value, origin, reading->error);
-    return !reading->failed;
+    if (!options_set(options, spec, value, reading->origin, reading->error)) {
+        return false;
+    }
+    options_keep_literal_path(options, spec, line->literal);
+    return true;
+}
+
+/* NULL: a file has no such setting. */
+static const struct option_spec *find_setting(const struct reading *reading, struct bytes name)
+{
+    const struct option_spec *spec = options_find_loosely(reading->options->table, name);
+    return spec != NULL && !spec->not_in_file ? spec : NULL;
+}
+
+static void explain(const struct reading *reading, const struct setting_line *line, bool is_known)
+{
+    const struct option_error error = reading->error;
+    const char *origin = reading->origin;
+    char name[SHOWN_SIZE];
+    show(line->name, name);
+    if (line->kind == SETTING_LINE_MALFORMED) {
+        (void)snprintf(error.text, error.size, "%s: not a line 'name = value'", origin);
+    } else if (reading->section[0] != '\0') {
+        (void)snprintf(error.text, error.size,
+                       "%s: unknown section [%s]; settings stand without one", origin,
+                       reading->section);
+    } else if (!is_known) {
+        (void)snprintf(error.text, error.size, "%s: unknown key '%s'; see quorate %s --help",
+                       origin, name, reading->options->table->command);
+    } else if (line->kind == SETTING_LINE_NO_EQUALS) {
+        (void)snprintf(error.text, error.size, "%s: an = is missing; write %s = VALUE", origin,
+                       name);
+    } else {
+        (void)snprintf(error.text, error.size,
+                       "%s: %s: the value begins with a quote and does not end with one", origin,
+                       name);
+    }
+}
+
+static bool read_line(struct reading *reading, struct bytes text)
+{
+    if (text.size > LINE_SIZE_MAX) {
+        (void)snprintf(reading->error.text, reading->error.size,
+                       "%s: the line is longer than %d characters", reading->origin, LINE_SIZE_MAX);
+        return false;
+    }
+    struct setting_line line = setting_line_parse(text);
+    if (line.kind == SETTING_LINE_EMPTY) {
+        return true;
+    }
+    if (line.kind == SETTING_LINE_SECTION) {
+        show(line.name, reading->section);
+        reading->last = NULL;
+        return true;
+    }
+    const struct option_spec *spec = find_setting(reading, line.name);
+    /* Listeners may continue on indented lines, where `listen=...` is a part of one. */
+    if (reading->last != NULL && reading->last->kind == OPTION_LISTENERS &&
+        text_blank_size(text) > 0 &&
+        (spec == NULL || memmem(text.data, text.size, ",name=", strlen(",name=")) != NULL)) {
+        line.value = setting_strip_comment(text);
+        return store(reading, reading->last, &line);
+    }
+    if (line.kind != SETTING_LINE_VALUE || spec == NULL || reading->section[0] != '\0') {
+        explain(reading, &line, spec != NULL);
+        return false;
+    }
+    return store(reading, spec, &line);
 }
 
 bool options_load_file(struct options *options, const char *path, struct option_error error)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        (void)snprintf(error.text, error.size, "cannot read %s: %s", path, strerror(errno));
-        return false;
+    struct reading reading = {.options = options, .error = error};
+    struct buf text = {0};
+    bool is_fine = text_file_read(path, FILE_SIZE_MAX, &text, error.text, error.size);
+    for (size_t number = 1; is_fine && buf_size(&text) > 0; number++) {
+        const struct bytes rest = buf_bytes(&text);
+        const size_t size =
+            (size_t)((const uint8_t *)memchr(rest.data, '\n', rest.size) - rest.data);
+        (void)snprintf(reading.origin, sizeof reading.origin, "%.200s:%zu", path, number);
+        is_fine = read_line(&reading, bytes_of(rest.data, size));
+        buf_trim(&text, size + 1);
     }
-    /* Debian's inih takes its limits from variables. 200 bytes, its default line, do not hold seven
-     * addresses. */
-    ini_use_stack = false;
-    ini_max_line = LINE_SIZE_MAX;
-    ini_initial_alloc = LINE_SIZE_MAX;
-    ini_stop_on_first_error = true;
-    struct reading reading = {.options = options, .file = file, .path = path, .error = error};
-    const int result = ini_parse_stream(read_line, &reading, handle, &reading);
-    const bool broke = ferror(file) != 0;
-    (void)fclose(file); /* Opened for reading only. */
-    if (result != 0 && !reading.failed) {
-        (void)snprintf(error.text, error.size, "%s:%d: not a line 'name = value'", path,
-                       result > 0 ? result : reading.line);
-        return false;
-    }
-    if (broke) {
-        (void)snprintf(error.text, error.size, "cannot read %s", path);
-        return false;
-    }
-    return !reading.failed;
+    buf_deinit(&text);
+    return is_fine;
 }

@@ -13,6 +13,26 @@ struct option_error {
 /* NULL: there is no such setting. */
 const struct option_spec *options_find(const struct option_table *table, const char *name);
 
+/* The same in any case, and with _ for -. */
+const struct option_spec *options_find_loosely(const struct option_table *table, struct bytes name);
+
+/* Checks `text`, and writes its canonical spelling: "true" for "Yes", "5000" for "5s". False:
+ * `error` has the reason, without the setting's name. */
+bool options_read_value(const struct options *options,
+                        const struct option_spec *spec,
+                        const char *text,
+                        char out[OPTION_VALUE_SIZE_MAX],
+                        struct option_error error);
+
+/* Release 0.1.0 took quotes, a tilde or a comment as part of a path, and may have put data there.
+ * If `literal` exists, it replaces the path that was just set, with a warning. */
+void options_keep_literal_path(struct options *options,
+                               const struct option_spec *spec,
+                               struct bytes literal);
+
+/* For an operand too many. True, with the error, if it may be the value of a switch. */
+bool options_refuse_switch_value(const struct options *options, struct option_error error);
+
 /* Checks and stores. `origin` as in struct option_value; `label` is how the error names the
  * setting. False: error filled. */
 bool options_set(struct options *options,

@@ -1,4 +1,5 @@
 /* docs/reference/configuration.md, made from the tables of settings. */
+#include "base/quantity.h"
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
@@ -20,11 +21,21 @@ static const char *const introduction =
     "Nothing is ignored or clamped: an unknown flag or key, a malformed value, one out of range, "
     "a\n"
     "setting given twice in the same place end the program with exit code 2 and a line that names\n"
-    "the place. Only an unknown `QUORATE_` variable is a warning: others may have put it there.\n\n"
-    "- The file: one `name = value` a line, no sections. A line may begin with `#` or `;` to be a\n"
-    "  comment; behind a value one begins with ` ;`. At most 4,094 characters a line.\n"
-    "- A size may end in K, M or G (1024 each). Numbers are decimal.\n"
-    "- A switch is true or false; as a flag its name alone means true.\n"
+    "the place. An unknown `QUORATE_` variable is only a warning, and so is a setting that has no\n"
+    "effect beside the others, such as `token` without the profile `replicas`.\n\n"
+    "- The file has one `name = value` a line, of at most 4,094 bytes, and no sections. It may be\n"
+    "  UTF-8 or UTF-16, with any line ends. A comment begins with `#` or `;`, at the start of a\n"
+    "  line or after a blank. Put a value in quotes to keep ` #`, ` ;` or blanks at its ends.\n"
+    "- A size is in bytes, or has a unit: `512M`, `512mb`, `512MiB`, `0.5G`. K, M, G and T are\n"
+    "  powers of 1024 in every spelling.\n"
+    "- A setting whose name ends in `-us`, `-ms` or `-s` takes a number of that unit, or a\n"
+    "  duration: `5s`, `1h30m`, `90d`. The units are us, ms, s, m, h, d and w.\n"
+    "- A switch is true, yes, on or 1, or else false, no, off or 0. As a flag its name alone "
+    "means\n"
+    "  true; write `--scripts=false` for the opposite. Switches, units and words take any case.\n"
+    "- In a path, `~/` is the home directory. A path that exists as it is written, with its "
+    "tilde,\n"
+    "  quotes or comment, is used with a warning, because release 0.1.0 may have put data there.\n"
     "- An address is HOST:PORT, with brackets around an IPv6 number; without HOST it is 0.0.0.0. "
     "An\n"
     "  address that others can reach is refused unless `insecure` is true. Port 0 lets the system\n"
@@ -60,14 +71,8 @@ static void write_variable(const char *name, FILE *out)
 
 static void write_size(uint64_t value, FILE *out)
 {
-    static const char units[] = "KMG";
-    size_t used = 0;
-    while (used < 3 && value > 0 && value % 1024 == 0) {
-        value /= 1024;
-        used++;
-    }
-    (void)fprintf(out, "%llu%.*s", (unsigned long long)value, used > 0 ? 1 : 0,
-                  used > 0 ? units + used - 1 : "");
+    char text[QUANTITY_TEXT_SIZE];
+    (void)fputs(quantity_format_size(value, text), out);
 }
 
 /* A bar would end the table's cell. */

@@ -43,6 +43,9 @@ static const struct profile *find_meant(const struct options *options)
  * the environment of a node that has none. */
 static bool refuse_without_profile(const struct options *options, char *error, size_t error_size)
 {
+    if (options_refuse_switch_value(options, (struct option_error){error, error_size})) {
+        return false;
+    }
     if (options->operand_count > 0) {
         (void)snprintf(error, error_size,
                        "unexpected '%.100s': only a --profile takes it; see quorate serve --help",

@@ -97,9 +97,9 @@ TEST(what_is_wrong_in_a_file_is_named_with_key_file_and_line)
         {"heartbeat-ms\n", ":1: not a line 'name = value'"},
         {"listen = 7480\n", ":1: listen: '7480' is not an address HOST:PORT"},
         {"cluster = a:1,,b:2\n", ":1: cluster: '' is not an address HOST:PORT: it is empty"},
-        {"insecure = yes\n", ":1: insecure: 'yes' is not true or false"},
+        {"insecure = sure\n", ":1: insecure: 'sure' is not true or false"},
         {"log-level = loud\n", ":1: log-level: 'loud' is not one of debug|info|warn|error|off"},
-        {"value-size-max = 17M\n", ":1: value-size-max: 17M is not within 1..16777216"},
+        {"value-size-max = 17M\n", ":1: value-size-max: 17M is not within 1 to 16M"},
         {"config = other\n", ":1: unknown key 'config'"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -134,7 +134,6 @@ TEST(a_bad_value_in_the_file_is_an_error_even_where_a_flag_wins)
     (void)unlink(path);
 }
 
-/* inih's own default would cut a line of 200 bytes in two without a word. */
 TEST(long_lines_are_read_whole_or_refused)
 {
     char text[6000] = "cluster = ";
@@ -187,7 +186,8 @@ TEST(a_bad_environment_value_is_an_error_and_a_foreign_variable_a_warning)
     options_deinit(&loaded.options);
     const char *const foreign[] = {"QUORATE_SERVICE_HOST=10.0.0.1", NULL};
     LOAD(&loaded, foreign, "--insecure");
-    EXPECT(loaded.is_fine && strstr(loaded.options.warning, "QUORATE_SERVICE_HOST") != NULL);
+    const struct bytes warnings = buf_bytes(&loaded.options.warnings);
+    EXPECT(loaded.is_fine && memmem(warnings.data, warnings.size, "_SERVICE_HOST", 13) != NULL);
     options_deinit(&loaded.options);
 }
 
