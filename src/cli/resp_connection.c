@@ -54,6 +54,15 @@ int resp_connection_next(struct resp_connection *connection, int timeout_ms)
     return result;
 }
 
+int resp_connection_wait(struct resp_connection *connection, int timeout_ms)
+{
+    if (buf_size(&connection->in) > connection->reply_size) {
+        return Q_OK;
+    }
+    return socket_receive(&connection->transport, &connection->in,
+                          clock_monotonic_ms() + (uint64_t)timeout_ms);
+}
+
 int resp_connection_ask(struct resp_connection *connection,
                         const struct bytes *words,
                         size_t count,

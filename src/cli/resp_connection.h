@@ -65,6 +65,9 @@ int resp_connection_ask(struct resp_connection *connection,
 int resp_connection_send(struct resp_connection *connection, struct bytes commands, int timeout_ms);
 /* As resp_connection_ask, for the next reply. */
 int resp_connection_next(struct resp_connection *connection, int timeout_ms);
+/* Waits for the start of a reply that nobody asked for, such as a published message. Q_OK: take it
+ * with resp_connection_next; Q_EAGAIN: none came in time; Q_EUNAVAILABLE. */
+int resp_connection_wait(struct resp_connection *connection, int timeout_ms);
 
 /* Turns trailing options off if the node can, and sets connection->has_option_prefix accordingly.
  * From then on options must be written by resp_command_with_options. Results as for

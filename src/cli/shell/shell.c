@@ -2,17 +2,23 @@
 
 #include "base/err.h"
 #include "base/glob.h"
+#include "base/limits.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/credentials.h"
 #include "cli/locator.h"
+#include "cli/resp_batch.h"
 #include "cli/resp_connection.h"
+#include "cli/terminal.h"
+#include "cli/text_file.h"
 
 #include <string.h>
 #include <strings.h>
 
 #define PROMPT_SIZE 400
 #define LEVEL_SIZE  24
+/* The largest value, with every byte escaped. */
+#define LINE_SIZE_MAX (5 * (size_t)VALUE_SIZE_MAX)
 
 struct talk {
     const struct shell *shell;
@@ -21,14 +27,49 @@ struct talk {
     char level[LEVEL_SIZE];             /* Empty: none was chosen. */
     char number[8];                     /* Of a keyspace that was named; a word may borrow it. */
     bool tells_time;
-    bool is_in_multi; /* Also when the connection that knew of it is gone. */
-    bool is_wrong;    /* The last line could not be understood. */
+    bool is_in_multi;          /* Also when the connection that knew of it is gone. */
+    struct text_reader script; /* When it is no terminal. */
+    size_t line_number;        /* Where the current command begins in the script. */
+    const char *mistake;       /* Why the current command cannot be cut into words, or NULL. */
     struct shell_words words;
 };
 
 static bool is_word(struct bytes word, const char *text)
 {
     return word.size == strlen(text) && strncasecmp((const char *)word.data, text, word.size) == 0;
+}
+
+/* ---- failures ---- */
+
+/* The output of a script may be long or redirected, so its failures go to stderr as well. */
+static void name_line(const struct talk *talk, struct bytes reason)
+{
+    if (!talk->shell->is_terminal) {
+        (void)fflush(talk->shell->out);
+        (void)fprintf(stderr, "line %zu: ", talk->line_number);
+        terminal_print(stderr, reason, TERMINAL_MESSAGE);
+        (void)fputc('\n', stderr);
+    }
+}
+
+static void complain(const struct talk *talk, const char *reason)
+{
+    (void)fprintf(talk->shell->out, "%s\n", reason);
+    name_line(talk, bytes_of_text(reason));
+}
+
+/* Prints the last reply. False: it is an error, or has one in it, as that of EXEC may. */
+static bool show_reply(const struct talk *talk, bool is_page)
+{
+    const struct resp_connection *connection = talk->connection;
+    shell_print(connection, talk->shell->is_terminal, is_page, talk->shell->out);
+    for (size_t i = 0; i < connection->item_count; i++) {
+        if (connection->items[i].type == RESP_TYPE_ERROR) {
+            name_line(talk, connection->items[i].bytes);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- asking ---- */
@@ -49,9 +90,11 @@ static bool ask_level(struct talk *talk)
         return true;
     }
     if (result == Q_OK) {
-        shell_print(talk->connection, talk->shell->is_terminal, false, talk->shell->out);
+        (void)show_reply(talk, false); /* It is the refusal. */
     } else {
-        (void)fprintf(talk->shell->out, "no answer (%s)\n", err_text(result));
+        char reason[100];
+        (void)snprintf(reason, sizeof reason, "no answer (%s)", err_text(result));
+        complain(talk, reason);
     }
     hang_up(talk);
     return false;
@@ -69,7 +112,7 @@ static bool connect_again(struct talk *talk)
                                       &talk->connection, error, sizeof error);
     }
     if (result != Q_OK) {
-        (void)fprintf(shell->out, "%s\n", error);
+        complain(talk, error);
         return false;
     }
     return talk->level[0] == '\0' || ask_level(talk);
@@ -122,6 +165,39 @@ static bool asks_for_page(const struct shell_words *words)
             (is_word(sub, "INFO") || is_word(sub, "LIST") || is_word(sub, "NODES")));
 }
 
+static bool subscribes(const struct talk *talk)
+{
+    const struct bytes name = talk->words.words[0];
+    return !talk->is_in_multi && (is_word(name, "SUBSCRIBE") || is_word(name, "PSUBSCRIBE") ||
+                                  is_word(name, "SSUBSCRIBE"));
+}
+
+/* As resp_connection_ask, but a subscription has more replies than one. */
+static int send_words(struct talk *talk)
+{
+    const int timeout_ms = talk->shell->timeout_ms;
+    if (!subscribes(talk)) {
+        return resp_connection_ask(talk->connection, talk->words.words, talk->words.count,
+                                   timeout_ms);
+    }
+    struct buf command = {0};
+    resp_command(&command, talk->words.words, talk->words.count);
+    const int result = resp_connection_send(talk->connection, buf_bytes(&command), timeout_ms);
+    buf_deinit(&command);
+    return result == Q_OK ? resp_connection_next(talk->connection, timeout_ms) : result;
+}
+
+/* Closing the connection ends the subscriptions; the next command opens another. */
+static enum cli_exit listen_until_interrupted(struct talk *talk)
+{
+    const bool was_interrupted = shell_listen(talk->shell, talk->connection);
+    hang_up(talk);
+    if (!was_interrupted) {
+        complain(talk, "the connection broke, and the subscription has ended");
+    }
+    return was_interrupted ? CLI_OK : CLI_ERROR;
+}
+
 static enum cli_exit ask(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
@@ -129,31 +205,34 @@ static enum cli_exit ask(struct talk *talk)
         /* What was queued went with the connection; the rest must not be done alone. */
         talk->is_in_multi =
             !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
-        (void)fputs(
-            "nothing was done: the connection broke after MULTI, which is over with EXEC or "
-            "DISCARD\n",
-            shell->out);
+        complain(talk, "nothing was done: the connection broke after MULTI, which is over with "
+                       "EXEC or DISCARD");
         return CLI_ERROR;
     }
     if (talk->connection == NULL && !connect_again(talk)) {
         return CLI_ERROR;
     }
     const uint64_t began_us = clock_monotonic_us();
-    const int result = resp_connection_ask(talk->connection, talk->words.words, talk->words.count,
-                                           shell->timeout_ms);
+    const int result = send_words(talk);
     if (result != Q_OK) {
         hang_up(talk);
-        (void)fprintf(shell->out, "no answer (%s): if that was a write, it may have been done\n",
-                      err_text(result));
+        char reason[200];
+        (void)snprintf(reason, sizeof reason,
+                       "no answer (%s): if that was a write, it may have been done",
+                       err_text(result));
+        complain(talk, reason);
         return CLI_OUTCOME_UNKNOWN;
     }
     const uint64_t took_us = clock_monotonic_us() - began_us;
-    shell_print(talk->connection, shell->is_terminal, asks_for_page(&talk->words), shell->out);
+    const bool has_succeeded = show_reply(talk, asks_for_page(&talk->words));
     if (talk->tells_time) {
         (void)fprintf(shell->out, "(%.2f ms)\n", (double)took_us / 1000);
     }
     note_choice(talk);
-    return talk->connection->items[0].type == RESP_TYPE_ERROR ? CLI_ERROR : CLI_OK;
+    if (has_succeeded && subscribes(talk)) {
+        return listen_until_interrupted(talk);
+    }
+    return has_succeeded ? CLI_OK : CLI_ERROR;
 }
 
 /* ---- names ---- */
@@ -201,8 +280,7 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
             return true;
         }
     }
-    (void)fputs("no keyspace of that name was found: `quorate keyspace list` shows them\n",
-                talk->shell->out);
+    complain(talk, "no keyspace of that name was found: `quorate keyspace list` shows them");
     return false;
 }
 
@@ -255,7 +333,9 @@ static bool serve_here(struct talk *talk, enum cli_exit *out_code)
         if (name[0] == '\0') {
             print_help(shell);
         } else if (!shell->explain(name, shell->out)) {
-            (void)fprintf(shell->out, "there is no command '%s'\n", name);
+            char reason[64];
+            (void)snprintf(reason, sizeof reason, "there is no command '%s'", name);
+            complain(talk, reason);
             *out_code = CLI_ERROR;
         }
         return true;
@@ -293,22 +373,23 @@ static void print_prompt(const struct talk *talk, char out[PROMPT_SIZE])
 }
 
 /* One more line behind those in `out`. False at the end of the input. */
-static bool read_line(const struct talk *talk, const char *prompt, struct buf *out)
+static bool read_line(struct talk *talk, const char *prompt, struct buf *out)
 {
-    char *line = NULL;
-    size_t room = 0;
     if (talk->shell->is_terminal) {
-        line = shell_line_read(prompt);
-    } else if (getline(&line, &room, talk->shell->in) < 0) {
-        heap_free(line);
-        line = NULL;
+        char *typed = shell_line_read(prompt);
+        const bool is_typed = typed != NULL;
+        buf_append_text(out, is_typed ? typed : "");
+        heap_free(typed);
+        return is_typed;
     }
-    if (line == NULL) {
-        return false;
+    struct buf line = {0};
+    const bool is_read = text_reader_line(&talk->script, LINE_SIZE_MAX, &line);
+    if (is_read) {
+        buf_append(out, buf_bytes(&line));
+        buf_append_text(out, talk->script.line_end); /* In quotes it is data. */
     }
-    buf_append_text(out, line);
-    heap_free(line);
-    return true;
+    buf_deinit(&line);
+    return is_read;
 }
 
 /* By the text and not by its words: a command that is malformed has its password all the same. */
@@ -331,6 +412,7 @@ static bool read_command(struct talk *talk)
     char prompt[PROMPT_SIZE];
     struct buf text = {0};
     print_prompt(talk, prompt);
+    talk->line_number = talk->script.line_number + 1;
     bool is_there = read_line(talk, prompt, &text);
     enum shell_cut cut = is_there ? shell_cut(buf_bytes(&text), &talk->words) : SHELL_WHOLE;
     while (cut == SHELL_OPEN && is_there) {
@@ -344,19 +426,60 @@ static bool read_command(struct talk *talk)
         shell_line_remember(buf_bytes(&text));
     }
     buf_deinit(&text);
-    if (cut != SHELL_WHOLE) {
-        (void)fprintf(talk->shell->out, cut == SHELL_OPEN
-                                            ? "a quote is not closed\n"
-                                            : "a blank belongs behind a closing quote\n");
-        talk->words.count = 0;
-        talk->is_wrong = true;
-    }
+    talk->mistake = talk->script.problem != NULL ? talk->script.problem
+                    : cut == SHELL_OPEN          ? "a quote is not closed"
+                    : cut == SHELL_WRONG         ? "a blank belongs behind a closing quote"
+                    : cut == SHELL_TOO_MANY      ? "a command may have at most 1024 words"
+                                                 : NULL;
     return is_there;
+}
+
+_Static_assert(SHELL_WORDS_MAX == 1024, "read_command names the limit");
+
+/* If such a command fails, those after it would run in another keyspace, at another level or as
+ * another user than was meant. Ask after serve_here, which translates the shell's own words. */
+static bool chooses_context(const struct shell_words *words)
+{
+    const struct bytes name = words->words[0];
+    return is_word(name, "SELECT") || is_word(name, "AUTH") ||
+           (is_word(name, "CLIENT") && words->count > 1 && is_word(words->words[1], "LEVEL"));
+}
+
+/* Reads and runs one command. False: the shell ends. */
+static bool step(struct talk *talk, enum cli_exit *code)
+{
+    const struct shell *shell = talk->shell;
+    const struct shell_words *words = &talk->words;
+    const bool is_there = read_command(talk);
+    if (talk->mistake != NULL) {
+        complain(talk, talk->mistake);
+        *code = CLI_ERROR;
+        return is_there;
+    }
+    if (!is_there || words->count == 0) {
+        return is_there;
+    }
+    if (is_word(words->words[0], "exit") || is_word(words->words[0], "quit")) {
+        return false;
+    }
+    enum cli_exit result = CLI_OK;
+    if (!serve_here(talk, &result)) {
+        result = ask(talk);
+    }
+    (void)fflush(shell->out);
+    if (shell->is_terminal || result != CLI_OK) {
+        *code = result;
+    }
+    if (!shell->is_terminal && result != CLI_OK && chooses_context(words)) {
+        name_line(talk, bytes_of_text("stopped here; the rest of the script was not run"));
+        return false;
+    }
+    return true;
 }
 
 enum cli_exit shell_run(const struct shell *shell)
 {
-    struct talk talk = {.shell = shell};
+    struct talk talk = {.shell = shell, .script = {.file = shell->in}};
     enum cli_exit code = CLI_OK;
     (void)snprintf(talk.keyspace, sizeof talk.keyspace, "%s", shell->keyspace);
     (void)snprintf(talk.level, sizeof talk.level, "%s", shell->level);
@@ -364,25 +487,14 @@ enum cli_exit shell_run(const struct shell *shell)
         shell_line_begin(list_choices, &talk);
         (void)fputs("`help` says what there is.\n", shell->out);
     }
-    while (read_command(&talk)) {
-        const struct shell_words *words = &talk.words;
-        code = talk.is_wrong ? CLI_ERROR : code;
-        talk.is_wrong = false;
-        if (words->count == 0) {
-            continue;
-        }
-        if (is_word(words->words[0], "exit") || is_word(words->words[0], "quit")) {
-            break;
-        }
-        if (!serve_here(&talk, &code)) {
-            code = ask(&talk);
-        }
-        (void)fflush(shell->out);
+    bool goes_on = true;
+    while (goes_on) {
+        goes_on = step(&talk, &code);
     }
     if (shell->is_terminal) {
         shell_line_end();
     }
     hang_up(&talk);
     buf_deinit(&talk.words.memory);
-    return talk.is_wrong ? CLI_ERROR : code;
+    return code;
 }

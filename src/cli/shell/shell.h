@@ -28,7 +28,9 @@ struct shell {
     bool (*explain)(const char *name, FILE *out);
 };
 
-/* Until `exit` or the end of the input. That of the last command. */
+/* Until `exit` or the end of the input. At a terminal the result is that of the last command. A
+ * script has that of its last failed command, names each on stderr, and stops when it fails to
+ * choose its keyspace, level or user. */
 enum cli_exit shell_run(const struct shell *shell);
 
 /* ---- its parts ---- */
@@ -44,10 +46,12 @@ struct shell_words {
 
 enum shell_cut {
     SHELL_WHOLE,
-    SHELL_OPEN, /* A quote is not closed: more has to come. */
-    SHELL_WRONG /* Something stands right behind a closing quote, or there are too many. */
+    SHELL_OPEN,  /* A quote is not closed: more has to come. */
+    SHELL_WRONG, /* Something stands right behind a closing quote. */
+    SHELL_TOO_MANY
 };
 
+/* A line that begins with # has no words. */
 enum shell_cut shell_cut(struct bytes line, struct shell_words *out);
 
 /* The next line "db1:name=carts,..." of what INFO keyspace says, from which both results borrow.
@@ -71,5 +75,7 @@ void shell_print(const struct resp_connection *connection,
                  bool for_people,
                  bool is_page,
                  FILE *out);
+/* Prints messages until Ctrl-C. False: the connection broke. */
+bool shell_listen(const struct shell *shell, struct resp_connection *connection);
 
 #endif

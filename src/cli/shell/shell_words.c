@@ -1,3 +1,4 @@
+#include "base/text.h"
 #include "cli/shell/shell.h"
 
 #include <ctype.h>
@@ -58,6 +59,10 @@ enum shell_cut shell_cut(struct bytes line, struct shell_words *out)
     size_t at = 0;
     buf_clear(&out->memory);
     out->count = 0;
+    line = text_trim_start(line);
+    if (line.size > 0 && line.data[0] == '#') {
+        return SHELL_WHOLE;
+    }
     for (;;) {
         while (at < line.size && isspace(line.data[at])) {
             at++;
@@ -66,7 +71,7 @@ enum shell_cut shell_cut(struct bytes line, struct shell_words *out)
             break;
         }
         if (out->count == SHELL_WORDS_MAX) {
-            return SHELL_WRONG;
+            return SHELL_TOO_MANY;
         }
         starts[out->count++] = buf_size(&out->memory);
         const enum shell_cut cut = cut_word(line, &at, &out->memory);

@@ -3,6 +3,7 @@
 #include "base/os/buf.h"
 #include "base/os/heap.h"
 #include "cli/terminal.h"
+#include "cli/text_file.h"
 
 #include <string.h>
 
@@ -11,21 +12,22 @@
 
 struct shell {
     const struct replicas_client *client;
-    FILE *in;
+    struct text_reader in;
     FILE *out;
     bool has_prompts;
     char line[LINE_SIZE];   /* Words point into it. */
     char answer[LINE_SIZE]; /* The last one to a question. */
 };
 
-/* False at the end of the input. */
-static bool read_line(FILE *in, char line[LINE_SIZE])
+/* False at the end of the input, and at a line that is too long. */
+static bool read_line(struct text_reader *in, char line[LINE_SIZE])
 {
-    if (fgets(line, LINE_SIZE, in) == NULL) {
-        return false;
-    }
-    line[strcspn(line, "\r\n")] = '\0';
-    return true;
+    struct buf text = {0};
+    const bool is_read = text_reader_line(in, LINE_SIZE - 1, &text);
+    (void)snprintf(line, LINE_SIZE, "%.*s", (int)buf_size(&text),
+                   (const char *)buf_bytes(&text).data);
+    buf_deinit(&text);
+    return is_read;
 }
 
 /* The word, or what is said when asked for it. NULL at the end of the input. */
@@ -38,7 +40,7 @@ static const char *get(struct shell *shell, const char *word, const char *questi
         (void)fprintf(shell->out, "%s: ", question);
         (void)fflush(shell->out);
     }
-    return read_line(shell->in, shell->answer) ? shell->answer : NULL;
+    return read_line(&shell->in, shell->answer) ? shell->answer : NULL;
 }
 
 static int append(const char *text, size_t size, void *out)
@@ -261,7 +263,7 @@ enum cli_exit replicas_shell_run(const struct replicas_client *client,
 {
     struct shell *shell = heap_alloc(sizeof *shell);
     shell->client = client;
-    shell->in = in;
+    shell->in.file = in;
     shell->out = out;
     shell->has_prompts = has_prompts;
     enum cli_exit result = CLI_OK;
@@ -273,7 +275,11 @@ enum cli_exit replicas_shell_run(const struct replicas_client *client,
             (void)fprintf(out, "replicas> ");
             (void)fflush(out);
         }
-    } while (read_line(in, shell->line) && run_line(shell, &result));
+    } while (read_line(&shell->in, shell->line) && run_line(shell, &result));
+    if (shell->in.problem != NULL) {
+        (void)fprintf(out, "line %zu: %s\n", shell->in.line_number, shell->in.problem);
+        result = CLI_ERROR;
+    }
     heap_free(shell);
     return result;
 }

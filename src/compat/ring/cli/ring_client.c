@@ -3,7 +3,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "base/setting_line.h"
 #include "cli/socket.h"
+#include "cli/text_file.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -26,27 +28,32 @@ static bool is_address(const char *text)
 static bool read_lines(
     FILE *file, const char *path, struct ring_servers *servers, char *error, size_t error_size)
 {
+    struct text_reader reader = {.file = file};
+    struct buf text = {0};
     char line[300];
     size_t count = 0;
-    while (fgets(line, sizeof line, file) != NULL) {
-        const size_t begin = strspn(line, " \t");
-        size_t size = strcspn(line + begin, "\r\n");
-        while (size > 0 && (line[begin + size - 1] == ' ' || line[begin + size - 1] == '\t')) {
-            size--;
-        }
-        if (size == 0) {
+    while (text_reader_line(&reader, sizeof line - 1, &text)) {
+        const struct bytes address = setting_strip_comment(buf_bytes(&text));
+        const size_t size = address.size;
+        if (size == 0 || address.data[0] == '#') {
             continue;
         }
-        line[begin + size] = '\0';
-        if (!is_address(line + begin) || size >= sizeof servers->addresses[0]) {
+        (void)snprintf(line, sizeof line, "%.*s", (int)size, (const char *)address.data);
+        if (!is_address(line) || size >= sizeof servers->addresses[0]) {
             (void)snprintf(error, error_size, "%s: '%.100s' is not an address HOST:PORT", path,
-                           line + begin);
+                           line);
+            buf_deinit(&text);
             return false;
         }
         if (count < RING_CLIENT_SERVERS) {
-            memcpy(servers->addresses[count], line + begin, size + 1);
+            memcpy(servers->addresses[count], line, size + 1);
         }
         count++;
+    }
+    buf_deinit(&text);
+    if (reader.problem != NULL) {
+        (void)snprintf(error, error_size, "cannot read %s: %s", path, reader.problem);
+        return false;
     }
     if (count != RING_CLIENT_SERVERS) {
         (void)snprintf(error, error_size,

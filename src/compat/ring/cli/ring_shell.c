@@ -1,8 +1,8 @@
 #include "compat/ring/cli/ring_shell.h"
 
 #include "base/err.h"
-#include "base/os/heap.h"
 #include "cli/terminal.h"
+#include "cli/text_file.h"
 
 #define WORDS_MAX 5 /* One more than any command has. */
 
@@ -96,21 +96,24 @@ static void run_line(struct ring_client *client, const struct bytes *words, size
 enum cli_exit ring_shell(const char *address, int timeout_ms, bool prompts, FILE *in, FILE *out)
 {
     struct ring_client client = {.address = address, .timeout_ms = timeout_ms};
-    char *line = NULL;
-    size_t capacity = 0;
+    struct text_reader reader = {.file = in};
+    struct buf line = {0};
     bool goes_on = true;
     while (goes_on) {
         (void)fputs(prompts ? "> " : "", out);
         (void)fflush(out);
-        const ssize_t size = getline(&line, &capacity, in);
+        const bool is_read = text_reader_line(&reader, SIZE_MAX, &line);
         struct bytes words[WORDS_MAX];
-        const size_t count = size > 0 ? split(bytes_of(line, (size_t)size), words) : 0;
-        goes_on = size > 0 && !(count == 1 && bytes_equal_word(words[0], "EXIT"));
+        const size_t count = is_read ? split(buf_bytes(&line), words) : 0;
+        goes_on = is_read && !(count == 1 && bytes_equal_word(words[0], "EXIT"));
         if (goes_on && count > 0) {
             run_line(&client, words, count, out);
         }
     }
-    heap_free(line);
+    buf_deinit(&line);
+    if (reader.problem != NULL) {
+        (void)fprintf(out, "%s\n", reader.problem);
+    }
     ring_client_close(&client);
-    return ferror(out) != 0 ? CLI_ERROR : CLI_OK;
+    return ferror(out) != 0 || reader.problem != NULL ? CLI_ERROR : CLI_OK;
 }
