@@ -21,7 +21,6 @@ struct reader {
     double revision;
     double keys_left;
     bool has_gap;
-    bool is_utf16;
 };
 
 /* One answer of etcd. */
@@ -202,8 +201,6 @@ static int first_char(struct reader *reader)
     if (c == 0xef && take_char(reader->in, 0xbb) && take_char(reader->in, 0xbf)) {
         return next_char(reader->in);
     }
-    reader->is_utf16 =
-        (c == 0xff && take_char(reader->in, 0xfe)) || (c == 0xfe && take_char(reader->in, 0xff));
     return c;
 }
 
@@ -226,11 +223,6 @@ int etcd_dump_read(struct etcd_dump *dump, FILE *in, char *error, size_t error_s
     buf_deinit(&reader.value);
     if (reader.result != Q_OK) {
         return reader.result;
-    }
-    if (reader.is_utf16) {
-        (void)snprintf(error, error_size,
-                       "this is UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`");
-        return Q_EPROTO;
     }
     if (ferror(in) != 0 || !is_good || documents == 0) {
         const char *fault =

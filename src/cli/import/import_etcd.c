@@ -3,13 +3,17 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/import/etcd_dump.h"
+#include "cli/text_file.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define PAGE_COUNT 1000
 #define PAGE_SIZE  ((size_t)1024 * 1024)
-#define COPY_SIZE  65536
+/* A snapshot of etcd is a bbolt database, which has this magic number after a page header. */
+#define SNAPSHOT_MAGIC    "\xed\xda\x0c\xed"
+#define SNAPSHOT_MAGIC_AT 16
 
 struct page_key {
     size_t at; /* In `bytes`: the key, and behind it the value. */
@@ -95,23 +99,25 @@ static void close_source(struct import_source *source)
 
 /* ---- opening ---- */
 
-/* A copy that can be read again; NULL with `error`. */
+/* A copy in UTF-8 that can be read again; NULL with `error`. */
 static FILE *keep(FILE *in, char error[IMPORT_ERROR_SIZE])
 {
-    char bytes[COPY_SIZE];
+    struct text_reader reader = {.file = in};
     FILE *copy = tmpfile();
-    size_t size = 1;
-    bool is_written = copy != NULL;
-    while (is_written && size > 0) {
-        size = fread(bytes, 1, sizeof bytes, in);
-        is_written = fwrite(bytes, 1, size, copy) == size;
+    int byte = copy != NULL ? text_reader_byte(&reader) : EOF;
+    while (byte != EOF && putc_unlocked(byte, copy) != EOF) {
+        byte = text_reader_byte(&reader);
     }
-    if (is_written && fseeko(copy, 0, SEEK_SET) == 0 && ferror(in) == 0) {
+    if (reader.problem != NULL) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE, "the input cannot be read: %s", reader.problem);
+    } else if (copy == NULL || byte != EOF || fseeko(copy, 0, SEEK_SET) != 0) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE,
+                       "the input cannot be copied to a temporary file (%s): name a regular file "
+                       "in UTF-8",
+                       strerror(errno));
+    } else {
         return copy;
     }
-    (void)snprintf(error, IMPORT_ERROR_SIZE,
-                   "the input cannot be copied to a temporary file (%s): name a regular file",
-                   strerror(errno));
     if (copy != NULL) {
         (void)fclose(copy);
     }
@@ -158,7 +164,7 @@ static bool look_over(struct etcd *etcd, bool allows_empty_values, char error[IM
     return true;
 }
 
-/* The dump is read several times, so a pipe is copied. NULL with `error`. */
+/* The dump is read several times, so a pipe is copied, and so is UTF-16. NULL with `error`. */
 static FILE *open_dump(const char *path, char error[IMPORT_ERROR_SIZE])
 {
     if (strcmp(path, "-") == 0) {
@@ -170,7 +176,17 @@ static FILE *open_dump(const char *path, char error[IMPORT_ERROR_SIZE])
                        strerror(errno));
         return NULL;
     }
-    if (fseeko(in, 0, SEEK_SET) == 0) {
+    uint8_t start[SNAPSHOT_MAGIC_AT + sizeof SNAPSHOT_MAGIC - 1] = {0};
+    const ssize_t size = pread(fileno(in), start, sizeof start, 0); /* Fails on a pipe. */
+    if (memcmp(start + SNAPSHOT_MAGIC_AT, SNAPSHOT_MAGIC, sizeof SNAPSHOT_MAGIC - 1) == 0) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE,
+                       "%.100s is a snapshot: restore it into an etcd, and import what `etcdctl "
+                       "get \"\" --prefix -w json` prints",
+                       path);
+        (void)fclose(in);
+        return NULL;
+    }
+    if (size >= 0 && text_encoding_of(bytes_of(start, (size_t)size)) == TEXT_BYTES) {
         return in;
     }
     FILE *copy = keep(in, error);

@@ -1,6 +1,7 @@
 #include "front/http/json_scan.h"
 
 #include "base/check.h"
+#include "base/text.h"
 #include "base/utf8.h"
 
 #include <stdio.h>
@@ -309,7 +310,12 @@ bool json_scan(struct bytes text,
         return true;
     }
     out_fault->is_limit = s.error == NULL;
-    if (out_fault->is_limit) {
+    out_fault->at = s.at;
+    if (text_encoding_of(text) != TEXT_BYTES) {
+        (void)snprintf(out_fault->text, sizeof out_fault->text, "this is UTF-16, and not UTF-8");
+    } else if (text_skip_mark(text).size < text.size) {
+        (void)snprintf(out_fault->text, sizeof out_fault->text, "it begins with a byte order mark");
+    } else if (out_fault->is_limit) {
         (void)snprintf(out_fault->text, sizeof out_fault->text, "more than %d levels of nesting",
                        JSON_DEPTH_MAX);
     } else {

@@ -19,6 +19,7 @@
 struct json_fault {
     bool is_limit;  /* It may be JSON, but exceeds a limit. Otherwise it is not JSON. */
     char text[128]; /* ASCII, without any of the input: "expected ':' at byte 7". */
+    size_t at;      /* That byte. */
 };
 
 struct json_member {

@@ -38,7 +38,7 @@ static const char *reason_of(enum json_error_code code)
 json_t *json_text_parse(struct bytes text, size_t flags, struct json_fault *out_fault)
 {
     if (count_values(text) > JSON_TEXT_VALUES_MAX) {
-        out_fault->is_limit = true;
+        *out_fault = (struct json_fault){.is_limit = true};
         (void)snprintf(out_fault->text, sizeof out_fault->text, "more than %d JSON values",
                        JSON_TEXT_VALUES_MAX);
         return NULL;
@@ -50,10 +50,24 @@ json_t *json_text_parse(struct bytes text, size_t flags, struct json_fault *out_
     json_t *json = json_loadb((const char *)text.data, text.size, flags, &error);
     if (json == NULL) {
         out_fault->is_limit = json_error_code(&error) == json_error_stack_overflow;
+        out_fault->at = error.position > 0 ? (size_t)error.position - 1 : 0;
         (void)snprintf(out_fault->text, sizeof out_fault->text, "%s before byte %d",
                        reason_of(json_error_code(&error)), error.position);
     }
     return json;
+}
+
+const char *json_text_place(struct bytes text, size_t at, char out[JSON_TEXT_PLACE_SIZE])
+{
+    size_t line = 1;
+    size_t column = 1;
+    for (size_t i = 0; i < at && i < text.size; i++) {
+        const bool is_continuation = (text.data[i] & 0xc0) == 0x80;
+        line += text.data[i] == '\n';
+        column = text.data[i] == '\n' ? 1 : column + !is_continuation;
+    }
+    (void)snprintf(out, JSON_TEXT_PLACE_SIZE, "line %zu, column %zu", line, column);
+    return out;
 }
 
 json_t *json_text_load(struct bytes text, size_t flags)

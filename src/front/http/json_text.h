@@ -17,6 +17,11 @@ json_t *json_text_parse(struct bytes text, size_t flags, struct json_fault *out_
 /* The same for a caller that does not report the reason. */
 json_t *json_text_load(struct bytes text, size_t flags);
 
+#define JSON_TEXT_PLACE_SIZE 64
+
+/* "line 2, column 7" for the byte `at` of a fault, counting characters from 1. Returns `out`. */
+const char *json_text_place(struct bytes text, size_t at, char out[JSON_TEXT_PLACE_SIZE]);
+
 /* Whether it is UTF-8, which JSON text can hold as it is. */
 bool json_text_is_sound(struct bytes text);
 

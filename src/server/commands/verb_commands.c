@@ -83,12 +83,14 @@ static enum cli_exit run_get(const struct options *options, const struct cluster
 
 /* ---- put ---- */
 
+#define EXPIRES_MS_MAX (UINT64_C(36500) * 24 * 3600 * 1000) /* A hundred years. */
+
 static const struct option_spec put_specs[] = {
     VERB_OPTIONS,
     {"if-new", OPTION_SWITCH, false, "false", "only if there is no such key", 0, 0, NULL},
     {"if-there", OPTION_SWITCH, false, "false", "only if there is one", 0, 0, NULL},
     {"if-value", OPTION_TEXT, false, "", "only if the key has this value", 0, 0, NULL},
-    {"expires-ms", OPTION_NUMBER, false, "0", "from now on; 0: never", 0, UINT32_MAX, NULL},
+    {"expires-ms", OPTION_NUMBER, false, "0", "from now on; 0: never", 0, EXPIRES_MS_MAX, NULL},
 };
 
 const struct option_table put_options = {

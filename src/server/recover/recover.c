@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/text_file.h"
 #include "server/data_directory.h"
 
 #include <errno.h>
@@ -11,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#define REPORT_SIZE_MAX ((size_t)1 << 30)
 
 /* A directory that is open, with its state. */
 struct open_directory {
@@ -230,7 +233,13 @@ static bool read_hash(const char *text, uint64_t *out_hash)
 enum cli_exit recover_add_report(struct recover_case *all, const char *path)
 {
     json_error_t reason;
-    json_t *report = json_load_file(path, 0, &reason);
+    struct buf text = {0};
+    const bool is_read =
+        text_file_read(path, REPORT_SIZE_MAX, &text, reason.text, sizeof reason.text);
+    json_t *report =
+        is_read ? json_loadb((const char *)buf_bytes(&text).data, buf_size(&text), 0, &reason)
+                : NULL;
+    buf_deinit(&text);
     const json_t *survivors = json_object_get(report, "survivors");
     enum cli_exit result = CLI_OK;
     if (json_array_size(survivors) == 0 ||

@@ -22,10 +22,11 @@ void http_keyspace_deinit(struct http_keyspace *keyspace)
 
 static bool take_number(const json_t *value, uint64_t min, uint64_t max, uint64_t *out_number)
 {
-    if (!json_is_integer(value) || json_integer_value(value) < 0) {
+    int64_t number = 0;
+    if (!http_fields_integer(value, &number) || number < 0) {
         return false;
     }
-    *out_number = (uint64_t)json_integer_value(value);
+    *out_number = (uint64_t)number;
     return *out_number >= min && *out_number <= max;
 }
 

@@ -2,6 +2,7 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/text.h"
 #include "db/version_text.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
@@ -102,19 +103,21 @@ static bool take_base64(const json_t *value, void *out)
 static bool take_number(const json_t *value, void *out)
 {
     struct reading *reading = out;
-    reading->operation.number = json_integer_value(value);
     reading->has_number = true;
-    return json_is_integer(value) && !reading->has_ttl;
+    return http_fields_integer(value, &reading->operation.number) && !reading->has_ttl;
 }
 
 static bool take_ttl(const json_t *value, void *out)
 {
     struct reading *reading = out;
-    reading->operation.number = json_integer_value(value);
+    int64_t *ttl = &reading->operation.number;
+    if (json_is_null(value)) {
+        return true;
+    }
     reading->operation.flags |= REQUEST_EXPIRES;
     reading->has_ttl = true;
-    return json_is_integer(value) && !reading->has_number && json_integer_value(value) > 0 &&
-           json_integer_value(value) <= TTL_MS_MAX;
+    return http_fields_integer(value, ttl) && !reading->has_number && *ttl > 0 &&
+           *ttl <= TTL_MS_MAX;
 }
 
 static bool take_match(const json_t *value, void *out)
@@ -139,11 +142,12 @@ static bool take_none_match(const json_t *value, void *out)
 
 static const struct http_field members[] = {
     {"op", "get, put, delete, append or increment", take_op},
-    {"key", "a text as it stands in a path, like \"a%20b\"", take_key},
+    {"key", "a text of at most 16 KiB as it stands in a path, like \"a%20b\"; write % as %25",
+     take_key},
     {"value", "a text, beside which is no value_base64", take_value},
     {"value_base64", "base64, beside which is no value", take_base64},
     {"by", "an integer, for increment", take_number},
-    {"ttl", "a positive number of ms, for put", take_ttl},
+    {"ttl", "a positive number of whole ms or null, for put", take_ttl},
     {"if_match", "a version or \"*\", beside which is no if_none_match", take_match},
     {"if_none_match", "\"*\", beside which is no if_match", take_none_match},
 };
@@ -229,17 +233,19 @@ static bool count_fits(struct http_session *http, size_t count)
 static void refuse_body(struct http_session *http, const struct json_fault *fault)
 {
     char message[sizeof fault->text + 64];
+    char place[JSON_TEXT_PLACE_SIZE];
+    (void)json_text_place(text_skip_mark(http->request.body), fault->at, place); /* Is `place`. */
     (void)snprintf(message, sizeof message, "%s: %s",
                    fault->is_limit ? "the body exceeds a limit" : "the body must be JSON",
                    fault->text);
     http_answer_error(http, fault->is_limit ? 413 : 400, fault->is_limit ? "too_big" : "bad_field",
-                      message, bytes_of(NULL, 0));
+                      message, bytes_of_text(fault->is_limit ? "" : place));
 }
 
 /* The caller owns the result; NULL: answered. Operations are counted before a tree is built. */
 static json_t *parse_body(struct http_session *http)
 {
-    const struct bytes body = http->request.body;
+    const struct bytes body = text_skip_mark(http->request.body);
     struct json_member list = {.name = "operations"};
     struct json_fault fault;
     if (!json_scan(body, &list, 1, &fault)) {

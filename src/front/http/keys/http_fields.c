@@ -1,6 +1,11 @@
 #include "front/http/keys/http_fields.h"
 
+#include "base/text.h"
+#include "front/http/json_text.h"
+
 #include <stdio.h>
+
+#define EXACT_DOUBLE_LIMIT 0x1p53 /* Below it, a double holds every integer. */
 
 static bool take_member(const char *name,
                         const json_t *value,
@@ -31,6 +36,19 @@ static bool take_member(const char *name,
     return false;
 }
 
+bool http_fields_integer(const json_t *value, int64_t *out_number)
+{
+    const double real = json_real_value(value);
+    const bool is_exact =
+        json_is_real(value) && real > -EXACT_DOUBLE_LIMIT && real < EXACT_DOUBLE_LIMIT;
+    const int64_t number = is_exact ? (int64_t)real : json_integer_value(value);
+    if (!json_is_integer(value) && (!is_exact || real < (double)number || real > (double)number)) {
+        return false;
+    }
+    *out_number = number;
+    return true;
+}
+
 bool http_fields_take(json_t *object,
                       const struct http_field *fields,
                       size_t count,
@@ -57,13 +75,15 @@ bool http_fields_read(struct bytes body,
     if (body.size == 0) {
         return true;
     }
-    json_error_t reason;
-    json_t *json = json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, &reason);
+    struct json_fault fault;
+    body = text_skip_mark(body);
+    json_t *json = json_text_parse(body, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &fault);
     if (!json_is_object(json)) {
         if (json == NULL) {
+            char place[JSON_TEXT_PLACE_SIZE];
             (void)snprintf(out_error->message, sizeof out_error->message,
-                           "the body is no JSON: %.150s (line %d, column %d)", reason.text,
-                           reason.line, reason.column);
+                           "the body is no JSON: %s (%s)", fault.text,
+                           json_text_place(body, fault.at, place));
         } else {
             (void)snprintf(out_error->message, sizeof out_error->message,
                            "the body must be a JSON object: {\"field\": value, ...}");

@@ -23,8 +23,8 @@ struct http_fields_error {
     char field[64]; /* Which one; empty when the body is no object at all. */
 };
 
-/* Reads a body; an empty one has no members. False: `out_error` says why, and what was taken so far
- * is worth nothing. */
+/* Reads a body; an empty one has no members, and a byte order mark is skipped. False: `out_error`
+ * says why, and what was taken so far is worth nothing. */
 bool http_fields_read(struct bytes body,
                       const struct http_field *fields,
                       size_t count,
@@ -36,5 +36,7 @@ bool http_fields_take(json_t *object,
                       size_t count,
                       void *out,
                       struct http_fields_error *out_error);
+/* A whole number, also if it is written as 60000.0 or 6e4. */
+bool http_fields_integer(const json_t *value, int64_t *out_number);
 
 #endif
