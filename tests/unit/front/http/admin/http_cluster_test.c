@@ -513,7 +513,7 @@ TEST(a_bad_field_is_named)
         {"{\"rf\":0}", "400 bad_field: rf must be a number from 1 to 7, or \"all\" [rf]"},
         {"{\"rf\":8}", "400 bad_field: rf must be"},
         {"{\"rf\":\"3\"}", "400 bad_field: rf must be"},
-        {"{\"rf\":3.0}", "400 bad_field: rf must be"},
+        {"{\"rf\":2.5}", "400 bad_field: rf must be"},
         {"{\"number\":10000}", "400 bad_field: number must be a number from 0 to 9999, or null"},
         {"{\"number\":-1}", "400 bad_field: number must be"},
         {"{\"shards\":0}", "400 bad_field: shards must be a number from 1 to 4096"},
