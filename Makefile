@@ -213,6 +213,11 @@ cover: ## line and branch coverage of the unit tests, into build/coverage/report
 install: release ## install the program and the C library (PREFIX=/usr/local, DESTDIR=)
 	@cmake --install build/release --prefix "$(PREFIX)"
 
+.PHONY: deb
+deb: ## Debian packages of the program and the C library, into build/deb
+	@scripts/install_deps.sh deb
+	@scripts/deb.sh
+
 .PHONY: image
 image: ## the image of containers, with docker, podman or buildah (IMAGE=quorate)
 	@scripts/image.sh "$(IMAGE)"

@@ -1,0 +1,137 @@
+# Three nodes with TLS and a password. docs/guide/kubernetes.md creates the two secrets, quorate-tls
+# and quorate-admin, and says what has been tested.
+
+# Gives each pod a name. Nodes must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate-nodes
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: redis, port: 7480}
+    - {name: https, port: 7481}
+    - {name: peer, port: 7482}
+---
+# For clients: the nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: redis, port: 7480}
+    - {name: https, port: 7481}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: quorate}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: quorate
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  serviceName: quorate-nodes
+  # The nodes of QUORATE_CLUSTER.
+  replicas: 3
+  # No node is ready until a majority runs, so pods cannot start in order. Updates still replace
+  # one pod at a time.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app.kubernetes.io/name: quorate}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: quorate}
+    spec:
+      automountServiceAccountToken: false
+      # Service links would set QUORATE_PORT and others, which look like settings.
+      enableServiceLinks: false
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: quorate}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7480
+        runAsGroup: 7480
+        fsGroup: 7480
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: quorate
+          image: quorate:0.2.0
+          args: [serve]
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: DOMAIN, value: quorate-nodes.$(NAMESPACE).svc}
+            - name: QUORATE_CLUSTER
+              value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)
+            - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
+            - {name: QUORATE_LISTEN, value: "0.0.0.0:7480"}
+            - {name: QUORATE_HTTP, value: "0.0.0.0:7481"}
+            - {name: QUORATE_PEER, value: "0.0.0.0:7482"}
+            - {name: QUORATE_TLS_CA, value: /etc/quorate/tls/ca.crt}
+            - {name: QUORATE_TLS_CERT, value: /etc/quorate/tls/tls.crt}
+            - {name: QUORATE_TLS_KEY, value: /etc/quorate/tls/tls.key}
+            - {name: QUORATE_ADMIN_PASSWORD_FILE, value: /etc/quorate/admin/password}
+            - {name: QUORATE_LOG_FORMAT, value: json}
+          ports:
+            - {name: redis, containerPort: 7480}
+            - {name: https, containerPort: 7481}
+            - {name: peer, containerPort: 7482}
+          # Liveness must not depend on a majority: restarts would not bring one back.
+          startupProbe:
+            httpGet: {path: /livez, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, port: https, scheme: HTTPS}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          # The memory limit is also the node's memory budget.
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/quorate}
+            - {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
+            - {name: admin, mountPath: /etc/quorate/admin, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: quorate-tls, defaultMode: 0440}
+        - name: admin
+          secret: {secretName: quorate-admin, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}
