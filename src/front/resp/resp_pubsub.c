@@ -182,16 +182,3 @@ struct resp_errand *start_pubsub_numpat(struct call *call)
     buf_append_text(&survey->question, "*");
     return admit(call, survey);
 }
-
-void answer_pubsub_help(struct call *call)
-{
-    const struct command *parent = &command_rows[CMD_PUBSUB];
-    resp_print_array(call->out, parent->subcommand_count);
-    for (size_t i = 0; i < parent->subcommand_count; i++) {
-        const struct command *sub = &parent->subcommands[i];
-        struct buf line = {0};
-        buf_append_format(&line, "PUBSUB %s %s -- %s", sub->name, sub->arguments, sub->summary);
-        resp_print_status(call->out, buf_bytes(&line));
-        buf_deinit(&line);
-    }
-}

@@ -1,5 +1,6 @@
 /* MOVED and CROSSSLOT. */
 #include "base/mark.h"
+#include "db/same_point.h"
 #include "front/resp/resp_cluster.h"
 
 static bool is_same_text(const char *a, const char *b)
@@ -55,19 +56,6 @@ static bool understands_moved(const struct resp_session *resp)
     return resp->knows_cluster;
 }
 
-struct key_slots {
-    size_t count; /* Keys seen. */
-    uint16_t slot;
-};
-
-static bool is_in_same_slot(void *context, struct bytes key)
-{
-    struct key_slots *slots = context;
-    const uint16_t before = slots->slot;
-    slots->slot = slot_of_key(key);
-    return slots->count++ == 0 || slots->slot == before;
-}
-
 /* Is this node as good a place as the leader? A read that a client sends to a replica on purpose
  * must not be sent back and forth for ever: it is answered, by way of the leader. */
 static bool is_wanted_here(const struct call *call,
@@ -91,10 +79,11 @@ bool call_redirects(struct call *call)
         call->keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
         return false;
     }
-    struct key_slots slots = {0};
+    struct same_point keys = {0};
     const bool is_one_slot =
-        command_each_key(call->command, call->args, call->arg_count, is_in_same_slot, &slots);
-    if (slots.count == 0 || (slots.slot >= CLUSTER_LENT_SLOT && cluster_lends_slot(call))) {
+        command_each_key(call->command, call->args, call->arg_count, same_point_visit, &keys);
+    const uint16_t slot = (uint16_t)keys.point;
+    if (keys.key_count == 0 || (slot >= CLUSTER_LENT_SLOT && cluster_lends_slot(call))) {
         return false;
     }
     if (!is_one_slot && keyspace_has_slot_rule(call->keyspace)) {
@@ -106,13 +95,13 @@ bool call_redirects(struct call *call)
     struct front_listener *listener = call->resp->session->listener;
     struct node_shard_view view;
     struct client_address address;
-    if (!node_shard_view_of(front->node, call->keyspace->id, slots.slot, &view) ||
+    if (!node_shard_view_of(front->node, call->keyspace->id, slot, &view) ||
         is_wanted_here(call, &view, node_self(front->node)) ||
         !cluster_address(front, listener, view.leader, &address)) {
         return false;
     }
     listener->moved_answers++;
-    resp_print_error_format(call->out, "MOVED", "%u %s:%u", (unsigned)slots.slot, address.host,
+    resp_print_error_format(call->out, "MOVED", "%u %s:%u", (unsigned)slot, address.host,
                             (unsigned)address.port);
     return true;
 }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/dead_nodes.h"
 #include "front/resp/resp_handlers.h"
 #include "node/health/sight.h"
 #include "node/map/map_change.h"
@@ -78,14 +79,11 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
                                                      .shard_count = 1,
                                                      .value_size_max = first->value_size_max}};
     name_database(map, &command->keyspace);
+    dead_nodes_name(node, map, command);
     size_t processes = 0;
     for (size_t i = 0; i < map->node_count; i++) {
-        const bool is_alive = node_is_alive(node, map->nodes[i].id);
-        processes +=
-            is_alive && map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
-        if (!is_alive) {
-            command->dead[command->dead_count++] = map->nodes[i].id;
-        }
+        processes += node_is_alive(node, map->nodes[i].id) &&
+                     map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
     }
     /* With too few nodes alive, a replica on a dead node is better than a refusal. */
     if (processes < cluster_map_replication(map, first)) {

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "db/reply.h"
+#include "db/same_point.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/request/private.h"
@@ -103,33 +104,17 @@ keyspace_id keyspace_take_cross_slot(struct node *node)
     return id;
 }
 
-struct point_check {
-    const struct placement *placement;
-    uint64_t point;
-    bool has_point;
-};
-
-static bool is_at_same_point(void *context, struct bytes key)
-{
-    struct point_check *check = context;
-    const uint64_t point = placement_point_of_key(check->placement, key);
-    const bool is_same = !check->has_point || check->point == point;
-    check->point = point;
-    check->has_point = true;
-    return is_same;
-}
-
 static void watch_for_cross_slot(struct node *node,
                                  const struct placement *placement,
                                  const struct request *request)
 {
-    if (placement->shard_count > 1 || request->op == OP_GET || request->op == OP_SET ||
-        request_splits(request)) {
+    const bool has_many = request->op == OP_EXEC || key_spec_has_many(&op_infos[request->op].keys);
+    if (placement->shard_count > 1 || !has_many || request_splits(request)) {
         return;
     }
-    struct point_check check = {.placement = placement};
+    struct same_point keys = {.placement = placement};
     if (!node_keyspace(node, request->keyspace)->has_cross_slot &&
-        !request_all_keys(request, node->args, REQUEST_ARGS_MAX, is_at_same_point, &check)) {
+        !request_all_keys(request, node->args, REQUEST_ARGS_MAX, same_point_visit, &keys)) {
         keyspace_note_cross_slot(node, request->keyspace);
     }
 }

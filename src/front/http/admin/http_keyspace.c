@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "front/dead_nodes.h"
 #include "front/session.h"
 #include "node/health/sight.h"
 
@@ -281,18 +282,6 @@ static uint8_t replication_wanted(const struct http_keyspace *wanted, const stru
     return (uint8_t)(nodes < DEFAULT_REPLICATION ? (nodes > 0 ? nodes : 1) : DEFAULT_REPLICATION);
 }
 
-/* Dead nodes get no replica of what is new: it could not be served. */
-static void name_dead(const struct front *front,
-                      const struct cluster_map *map,
-                      struct cluster_command *command)
-{
-    for (size_t i = 0; i < map->node_count; i++) {
-        if (!node_is_alive(front->node, map->nodes[i].id)) {
-            command->dead[command->dead_count++] = map->nodes[i].id;
-        }
-    }
-}
-
 void http_keyspace_create(const struct http_keyspace *wanted,
                           const struct front *front,
                           const struct cluster_map *map,
@@ -331,7 +320,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->value_size_max =
         wanted->has_value_size ? said->value_size_max : (uint32_t)VALUE_SIZE_DEFAULT;
     keyspace->quota = said->quota;
-    name_dead(front, map, out_command);
+    dead_nodes_name(front->node, map, out_command);
 }
 
 void http_keyspace_alter(const struct http_keyspace *wanted,
@@ -373,5 +362,5 @@ void http_keyspace_reshard(const struct http_keyspace *wanted,
     out_command->keyspace.shard_count =
         wanted->has_shards ? wanted->said.shard_count
                            : (uint16_t)(present->shard_count + wanted->split_count);
-    name_dead(front, map, out_command);
+    dead_nodes_name(front->node, map, out_command);
 }

@@ -1,0 +1,14 @@
+#include "front/dead_nodes.h"
+
+#include "node/health/sight.h"
+
+void dead_nodes_name(const struct node *node,
+                     const struct cluster_map *map,
+                     struct cluster_command *command)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (!node_is_alive(node, map->nodes[i].id)) {
+            command->dead[command->dead_count++] = map->nodes[i].id;
+        }
+    }
+}
