@@ -4,6 +4,10 @@
 #include "db/command.h"
 #include "db/machine/machine_private.h"
 
+#define FLAGS_AT     1
+#define FLAG_SHARDED 1U
+#define FLAG_REPEAT  2U
+
 bool op_publishes(enum op op)
 {
     return op == command_rows[CMD_PUBLISH].op || op == command_rows[CMD_SPUBLISH].op;
@@ -12,7 +16,10 @@ bool op_publishes(enum op op)
 void publication_encode(const struct publication *publication, struct buf *out)
 {
     buf_append_uint(out, PUBLICATION_TAG, 1);
-    buf_append_uint(out, publication->is_sharded, 1);
+    buf_append_uint(out,
+                    (publication->is_sharded ? FLAG_SHARDED : 0) |
+                        (publication->is_repeat ? FLAG_REPEAT : 0),
+                    1);
     buf_append_uint(out, publication->channel.size, 4);
     buf_append(out, publication->channel);
     buf_append(out, publication->message);
@@ -22,18 +29,33 @@ bool publication_decode(struct bytes in, struct publication *out_publication)
 {
     struct reader r = reader_of(in);
     const uint8_t tag = read_u8(&r);
-    const uint8_t is_sharded = read_u8(&r);
-    out_publication->is_sharded = is_sharded != 0;
+    const uint8_t flags = read_u8(&r);
+    out_publication->is_sharded = (flags & FLAG_SHARDED) != 0;
+    out_publication->is_repeat = (flags & FLAG_REPEAT) != 0;
     out_publication->channel = read_sized(&r);
     out_publication->message = read_bytes(&r, reader_left(&r));
-    return !r.failed && tag == PUBLICATION_TAG && is_sharded <= 1;
+    return !r.failed && tag == PUBLICATION_TAG && flags <= (FLAG_SHARDED | FLAG_REPEAT);
+}
+
+void publications_mark_repeated(struct buf *reply, size_t start)
+{
+    struct reader r = reader_of(buf_bytes(reply));
+    (void)read_bytes(&r, start);
+    struct reply_item item;
+    while (reply_read(&r, &item)) {
+        if (item.kind == REPLY_PUBLICATION && item.bytes.size > FLAGS_AT) {
+            reply->data[item.bytes.data - reply->data + FLAGS_AT] |= FLAG_REPEAT;
+        }
+    }
 }
 
 int publication_reply(struct machine *machine, const struct request *request, struct buf *reply)
 {
     (void)machine;
-    const struct publication publication = {request->args[0], request->args[1],
-                                            request->op == command_rows[CMD_SPUBLISH].op};
+    const struct publication publication = {.channel = request->args[0],
+                                            .message = request->args[1],
+                                            .is_sharded =
+                                                request->op == command_rows[CMD_SPUBLISH].op};
     if (publication.channel.size > KEY_SIZE_MAX || publication.message.size > VALUE_SIZE_MAX) {
         reply_error(reply, "TOOBIG", "a channel may have at most %zu bytes, and a message %zu",
                     KEY_SIZE_MAX, VALUE_SIZE_MAX);

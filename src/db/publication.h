@@ -17,13 +17,16 @@ struct publication {
     struct bytes channel; /* Borrowed. */
     struct bytes message; /* Borrowed. */
     bool is_sharded;      /* SPUBLISH: shard channels have names of their own. */
+    bool is_repeat;       /* In the remembered reply to a request id that came again. */
 };
 
 bool op_publishes(enum op op);
 
-/* tag u8 | is sharded u8 | channel size u32 | channel | message. */
+/* tag u8 | flags u8 (1 sharded, 2 repeat) | channel size u32 | channel | message. */
 void publication_encode(const struct publication *publication, struct buf *out);
 /* False when it is malformed. */
 bool publication_decode(struct bytes in, struct publication *out_publication);
+/* Sets is_repeat in each publication of the reply that begins at `start`. */
+void publications_mark_repeated(struct buf *reply, size_t start);
 
 #endif

@@ -2,6 +2,7 @@
 """Scripts on real nodes: the registry through failover and restart, users, shards, the switch."""
 # takes: 6 s
 import hashlib
+import time
 
 from harness import Error, Resp, Serve, case, contains, encode, equal, main, wait_until
 
@@ -84,6 +85,50 @@ def publishes():
         contains(str(ask(4, "EVAL", publish + "while true do end", "0", "lost")), "script-time-ms")
         equal(ask(4, "EVAL", publish + "return {7}", "0", "sent"), [7])
         equal(subscriber.read(), [b"message", b"news", b"sent"])
+
+
+@case("a script or transaction that is repeated with its REQID publishes once")
+def repeated():
+    identifier = f"{int(time.time() * 1000)}-"
+    script = "redis.call('publish', 'news', 'script') return redis.call('incr', KEYS[1])"
+    with Resp(cluster.resp(4), WAIT_S) as subscriber, Resp(cluster.resp(4), WAIT_S) as client:
+        subscriber.command("SUBSCRIBE", "news")
+        for receivers in (1, 0):
+            equal(client.ok("Q.WITH", "REQID", identifier + "s", "EVAL", script, "1", "n"), 1)
+            for line in ("MULTI", "INCR n", "PUBLISH news transaction"):
+                client.ok(*line.split())
+            equal(client.ok("EXEC", "REQID", identifier + "t"), [2, receivers])
+        client.ok("PUBLISH", "news", "end")
+        equal([subscriber.read()[2] for _ in range(3)], [b"script", b"transaction", b"end"])
+
+
+@case("scripts in flight when their leader is killed take effect once, in order, and publish once")
+def failover():
+    count = 600
+    script = ("local n = redis.call('incr', KEYS[1]) redis.call('publish', 'counts', n) "
+              "return {n, ARGV[1]}")
+    ask(1, "SCRIPT", "LOAD", script)
+    slot = ask(1, "CLUSTER", "KEYSLOT", "counter")
+    port = next(row[2][1] for row in ask(1, "CLUSTER", "SLOTS") if row[0] <= slot <= row[1])
+    leader = next(node for node in cluster.all_nodes() if cluster.resp(node) == port)
+    survivor = next(node for node in cluster.all_nodes() if node != leader)
+    equal(ask(survivor, "EVALSHA", sha(script), "1", "{counter}warm", "x"), [1, b"x"])
+    numbers = range(1, count + 1)
+    with Resp(cluster.resp(survivor), WAIT_S) as subscriber, \
+            Resp(cluster.resp(survivor), WAIT_S) as client:
+        subscriber.command("SUBSCRIBE", "counts")
+        lines = [encode("EVALSHA", sha(script), "1", "counter", n) for n in numbers]
+        client.send(b"".join(lines[:-100]))
+        replies = [client.read()]
+        cluster.processes[leader].kill()
+        client.send(b"".join(lines[-100:]))
+        replies += [client.read() for _ in numbers[1:]]
+        equal(replies, [[n, b"%d" % n] for n in numbers])
+        equal(client.ok("GET", "counter"), b"%d" % count)
+        client.ok("PUBLISH", "counts", count + 1)
+        equal([int(subscriber.read()[2]) for _ in range(count + 1)], [*numbers, count + 1])
+    cluster.start(leader)
+    cluster.wait_ready([leader])
 
 
 @case("scripts are known after all nodes were killed, and run while one stays down")

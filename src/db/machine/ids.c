@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
+#include "db/publication.h"
 #include "db/request_id.h"
 #include "db/types/encodings.h"
 
@@ -141,7 +142,9 @@ static int lookup(struct machine *machine,
         ids_reply_reused(reply);
     } else if (row.exists) {
         Q_MARK(ID_ANSWERED);
+        const size_t start = buf_size(reply);
         reply_again(&first, request, reply);
+        publications_mark_repeated(reply, start);
     } else {
         *out_answered = !ids_admit(machine, request->request_id, false, reply);
     }

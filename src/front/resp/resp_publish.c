@@ -122,8 +122,9 @@ static void run_alone(struct resp_errand *base)
 
 struct resp_errand *start_publish(struct call *call)
 {
-    const struct publication publication = {call->args[1], call->args[2],
-                                            call->command->id == CMD_SPUBLISH};
+    const struct publication publication = {.channel = call->args[1],
+                                            .message = call->args[2],
+                                            .is_sharded = call->command->id == CMD_SPUBLISH};
     const uint64_t message_max = call->resp->session->front->value_size_max;
     if (publication.channel.size > KEY_SIZE_MAX || publication.message.size > message_max) {
         resp_print_error_format(call->out, "TOOBIG",
@@ -187,12 +188,14 @@ static void abandon_committed(struct resp_errand *base)
     abandon(base);
 }
 
-/* The user may have lost the channel since, and a script's channels were not seen before. */
-static bool may_send(const struct resp_session *resp, struct bytes encoded)
+/* The user may have lost the channel since, and a script's channels were not seen before. A repeat
+ * was published by its first try, unless that was this node's own, whose reply got lost. */
+static bool may_send(const struct slot *slot, struct bytes encoded)
 {
     struct publication publication;
     return encoded.size <= BROADCAST_SIZE_MAX && publication_decode(encoded, &publication) &&
-           resp_access_has_channel(resp, publication.channel);
+           (!publication.is_repeat || slot->node_request.maybe_executed) &&
+           resp_access_has_channel(slot->resp, publication.channel);
 }
 
 bool resp_publish_committed(struct slot *slot, struct bytes reply)
@@ -212,7 +215,7 @@ bool resp_publish_committed(struct slot *slot, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item;
     for (size_t place = 0; reply_read(&r, &item); place += item.kind == REPLY_PUBLICATION) {
-        if (item.kind == REPLY_PUBLICATION && may_send(slot->resp, item.bytes)) {
+        if (item.kind == REPLY_PUBLICATION && may_send(slot, item.bytes)) {
             send(publishing, place, item.bytes);
         }
     }

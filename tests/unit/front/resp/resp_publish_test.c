@@ -112,8 +112,9 @@ TEST(a_publish_waits_for_the_earlier_writes_of_its_connection)
 static void reply_publication(struct buf *reply, const char *message)
 {
     struct buf encoded = {0};
-    publication_encode(&(struct publication){bytes_of_text("a"), bytes_of_text(message), false},
-                       &encoded);
+    publication_encode(
+        &(struct publication){.channel = bytes_of_text("a"), .message = bytes_of_text(message)},
+        &encoded);
     reply_write(reply,
                 (struct reply_item){.kind = REPLY_PUBLICATION, .bytes = buf_bytes(&encoded)});
     buf_deinit(&encoded);
