@@ -1,8 +1,11 @@
 #include "front/commands.h"
 
+#include "base/mark.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_info.h"
 #include "front/resp/resp_publish.h"
+
+#include <stdio.h>
 
 const struct handler command_handlers[CMD_LIMIT] = {
     [CMD_COMMAND] = {.answer = answer_command},
@@ -63,4 +66,57 @@ bool call_syntax_error(struct call *call)
 {
     resp_print_error_format(call->out, "ERR", "syntax error");
     return false;
+}
+
+/* Redis' text, so that people and libraries recognise it. */
+void call_print_unknown(const struct call *call)
+{
+    const struct bytes *args = call->args;
+    Q_MARK(FRONT_UNKNOWN_COMMAND);
+    char text[400];
+    size_t at = 0;
+    const size_t name_size = args[0].size < 128 ? args[0].size : 128;
+    at += (size_t)snprintf(text, sizeof text,
+                           "unknown command '%.*s', with args beginning with: ", (int)name_size,
+                           (const char *)args[0].data);
+    const size_t args_end = at + 128;
+    for (size_t i = 1; i < call->arg_count && at < args_end; i++) {
+        const size_t room = args_end - at;
+        const size_t size = args[i].size < room ? args[i].size : room;
+        at += (size_t)snprintf(text + at, sizeof text - at, "'%.*s' ", (int)size,
+                               (const char *)args[i].data);
+    }
+    resp_print_error_format(call->out, "ERR", "%s", text);
+}
+
+static void print_unknown_sub(struct buf *out, const struct command *parent, struct bytes name)
+{
+    const bool has_help = commands_find_sub(parent, bytes_of_text("help")) != NULL;
+    const int size = (int)(name.size < 128 ? name.size : 128);
+    resp_print_error_format(out, "ERR", "unknown subcommand '%.*s' of '%s'%s", size,
+                            (const char *)name.data, parent->name,
+                            has_help ? "; its subcommand HELP lists them" : "");
+}
+
+bool call_enter_subcommand(struct call *call)
+{
+    const struct command *parent = call->command;
+    if (parent->subcommands == NULL || call->arg_count < 2) {
+        return true;
+    }
+    const struct command *command = commands_find_sub(parent, call->args[1]);
+    if (command == NULL) {
+        print_unknown_sub(call->out, parent, call->args[1]);
+        return false;
+    }
+    call->parent = parent;
+    call->command = command;
+    return call_arity_fits(call);
+}
+
+void call_answer(struct call *call)
+{
+    if (call_enter_subcommand(call)) {
+        command_handlers[call->command->id].answer(call);
+    }
 }

@@ -54,6 +54,10 @@ CONVERSATIONS = [
     ["SET a 1", "MULTI", "SET a 2", "EXPIRE a 100", "TTL a", "PERSIST a", "TTL a", "GETDEL a",
      "EXEC"],
     ["MULTI", "SET a 1", "RESET", "EXEC"],
+    ["MULTI", "CLIENT GETNAME", "SELECT 0", "SET a 1", "CLIENT SETNAME n", "PUBSUB NUMSUB c",
+     "CONFIG GET maxmemory", "GET a", "EXEC", "CLIENT GETNAME"],
+    ["WATCH a", "SET a 1", "MULTI", "CLIENT SETNAME n", "EXEC", "MULTI", "CLIENT SETNAME n",
+     "DISCARD", "CLIENT GETNAME"],
     ["MULTI", "PING", "SET a 1", "ECHO a", "UNWATCH", "PING a b", "EXEC"],
     ["DEL q", "WATCH q", "SET q 1", "DEL q", "MULTI", "EXISTS q", "EXEC"],
     ["HELLO 3", "WATCH a", "SET a 3", "MULTI", "GET a", "EXEC", "MULTI", "DEL a", "LPOP a", "GET a",
@@ -65,8 +69,9 @@ CONVERSATIONS = [
 # (conversation, its last reply, reason): what differs on purpose.
 DIFFERENCES = [
     (["MULTI", "SET a 1 FOO", "EXEC"], "EXECABORT ", "syntax is judged when a command is queued"),
-    (["MULTI", "INFO"], "ERR 'info' is not possible inside MULTI", "it names no key"),
-    (["MULTI", "SELECT 0", "EXEC"], "EXECABORT ", "it names no key"),
+    (["MULTI", "KEYS *"], "ERR 'keys' is not possible inside MULTI", "it names no key"),
+    (["MULTI", "SELECT 1", "EXEC"], "EXECABORT ", "one transaction, one database"),
+    (["MULTI", "FLUSHALL"], "ERR 'flushall' inside MULTI needs", "one transaction, one shard"),
     (["MULTI", "SET a 1", "SET b 1"], "CROSSSLOT ", "one transaction, one shard"),
     (["MULTI", "SET a 1", "SET b 1", "EXEC"], "EXECABORT ", "one transaction, one shard"),
     (["WATCH a b"], "CROSSSLOT ", "one transaction, one shard"),
@@ -150,6 +155,22 @@ def request_ids():
             connection.ok("INCR", "once")
             equal(connection.ok("EXEC", "REQID", identifier), [1])
         equal(other.ok("GET", "once"), b"1")
+
+
+@case("FLUSHALL inside MULTI empties every database, and keeps what is written behind it")
+def flush_all():
+    with Resp(dev.resp(2)) as connection:
+        for line in ("SET a 1", "SELECT 1", "SET before 1", "MULTI", "FLUSHALL"):
+            connection.ok(*line.split())
+        refusal = connection.command("EXEC", "REQID", f"{int(time.time() * 1000)}-flush")
+        expect(str(refusal).startswith("EXECABORT "), refusal)
+        for line in ("MULTI", "FLUSHALL", "SET behind 1", "INFO keyspace"):
+            connection.ok(*line.split())
+        flushed, written, info = connection.ok("EXEC")
+        equal([flushed, written, info[:10]], ["OK", "OK", b"# Keyspace"])
+        equal(connection.ok("KEYS", "*"), [b"behind"])
+        connection.ok("SELECT", "0")
+        equal(connection.ok("DBSIZE"), 0)
 
 
 @case("a transaction whose replies are too large does nothing")

@@ -152,13 +152,18 @@ static void run(struct resp_errand *base)
 
 /* FLUSHALL is about those that SELECT can reach. Also provisional ones: this node's map may be
  * older than their first write. */
-static bool is_wanted(const struct call *call, const struct cluster_keyspace *keyspace)
+static bool is_wanted(const struct call *call,
+                      const struct cluster_keyspace *keyspace,
+                      bool is_rest)
 {
-    return call->command->id == CMD_FLUSHDB ? keyspace->id == call->keyspace->id
-                                            : keyspace->number != CLUSTER_NUMBER_NONE;
+    if (keyspace->id == call->keyspace->id) {
+        return !is_rest;
+    }
+    return call->command->id == CMD_FLUSHALL && keyspace->number != CLUSTER_NUMBER_NONE;
 }
 
-struct resp_errand *start_flush(struct call *call)
+/* `is_rest`: the selected keyspace has been emptied already. */
+static struct resp_errand *start(struct call *call, bool is_rest)
 {
     if (!call_has_no_options(call)) {
         return NULL;
@@ -172,13 +177,14 @@ struct resp_errand *start_flush(struct call *call)
     struct flushing *flushing = heap_alloc(sizeof *flushing + count * sizeof(keyspace_id));
     for (size_t i = 0; i < count; i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
-        if (!is_wanted(call, keyspace)) {
+        if (!is_wanted(call, keyspace, is_rest)) {
             continue;
         }
         if (keyspace->next_count > 0) {
-            resp_print_error_format(call->out, "TRYAGAIN",
-                                    "keyspace '%s' is being resharded; nothing was done",
-                                    keyspace->name.text);
+            resp_print_error_format(call->out, is_rest ? "ERR" : "TRYAGAIN",
+                                    "keyspace '%s' is being resharded; %s", keyspace->name.text,
+                                    is_rest ? "only the selected database was emptied"
+                                            : "nothing was done");
             free_flushing(flushing);
             return NULL;
         }
@@ -186,6 +192,17 @@ struct resp_errand *start_flush(struct call *call)
     }
     flushing->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
     flushing->node = node;
+    flushing->has_erased = is_rest;
     flushing->token = resp_causal_token(call->resp);
     return &flushing->base;
+}
+
+struct resp_errand *start_flush(struct call *call)
+{
+    return start(call, false);
+}
+
+struct resp_errand *start_flush_others(struct call *call)
+{
+    return start(call, true);
 }

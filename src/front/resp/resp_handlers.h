@@ -13,10 +13,18 @@
 
 void answer_command(struct call *call); /* Without a subcommand. */
 
+/* Runs the `answer` handler of the command, or of its subcommand. */
+void call_answer(struct call *call);
+void call_print_unknown(const struct call *call);
+/* The part of a FLUSHALL inside MULTI that is about the databases that are not selected. */
+struct resp_errand *start_flush_others(struct call *call);
+
 /* These print the error themselves and return false. */
 bool call_integer(struct call *call, struct bytes text, int64_t *out_value);
 bool call_syntax_error(struct call *call);
 bool call_arity_fits(struct call *call);
+/* Makes the subcommand, if the line has one, the call's command. */
+bool call_enter_subcommand(struct call *call);
 /* Sets call->keyspace. */
 bool call_find_keyspace(struct call *call);
 /* All keys of the command in one hash slot, else CROSSSLOT (resp_transaction.c). */

@@ -228,6 +228,7 @@ void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, str
 void resp_print_exec(struct buf *out,
                      int protocol,
                      const reply_adapter_fn *adapters,
+                     const struct buf *printed,
                      size_t count,
                      struct bytes reply)
 {
@@ -237,7 +238,12 @@ void resp_print_exec(struct buf *out,
     bool is_sound = reply_read(&r, &item) && (uint64_t)item.integer == count;
     resp_print_array(out, count);
     for (size_t i = 0; i < count && is_sound; i++) {
+        const size_t start = buf_size(out);
         is_sound = print_whole(out, protocol, adapters[i], &r);
+        if (printed != NULL && buf_size(&printed[i]) > 0) {
+            buf_chop_to(out, start);
+            buf_append(out, buf_bytes(&printed[i]));
+        }
     }
     if (!is_sound || !reader_is_done(&r)) {
         print_malformed(out, before);

@@ -34,10 +34,12 @@ void resp_print_boolean(struct buf *out, int protocol, bool value);
 /* Prints a reply as db/reply.h encodes it, after `adapt` unless that is NULL. A malformed one is
  * printed as an error, so that a client always gets exactly one reply. */
 void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, struct bytes reply);
-/* The array of `count` replies that EXEC has, each with the adapter of its command. */
+/* The array of `count` replies that EXEC has, each with the adapter of its command. Where
+ * `printed` is not NULL and has text for one, that takes its place. */
 void resp_print_exec(struct buf *out,
                      int protocol,
                      const reply_adapter_fn *adapters,
+                     const struct buf *printed,
                      size_t count,
                      struct bytes reply);
 

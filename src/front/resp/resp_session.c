@@ -10,14 +10,13 @@
 #include "front/metrics.h"
 #include "front/request_level.h"
 #include "front/resp/resp_causal.h"
+#include "front/resp/resp_deferred.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_publish.h"
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_select.h"
-
-#include <stdio.h>
 
 #define SLOTS_FIRST 4
 /* After a longer pipeline the rest is given back. */
@@ -203,7 +202,8 @@ static void print_reply(const struct slot *slot, struct buf *out, struct bytes r
 {
     if (slot->node_request.request.op == OP_EXEC && reply.size > 0 &&
         reply.data[0] == REPLY_ARRAY) {
-        resp_print_exec(out, slot->protocol, slot->adapters, slot->adapter_count, reply);
+        resp_print_exec(out, slot->protocol, slot->adapters, deferred_replies(slot),
+                        slot->adapter_count, reply);
     } else {
         resp_print_reply(out, slot->protocol, slot->adapt, reply);
     }
@@ -260,7 +260,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct slot *slot = request->owner;
     struct resp_session *resp = slot->resp;
     Q_CHECK(!slot->is_done && resp->in_flight > 0);
-    if (resp_publish_committed(slot, reply)) {
+    if (resp_publish_committed(slot, reply) || deferred_begin(slot, reply)) {
         return;
     }
     resp->in_flight--;
@@ -295,6 +295,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     }
     heap_free(slot->adapters);
     slot->adapters = NULL;
+    deferred_end(slot);
     slot_finish(slot);
     session_wake(resp->session);
 }
@@ -326,6 +327,7 @@ void resp_session_free(struct resp_session *resp)
         }
     }
     resp_scripts_release(resp);
+    deferred_free(resp->deferred);
     heap_free(resp->slots);
     heap_free(resp->args);
     buf_deinit(&resp->scratch);
@@ -375,50 +377,6 @@ static void answer_now(struct resp_session *resp,
 
 /* --- Commands --- */
 
-/* Redis' text, so that people and libraries recognise it. */
-static void print_unknown_command(struct buf *out, const struct bytes *args, size_t count)
-{
-    Q_MARK(FRONT_UNKNOWN_COMMAND);
-    char text[400];
-    size_t at = 0;
-    const size_t name_size = args[0].size < 128 ? args[0].size : 128;
-    at += (size_t)snprintf(text, sizeof text,
-                           "unknown command '%.*s', with args beginning with: ", (int)name_size,
-                           (const char *)args[0].data);
-    const size_t args_end = at + 128;
-    for (size_t i = 1; i < count && at < args_end; i++) {
-        const size_t room = args_end - at;
-        const size_t size = args[i].size < room ? args[i].size : room;
-        at += (size_t)snprintf(text + at, sizeof text - at, "'%.*s' ", (int)size,
-                               (const char *)args[i].data);
-    }
-    resp_print_error_format(out, "ERR", "%s", text);
-}
-
-static void print_unknown_sub(struct buf *out, const struct command *parent, struct bytes name)
-{
-    const bool has_help = commands_find_sub(parent, bytes_of_text("help")) != NULL;
-    const int size = (int)(name.size < 128 ? name.size : 128);
-    resp_print_error_format(out, "ERR", "unknown subcommand '%.*s' of '%s'%s", size,
-                            (const char *)name.data, parent->name,
-                            has_help ? "; its subcommand HELP lists them" : "");
-}
-
-static void answer_sub(struct call *call)
-{
-    const struct command *parent = call->command;
-    const struct command *command = commands_find_sub(parent, call->args[1]);
-    if (command == NULL) {
-        print_unknown_sub(call->out, parent, call->args[1]);
-        return;
-    }
-    call->parent = parent;
-    call->command = command;
-    if (call_arity_fits(call)) {
-        command_handlers[command->id].answer(call);
-    }
-}
-
 /* In RESP2 a client could not tell a reply from a message. */
 static bool is_only_listening(const struct call *call)
 {
@@ -433,7 +391,7 @@ static void serve_here(struct call *call)
     const size_t before = buf_size(call->out);
     uint64_t began_us = 0;
     if (call->command == NULL) {
-        print_unknown_command(call->out, call->args, call->arg_count);
+        call_print_unknown(call);
     } else if (is_only_listening(call)) {
         resp_print_error_format(
             call->out, "ERR",
@@ -442,12 +400,9 @@ static void serve_here(struct call *call)
             call->command->name);
     } else if (!call_arity_fits(call)) {
         call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
-    } else if (call->command->subcommands != NULL && call->arg_count > 1) {
-        began_us = metrics_begin(call->resp->session->front->metrics);
-        answer_sub(call);
     } else {
         began_us = metrics_begin(call->resp->session->front->metrics);
-        command_handlers[call->command->id].answer(call);
+        call_answer(call);
     }
     const struct bytes all = buf_bytes(call->out);
     resp_count_printed(call->resp, call->command, began_us,
@@ -463,7 +418,7 @@ static void serve_queued(struct call *call)
     call->out = &resp->scratch;
     bool is_queued = false;
     if (call->command == NULL) {
-        print_unknown_command(call->out, call->args, call->arg_count);
+        call_print_unknown(call);
     } else if (call->command->id == CMD_Q_WITH) {
         answer_q_with(call);
     } else {
@@ -518,6 +473,8 @@ static void serve_by_node(struct call *call)
     if (call->request.op == OP_EXEC) {
         slot->adapters = transaction_adapters(&resp->transaction);
         slot->adapter_count = resp->transaction.queued_count;
+        resp->deferred =
+            deferred_new(slot, buf_bytes(&resp->transaction.deferred), slot->adapter_count);
     }
     slot->is_silent = resp->replies_off || resp->skip_this;
     slot->wants_meta = call->wants_meta;
@@ -542,6 +499,9 @@ void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
 {
     struct slot *slot = errand->slot;
     struct resp_session *resp = slot->resp;
+    if (deferred_errand_ended(errand, printed)) {
+        return;
+    }
     Q_CHECK(!slot->is_done && slot->errand == errand && resp->in_flight > 0);
     resp->in_flight--;
     slot->errand = NULL;
@@ -744,7 +704,7 @@ static bool has_room(const struct resp_session *resp)
     const bool fits = buf_size(&resp->session->output) + resp->waiting_bytes + expected <
                       session_output_limit(resp->session);
     Q_MARK_IF(FRONT_OUTPUT_FULL, !fits && buf_size(&resp->session->input) > 0);
-    return !resp->is_closing && resp->slot_count < SESSION_PIPELINE_MAX &&
+    return !resp->is_closing && resp->deferred == NULL && resp->slot_count < SESSION_PIPELINE_MAX &&
            resp->in_flight < fair_share_commands(&resp->session->front->share) && fits;
 }
 

@@ -109,6 +109,7 @@ struct resp_session {
     struct token *token; /* What it depends on (resp_causal.h); NULL = nothing so far. */
     struct database_change *database; /* That the held command waits for; else NULL. */
     struct transaction transaction;
+    struct deferred *deferred;     /* Of the EXEC in flight; NULL = none. */
     struct script_call *script;    /* Of the command being served or held; NULL = none. */
     struct subscriber *subscriber; /* NULL = it has no subscription. */
     struct list monitor_link;      /* In front->monitors; zero = it is not. */

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/request_level.h"
+#include "front/resp/resp_deferred.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
@@ -26,6 +27,7 @@ void transaction_reset(struct transaction *transaction, struct front *front)
     heap_free(transaction->args);
     buf_deinit(&transaction->key);
     buf_deinit(&transaction->commands);
+    buf_deinit(&transaction->deferred);
     *transaction = (struct transaction){.last_asked = transaction->last_asked};
 }
 
@@ -342,7 +344,11 @@ static bool queue_request(struct transaction *transaction, struct call *call)
 static bool reply_early(struct call *call, struct buf *out)
 {
     const enum command_id id = call->command->id;
-    if (id == CMD_UNWATCH) {
+    int64_t number = 0;
+    if (id == CMD_SELECT && bytes_to_int64(call->args[1], &number) &&
+        number == call->keyspace->number) {
+        reply_status(out, "OK");
+    } else if (id == CMD_UNWATCH) {
         reply_status(out, "OK"); /* EXEC forgets the watches anyway. */
     } else if (id == CMD_PING && call->arg_count == 1) {
         reply_status(out, "PONG");
@@ -356,17 +362,71 @@ static bool reply_early(struct call *call, struct buf *out)
     return true;
 }
 
-/* Of a command without keys that reads or writes, such as FLUSHDB. */
+/* Of a command without keys that writes: FLUSHDB, or FLUSHALL. */
 static bool reaches_all_keys(struct call *call)
 {
     const struct command *command = call->command;
-    if (key_spec_has_keys(&command->keys) || !op_writes(command->op) ||
+    if (key_spec_has_keys(&command->keys) || (command->flags & COMMAND_WRITE) == 0 ||
         !keyspace_has_slot_rule(call->keyspace)) {
         return true;
     }
     resp_print_error_format(call->out, "ERR", "'%s' inside MULTI needs a keyspace of one shard",
                             command->name);
     return false;
+}
+
+/* Notes that the node runs the command that was queued last. */
+static bool defer(struct transaction *transaction, struct call *call)
+{
+    const size_t before = buf_size(&transaction->deferred);
+    deferred_add(&transaction->deferred, transaction->queued_count - 1, call);
+    if (!take_room(transaction, call, buf_size(&transaction->deferred) - before)) {
+        buf_chop_to(&transaction->deferred, before);
+        return false;
+    }
+    return true;
+}
+
+static bool queue_constant(struct transaction *transaction, struct call *call, struct bytes reply)
+{
+    call->request = (struct request){.op = OP_CONSTANT, .args = &reply, .arg_count = 1};
+    const bool is_queued = queue_request(transaction, call);
+    call->request = (struct request){0};
+    return is_queued;
+}
+
+static bool queue_flushall(struct transaction *transaction, struct call *call)
+{
+    struct call selected = *call;
+    selected.command = &command_rows[CMD_FLUSHDB];
+    transaction->flushes_all = true;
+    return reaches_all_keys(call) && resp_session_prepare(&selected) &&
+           queue_request(transaction, &selected) && defer(transaction, call);
+}
+
+/* A command that is not about data. */
+static bool queue_other(struct transaction *transaction, struct call *call)
+{
+    const struct command *command = call->command;
+    if (command->id == CMD_TIME) {
+        call->request.op = OP_TIME;
+        return queue_request(transaction, call);
+    }
+    if (command->id == CMD_FLUSHALL) {
+        return queue_flushall(transaction, call);
+    }
+    struct call inner = *call;
+    if (!call_enter_subcommand(&inner)) {
+        return false;
+    }
+    if (!command_is_deferred(inner.command)) {
+        resp_print_error_format(
+            call->out, "ERR", "'%s' is not possible inside MULTI: %s", command->name,
+            command->id == CMD_SELECT ? "a transaction stays in one database" : "it names no key");
+        return false;
+    }
+    const uint8_t placeholder = REPLY_NIL;
+    return queue_constant(transaction, call, bytes_of(&placeholder, 1)) && defer(transaction, call);
 }
 
 bool transaction_queue(struct transaction *transaction, struct call *call)
@@ -380,19 +440,9 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
         return false;
     }
     struct buf early = {0};
-    const bool is_known = reply_early(call, &early);
-    const struct bytes reply = buf_bytes(&early);
-    if (is_known) {
-        call->request = (struct request){.op = OP_CONSTANT, .args = &reply, .arg_count = 1};
-    } else if (command->id == CMD_TIME) {
-        call->request.op = OP_TIME;
-    } else if (!is_on_data) {
-        resp_print_error_format(
-            call->out, "ERR", "'%s' is not possible inside MULTI: it names no key", command->name);
-        return false;
-    }
-    const bool is_queued = queue_request(transaction, call);
-    call->request = (struct request){0};
+    const bool is_queued = reply_early(call, &early)
+                               ? queue_constant(transaction, call, buf_bytes(&early))
+                               : (is_on_data ? queue_request : queue_other)(transaction, call);
     buf_deinit(&early);
     return is_queued;
 }
@@ -487,6 +537,13 @@ bool prepare_exec(struct call *call)
         resp_print_error_format(call->out, "EXECABORT",
                                 "Transaction discarded because of: the keyspace was resharded, and "
                                 "FLUSHDB inside MULTI needs one shard");
+        transaction_reset(transaction, front);
+        return false;
+    }
+    if (transaction->flushes_all && call->request.request_id.size > 0) {
+        resp_print_error_format(call->out, "EXECABORT",
+                                "Transaction discarded because of: REQID does not cover the other "
+                                "databases of FLUSHALL");
         transaction_reset(transaction, front);
         return false;
     }

@@ -40,6 +40,7 @@ struct transaction {
     bool is_open;         /* MULTI came. */
     bool is_aborted;      /* A command, or a WATCH, was refused. */
     bool writes_all_keys; /* FLUSHDB is queued. */
+    bool flushes_all;     /* FLUSHALL is. */
     keyspace_id keyspace; /* Of all its keys, once there is one. */
     /* Owned from here. */
     struct buf key; /* One of its keys: it decides where all of them are, ... */
@@ -50,6 +51,7 @@ struct transaction {
     size_t watch_capacity;
     uint64_t last_asked; /* Counts on over all transactions of the connection. */
     struct buf commands; /* Encoded, one behind the other. */
+    struct buf deferred; /* Lines of resp_deferred.h. */
     struct queued *queued;
     size_t queued_count;
     size_t queued_capacity;

@@ -149,8 +149,9 @@ TEST(select_is_not_possible_inside_multi)
 {
     struct bench *bench = keyspace_bench();
     EXPECT(bench_says(bench, "multi\r\nset a 1\r\nselect 1\r\nexec\r\n",
-                      "+OK\r\n+QUEUED\r\n-ERR 'select' is not possible inside MULTI: it names no "
-                      "key\r\n-EXECABORT Transaction discarded because of previous errors.\r\n"));
+                      "+OK\r\n+QUEUED\r\n-ERR 'select' is not possible inside MULTI: a transaction "
+                      "stays in one database\r\n-EXECABORT Transaction discarded because of "
+                      "previous errors.\r\n"));
     EXPECT(bench->node.submitted == 0);
     EXPECT(says_part(bench, "client info\r\n", " db=0 "));
     bench_free(bench);

@@ -139,7 +139,9 @@ TEST(a_command_refused_while_queueing_aborts_the_transaction)
         {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
         {"set k v what\r\n", "-ERR syntax error\r\n"},
         {"echo\r\n", "-ERR wrong number of arguments for 'echo' command\r\n"},
-        {"select 0\r\n", "-ERR 'select' is not possible inside MULTI: it names no key\r\n"},
+        {"config get\r\n", "-ERR wrong number of arguments for 'config|get' command\r\n"},
+        {"slowlog what\r\n", "-ERR unknown subcommand 'what' of 'slowlog'\r\n"},
+        {"subscribe c\r\n", "-ERR 'subscribe' is not possible inside MULTI: it names no key\r\n"},
         {"dbsize\r\n", "-ERR 'dbsize' is not possible inside MULTI: it names no key\r\n"},
         {"scan 0\r\n", "-ERR 'scan' is not possible inside MULTI: it names no key\r\n"},
         {"client reply off\r\n", "-ERR 'client' is not possible inside MULTI: it names no key\r\n"},
@@ -164,6 +166,41 @@ TEST(a_command_refused_while_queueing_aborts_the_transaction)
         EXPECT(bench_says(b, "exec\r\n", ABORTED));
     }
     EXPECT(b->node.submitted == 0 && b->front.queued_bytes == 0);
+    bench_free(b);
+}
+
+/* EXEC of SET and a placeholder. */
+static void answer_committed(struct bench *b, size_t index)
+{
+    struct buf reply = {0};
+    reply_array(&reply, 2);
+    reply_status(&reply, "OK");
+    reply_nil(&reply);
+    fake_answer(&b->node, index, &reply);
+    buf_deinit(&reply);
+}
+
+TEST(a_command_about_the_node_runs_only_after_a_commit_and_before_what_follows)
+{
+    static const char lines[] =
+        "multi\r\nset k v\r\nclient setname a\r\nexec\r\nclient getname\r\n";
+    static const char queued[] = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
+    struct bench *b = bench_new(SESSION_RESP);
+    EXPECT(bench_says(b, lines, queued));
+    answer_nil(b, 0);
+    EXPECT(bench_got(b, "*-1\r\n$-1\r\n"));
+    EXPECT(bench_says(b, lines, queued));
+    answer_error(b, 1, "OUTCOMEUNKNOWN", "no answer");
+    EXPECT(bench_got(b, "-OUTCOMEUNKNOWN no answer\r\n$-1\r\n"));
+    EXPECT(bench_says(b, lines, queued));
+    answer_committed(b, 2);
+    session_resume(b->session);
+    session_resume(b->session);
+    EXPECT(bench_got(b, "*2\r\n+OK\r\n+OK\r\n$1\r\na\r\n"));
+    EXPECT(b->front.queued_bytes == 0);
+    /* The client leaves between the commit and the command. */
+    EXPECT(bench_says(b, lines, queued));
+    answer_committed(b, 3);
     bench_free(b);
 }
 
@@ -389,6 +426,7 @@ TEST_MAIN(CASE(exec_is_one_request_with_all_that_was_queued),
           CASE(nil_of_exec_is_null_in_resp3),
           CASE(what_redis_refuses_is_refused_in_its_words),
           CASE(a_command_refused_while_queueing_aborts_the_transaction),
+          CASE(a_command_about_the_node_runs_only_after_a_commit_and_before_what_follows),
           CASE(discard_and_reset_forget_what_was_queued_and_watched),
           CASE(a_watch_that_failed_stops_exec_until_it_is_repeated_or_taken_back),
           CASE(a_key_watched_twice_keeps_its_first_version),
