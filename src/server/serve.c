@@ -144,6 +144,7 @@ static int open_process(const struct config *config,
         if (tries % SPACE_LOG_EVERY == 0) {
             say_waiting(config, error);
         }
+        notify_send("WATCHDOG=1"); /* After start_again, systemd is still watching. */
         (void)sleep(SPACE_LOOK_S);
     }
 }

@@ -6,11 +6,12 @@ import contextlib
 import json
 import os
 import re
+import socket
 import time
 
 from chaos import (Cluster, Error, Resp, case, contains, equal, expect, main, mount, note,
                    private_mounts, run, scratch_directory, wait_until)
-from harness import QUORATE, http_get
+from harness import QUORATE, Serve, http_get
 
 LIMIT_S = 120
 PATIENT = ["--request-timeout-ms", "60000", "--shards", "2"]
@@ -213,6 +214,22 @@ def back_after_drop():
 @case("and that of a replica that has moved to another node", long_only=True)
 def back_after_move():
     expect_space_back(lambda cluster, _: equal(cli(cluster, "member", "drain", "1")[0], 0), nodes=4)
+
+
+@case("a node that waits for space keeps systemd's watchdog from ending it")
+def watchdog():
+    private_mounts()
+    disk = scratch_directory()
+    mount("-t", "tmpfs", "-o", "size=1m", "none", disk)
+    try:
+        with Serve(1) as alone, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
+            listener.bind(str(alone.directory / "notify"))
+            listener.settimeout(1)
+            process = alone.start(1, data_dir=disk, env={"NOTIFY_SOCKET": listener.getsockname()})
+            wait_until(lambda: listener.recv(4096) == b"WATCHDOG=1", 20, "a sign of life")
+            wait_until(lambda: "waiting_for_space" in process.stderr(), 20, "it waits for space")
+    finally:
+        run(["umount", "-l", disk])
 
 
 main()
