@@ -34,6 +34,7 @@ static const struct program_command commands[] = {
     {"member", "add, drain, replace, remove and list nodes", member_main, NULL, &member_command},
     {"keyspace", "create, alter, drop and list keyspaces", keyspace_main, NULL, &keyspace_command},
     {"user", "set, delete and list users", user_main, NULL, &user_command},
+    {"cert", "make and show certificates for TLS", cert_main, NULL, &cert_command},
     {"reshard", "change the number of shards of a keyspace", reshard_main, &reshard_options, NULL},
     {"upgrade", "show and finalize a rolling upgrade", upgrade_main, NULL, &upgrade_command},
     {"backup", "copy keyspaces while the cluster serves", backup_main, &backup_options, NULL},

@@ -36,7 +36,9 @@ static int run_with(const struct subcommand *command, struct options *options, b
         .command = command->table->command,
         .http = has_cluster && locator->protocol == URL_HTTP ? locator->address : NULL,
         .locator = locator,
-        .timeout_ms = (int)options_number(options, "timeout-ms"),
+        .timeout_ms = options_find(command->table, "timeout-ms") != NULL
+                          ? (int)options_number(options, "timeout-ms")
+                          : 0,
         .output = form == 'j'   ? CLI_JSON
                   : form == 'p' ? CLI_PLAIN
                                 : CLI_TABLE,
