@@ -4,6 +4,9 @@
  * or waits in a long poll. A connection that was active within `evict_after_ms` keeps its place:
  * its client may be sending a request, and could not tell whether that was carried out. Without a
  * victim the newcomer becomes an overflow connection, which is good for one request.
+ *
+ * Without that allowance only an unfinished TLS handshake gives way, so that connections which have
+ * shown no certificate cannot fill the peer port.
  */
 #include "base/os/clock.h"
 #include "net/listener_private.h"
@@ -85,7 +88,7 @@ bool admission_admit(struct connection *connection)
     struct listener *listener = connection->listener;
     const struct connection_limits *limits = &listener->options.limits;
     if (limits->overflow_max == 0) {
-        return listener->stats.open <= limits->connections_max;
+        return listener->stats.open <= limits->connections_max || connection_tls_evict(listener);
     }
     if (listener->regular.count >= limits->connections_max && evict_regular(listener)) {
         listener->stats.evicted++;

@@ -16,6 +16,8 @@
 /* An output buffer that grew past this is given back when empty: ten thousand clients that once
  * read something large must not hold on to it. */
 #define KEEP_SIZE ((size_t)16 * 1024)
+/* Output that is encrypted in one go: about as much as the kernel takes (UNSENT_MAX). */
+#define SEAL_SIZE ((size_t)128 * 1024)
 /* What uv_write is given to wait with. */
 #define PIECE_SIZE ((size_t)4 * 1024)
 
@@ -41,6 +43,7 @@ static const struct connection_limits *limits_of(const struct connection *connec
 size_t connection_unwritten(const struct connection *connection)
 {
     size_t size = connection->is_writing ? buf_size(&connection->writing) : 0;
+    size += connection->tls != NULL ? buf_size(&connection->tls->out) : 0;
     if (connection->session != NULL) {
         const struct buf *output = owner_of(connection)->output(connection->session);
         size += output != NULL ? buf_size(output) : 0;
@@ -65,6 +68,7 @@ uint64_t connection_active_ms(const struct connection *connection)
 static void tell_owner_closed(struct connection *connection)
 {
     admission_release(connection);
+    connection_tls_end(connection);
     read_ahead_clear(&connection->ahead);
     if (connection->session != NULL) {
         void *session = connection->session;
@@ -81,6 +85,7 @@ static void handle_closed(uv_handle_t *handle)
     list_remove(&connection->link);
     listener->stats.open--;
     buf_deinit(&connection->writing);
+    tls_channel_free(connection->tls);
     heap_free(connection);
     listener_release(listener);
 }
@@ -120,7 +125,8 @@ static void account(struct connection *connection)
         return;
     }
     const size_t size = owner->memory(connection->session) + connection->writing.capacity +
-                        connection->ahead.memory;
+                        connection->ahead.memory +
+                        (connection->tls != NULL ? connection->tls->out.capacity : 0);
     budget_hold(budget, &connection->held, size, connection->has_moved);
     connection->has_moved = false;
     budget_enforce(budget);
@@ -149,20 +155,34 @@ static bool reads_ahead(const struct connection *connection)
            !read_ahead_is_empty(&connection->ahead);
 }
 
+uv_buf_t connection_reserve_input(struct connection *connection)
+{
+    size_t size = read_size(connection);
+    uint8_t *room = reads_ahead(connection)
+                        ? read_ahead_reserve(&connection->ahead, &size)
+                        : owner_of(connection)->reserve(connection->session, size);
+    return uv_buf_init((char *)room, (unsigned)size);
+}
+
+static bool may_read_ciphertext(const struct connection *connection)
+{
+    return connection->tls != NULL || connection->is_undecided;
+}
+
 static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     (void)suggested;
     struct connection *connection = handle->data;
-    size_t size = read_size(connection);
-    if (connection->session == NULL) {
+    if (may_read_ciphertext(connection)) {
+        *out =
+            uv_buf_init((char *)connection->listener->ciphertext, (unsigned)read_size(connection));
+    } else if (connection->session == NULL) {
         /* Leaving: whatever comes is thrown away, so the old output's memory will do. */
+        const size_t size = read_size(connection);
         *out = uv_buf_init((char *)buf_reserve(&connection->writing, size), (unsigned)size);
-        return;
+    } else {
+        *out = connection_reserve_input(connection);
     }
-    uint8_t *room = reads_ahead(connection)
-                        ? read_ahead_reserve(&connection->ahead, &size)
-                        : owner_of(connection)->reserve(connection->session, size);
-    *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room);
@@ -242,13 +262,8 @@ static void catch_up(struct connection *connection)
     connection_wake(connection);
 }
 
-static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
+void connection_take_input(struct connection *connection, ssize_t size)
 {
-    (void)room;
-    struct connection *connection = stream->data;
-    if (connection->is_closing) {
-        return;
-    }
     if (size >= 0 && connection->session != NULL && reads_ahead(connection)) {
         on_read_ahead(connection, (size_t)size);
         return;
@@ -289,6 +304,28 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
     }
 }
 
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
+{
+    struct connection *connection = stream->data;
+    if (connection->is_closing) {
+        return;
+    }
+    if (size < 0 || !may_read_ciphertext(connection)) {
+        connection_take_input(connection, size);
+    } else if (size > 0 && connection->session != NULL) {
+        connection_tls_input(connection, bytes_of(room->base, (size_t)size));
+    }
+}
+
+/* A courtesy only: as much as the socket takes at once. */
+static void try_write(struct connection *connection, struct bytes bytes)
+{
+    if (bytes.size > 0) {
+        const uv_buf_t piece = {.base = (char *)(uintptr_t)bytes.data, .len = bytes.size};
+        (void)uv_try_write((uv_stream_t *)&connection->socket, &piece, 1);
+    }
+}
+
 static void on_shutdown(uv_shutdown_t *request, int status)
 {
     struct connection *connection = request->handle->data;
@@ -300,6 +337,11 @@ static void on_shutdown(uv_shutdown_t *request, int status)
 static void leave(struct connection *connection)
 {
     tell_owner_closed(connection);
+    if (connection->tls != NULL) {
+        tls_stream_shutdown(connection->tls->stream);
+        try_write(connection, buf_bytes(&connection->tls->out));
+        buf_deinit(&connection->tls->out);
+    }
     if (connection->is_finished) {
         connection_close(connection);
         return;
@@ -371,6 +413,28 @@ static bool write_output(struct connection *connection, struct buf *output)
     return true;
 }
 
+/* As write_output, through TLS if there is any. What the socket does not take yet stays plaintext,
+ * so a slow reader costs no second copy. */
+static bool send_output(struct connection *connection, struct buf *output)
+{
+    struct tls_channel *tls = connection->tls;
+    if (tls == NULL) {
+        return connection->is_undecided || write_output(connection, output);
+    }
+    bool has_more = true;
+    while (has_more && !connection->is_writing) {
+        if ((buf_size(&tls->out) == 0 && !tls_channel_seal(tls, output, SEAL_SIZE)) ||
+            !write_output(connection, &tls->out)) {
+            return false;
+        }
+        has_more = tls->is_established && buf_size(output) > 0;
+    }
+    if (buf_size(output) == 0 && output->capacity > KEEP_SIZE) {
+        buf_deinit(output);
+    }
+    return true;
+}
+
 /* Lets an owner that was full go on, before the output leaves (its replies may join it) and after
  * (output that left may be what it waited for). Since the last flush it may have been full and be
  * so no more: replies can come between the command that filled it and this flush, and leave input
@@ -384,7 +448,7 @@ static bool push(struct connection *connection, void *session)
     if (was_held) {
         owner->resume(session);
     }
-    if (output != NULL && !write_output(connection, output)) {
+    if (output != NULL && !send_output(connection, output)) {
         return false;
     }
     if (was_held) {
@@ -544,7 +608,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
     if (connection->session == NULL) {
         return;
     }
-    if (is_broken(connection)) {
+    if (is_broken(connection) || !connection_tls_check(connection, now_ms)) {
         connection_close(connection);
         return;
     }
@@ -588,17 +652,32 @@ static void set_options(struct connection *connection)
     }
 }
 
+void connection_dismiss(struct connection *connection, struct bytes last_words)
+{
+    if (connection->tls == NULL) {
+        try_write(connection, last_words);
+    } else if (connection->tls->is_established) {
+        (void)tls_stream_write(connection->tls->stream, last_words); /* leave() sends them. */
+    }
+    connection->is_leaving = true;
+    leave(connection);
+}
+
 void connection_refuse(struct connection *connection)
 {
     struct listener *listener = connection->listener;
     listener->stats.refused++;
-    const struct bytes refusal = listener->options.refusal;
-    if (refusal.size > 0) {
-        const uv_buf_t piece = {.base = (char *)(uintptr_t)refusal.data, .len = refusal.size};
-        (void)uv_try_write((uv_stream_t *)&connection->socket, &piece, 1); /* A courtesy only. */
-    }
-    connection->is_leaving = true;
-    leave(connection);
+    /* A TLS client would take plain text for a server without TLS. */
+    const bool expects_tls = connection->is_undecided && !listener->options.tls->allows_plain;
+    connection_dismiss(connection, expects_tls ? bytes_of_text("") : listener->options.refusal);
+}
+
+void connection_print_peer(const struct connection *connection, char *out)
+{
+    struct sockaddr_storage from = {0};
+    int size = (int)sizeof from;
+    (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size);
+    address_print(&from, out);
 }
 
 static bool attach(struct connection *connection, int fd)
@@ -620,6 +699,7 @@ void connection_accept(struct listener *listener, int fd)
     connection->listener = listener;
     connection->held.give_up = give_up;
     loop_work_init(&connection->work, flush);
+    list_init(&connection->handshake_link);
     list_append(&listener->connections, &connection->link);
     listener->stats.open++;
     Q_CHECK(uv_tcp_init(loop_uv(listener->loop), &connection->socket) == 0);
@@ -631,16 +711,17 @@ void connection_accept(struct listener *listener, int fd)
     listener->stats.accepted++;
     connection->heard_ms = clock_monotonic_ms();
     connection->moved_ms = connection->heard_ms;
-    if (!admission_admit(connection)) {
+    const bool is_admitted = admission_admit(connection);
+    if (listener->options.tls != NULL) {
+        connection_tls_begin(connection);
+    }
+    if (!is_admitted) {
         connection_refuse(connection);
         return;
     }
     set_options(connection);
-    struct sockaddr_storage from = {0};
-    int size = (int)sizeof from;
     char peer[ADDRESS_TEXT_SIZE_MAX];
-    (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size);
-    address_print(&from, peer);
+    connection_print_peer(connection, peer);
     connection->session =
         listener->options.owner.opened(listener->options.owner.context, connection, peer);
     if (connection->session == NULL) {

@@ -14,6 +14,8 @@
  * budget (base/budget.h); when it is used up, those that do not read are closed first. Within the
  * budget, a client that writes before it reads is read ahead (net/read_ahead.h).
  *
+ * With TLS the bytes pass through a net/tls_channel.h, and the owner sees only plaintext.
+ *
  * Closing by the owner's wish is gentle: the output is written, our side shut down, and what the
  * client still sends is thrown away for a moment. A plain close would answer it with a reset, and
  * the reset would destroy the error message on its way.

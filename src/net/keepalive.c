@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
+#include "tls/stream.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -16,6 +17,8 @@
 
 /* Of a connection that is being made; a slower one is used the next time. */
 #define CONNECT_WAIT_MS 5
+/* Likewise for the steps of a TLS handshake. */
+#define HANDSHAKE_ROUNDS 4
 
 struct keepalive {
     pthread_t thread;
@@ -23,6 +26,7 @@ struct keepalive {
     pthread_mutex_t lock; /* Of the targets. */
     struct keepalive_target targets[CLUSTER_NODES_MAX];
     size_t target_count;
+    struct tls_context *tls; /* One reference; NULL = none. */
     atomic_uint_fast64_t due_ms;
     uint32_t every_ms;
     int stop_fd;
@@ -32,7 +36,8 @@ struct keepalive {
 /* What the thread keeps for as long as the loop is held up. */
 struct stall {
     struct keepalive_target targets[CLUSTER_NODES_MAX];
-    struct pollfd sockets[CLUSTER_NODES_MAX]; /* Negative: given up. */
+    struct pollfd sockets[CLUSTER_NODES_MAX];      /* Negative: given up. */
+    struct tls_stream *streams[CLUSTER_NODES_MAX]; /* Owned; NULL = plain. */
     size_t count;
 };
 
@@ -64,18 +69,58 @@ static void hang_up(struct pollfd *socket)
     socket->fd = -1;
 }
 
+/* Goes on with each handshake. True when one of them has more to do at once. */
+static bool shake_hands(struct stall *stall)
+{
+    struct pollfd waiting[CLUSTER_NODES_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < stall->count; i++) {
+        const int fd = stall->sockets[i].fd;
+        const enum tls_step step = fd >= 0 && stall->streams[i] != NULL
+                                       ? tls_stream_handshake(stall->streams[i])
+                                       : TLS_DONE;
+        if (step == TLS_FAILED) {
+            hang_up(&stall->sockets[i]);
+        } else if (step != TLS_DONE) {
+            waiting[count++] = (struct pollfd){fd, step == TLS_WANTS_READ ? POLLIN : POLLOUT, 0};
+        }
+    }
+    return count > 0 && poll(waiting, count, CONNECT_WAIT_MS) > 0;
+}
+
+/* False: the connection has failed, or has taken a part only. */
+static bool send_frame(int fd, struct tls_stream *stream, const struct keepalive_target *target)
+{
+    if (stream != NULL) {
+        return tls_stream_handshake(stream) != TLS_DONE ||
+               tls_stream_write(stream, bytes_of(target->frame, target->frame_size)) >= 0;
+    }
+    const ssize_t sent = send(fd, target->frame, target->frame_size, MSG_NOSIGNAL);
+    return sent == (ssize_t)target->frame_size || (sent < 0 && errno == EAGAIN);
+}
+
 static void send_frames(struct stall *stall)
 {
     (void)poll(stall->sockets, stall->count, CONNECT_WAIT_MS); /* Else the sends say "later". */
+    for (int round = 0; round < HANDSHAKE_ROUNDS && shake_hands(stall); round++) {
+    }
     for (size_t i = 0; i < stall->count; i++) {
         struct pollfd *socket = &stall->sockets[i];
-        const struct keepalive_target *target = &stall->targets[i];
-        if (socket->fd < 0) {
-            continue;
-        }
-        const ssize_t sent = send(socket->fd, target->frame, target->frame_size, MSG_NOSIGNAL);
-        if (sent != (ssize_t)target->frame_size && (sent >= 0 || errno != EAGAIN)) {
+        if (socket->fd >= 0 && !send_frame(socket->fd, stall->streams[i], &stall->targets[i])) {
             hang_up(socket);
+        }
+    }
+}
+
+static void dial_all(struct stall *stall, struct tls_context *tls)
+{
+    for (size_t i = 0; i < stall->count; i++) {
+        const struct keepalive_target *target = &stall->targets[i];
+        stall->sockets[i] = (struct pollfd){dial(&target->address), POLLOUT, 0};
+        if (target->tls_host[0] != '\0') {
+            stall->streams[i] =
+                tls_stream_new_socket(tls, TLS_DIAL_NODE, target->tls_host, stall->sockets[i].fd);
+            Q_CHECK(stall->streams[i] != NULL); /* Out of memory, as in heap_alloc. */
         }
     }
 }
@@ -87,10 +132,10 @@ static bool speak(struct keepalive *keepalive, uint64_t due_ms)
     Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
     stall->count = keepalive->target_count;
     memcpy(stall->targets, keepalive->targets, stall->count * sizeof *stall->targets);
+    struct tls_context *tls = tls_context_share(keepalive->tls);
     Q_CHECK(pthread_mutex_unlock(&keepalive->lock) == 0);
-    for (size_t i = 0; i < stall->count; i++) {
-        stall->sockets[i] = (struct pollfd){dial(&stall->targets[i].address), POLLOUT, 0};
-    }
+    dial_all(stall, tls);
+    tls_context_release(tls);
     uint64_t cpu_ms = cpu_clock_ms(keepalive->loop_thread);
     uint64_t computed_at_ms = due_ms;
     bool goes_on = true;
@@ -107,6 +152,7 @@ static bool speak(struct keepalive *keepalive, uint64_t due_ms)
         goes_on = sleep_for(keepalive, keepalive->every_ms);
     }
     for (size_t i = 0; i < stall->count; i++) {
+        tls_stream_free(stall->streams[i]);
         hang_up(&stall->sockets[i]);
     }
     heap_free(stall);
@@ -155,10 +201,12 @@ void keepalive_free(struct keepalive *keepalive)
     Q_CHECK(pthread_join(keepalive->thread, NULL) == 0);
     Q_CHECK(pthread_mutex_destroy(&keepalive->lock) == 0);
     (void)close(keepalive->stop_fd);
+    tls_context_release(keepalive->tls);
     heap_free(keepalive);
 }
 
 void keepalive_set_targets(struct keepalive *keepalive,
+                           struct tls_context *tls,
                            const struct keepalive_target *targets,
                            size_t count)
 {
@@ -166,6 +214,9 @@ void keepalive_set_targets(struct keepalive *keepalive,
     Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
     memcpy(keepalive->targets, targets, count * sizeof *targets);
     keepalive->target_count = count;
+    struct tls_context *old = keepalive->tls;
+    keepalive->tls = tls_context_share(tls);
+    tls_context_release(old);
     Q_CHECK(pthread_mutex_unlock(&keepalive->lock) == 0);
 }
 

@@ -9,6 +9,8 @@
 #define Q_NET_KEEPALIVE_H
 
 #include "base/bytes.h"
+#include "net/address.h"
+#include "tls/context.h"
 
 #include <sys/socket.h>
 
@@ -20,6 +22,7 @@ struct keepalive;
 
 struct keepalive_target {
     struct sockaddr_storage address;
+    char tls_host[ADDRESS_HOST_SIZE_MAX]; /* That its certificate names; empty = plain. */
     size_t frame_size;
     uint8_t frame[KEEPALIVE_FRAME_MAX];
 };
@@ -29,8 +32,9 @@ struct keepalive_target {
 struct keepalive *keepalive_new(uint32_t every_ms);
 /* NULL is fine. */
 void keepalive_free(struct keepalive *keepalive);
-/* Copied; they replace the earlier ones. */
+/* Copied; they replace the earlier ones. `tls` is shared, and may be NULL if all are plain. */
 void keepalive_set_targets(struct keepalive *keepalive,
+                           struct tls_context *tls,
                            const struct keepalive_target *targets,
                            size_t count);
 /* The loop is alive, and will call again by `at_ms` of the monotonic clock. */

@@ -16,6 +16,8 @@
 #define BACKLOG 1024
 /* How often a draining listener looks for connections that have lingered long enough. */
 #define DRAIN_SWEEP_MS 50
+/* Certificates that one sweep verifies again after a reload, at some 0.2 ms each. */
+#define REVALIDATIONS_MAX 128
 
 struct connection_limits connection_limits_default(void)
 {
@@ -28,6 +30,7 @@ struct connection_limits connection_limits_default(void)
         .overrun_ms = 2000,
         .half_command_ms = 60000,
         .idle_ms = 0,
+        .handshake_ms = TLS_HANDSHAKE_MS,
         .keepalive_s = 60,
         .sweep_ms = 500,
     };
@@ -36,6 +39,7 @@ struct connection_limits connection_limits_default(void)
 void listener_release(struct listener *listener)
 {
     if (listener->closing && listener->handles == 0 && list_is_empty(&listener->connections)) {
+        heap_free(listener->ciphertext);
         heap_free(listener);
     }
 }
@@ -81,6 +85,7 @@ static void sweep(uv_timer_t *timer)
 {
     struct listener *listener = timer->data;
     const uint64_t now_ms = clock_monotonic_ms();
+    listener->revalidations_left = REVALIDATIONS_MAX;
     struct list *link = listener->connections.next;
     while (link != &listener->connections) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);
@@ -140,6 +145,7 @@ int listener_new(struct loop *loop,
     listener->loop = loop;
     listener->options = *options;
     list_init(&listener->connections);
+    list_init(&listener->handshakes);
     list_init(&listener->regular.by_activity);
     list_init(&listener->overflow.by_activity);
     int result = uv_tcp_init_ex(loop_uv(loop), &listener->socket, where.ss_family);

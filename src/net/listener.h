@@ -4,6 +4,7 @@
 
 #include "net/address.h"
 #include "net/connection.h"
+#include "net/tls_channel.h"
 
 struct connection_limits {
     size_t connections_max;   /* Past it a client is told `refusal` and closed. */
@@ -14,6 +15,7 @@ struct connection_limits {
     uint32_t overrun_ms;      /* Overrun when it fills the budget and reads nothing for so long. */
     uint32_t half_command_ms; /* Closed when a request stays incomplete and silent so long. */
     uint32_t idle_ms;         /* Closed when silent for so long; 0 = never. */
+    uint32_t handshake_ms;    /* Closed when its TLS handshake takes so long. */
     uint32_t keepalive_s;     /* TCP keep-alive: finds clients whose machine is gone. */
     uint32_t sweep_ms;        /* How often the limits above are looked at. */
     /* Connections past connections_max that get one request each. With any, idle connections and
@@ -43,7 +45,10 @@ struct listener_options {
      * the listener. */
     struct bytes overrun;
     struct connection_owner owner;
-    struct budget *budget; /* Borrowed; NULL = none. */
+    struct budget *budget;        /* Borrowed; NULL = none. */
+    const struct tls_policy *tls; /* Borrowed; NULL = plain. */
+    enum tls_role tls_role;       /* One of the accepting roles. */
+    struct bytes plain_refusal;   /* Sent to a client that needs TLS and has none. As `refusal`. */
     /* When set, the listener serves nobody: this is given each client's socket, with owner.context,
      * and owns it. */
     void (*hand_over)(void *context, int fd);
@@ -58,6 +63,8 @@ struct listener_stats {
     uint64_t silent_closed; /* Idle, or half a request. */
     uint64_t evicted;       /* Idle, or in a long poll, when a new client needed the place. */
     uint64_t memory_closed; /* Had to go because the budget was used up. */
+    uint64_t tls_failed;    /* Failed or stalled in the handshake, or lost the trust in its CA. */
+    size_t plain;           /* Of a listener with TLS: those that it serves without. */
 };
 
 /* Binds and listens. On failure `error` says which address and why. The caller owns the result:

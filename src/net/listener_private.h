@@ -1,4 +1,4 @@
-/* What listener.c, connection.c and admission.c know of each other. */
+/* What listener.c, connection.c, connection_tls.c and admission.c know of each other. */
 #ifndef Q_NET_LISTENER_PRIVATE_H
 #define Q_NET_LISTENER_PRIVATE_H
 
@@ -20,7 +20,11 @@ struct listener {
     struct connection_pool regular; /* Both are used with overflow_max only. */
     struct connection_pool overflow;
     struct listener_stats stats;
-    size_t handles; /* Of its own, not yet closed: socket and timer. */
+    struct list handshakes;    /* Connections whose TLS handshake is due, the oldest first. */
+    uint8_t *ciphertext;       /* Owned; read_size bytes. Every TLS connection reads into it. */
+    size_t revalidations_left; /* In this sweep. */
+    uint64_t tls_log_at_ms;    /* The next failure from then on is logged. */
+    size_t handles;            /* Of its own, not yet closed: socket and timer. */
     uint16_t port;
     bool stopped;
     bool is_draining; /* Connections read nothing more and end when all is answered. */
@@ -54,6 +58,11 @@ struct connection {
     bool is_overrun; /* That took too much: what it has sent ahead, and sends, is thrown away. */
     bool was_told;   /* Of the overrun. */
     uint64_t leave_by_ms;
+    struct tls_channel *tls;    /* Owned; NULL = plain, or is_undecided. */
+    struct list handshake_link; /* In listener->handshakes, or in no list. */
+    uint64_t handshake_by_ms;
+    bool is_undecided; /* The listener has TLS, and the first byte has not come. */
+    bool is_plain;     /* It counts in stats.plain. */
 };
 
 /* Frees the listener when nothing of it is left. */
@@ -69,6 +78,23 @@ uint64_t connection_active_ms(const struct connection *connection);
 void connection_finish(struct connection *connection);
 /* Says why, as far as the socket takes it at once, and hangs up. */
 void connection_refuse(struct connection *connection);
+/* The same with other last words, and without counting it. */
+void connection_dismiss(struct connection *connection, struct bytes last_words);
+/* `out` has ADDRESS_TEXT_SIZE_MAX bytes. */
+void connection_print_peer(const struct connection *connection, char *out);
+/* Room for plaintext; then say how much came, or a libuv error. It has a session. */
+uv_buf_t connection_reserve_input(struct connection *connection);
+void connection_take_input(struct connection *connection, ssize_t size);
+
+/* connection_tls.c, for listeners with TLS. `end` is for every connection, and may be repeated. */
+void connection_tls_begin(struct connection *connection);
+void connection_tls_end(struct connection *connection);
+/* At least one byte from the socket, of a connection that is undecided or has TLS. */
+void connection_tls_input(struct connection *connection, struct bytes input);
+/* False: it has to go, for the time of its handshake or after a change of the CAs. */
+bool connection_tls_check(struct connection *connection, uint64_t now_ms);
+/* Closes the connection whose handshake began first. False: there is none. */
+bool connection_tls_evict(struct listener *listener);
 
 /* Finds a place for a new connection, perhaps by evicting another. False: there is none. */
 bool admission_admit(struct connection *connection);

@@ -172,6 +172,8 @@ int peer_input_new(struct loop *loop,
         .address = options->address,
         .awaits_address = options->awaits_address,
         .limits = connection_limits_default(),
+        .tls = options->tls,
+        .tls_role = TLS_ACCEPT_NODE,
         .owner =
             {
                 .context = input,
@@ -240,4 +242,9 @@ uint16_t peer_input_port(const struct peer_input *input)
 struct peer_input_stats peer_input_stats(const struct peer_input *input)
 {
     return input->stats;
+}
+
+struct listener_stats peer_input_listener_stats(const struct peer_input *input)
+{
+    return input->listener != NULL ? listener_stats(input->listener) : (struct listener_stats){0};
 }

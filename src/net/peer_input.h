@@ -15,7 +15,8 @@ struct peer_input;
 
 struct peer_input_options {
     struct address address;
-    bool awaits_address; /* As in struct listener_options. */
+    bool awaits_address;          /* As in struct listener_options. */
+    const struct tls_policy *tls; /* Likewise. Only node certificates are accepted. */
     void *context;
     /* Whose frames these are; NODE_NONE while this node has no number: then it takes those for any,
      * since it may be told its number by one. */
@@ -52,5 +53,6 @@ void peer_input_send_back(struct peer_input *input, const struct frame *frame);
 
 uint16_t peer_input_port(const struct peer_input *input);
 struct peer_input_stats peer_input_stats(const struct peer_input *input);
+struct listener_stats peer_input_listener_stats(const struct peer_input *input);
 
 #endif

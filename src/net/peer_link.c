@@ -22,11 +22,13 @@
 #define SHORT_LIFE_MS 1000
 /* A queue that grew past this is given back when empty. */
 #define KEEP_SIZE ((size_t)16 * 1024 * 1024)
+/* Of the queue, what is encrypted for one write. */
+#define SEAL_SIZE ((size_t)256 * 1024)
 
-enum link_state { LINK_WAITING, LINK_DIALLING, LINK_CONNECTED, LINK_BREAKING };
+enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
 
 struct peer_link {
-    uv_tcp_t socket; /* Open in CONNECTED and BREAKING. */
+    uv_tcp_t socket; /* Open in HANDSHAKING, CONNECTED and BREAKING. */
     uv_timer_t timer;
     struct dialer *dialer; /* Owned until it is closing. */
     uv_write_t write;
@@ -52,6 +54,11 @@ struct peer_link {
     uint8_t input[PEER_BACK_SIZE_MAX];
     size_t input_size;
     bool ignores_input; /* Of this connection: it has brought something other than such frames. */
+    struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
+    uint8_t ciphertext[4096];
+    bool has_answered;    /* In this handshake. */
+    bool was_turned_down; /* The last handshake failed: another address may be the right one. */
+    bool tries_plain;     /* At the next dial. */
 };
 
 static void dial_later(struct peer_link *link);
@@ -71,6 +78,8 @@ static void socket_closed(uv_handle_t *handle)
     link->state = LINK_WAITING;
     link->is_writing = false;
     buf_clear(&link->writing);
+    tls_channel_free(link->tls);
+    link->tls = NULL;
     if (link->is_closing) {
         release(link);
     } else {
@@ -88,9 +97,42 @@ static void note_life(struct peer_link *link)
     }
 }
 
+static void note_failure(struct peer_link *link, const char *reason)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    const bool is_news =
+        strcmp(reason, link->reason) != 0 && now_ms >= link->reason_at_ms + REASON_EVERY_MS;
+    if (link->failures++ == 0 || is_news) {
+        (void)snprintf(link->reason, sizeof link->reason, "%s", reason);
+        link->reason_at_ms = now_ms;
+        log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  reason);
+    }
+}
+
+static void give_up_handshake(struct peer_link *link, const char *reason)
+{
+    if (!link->is_closing) {
+        char text[DIALER_REASON_SIZE];
+        (void)snprintf(text, sizeof text, "TLS: %s", reason);
+        if (!link->tries_plain) {
+            note_failure(link, text);
+            link->was_turned_down = true;
+        }
+        (void)uv_timer_stop(&link->timer);
+    }
+    link->state = LINK_BREAKING;
+    loop_unmark(&link->work);
+    uv_close((uv_handle_t *)&link->socket, socket_closed);
+}
+
 /* The connection is over. */
 static void break_off(struct peer_link *link, const char *reason)
 {
+    if (link->state == LINK_HANDSHAKING) {
+        give_up_handshake(link, reason);
+    }
     if (link->state != LINK_CONNECTED) {
         return;
     }
@@ -115,6 +157,10 @@ static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     (void)suggested;
     struct peer_link *link = handle->data;
+    if (link->tls != NULL) {
+        *out = uv_buf_init((char *)link->ciphertext, sizeof link->ciphertext);
+        return;
+    }
     *out = uv_buf_init((char *)link->input + link->input_size,
                        (unsigned)(sizeof link->input - link->input_size));
 }
@@ -141,18 +187,6 @@ static void take_frames(struct peer_link *link)
     link->input_size = 0;
 }
 
-static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
-{
-    (void)room;
-    struct peer_link *link = stream->data;
-    if (size < 0) {
-        break_off(link, size == UV_EOF ? "closed by the peer" : uv_strerror((int)size));
-        return;
-    }
-    link->input_size += (size_t)size;
-    take_frames(link);
-}
-
 static void on_written(uv_write_t *request, int status)
 {
     struct peer_link *link = request->data;
@@ -160,19 +194,18 @@ static void on_written(uv_write_t *request, int status)
     buf_clear(&link->writing);
     if (status != 0) {
         break_off(link, uv_strerror(status));
-    } else if (buf_size(&link->queue) > 0) {
+    } else if (!link->is_closing) {
         loop_mark(link->loop, LOOP_PEERS, &link->work);
     }
 }
 
-static void flush(struct loop_work *work)
+/* Leaves `output` empty: what the socket does not take now is handed to uv_write. */
+static void write_all(struct peer_link *link, struct buf *output)
 {
-    struct peer_link *link = LIST_ITEM(work, struct peer_link, work);
-    const struct bytes all = buf_bytes(&link->queue);
-    if (link->state != LINK_CONNECTED || link->is_writing || all.size == 0) {
+    const struct bytes all = buf_bytes(output);
+    if (link->is_writing || all.size == 0) {
         return;
     }
-    Q_CHECK(!link->in_message);
     /* uv_buf_t has no const; writing only reads. */
     uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
     const int written = uv_try_write((uv_stream_t *)&link->socket, &piece, 1);
@@ -180,16 +213,13 @@ static void flush(struct loop_work *work)
         break_off(link, uv_strerror(written));
         return;
     }
-    buf_trim(&link->queue, written > 0 ? (size_t)written : 0);
-    if (buf_size(&link->queue) == 0) {
-        if (link->queue.capacity > KEEP_SIZE) {
-            buf_deinit(&link->queue);
-        }
+    buf_trim(output, written > 0 ? (size_t)written : 0);
+    if (buf_size(output) == 0) {
         return;
     }
     const struct buf spare = link->writing;
-    link->writing = link->queue;
-    link->queue = spare;
+    link->writing = *output;
+    *output = spare;
     const struct bytes rest = buf_bytes(&link->writing);
     piece = (uv_buf_t){.base = (char *)(uintptr_t)rest.data, .len = rest.size};
     link->is_writing = true;
@@ -200,19 +230,117 @@ static void flush(struct loop_work *work)
     }
 }
 
+static void flush_tls(struct peer_link *link)
+{
+    if (!tls_channel_revalidate(link->tls, link->options.tls)) {
+        break_off(link, "its CA is no longer trusted");
+        return;
+    }
+    do {
+        if (!tls_channel_seal(link->tls, &link->queue, SEAL_SIZE)) {
+            break_off(link, tls_stream_error(link->tls->stream));
+            return;
+        }
+        write_all(link, &link->tls->out);
+    } while (link->state == LINK_CONNECTED && !link->is_writing && buf_size(&link->queue) > 0);
+}
+
+static void flush(struct loop_work *work)
+{
+    struct peer_link *link = LIST_ITEM(work, struct peer_link, work);
+    if ((link->state != LINK_CONNECTED && link->state != LINK_HANDSHAKING) || link->is_writing) {
+        return;
+    }
+    Q_CHECK(!link->in_message);
+    if (link->tls != NULL) {
+        flush_tls(link);
+    } else {
+        write_all(link, &link->queue);
+    }
+    if (buf_size(&link->queue) == 0 && link->queue.capacity > KEEP_SIZE) {
+        buf_deinit(&link->queue);
+    }
+}
+
+static void become_connected(struct peer_link *link)
+{
+    link->state = LINK_CONNECTED;
+    link->connected_at_ms = clock_monotonic_ms();
+    link->failures = 0;
+    link->was_turned_down = false;
+    link->input_size = 0;
+    link->ignores_input = false;
+    link->stats.connects++;
+    if (link->short_lives == 0) {
+        log_event(LOG_INFO, "peer_connected", "peer=%u address=\"%s:%u\" tls=%d",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  link->tls != NULL);
+    }
+    link->options.changed(link->options.context, link->options.peer, true);
+}
+
+static void take_ciphertext(struct peer_link *link, struct bytes ciphertext)
+{
+    struct tls_stream *stream = link->tls->stream;
+    if (!tls_channel_feed(link->tls, ciphertext)) {
+        write_all(link, &link->tls->out); /* The alert tells the peer why. */
+        break_off(link, tls_stream_error(stream));
+        return;
+    }
+    loop_mark(link->loop, LOOP_PEERS, &link->work);
+    if (link->state == LINK_HANDSHAKING && link->tls->is_established) {
+        (void)uv_timer_stop(&link->timer);
+        become_connected(link);
+    }
+    for (bool has_more = true; has_more && link->state == LINK_CONNECTED;) {
+        const size_t room = sizeof link->input - link->input_size;
+        const ssize_t size = tls_stream_read(stream, link->input + link->input_size, room);
+        has_more = size == (ssize_t)room;
+        link->input_size += size > 0 ? (size_t)size : 0;
+        take_frames(link);
+    }
+    if (tls_stream_has_ended(stream)) {
+        break_off(link, tls_stream_error(stream));
+    }
+}
+
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
+{
+    struct peer_link *link = stream->data;
+    if (size < 0 && link->state == LINK_HANDSHAKING && !link->has_answered) {
+        link->tries_plain = link->options.tls->allows_plain;
+        break_off(link, "it hung up without an answer; does it run without TLS?");
+    } else if (size < 0) {
+        break_off(link, size == UV_EOF ? "closed by the peer" : uv_strerror((int)size));
+    } else if (link->tls == NULL) {
+        link->input_size += (size_t)size;
+        take_frames(link);
+    } else if (size > 0) {
+        link->has_answered = true;
+        take_ciphertext(link, bytes_of(room->base, (size_t)size));
+    }
+}
+
+static void handshake_timed_out(uv_timer_t *timer)
+{
+    break_off(timer->data, "the handshake took too long");
+}
+
+static void begin_handshake(struct peer_link *link)
+{
+    link->state = LINK_HANDSHAKING;
+    link->has_answered = false;
+    link->tls = tls_channel_new(link->options.tls, TLS_DIAL_NODE, link->options.address.host);
+    (void)uv_timer_start(&link->timer, handshake_timed_out, TLS_HANDSHAKE_MS, 0);
+    take_ciphertext(link, bytes_of_text(""));
+}
+
 static void on_dial_failed(void *context, const char *reason, bool is_refused)
 {
     struct peer_link *link = context;
-    const uint64_t now_ms = clock_monotonic_ms();
-    const bool is_news =
-        strcmp(reason, link->reason) != 0 && now_ms >= link->reason_at_ms + REASON_EVERY_MS;
-    if (link->failures++ == 0 || is_news) {
-        (void)snprintf(link->reason, sizeof link->reason, "%s", reason);
-        link->reason_at_ms = now_ms;
-        log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
-                  link->options.peer, link->options.address.host, link->options.address.port,
-                  reason);
-    }
+    note_failure(link, reason);
+    link->tries_plain = false;
+    link->was_turned_down = false;
     link->state = LINK_WAITING;
     dial_later(link);
     if (is_refused && link->options.refused != NULL) {
@@ -225,8 +353,11 @@ static void on_dialled(void *context, int fd)
     struct peer_link *link = context;
     Q_CHECK(uv_tcp_init(loop_uv(link->loop), &link->socket) == 0);
     link->socket.data = link;
-    if (uv_tcp_open(&link->socket, fd) != 0) {
+    const bool is_open = uv_tcp_open(&link->socket, fd) == 0;
+    if (!is_open) {
         (void)close(fd);
+    }
+    if (!is_open || uv_read_start((uv_stream_t *)&link->socket, reserve, on_read) != 0) {
         link->state = LINK_BREAKING;
         uv_close((uv_handle_t *)&link->socket, socket_closed);
         return;
@@ -235,22 +366,14 @@ static void on_dialled(void *context, int fd)
     (void)uv_tcp_nodelay(&link->socket, 1);
     const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
-    link->state = LINK_CONNECTED;
-    link->connected_at_ms = clock_monotonic_ms();
-    link->failures = 0;
-    link->input_size = 0;
-    link->ignores_input = false;
-    link->stats.connects++;
     buf_clear(&link->queue);
-    if (link->short_lives == 0) {
-        log_event(LOG_INFO, "peer_connected", "peer=%u address=\"%s:%u\"", link->options.peer,
-                  link->options.address.host, link->options.address.port);
+    const bool is_plain = link->options.tls == NULL || link->tries_plain;
+    link->tries_plain = false;
+    if (is_plain) {
+        become_connected(link);
+    } else {
+        begin_handshake(link);
     }
-    if (uv_read_start((uv_stream_t *)&link->socket, reserve, on_read) != 0) {
-        break_off(link, "cannot read");
-        return;
-    }
-    link->options.changed(link->options.context, link->options.peer, true);
 }
 
 /* Frames of a node without a number are for whoever is there, so a wrong node takes them. */
@@ -269,11 +392,15 @@ static void dial(uv_timer_t *timer)
 {
     struct peer_link *link = timer->data;
     link->state = LINK_DIALLING;
-    dialer_start(link->dialer, link->short_lives > 0);
+    dialer_start(link->dialer, link->short_lives > 0 || link->was_turned_down);
 }
 
 static void dial_later(struct peer_link *link)
 {
+    if (link->tries_plain) {
+        (void)uv_timer_start(&link->timer, dial, 0, 0);
+        return;
+    }
     const uint32_t wait_ms = link->backoff_ms;
     link->backoff_ms = wait_ms * 2 < BACKOFF_MAX_MS ? wait_ms * 2 : BACKOFF_MAX_MS;
     /* Jitter keeps nodes that lost each other at the same moment from dialling in step. */
@@ -330,7 +457,7 @@ void peer_link_close(struct peer_link *link)
 void peer_link_redial(struct peer_link *link)
 {
     /* Not after a connection that was closed: two nodes that reject each other would spin. */
-    if (link->failures == 0 || link->is_closing) {
+    if (link->failures == 0 || link->was_turned_down || link->is_closing) {
         return;
     }
     link->backoff_ms = BACKOFF_FIRST_MS; /* A dial that is under way may have come too early. */
@@ -389,6 +516,11 @@ bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out
     int size = (int)sizeof *out_address;
     return link->state == LINK_CONNECTED &&
            uv_tcp_getpeername(&link->socket, (struct sockaddr *)out_address, &size) == 0;
+}
+
+const char *peer_link_tls_host(const struct peer_link *link)
+{
+    return link->tls != NULL ? link->options.address.host : "";
 }
 
 struct peer_link_stats peer_link_stats(const struct peer_link *link)

@@ -15,6 +15,10 @@
  * The exception are short messages that a peer sends back when it cannot connect to us
  * (peer_input_send_back).
  *
+ * With TLS a link counts as connected once the peer has shown a node certificate for its host.
+ * Where the policy allows plain connections, a peer that hangs up on the first TLS message is taken
+ * for one without TLS, and the next dial is plain.
+ *
  * A peer that is gone without a word is noticed by TCP_USER_TIMEOUT: unacknowledged bytes for 3 s
  * break the connection.
  */
@@ -25,6 +29,7 @@
 #include "base/os/buf.h"
 #include "net/address.h"
 #include "net/loop.h"
+#include "net/tls_channel.h"
 #include "wire/frame.h"
 
 struct peer_link;
@@ -36,9 +41,10 @@ struct peer_link;
 #define PEER_BACK_SIZE_MAX 1024
 
 struct peer_link_options {
-    node_id peer;           /* From LINK_STRANGER_FIRST on: whoever is at that address. */
-    struct address address; /* Looked up anew for every dial: its numbers may change. */
-    size_t queue_size_max;  /* 0 = PEER_QUEUE_SIZE_MAX. */
+    node_id peer;                 /* From LINK_STRANGER_FIRST on: whoever is at that address. */
+    struct address address;       /* Looked up anew for every dial: its numbers may change. */
+    size_t queue_size_max;        /* 0 = PEER_QUEUE_SIZE_MAX. */
+    const struct tls_policy *tls; /* Borrowed; NULL = plain. */
     void *context;
     /* Go into each frame; NODE_NONE and 0 while this node has no number or cluster yet: then it
      * does not know others' numbers either, and speaks to whoever is there. */
@@ -73,6 +79,8 @@ void peer_link_end(struct peer_link *link);
 bool peer_link_is_connected(const struct peer_link *link);
 /* The address that it is connected to; false when it is not. */
 bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address);
+/* The host that the peer's certificate names; "" if the connection is plain. Borrowed. */
+const char *peer_link_tls_host(const struct peer_link *link);
 struct peer_link_stats peer_link_stats(const struct peer_link *link);
 
 #endif

@@ -15,6 +15,13 @@
     "-TOOBIG the pipeline does not fit into client-memory-max; this command and those behind it "  \
     "were not executed: read replies while sending, or send fewer commands at a time\r\n"
 
+#define RESP_NEEDS_TLS "-ERR this port requires TLS\r\n"
+#define HTTP_NEEDS_TLS                                                                             \
+    "HTTP/1.1 426 Upgrade Required\r\nUpgrade: TLS/1.2, HTTP/1.1\r\nConnection: upgrade, "         \
+    "close\r\n"                                                                                    \
+    "Content-Type: text/plain\r\nContent-Length: 37\r\n\r\n"                                       \
+    "this port requires TLS: use https://\n"
+
 void clients_wake(void *context, struct session *session)
 {
     (void)session;
@@ -170,6 +177,15 @@ struct connection_limits clients_limits(enum session_kind kind)
     return limits;
 }
 
+void clients_set_tls(struct listener_options *options,
+                     enum session_kind kind,
+                     const struct certificates *certificates)
+{
+    options->tls = certificates_policy(certificates);
+    options->tls_role = certificates->config->checks_clients ? TLS_ACCEPT_CERTIFIED : TLS_ACCEPT;
+    options->plain_refusal = bytes_of_text(kind == SESSION_HTTP ? HTTP_NEEDS_TLS : RESP_NEEDS_TLS);
+}
+
 static int open_door(struct server *server,
                      struct door *door,
                      const struct address *address,
@@ -186,6 +202,7 @@ static int open_door(struct server *server,
         .owner = clients_owner(door, opened),
         .budget = &server->client_memory,
     };
+    clients_set_tls(&options, door->kind, &server->certificates);
     options.limits.connections_max = door->connections_max;
     options.limits.idle_ms = server->config.idle_timeout_ms;
     return listener_new(server->loop, &options, &door->listener, error, error_size);

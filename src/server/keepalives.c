@@ -21,6 +21,8 @@ static bool make_target(const struct server *server,
         const struct frame frame = {.cluster_id = node_cluster_id(server->node),
                                     .from = node_self(server->node),
                                     .to = link->id};
+        const char *host = peer_link_tls_host(link->link);
+        memcpy(out_target->tls_host, host, strlen(host) + 1);
         out_target->frame_size = FRAME_HEADER_SIZE + buf_size(&body);
         Q_CHECK(out_target->frame_size <= sizeof out_target->frame);
         memcpy(out_target->frame + FRAME_HEADER_SIZE, buf_bytes(&body).data, buf_size(&body));
@@ -41,7 +43,8 @@ static void prepare(struct server *server)
         server->keepalive = keepalive_new(server->config.node.heartbeat_ms);
     }
     if (server->keepalive != NULL) {
-        keepalive_set_targets(server->keepalive, targets, count);
+        keepalive_set_targets(server->keepalive, server->certificates.policy.context, targets,
+                              count);
     }
     heap_free(targets);
 }

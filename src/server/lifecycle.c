@@ -148,6 +148,7 @@ static void on_signal(uv_signal_t *handle, int number)
     struct server *server = handle->data;
     switch (number) {
     case SIGHUP:
+        certificates_reload(&server->certificates);
         if (server->place.cell == 0) {
             server->hooks.reload(server->hooks.context);
         }
@@ -181,6 +182,7 @@ static void on_housekeeping(uv_timer_t *timer)
         tell_systemd(server);
     }
     storage_watch_reclaim(server);
+    certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {
         /* Readers that are slow, and not slow enough to be closed, must not keep it for ever. */
         budget_make_room(&server->client_memory);

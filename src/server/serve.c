@@ -41,7 +41,8 @@ static bool load(const struct invocation *invocation,
                         error_size);
 }
 
-/* SIGHUP: of all settings only the logging ones can change under way. */
+/* SIGHUP: of all settings only the logging ones can change under way. Each cell reloads its
+ * certificates itself. */
 static void reload(void *context)
 {
     struct options options;
@@ -188,6 +189,10 @@ static int run(struct invocation *invocation, const struct config *config)
     invocation->data_directory = config->data_directory;
     log_configure((enum log_level)config->log_level, config->log_json);
     log_memory(config);
+    if (config->is_insecure) {
+        log_event(LOG_WARN, "insecure", "reason=\"%s\"",
+                  "--insecure: ports may be reachable without TLS or without a password");
+    }
     allocator_configure(config->memory.size);
     struct process *process = NULL;
     char error[1024];
@@ -233,6 +238,10 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     if (profile_chosen(&options) != NULL && options_number(&options, "cells") > 1) {
         (void)fprintf(stderr, "quorate serve: cells: to the clients of a profile a process is one "
                               "node; leave --cells out\n");
+        goto out;
+    }
+    if (profile_chosen(&options) != NULL && options_is_set(&options, "tls-cert")) {
+        (void)fprintf(stderr, "quorate serve: tls-cert: the clients of a profile know no TLS\n");
         goto out;
     }
     if (profile_chosen(&options) != NULL && profile_chosen(&options)->run != NULL) {

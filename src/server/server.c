@@ -295,6 +295,9 @@ void server_stop_node(struct server *server)
 
 static int open_everything(struct server *server, char *error, size_t error_size)
 {
+    if (!certificates_open(&server->certificates, &server->config.tls, error, error_size)) {
+        return Q_EINVAL;
+    }
     int result =
         data_directory_open(server->config.data_directory, &server->directory, error, error_size);
     if (result != Q_OK) {
@@ -386,6 +389,7 @@ void server_free(struct server *server)
     loop_free(server->loop);
     directory_free(server->front.directory);
     peer_input_free(server->peer_input);
+    certificates_close(&server->certificates);
     if (server->has_directory) {
         data_directory_close(&server->directory);
     }

@@ -9,6 +9,7 @@
 #include "net/loop.h"
 #include "net/peer_input.h"
 #include "net/peer_link.h"
+#include "server/certificates.h"
 #include "server/data_directory.h"
 #include "server/exchange.h"
 #include "server/flush_thread.h"
@@ -53,6 +54,7 @@ struct server {
     struct config config;      /* Of this cell. */
     struct endpoint *endpoint; /* NULL = it is the only cell. */
     struct data_directory directory;
+    struct certificates certificates;
     struct loop *loop;
     struct log_thread *log_thread;
     struct files *files;
@@ -95,6 +97,10 @@ struct connection_owner clients_owner(
     void *context, void *(*open)(void *context, struct connection *connection, const char *peer));
 /* Of a listener for such sessions. */
 struct connection_limits clients_limits(enum session_kind kind);
+/* Makes a listener for such sessions follow the node's TLS settings. */
+void clients_set_tls(struct listener_options *options,
+                     enum session_kind kind,
+                     const struct certificates *certificates);
 /* For session_new, with the connection as its context. */
 void clients_wake(void *context, struct session *session);
 /* Opens them all, and has the node tell where they are. */
@@ -141,6 +147,9 @@ size_t clients_possible(size_t wanted, size_t cell_count);
 /* process_metrics.c */
 /* `context` is the server. */
 void server_print_process(void *context, struct buf *out);
+
+/* tls_metrics.c */
+void server_print_tls(struct server *server, struct buf *out);
 
 /* lifecycle.c: signals, orderly stop, systemd. */
 void server_close_handles(struct server *server);

@@ -162,8 +162,7 @@ struct tls_stream *tls_stream_new(struct tls_context *context,
                                   .role = role,
                                   .io = *io,
                                   .fd = -1};
-    BIO *bio = stream->ssl != NULL && SSL_set_app_data(stream->ssl, stream) == 1 &&
-                       (!dials(role) || expect_host(stream->ssl, host))
+    BIO *bio = stream->ssl != NULL && SSL_set_app_data(stream->ssl, stream) == 1
                    ? BIO_new(context->method)
                    : NULL;
     if (bio == NULL) {
@@ -180,6 +179,11 @@ struct tls_stream *tls_stream_new(struct tls_context *context,
         SSL_set_connect_state(stream->ssl);
     } else {
         SSL_set_accept_state(stream->ssl);
+    }
+    if (dials(role) && !expect_host(stream->ssl, host)) {
+        stream->has_ended = true;
+        stream->reason = EPROTO;
+        (void)snprintf(stream->error, sizeof stream->error, "its host name is not valid");
     }
     return stream;
 }
@@ -319,6 +323,11 @@ void tls_stream_shutdown(struct tls_stream *stream)
 bool tls_stream_has_ended(const struct tls_stream *stream)
 {
     return stream->has_ended;
+}
+
+bool tls_stream_was_closed(const struct tls_stream *stream)
+{
+    return stream->has_ended && stream->reason == 0;
 }
 
 const char *tls_stream_error(const struct tls_stream *stream)

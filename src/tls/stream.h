@@ -63,6 +63,8 @@ void tls_stream_shutdown(struct tls_stream *stream);
 
 /* Whether it has failed or was closed, perhaps behind what the last read returned. */
 bool tls_stream_has_ended(const struct tls_stream *stream);
+/* ... and whether that was an orderly end by the other side. */
+bool tls_stream_was_closed(const struct tls_stream *stream);
 /* After a failure: the cause, about the other side ("its certificate ..."). Borrowed. */
 const char *tls_stream_error(const struct tls_stream *stream);
 /* Whether a newer context accepts the certificate that the other side showed, expired or not. */

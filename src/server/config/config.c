@@ -79,7 +79,24 @@ static const struct option_spec specs[] = {
     {"advertise", OPTION_TEXT, false, "",
      "own peer address as it stands in --cluster; default --peer", 0, 0, NULL},
     {"insecure", OPTION_SWITCH, false, "false",
-     "allow addresses that others can reach, without TLS", 0, 0, NULL},
+     "allow addresses that others can reach, without TLS or without a password", 0, 0, NULL},
+    {"tls-cert", OPTION_PATH, false, "",
+     "PEM file with this node's certificate and its chain; switches TLS on for all ports", 0, 0,
+     NULL},
+    {"tls-key", OPTION_PATH, false, "", "PEM file with its private key", 0, 0, NULL},
+    {"tls-ca", OPTION_PATH, false, "",
+     "PEM file with the CAs that sign the certificates of nodes and clients; all three files are "
+     "reloaded when they change",
+     0, 0, NULL},
+    {"tls-mode", OPTION_CHOICE, false, "required",
+     "optional: each port also serves plain connections, while a cluster moves to TLS", 0, 0,
+     "required|optional"},
+    {"tls-client-auth", OPTION_SWITCH, false, "false",
+     "Redis and HTTP clients must show a certificate too", 0, 0, NULL},
+    {"tls-peer-names", OPTION_TEXT, false, "",
+     "names, *.DOMAIN or IP addresses, with commas, of which a peer's certificate needs one; "
+     "empty: any node certificate of the CAs",
+     0, 0, NULL},
     {"admin-password-file", OPTION_PATH, false, "",
      "file with the first password of the user admin: a cluster without users gets that user, and "
      "serves nobody who does not log in; the same on each node",
@@ -361,11 +378,12 @@ static bool check_address(const struct options *options,
     if (!can_listen(name, address, error, size) || !address_resolve(address, &where)) {
         return false;
     }
-    if (!address_is_loopback(&where) && !options_switch(options, "insecure")) {
+    const char *missing = tls_config_exposure(options, strcmp(name, "peer") == 0);
+    if (!address_is_loopback(&where) && missing != NULL && !options_switch(options, "insecure")) {
         (void)snprintf(error, size,
                        "%s: others can reach %.200s:%u, and anybody who can may read and change "
-                       "everything; say --insecure if that is meant",
-                       name, address->host, (unsigned)address->port);
+                       "everything; %s, or say --insecure if that is meant",
+                       name, address->host, (unsigned)address->port, missing);
         return false;
     }
     return true;
@@ -580,6 +598,7 @@ bool config_from_options(struct options *options,
         !probe_name_check(options_text(options, "probe-socket"), error, error_size) ||
         !read_cluster(options, &config.node, error, error_size) ||
         !read_contacts(options, &config.node, error, error_size) ||
+        !tls_config_read(options, config.node.self, &config.tls, error, error_size) ||
         !read_admin_password(options, &config, error, error_size) ||
         !read_listeners(options, &config, error, error_size) ||
         !read_native_http(options, &config, error, error_size)) {
@@ -600,6 +619,7 @@ bool config_from_options(struct options *options,
     config.client_memory_max = options_number(options, "client-memory-max");
     config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
     config.slow_log_us = options_number(options, "slow-log-us");
+    config.is_insecure = options_switch(options, "insecure");
     config.skips_auth = options_switch(options, "skip-auth");
     (void)snprintf(config.probe_socket, sizeof config.probe_socket, "%s",
                    options_text(options, "probe-socket"));

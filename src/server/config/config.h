@@ -9,6 +9,7 @@
 #include "server/config/listener_config.h"
 #include "server/config/memory_budget.h"
 #include "server/config/options.h"
+#include "server/config/tls_config.h"
 
 /* Exit codes of every command (docs/reference/cli.md). */
 enum exit_code {
@@ -49,6 +50,8 @@ struct config {
     struct http_door_config http[HTTP_DOORS_MAX];
     size_t http_count;
     struct address peer;
+    struct tls_config tls;
+    bool is_insecure;         /* --insecure was given. */
     struct node_options node; /* All but the seed. */
     uint8_t partition_size;   /* See struct front. */
     bool starts_over;         /* See struct profile. */

@@ -22,6 +22,7 @@ struct waiting {
     struct http_dialect dialect; /* First, so that a session's dialect is its struct waiting. */
     struct env env;              /* A clock. */
     struct front front;
+    struct certificates certificates;
     struct loop *loop;
     struct listener *listener; /* NULL when the address is taken. */
     uv_signal_t signals[2];
@@ -88,11 +89,13 @@ static void open_waiting(struct waiting *waiting, const struct config *config)
     waiting->loop = loop_new(&(struct loop_owner){waiting, no_turn, no_deadline});
     struct config *first = heap_alloc(sizeof *first);
     cell_config_make(config, 0, first);
-    const struct listener_options options = {.address = first->http[0].listen,
-                                             .limits = connection_limits_default(),
-                                             .owner = clients_owner(waiting, opened)};
+    struct listener_options options = {.address = first->http[0].listen,
+                                       .limits = connection_limits_default(),
+                                       .owner = clients_owner(waiting, opened)};
     char error[256];
-    if (first->http_count > 0 && first->http[0].dialect == &http_native) {
+    if (certificates_open(&waiting->certificates, &config->tls, error, sizeof error) &&
+        first->http_count > 0 && first->http[0].dialect == &http_native) {
+        clients_set_tls(&options, SESSION_HTTP, &waiting->certificates);
         /* Without it the log still says everything. */
         (void)listener_new(waiting->loop, &options, &waiting->listener, error, sizeof error);
     }
@@ -131,6 +134,7 @@ static void wait_and_heal(struct waiting *waiting, const struct config *config)
         if (!is_fine && bad_looks++ % LOG_EVERY == 0) {
             log_event(LOG_ERROR, "damaged", "reason=\"%s\"", waiting->why);
         }
+        certificates_watch(&waiting->certificates);
         serve_until_next_look(waiting);
     }
 }
@@ -155,6 +159,7 @@ int damage_heal(const struct config *config, char *error, size_t error_size)
         uv_close((uv_handle_t *)&waiting->signals[i], NULL);
     }
     loop_free(waiting->loop);
+    certificates_close(&waiting->certificates);
     heap_free(waiting);
     data_directory_close(&directory);
     return is_stopping ? Q_EAGAIN : Q_OK;

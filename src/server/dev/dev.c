@@ -7,11 +7,13 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/os/clock.h"
+#include "cli/cli_tls.h"
 #include "compat/ring/cli/ring_client.h"
 #include "net/address.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
 #include "server/dev/dev_child.h"
+#include "server/dev/dev_tls.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -44,6 +46,8 @@ static const struct option_spec specs[] = {
     {"profile", OPTION_CHOICE, false, "",
      "run the servers of an older system instead; ring: the four of " RING_NODES_FILE, 0, 0,
      "ring"},
+    {"tls", OPTION_SWITCH, false, "false", "use TLS on all ports; the CA is DIR/certs/ca.crt", 0, 0,
+     NULL},
     {"throw-away", OPTION_SWITCH, false, "false",
      "remove the data at the end; without --dir in a temporary directory", 0, 0, NULL},
     {"no-restart", OPTION_SWITCH, false, "false", "leave a node that died alone", 0, 0, NULL},
@@ -73,6 +77,8 @@ struct dev {
     size_t count;
     char program[PATH_MAX];
     char cluster[CLUSTER_SIZE];
+    char certs[PATH_MAX]; /* With --tls. */
+    bool had_certs;       /* Before this run: --throw-away leaves them. */
     struct dev_launch launch;
     struct ring_servers servers; /* With --profile ring. */
     bool throws_away;
@@ -254,6 +260,24 @@ static bool plan(struct dev *dev, const struct options *options)
     return check_ports(dev);
 }
 
+/* After plan. */
+static bool plan_tls(struct dev *dev, const struct options *options)
+{
+    char error[700] = "--tls: the clients of a profile know no TLS";
+    if (!options_switch(options, "tls")) {
+        /* QUORATE_TLS_CA may be meant for another cluster. */
+        return cli_tls_configure(&(struct cli_tls){.use = CLI_TLS_OFF}, error, sizeof error);
+    }
+    path_in(dev, DEV_TLS_DIRECTORY, dev->certs);
+    dev->launch.certs = dev->certs;
+    dev->had_certs = access(dev->certs, F_OK) == 0;
+    if (dev->launch.profile != NULL || !dev_tls_prepare(dev->certs, error, sizeof error)) {
+        (void)fprintf(stderr, "quorate dev: %s\n", error);
+        return false;
+    }
+    return true;
+}
+
 static bool start_child(struct dev *dev, struct dev_child *child)
 {
     char error[400];
@@ -310,8 +334,18 @@ static void announce(struct dev *dev)
                          dev->children[i].directory);
             continue;
         }
+        if (dev->launch.certs != NULL) {
+            (void)printf("node %u: redis-cli -p %u --tls --cacert %s/ca.crt | https://127.0.0.1:%u "
+                         "| log %s/log\n",
+                         dev->children[i].number, port, dev->certs, port + 1,
+                         dev->children[i].directory);
+            continue;
+        }
         (void)printf("node %u: redis-cli -p %u | http://127.0.0.1:%u | log %s/log\n",
                      dev->children[i].number, port, port + 1, dev->children[i].directory);
+    }
+    if (dev->launch.certs != NULL) {
+        (void)printf("for the other commands: export QUORATE_TLS_CA=%s/ca.crt\n", dev->certs);
     }
     (void)printf("%s\n", dev->ready_fd >= 0 ? "`quorate dev stop` with this --dir ends it."
                                             : "Ctrl-C stops all.");
@@ -432,6 +466,9 @@ static void throw_away(const struct dev *dev)
     if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS) != 0) {
         (void)fail("remove", path);
     }
+    if (dev->launch.certs != NULL && !dev->had_certs) {
+        dev_tls_remove(dev->certs);
+    }
     path_in(dev, PID_FILE, path);
     (void)unlink(path);
     (void)rmdir(dev->directory); /* Not empty: then it is not ours to remove. */
@@ -536,7 +573,7 @@ static int start(struct dev *dev, const struct options *options)
         }
         return EXIT_ERROR;
     }
-    if (!read_profile(dev, options) || !plan(dev, options)) {
+    if (!read_profile(dev, options) || !plan(dev, options) || !plan_tls(dev, options)) {
         return EXIT_ERROR;
     }
     if (options_switch(options, "detach")) {

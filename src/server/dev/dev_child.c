@@ -108,7 +108,7 @@ static bool spawn(struct dev_child *child,
     return true;
 }
 
-#define OWN_WORDS 5
+#define OWN_WORDS 8
 typedef char own_word[PATH_MAX + 32];
 
 /* What `serve` is told of this child. Returns the number of words. */
@@ -129,6 +129,12 @@ static size_t write_words(const struct dev_child *child,
     (void)snprintf(words[2], sizeof words[2], "--http=127.0.0.1:%u", child->port + 1U);
     (void)snprintf(words[3], sizeof words[3], "--peer=127.0.0.1:%u", child->port + 2U);
     (void)snprintf(words[4], sizeof words[4], "--cluster=%s", launch->cluster);
+    if (launch->certs == NULL) {
+        return 5;
+    }
+    (void)snprintf(words[5], sizeof words[5], "--tls-ca=%s/ca.crt", launch->certs);
+    (void)snprintf(words[6], sizeof words[6], "--tls-cert=%s/node.crt", launch->certs);
+    (void)snprintf(words[7], sizeof words[7], "--tls-key=%s/node.key", launch->certs);
     return OWN_WORDS;
 }
 

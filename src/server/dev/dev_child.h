@@ -29,6 +29,7 @@ struct dev_launch {
     const char *program; /* Path of this program. */
     const char *cluster; /* The list of peer addresses. */
     const char *profile; /* NULL = none. */
+    const char *certs;   /* Directory of the certificates (dev_tls.h); NULL = plain. */
     char *const *flags;  /* Passed on to serve. */
     size_t flag_count;
     size_t memory_split; /* Nodes that share the memory budget; 0 = `flags` say it. */

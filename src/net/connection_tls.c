@@ -1,0 +1,158 @@
+/* The TLS side of an accepted connection: telling TLS from plain, the handshake and its limits.
+ *
+ * The first byte decides, so one port can serve both while a cluster moves to TLS, and a plain
+ * client of a port that requires TLS is told so in its own protocol.
+ */
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "net/listener_private.h"
+
+/* A refused peer dials again and again, and anybody may connect. */
+#define LOG_EVERY_MS 5000
+
+static void note_failure(struct connection *connection, const char *reason)
+{
+    struct listener *listener = connection->listener;
+    const uint64_t now_ms = clock_monotonic_ms();
+    listener->stats.tls_failed++;
+    if (now_ms < listener->tls_log_at_ms) {
+        return;
+    }
+    listener->tls_log_at_ms = now_ms + LOG_EVERY_MS;
+    char from[ADDRESS_TEXT_SIZE_MAX];
+    connection_print_peer(connection, from);
+    log_event(LOG_WARN, "tls_refused", "from=%s port=%u reason=\"%s\"", from,
+              (unsigned)listener->port, reason);
+}
+
+static void start_clock(struct connection *connection)
+{
+    if (list_is_empty(&connection->handshake_link)) {
+        connection->handshake_by_ms =
+            clock_monotonic_ms() + connection->listener->options.limits.handshake_ms;
+        list_append(&connection->listener->handshakes, &connection->handshake_link);
+    }
+}
+
+void connection_tls_begin(struct connection *connection)
+{
+    struct listener *listener = connection->listener;
+    connection->is_undecided = true;
+    if (listener->ciphertext == NULL) {
+        listener->ciphertext = heap_alloc_raw(listener->options.limits.read_size);
+    }
+    /* Where plain clients are welcome, one of them may stay silent for as long as it likes. */
+    if (!listener->options.tls->allows_plain) {
+        start_clock(connection);
+    }
+}
+
+void connection_tls_end(struct connection *connection)
+{
+    list_remove(&connection->handshake_link);
+    if (connection->is_plain) {
+        connection->is_plain = false;
+        connection->listener->stats.plain--;
+    }
+}
+
+/* False: it was refused. */
+static bool decide(struct connection *connection, uint8_t first_byte)
+{
+    struct listener *listener = connection->listener;
+    const struct listener_options *options = &listener->options;
+    if (first_byte == TLS_FIRST_BYTE) {
+        connection->tls = tls_channel_new(options->tls, options->tls_role, NULL);
+        start_clock(connection);
+    } else if (options->tls->allows_plain) {
+        connection->is_plain = true;
+        listener->stats.plain++;
+    } else {
+        note_failure(connection, "it does not speak TLS");
+        connection_dismiss(connection, options->plain_refusal);
+        return false;
+    }
+    connection->is_undecided = false;
+    return true;
+}
+
+/* The first read of a plain client went to the listener's buffer. */
+static void pass_on(struct connection *connection, struct bytes input)
+{
+    while (input.size > 0 && connection->session != NULL) {
+        const uv_buf_t room = connection_reserve_input(connection);
+        const size_t size = input.size < room.len ? input.size : room.len;
+        memcpy(room.base, input.data, size);
+        input = bytes_of(input.data + size, input.size - size);
+        connection_take_input(connection, (ssize_t)size);
+    }
+}
+
+static void decrypt(struct connection *connection)
+{
+    struct tls_stream *stream = connection->tls->stream;
+    for (bool has_more = true; has_more && connection->session != NULL;) {
+        const uv_buf_t room = connection_reserve_input(connection);
+        const ssize_t size = tls_stream_read(stream, (uint8_t *)room.base, room.len);
+        has_more = size == (ssize_t)room.len;
+        connection_take_input(connection, size > 0 ? size : 0);
+    }
+    if (connection->session != NULL && tls_stream_has_ended(stream)) {
+        connection_take_input(connection, tls_stream_was_closed(stream) ? UV_EOF : UV_EPROTO);
+    }
+}
+
+void connection_tls_input(struct connection *connection, struct bytes input)
+{
+    if (connection->is_undecided && !decide(connection, input.data[0])) {
+        return;
+    }
+    struct tls_channel *tls = connection->tls;
+    if (tls == NULL) {
+        pass_on(connection, input);
+        return;
+    }
+    if (!tls_channel_feed(tls, input)) {
+        note_failure(connection, tls_stream_error(tls->stream));
+        connection_dismiss(connection, bytes_of_text(""));
+        return;
+    }
+    connection_wake(connection);
+    if (tls->is_established) {
+        list_remove(&connection->handshake_link);
+        decrypt(connection);
+    }
+}
+
+bool connection_tls_check(struct connection *connection, uint64_t now_ms)
+{
+    struct listener *listener = connection->listener;
+    if (!list_is_empty(&connection->handshake_link) && now_ms >= connection->handshake_by_ms) {
+        note_failure(connection, "the handshake took too long");
+        return false;
+    }
+    if (connection->tls == NULL || listener->options.tls_role == TLS_ACCEPT ||
+        connection->tls->generation == listener->options.tls->generation ||
+        listener->revalidations_left == 0) {
+        return true;
+    }
+    listener->revalidations_left--;
+    if (!tls_channel_revalidate(connection->tls, listener->options.tls)) {
+        note_failure(connection, "its CA is no longer trusted");
+        return false;
+    }
+    return true;
+}
+
+bool connection_tls_evict(struct listener *listener)
+{
+    struct list *oldest = list_first(&listener->handshakes);
+    if (oldest == NULL) {
+        return false;
+    }
+    struct connection *connection = LIST_ITEM(oldest, struct connection, handshake_link);
+    note_failure(connection, "its handshake was not done when its place was needed");
+    connection_close(connection);
+    return true;
+}
