@@ -149,6 +149,12 @@ bench-churn: ## CPU time of collections under churn, mass expiry and large delet
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/churn.py
 
+.PHONY: bench-tls
+bench-tls: ## plain and TLS rates of three nodes, beside those of Redis (ARGS=--help)
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/tls.py $(ARGS)
+
 .PHONY: bench-overload
 bench-overload: ## 1 MiB writes, a million arguments and long pipelines: errors, elections, memory
 	@scripts/install_deps.sh test

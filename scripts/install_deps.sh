@@ -37,7 +37,7 @@ test_packages=(
     libcmocka-dev clang "${clang_packages[@]}" clang-format clang-tidy binutils lld chromium
     flake8 mypy shellcheck git patch
     python3 python3-redis python3-thrift thrift-compiler
-    redis-server redis-tools libhiredis-dev nodejs npm curl
+    redis-server redis-tools libhiredis-dev nodejs npm curl openssl
     ruby-redis libredis-perl php-cli php-redis
     strace iproute2 e2fsprogs util-linux mount procps python3-yaml systemd
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
