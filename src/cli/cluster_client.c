@@ -212,12 +212,11 @@ static int append_json(const char *text, size_t size, void *out)
     return 0;
 }
 
-enum cli_exit cluster_change(const struct cluster_client *client,
-                             const char *method,
-                             const char *path,
-                             json_t *body,
-                             uint64_t *out_id,
-                             uint64_t *out_version)
+int cluster_ask(const struct cluster_client *client,
+                const char *method,
+                const char *path,
+                json_t *body,
+                json_t **out_answer)
 {
     struct buf text = {0};
     if (body != NULL) {
@@ -234,23 +233,46 @@ enum cli_exit cluster_change(const struct cluster_client *client,
     const int result = http_call(&call, &answer, error, sizeof error);
     buf_deinit(&text);
     if (result != Q_OK) {
-        /* Whoever was reached may have begun. */
-        const bool is_sent = result != Q_EINVAL && result != Q_EUNAVAILABLE;
-        cluster_complain(client, "%s%s", error,
-                         is_sent
-                             ? "; it may or may not take effect: look with `quorate member list` "
+        *out_answer = json_pack("{s:o}", "message", json_string_nocheck(error));
+        return result;
+    }
+    *out_answer = take_object(&answer);
+    return answer.status;
+}
+
+enum cli_exit cluster_complain_of(const struct cluster_client *client,
+                                  int status,
+                                  const json_t *answer)
+{
+    if (status > 0) {
+        complain_of_answer(client, status, answer);
+        return status == 504 ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
+    }
+    /* Whoever was reached may have begun. */
+    const bool is_sent = status != Q_EINVAL && status != Q_EUNAVAILABLE;
+    char unused[24];
+    cluster_complain(client, "%s%s", cluster_field(answer, "message", unused),
+                     is_sent ? "; it may or may not take effect: look with `quorate member list` "
                                "or `quorate keyspace list`"
                              : "");
-        return is_sent ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
+    return is_sent ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
+}
+
+enum cli_exit cluster_change(const struct cluster_client *client,
+                             const char *method,
+                             const char *path,
+                             json_t *body,
+                             uint64_t *out_id,
+                             uint64_t *out_version)
+{
+    json_t *json = NULL;
+    const int status = cluster_ask(client, method, path, body, &json);
+    const enum cli_exit code =
+        status == 200 && json != NULL ? CLI_OK : cluster_complain_of(client, status, json);
+    if (code == CLI_OK) {
+        *out_id = (uint64_t)cluster_number(json, "id");
+        *out_version = (uint64_t)cluster_number(json, "version");
     }
-    json_t *json = take_object(&answer);
-    if (answer.status != 200 || json == NULL) {
-        complain_of_answer(client, answer.status, json);
-        json_decref(json);
-        return answer.status == 504 ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
-    }
-    *out_id = (uint64_t)cluster_number(json, "id");
-    *out_version = (uint64_t)cluster_number(json, "version");
     json_decref(json);
-    return CLI_OK;
+    return code;
 }

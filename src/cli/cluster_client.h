@@ -41,6 +41,18 @@ bool cluster_keyspace_name(const struct cluster_client *client,
                            const char *text,
                            char out_name[KEYSPACE_NAME_SIZE]);
 
+/* One request, silently; takes over `body`, which may be NULL. Returns the HTTP status, or the
+ * error of http_call. The caller owns *out_answer, an object or NULL. */
+int cluster_ask(const struct cluster_client *client,
+                const char *method,
+                const char *path,
+                json_t *body,
+                json_t **out_answer);
+/* Says why that has failed, and returns the exit code for a change that has. */
+enum cli_exit cluster_complain_of(const struct cluster_client *client,
+                                  int status,
+                                  const json_t *answer);
+
 /* Asks for a change; takes over `body`, which may be NULL. CLI_OK; else a sentence was printed.
  * `out_id` and `out_version` are of the answer. */
 enum cli_exit cluster_change(const struct cluster_client *client,

@@ -2,8 +2,11 @@
 
 #include "base/base64.h"
 #include "base/text.h"
+#include "cli/text_file.h"
 
 #include <stdlib.h>
+
+static bool is_suspended;
 
 /* `$(cat FILE)` keeps the byte order mark and the CR of a file from Windows. They were dropped
  * when the password was set from that file. */
@@ -28,11 +31,30 @@ static void set_variable(const char *name, struct bytes value)
     buf_deinit(&text);
 }
 
+bool credentials_load(char *error, size_t error_size)
+{
+    if (get_variable(CREDENTIALS_PASSWORD_FILE).size == 0) {
+        return true;
+    }
+    if (get_variable(CREDENTIALS_PASSWORD).size > 0) {
+        (void)snprintf(error, error_size, CREDENTIALS_PASSWORD " is set too; unset one of them");
+        return false;
+    }
+    struct buf password = {0};
+    const bool is_read =
+        text_file_read_secret(getenv(CREDENTIALS_PASSWORD_FILE), &password, error, error_size);
+    /* /proc shows only the environment that a process was started with. */
+    set_variable(CREDENTIALS_PASSWORD, buf_bytes(&password));
+    (void)unsetenv(CREDENTIALS_PASSWORD_FILE);
+    buf_deinit(&password);
+    return is_read;
+}
+
 bool credentials_command(struct bytes out_words[3])
 {
     const struct bytes user = get_variable(CREDENTIALS_USER);
     const struct bytes password = get_variable(CREDENTIALS_PASSWORD);
-    if (user.size == 0 && password.size == 0) {
+    if (is_suspended || (user.size == 0 && password.size == 0)) {
         return false;
     }
     out_words[0] = bytes_of_text("AUTH");
@@ -68,4 +90,9 @@ void credentials_replace(struct bytes user, struct bytes password)
 {
     set_variable(CREDENTIALS_USER, user);
     set_variable(CREDENTIALS_PASSWORD, password);
+}
+
+void credentials_suspend(bool suspends)
+{
+    is_suspended = suspends;
 }

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "cli/admin/doctor_time.h"
 #include "cli/admin/upgrade.h"
+#include "cli/admin/user.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
 #include "cli/member_addresses.h"
@@ -518,6 +519,15 @@ static void check_upgrade(struct doctor *doctor, const json_t *status)
     }
 }
 
+static void check_access(struct doctor *doctor)
+{
+    if (user_default_is_open(doctor->client)) {
+        find(doctor, 0, "access", WORTH_KNOWING,
+             "the cluster is open to all who can reach it: the user default needs no password; "
+             "see docs/guide/users.md");
+    }
+}
+
 /* ---- all of it ---- */
 
 static const char *text_of(const json_t *finding, const char *name)
@@ -561,6 +571,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     check_cluster(&doctor, status);
     check_sharding(&doctor, status);
     check_upgrade(&doctor, status);
+    check_access(&doctor);
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));
     }

@@ -1,5 +1,6 @@
 #include "cli/admin/user.h"
 
+#include "cli/credentials.h"
 #include "cli/terminal.h"
 #include "cli/text_file.h"
 
@@ -9,20 +10,36 @@
 #define USERS_PATH "/v1/cluster/users"
 #define ROW_FORMAT "%-16s %-5s %-9s %-12s %-20s %s\n"
 
+static bool has_no_keyspace(const json_t *user)
+{
+    const json_t *keyspaces = json_object_get(user, "keyspaces");
+    return json_is_array(keyspaces) && json_array_size(keyspaces) == 0;
+}
+
 static void print_user(const struct cluster_client *client, const json_t *user)
 {
     char count[24];
     char unused[24];
-    const char *keys = cluster_field(user, "keys", unused);
+    const char *patterns = cluster_field(user, "keys", unused);
+    const json_t *keyspaces = json_object_get(user, "keyspaces");
+    struct buf keys = {0};
+    buf_append_text(&keys, patterns[0] != '\0' ? patterns : "-");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const char *name = json_string_value(json_array_get(keyspaces, i));
+        buf_append_format(&keys, " keyspace=%s", name != NULL ? name : "");
+    }
+    buf_append_text(&keys, has_no_keyspace(user) ? " resetkeyspaces" : "");
+    buf_append(&keys, bytes_of("", 1));
     struct buf row = {0};
     buf_append_format(
         &row, client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : ROW_FORMAT,
         cluster_field(user, "name", unused), cluster_truth(user, "enabled") ? "on" : "off",
         cluster_truth(user, "nopass") ? "nopass" : cluster_field(user, "passwords", count),
-        cluster_field(user, "level", unused), keys[0] != '\0' ? keys : "-",
+        cluster_field(user, "level", unused), (const char *)buf_bytes(&keys).data,
         cluster_field(user, "commands", unused));
     terminal_write(client->out, buf_bytes(&row), TERMINAL_MESSAGE);
     buf_deinit(&row);
+    buf_deinit(&keys);
 }
 
 /* NULL, or what is wrong. */
@@ -68,22 +85,58 @@ static const char *add_passwords(json_t *rules, FILE *in)
     return reader.problem != NULL ? reader.problem : mistake;
 }
 
+/* What keeps the user from working. */
+static void explain_limits(const struct cluster_client *client, const json_t *user)
+{
+    char unused[24];
+    const char *name = cluster_field(user, "name", unused);
+    if (!cluster_truth(user, "enabled")) {
+        cluster_complain(client, "note: %s cannot log in: it is off; the rule `on` enables it",
+                         name);
+    } else if (!cluster_truth(user, "nopass") && cluster_number(user, "passwords") == 0) {
+        cluster_complain(client, "note: %s cannot log in: it has no password; see --password-stdin",
+                         name);
+    }
+    if (strchr(cluster_field(user, "commands", unused), '+') == NULL) {
+        cluster_complain(client, "note: %s has no commands; grant some, as with `~* +@read`", name);
+    } else if (has_no_keyspace(user)) {
+        cluster_complain(client, "note: %s has no keyspace; grant one with `keyspace=NAME`", name);
+    }
+}
+
+static bool switches_off(const json_t *body)
+{
+    const json_t *rules = json_object_get(body, "rules");
+    bool is_off = false;
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        is_off |=
+            bytes_equal_word(bytes_of_text(json_string_value(json_array_get(rules, i))), "OFF");
+    }
+    return is_off;
+}
+
 /* Takes over `body`; without one the user is deleted. */
 static enum cli_exit change(const struct cluster_client *client, const char *name, json_t *body)
 {
     const bool deletes = body == NULL;
     char path[128];
-    uint64_t unused = 0;
-    uint64_t version = 0;
+    const bool is_meant_off = switches_off(body);
     (void)snprintf(path, sizeof path, USERS_PATH "/%s", name);
-    const enum cli_exit code =
-        cluster_change(client, deletes ? "DELETE" : "PATCH", path, body, &unused, &version);
+    json_t *answer = NULL;
+    const int status = cluster_ask(client, deletes ? "DELETE" : "PATCH", path, body, &answer);
+    const enum cli_exit code = status == 200 ? CLI_OK : cluster_complain_of(client, status, answer);
+    const int64_t version = cluster_number(answer, "version");
+    const json_t *user = json_object_get(answer, "user"); /* 0.1.0 does not tell. */
     if (code == CLI_OK && client->output == CLI_JSON) {
         (void)fprintf(client->out, "{\"name\": \"%s\", \"version\": %llu}\n", name,
                       (unsigned long long)version);
     } else if (code == CLI_OK && client->output == CLI_TABLE) {
         (void)fprintf(client->out, "user %s is %s\n", name, deletes ? "deleted" : "set");
     }
+    if (user != NULL && !is_meant_off) {
+        explain_limits(client, user);
+    }
+    json_decref(answer);
     return code;
 }
 
@@ -133,4 +186,14 @@ enum cli_exit user_set(const struct cluster_client *client,
 enum cli_exit user_delete(const struct cluster_client *client, const char *name)
 {
     return change(client, name, NULL);
+}
+
+bool user_default_is_open(const struct cluster_client *client)
+{
+    json_t *answer = NULL;
+    credentials_suspend(true);
+    const int status = cluster_ask(client, "GET", "/status", NULL, &answer);
+    credentials_suspend(false);
+    json_decref(answer);
+    return status == 200 || status == 403; /* 403: it is admitted, and lacks INFO. */
 }

@@ -8,6 +8,8 @@
 #include "core/cluster/map.h"
 #include "server/config/options_private.h"
 
+#include <stdlib.h>
+
 #define URL_VARIABLE "QUORATE_URL"
 #define ERROR_SIZE   600
 
@@ -90,8 +92,8 @@ static bool read_host(const struct options *options,
 static void use_login(const struct options *options, struct url *url)
 {
     const char *user = options_variable(options, CREDENTIALS_USER);
-    const char *password = options_variable(options, CREDENTIALS_PASSWORD);
-    if (password == NULL) {
+    const char *password = getenv(CREDENTIALS_PASSWORD); /* It may be that of a file. */
+    if (password == NULL || password[0] == '\0') {
         url_take_user_as_password(url);
     }
     if (url->user[0] == '\0' && !url->has_password) {
@@ -161,6 +163,10 @@ static bool read_all(struct options *options, const char *operand, struct cluste
 {
     char error[ERROR_SIZE];
     const struct source source = choose_source(options, operand);
+    if (!credentials_load(error, sizeof error)) {
+        complain(options, CREDENTIALS_PASSWORD_FILE, error);
+        return false;
+    }
     if (cluster_options_has(options, "url") && older_flag(options, operand).text != NULL) {
         complain(options, source.name, "--url names the cluster already; give one of the two");
         return false;
