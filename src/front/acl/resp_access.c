@@ -120,11 +120,10 @@ static bool has_database(const struct node *node, const struct user *user, int64
     return user_has_keyspace(user, keyspace != NULL ? keyspace : &future);
 }
 
-static bool refuse_database(const struct call *call, int64_t number)
+static bool refuse_keyspace(const struct call *call, const char *which)
 {
     resp_print_error_format(call->out, "NOPERM",
-                            "this user has no permissions to access the keyspace of database %lld",
-                            (long long)number);
+                            "this user has no permissions to access %s keyspace", which);
     return false;
 }
 
@@ -136,7 +135,7 @@ static bool has_selected_keyspace(const struct call *call, const struct user *us
     /* One that is gone may be replaced by whatever has its number. */
     return (keyspace != NULL ? user_has_keyspace(user, keyspace)
                              : has_database(node, user, resp->keyspace_number)) ||
-           refuse_database(call, resp->keyspace_number);
+           refuse_keyspace(call, "the selected");
 }
 
 /* What Q.EXPLAIN asks about is checked by resp_access_has_keys. */
@@ -149,13 +148,15 @@ static bool uses_keyspace(const struct command *command)
 
 static bool has_keyspace(const struct call *call, const struct user *user)
 {
-    int64_t number = 0;
-    if (call->command->id == CMD_SELECT && call->arg_count == 2 &&
-        bytes_to_int64(call->args[1], &number)) {
-        return has_database(call->resp->session->front->node, user, number) ||
-               refuse_database(call, number);
+    if (call->command->id != CMD_SELECT || call->arg_count != 2) {
+        return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
     }
-    return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
+    const struct node *node = call->resp->session->front->node;
+    int64_t number = 0;
+    const bool has_it = bytes_to_int64(call->args[1], &number)
+                            ? has_database(node, user, number)
+                            : user_has_keyspace(user, node_keyspace_by_name(node, call->args[1]));
+    return has_it || refuse_keyspace(call, "that");
 }
 
 /* ---- commands that tell of keys which they do not name ---- */
