@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/backup/backup_users.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -321,6 +322,9 @@ static json_t *make_manifest(const struct backup *backup)
     (void)json_object_set_new(json, "began_ms", json_integer((json_int_t)backup->began_ms));
     (void)json_object_set_new(json, "cut_ms", json_integer((json_int_t)backup->cut_ms));
     (void)json_object_set_new(json, "keyspaces", keyspaces);
+    if (backup->users != NULL) {
+        (void)json_object_set(json, "users", backup->users);
+    }
     return json;
 }
 
@@ -337,6 +341,8 @@ static void print_result(const struct backup *backup, const char *path)
         (void)json_object_set_new(json, "directory", json_string(path));
         (void)json_object_set_new(json, "shards", json_integer((json_int_t)backup->shard_count));
         (void)json_object_set_new(json, "keys", json_integer((json_int_t)keys));
+        (void)json_object_set_new(json, "users",
+                                  json_integer((json_int_t)json_array_size(backup->users)));
         (void)json_object_set_new(json, "fetched", json_integer((json_int_t)backup->fetched));
         (void)json_object_set_new(json, "reused", json_integer((json_int_t)backup->reused));
         (void)json_object_set_new(json, "ms", json_integer((json_int_t)ms));
@@ -354,6 +360,10 @@ static void print_result(const struct backup *backup, const char *path)
                       path, (unsigned long long)keys, backup->shard_count,
                       (double)backup->fetched / mebibyte, (double)backup->reused / mebibyte,
                       (double)ms / 1000);
+        if (json_array_size(backup->users) > 0) {
+            (void)fprintf(client->out, "it holds %zu users with the hashes of their passwords\n",
+                          json_array_size(backup->users));
+        }
     }
 }
 
@@ -361,7 +371,9 @@ static void print_result(const struct backup *backup, const char *path)
 
 static bool copy_all(struct backup *backup)
 {
-    if (!cut_all(backup)) {
+    const struct backup_request *request = backup->request;
+    const bool has_users = !request->skips_users && request->keyspace == NULL;
+    if ((has_users && !backup_users_fetch(&request->client, &backup->users)) || !cut_all(backup)) {
         return false;
     }
     backup->renew_at_ms = clock_monotonic_ms();
@@ -411,6 +423,7 @@ enum cli_exit backup_run(const struct backup_request *request)
     forget_shards(&backup);
     close_target(&target, is_complete);
     backup_old_close(&backup.old);
+    json_decref(backup.users);
     cut_client_deinit(&backup.cuts);
     return is_complete ? CLI_OK : CLI_ERROR;
 }

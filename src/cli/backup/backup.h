@@ -16,6 +16,7 @@ struct backup_request {
     const char *directory;
     const char *since;    /* An earlier backup; NULL = none. */
     const char *keyspace; /* NULL = all. */
+    bool skips_users;     /* As always with `keyspace`. */
 };
 
 enum cli_exit backup_run(const struct backup_request *request);
@@ -38,6 +39,7 @@ struct backup {
     size_t shard_count;
     size_t done_count; /* Of them. */
     struct backup_old old;
+    json_t *users;   /* Owned; NULL = the backup has none. */
     unsigned format; /* Of the manifest. */
     int directory_fd;
     uint32_t next_file;

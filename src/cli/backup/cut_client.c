@@ -272,7 +272,8 @@ int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
                          "shards have changed; begin again",
                          shard);
     } else if (result == Q_EINVAL) {
-        cluster_complain(&cuts->client, "this needs a user with @admin" CREDENTIALS_HINT);
+        cluster_complain(&cuts->client,
+                         "this needs a user with @admin and this keyspace" CREDENTIALS_HINT);
     } else if (result != Q_OK) {
         const char *address = address_of(cuts, node);
         cluster_complain(

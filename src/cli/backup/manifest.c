@@ -137,7 +137,13 @@ static bool is_manifest(const json_t *manifest)
     for (size_t i = 0; i < json_array_size(keyspaces) && is_sound; i++) {
         is_sound = is_keyspace(json_array_get(keyspaces, i));
     }
-    return is_sound;
+    const json_t *users = json_object_get(manifest, "users");
+    for (size_t i = 0; i < json_array_size(users) && is_sound; i++) {
+        const json_t *user = json_array_get(users, i);
+        is_sound = is_name(json_object_get(user, "name")) &&
+                   json_is_string(json_object_get(user, "record"));
+    }
+    return is_sound && (users == NULL || json_is_array(users));
 }
 
 static int read_all(int fd, struct buf *out)

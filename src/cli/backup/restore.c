@@ -3,7 +3,10 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/admin/user.h"
+#include "cli/credentials.h"
 
+#include <string.h>
 #include <unistd.h>
 
 static void print_json(const struct restore *restore, bool is_restored)
@@ -20,6 +23,14 @@ static void print_json(const struct restore *restore, bool is_restored)
                                   json_integer((json_int_t)restore->writer.skipped));
         (void)json_object_set_new(json, "ms",
                                   json_integer((json_int_t)progress_ms(&restore->progress)));
+        (void)json_object_set_new(json, "users",
+                                  json_integer((json_int_t)restore->users.added_count));
+        (void)json_object_set_new(json, "open", json_boolean(restore->is_open));
+    }
+    if (is_restored && restore->name[0] != '\0') {
+        (void)json_object_set_new(json, "keyspace", json_string(restore->name));
+        (void)json_object_set_new(
+            json, "number", restore->number >= 0 ? json_integer(restore->number) : json_null());
     }
     (void)json_object_set_new(json, "verified", json_true());
     cluster_print_json(json, client->out);
@@ -39,6 +50,17 @@ static void print_result(const struct restore *restore, bool is_restored)
         (void)fprintf(client->out, "%s\t%llu\t%llu\tverified\n", directory, written, skipped);
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "%s\t%llu\tverified\n", directory, keys);
+    } else if (is_restored && restore->name[0] != '\0') {
+        char number[40] = "no number for SELECT";
+        if (restore->number >= 0) {
+            (void)snprintf(number, sizeof number, "number %lld", (long long)restore->number);
+        }
+        (void)fprintf(client->out,
+                      "keyspace %s (%s) is restored from %s and verified: it holds %llu keys; %llu "
+                      "more had expired\n",
+                      restore->name, number, directory, written, skipped);
+    } else if (is_restored && restore->request->only_users) {
+        (void)fprintf(client->out, "the users of %s are restored\n", directory);
     } else if (is_restored) {
         (void)fprintf(
             client->out,
@@ -50,6 +72,10 @@ static void print_result(const struct restore *restore, bool is_restored)
                       "%s is a sound backup of %llu keys: all its files are what was "
                       "written\n",
                       directory, keys);
+    }
+    if (client->output == CLI_TABLE && restore->users.added_count + restore->users.kept_count > 0) {
+        (void)fprintf(client->out, "%zu users were added, %zu were there already\n",
+                      restore->users.added_count, restore->users.kept_count);
     }
 }
 
@@ -106,6 +132,7 @@ static bool restore_all(struct restore *restore)
 {
     const struct restore_request *request = restore->request;
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    const bool is_single = restore->name[0] != '\0';
     (void)snprintf(restore->marker, sizeof restore->marker, "restoring-%016llx",
                    (unsigned long long)restore->id);
     restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
@@ -117,7 +144,8 @@ static bool restore_all(struct restore *restore)
                              .has_option_prefix = restore->endpoints.has_option_prefix};
     restore->cluster = cluster_fetch(&request->client, request->client.errors);
     bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
-                   restore_may_begin(restore) && restore_make_keyspaces(restore);
+                   (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
+                   restore_make_keyspaces(restore);
     restore->writer = (struct restore_writer){.target = &restore->target,
                                               .is_repeated = restore->is_repeated,
                                               .now_ms = clock_wall_ms(),
@@ -125,12 +153,81 @@ static bool restore_all(struct restore *restore)
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && fill(restore);
     progress_end(&restore->progress);
-    is_done = is_done && restore_check(restore) && restore_name_keyspaces(restore);
+    is_done = is_done && restore_check(restore) &&
+              (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
     restore_writer_deinit(&restore->writer);
     resp_target_deinit(&restore->target);
     heap_free(restore->numbers);
     json_decref(restore->cluster);
     return is_done;
+}
+
+/* A new cluster does not know the users of the backup yet, whom the environment may still name. If
+ * it refuses them and needs no login, the restore goes on without. */
+static bool connect_to_cluster(struct restore *restore, const struct cluster_client *client)
+{
+    char *said = NULL;
+    size_t size = 0;
+    struct cluster_client quiet = *client;
+    quiet.errors = open_memstream(&said, &size);
+    if (quiet.errors == NULL) {
+        return endpoints_resolve(client, &restore->request->flags, &restore->endpoints);
+    }
+    struct bytes words[3];
+    bool is_connected = endpoints_resolve(&quiet, &restore->request->flags, &restore->endpoints);
+    (void)fflush(quiet.errors);
+    size_t shown = size;
+    if (!is_connected && credentials_command(words) && strstr(said, CREDENTIALS_HINT) != NULL) {
+        credentials_suspend(true);
+        is_connected = endpoints_resolve(&quiet, &restore->request->flags, &restore->endpoints);
+        shown = is_connected ? 0 : shown;
+    }
+    (void)fclose(quiet.errors);
+    (void)fwrite(said, 1, shown, client->errors);
+    heap_free(said);
+    return is_connected;
+}
+
+static bool restore_users(struct restore *restore)
+{
+    const struct restore_request *request = restore->request;
+    const json_t *users = json_object_get(restore->manifest, "users");
+    const bool is_single = restore->name[0] != '\0';
+    if (!is_single && !request->skips_users &&
+        !backup_users_restore(&request->client, users, &restore->users)) {
+        return false;
+    }
+    restore->is_open = user_default_is_open(&request->client);
+    if (restore->is_open) {
+        cluster_complain(&request->client,
+                         "warning: the cluster is open to all: the user default needs no "
+                         "password%s. `quorate user set` closes it (docs/guide/users.md)",
+                         users == NULL && !is_single ? ", and the backup has no users" : "");
+    }
+    return true;
+}
+
+/* All of it is read before anything is written. */
+static bool read_backup(struct restore *restore)
+{
+    const struct restore_request *request = restore->request;
+    char error[600];
+    if (request->only_users) {
+        const bool has_users = json_array_size(json_object_get(restore->manifest, "users")) > 0;
+        if (!has_users) {
+            cluster_complain(&request->client, "%s has no users", request->directory);
+        }
+        return has_users;
+    }
+    if ((request->keyspace != NULL || request->name != NULL) && !restore_single_choose(restore)) {
+        return false;
+    }
+    if (manifest_verify(restore->directory_fd, restore->manifest, &restore->total_keys,
+                        &restore->total_bytes, error, sizeof error) != Q_OK) {
+        cluster_complain(&request->client, "%s/%s", request->directory, error);
+        return false;
+    }
+    return true;
 }
 
 enum cli_exit restore_run(const struct restore_request *request)
@@ -145,16 +242,12 @@ enum cli_exit restore_run(const struct restore_request *request)
         cluster_complain(client, "%s", error);
         return CLI_ERROR;
     }
-    /* All of it is read before anything is written. */
-    bool is_done = manifest_verify(restore.directory_fd, restore.manifest, &restore.total_keys,
-                                   &restore.total_bytes, error, sizeof error) == Q_OK;
-    if (!is_done) {
-        cluster_complain(client, "%s/%s", request->directory, error);
-    }
+    progress_begin(&restore.progress, client->errors, "restore");
+    bool is_done = read_backup(&restore);
     if (is_done && !request->verify_only) {
         resolved.client.http = restore.endpoints.http;
-        is_done =
-            endpoints_resolve(client, &request->flags, &restore.endpoints) && restore_all(&restore);
+        is_done = connect_to_cluster(&restore, client) &&
+                  (request->only_users || restore_all(&restore)) && restore_users(&restore);
     }
     if (is_done) {
         print_result(&restore, !request->verify_only);

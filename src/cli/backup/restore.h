@@ -3,11 +3,15 @@
  * The cluster may have any number of nodes and shards, but no data. While it is being filled its
  * first keyspace is called `restoring-<id of the backup>`: by that a restore that broke off is
  * known, and may be done again, from the beginning. In the end the contents are compared by
- * digests.
+ * digests, and the users are added.
+ *
+ * One keyspace can be restored into a running cluster. The manifest is then narrowed to it in
+ * memory, and it is the one that has the temporary name until it is complete.
  */
 #ifndef Q_CLI_BACKUP_RESTORE_H
 #define Q_CLI_BACKUP_RESTORE_H
 
+#include "cli/backup/backup_users.h"
 #include "cli/backup/cut_client.h"
 #include "cli/backup/manifest.h"
 #include "cli/backup/restore_writer.h"
@@ -18,8 +22,12 @@ struct restore_request {
     struct cluster_client client;
     struct endpoint_flags flags;
     const char *directory;
-    int64_t shards;   /* Of each keyspace; 0 = as they were. */
-    const char *rf;   /* Replicas, a number or "all"; empty = as they were. */
+    int64_t shards;       /* Of each keyspace; 0 = as they were. */
+    const char *rf;       /* Replicas, a number or "all"; empty = as they were. */
+    const char *keyspace; /* Name or number in the backup; NULL = all, unless there is `name`. */
+    const char *name;     /* That it gets; NULL = its own. */
+    bool skips_users;
+    bool only_users;
     bool verify_only; /* Looks at the files and at no cluster. */
 };
 
@@ -42,16 +50,43 @@ struct restore {
     uint64_t total_keys;
     uint64_t total_bytes;
     uint16_t *numbers; /* Owned: of the keyspaces in the manifest, while they are filled. */
+    /* Of a single keyspace. */
+    char name[64];  /* That it gets; empty = the whole backup is restored. */
+    int64_t number; /* That it had, then that it got; -1 = none. */
+    struct restored_users users;
+    bool is_open; /* The cluster, in the end. */
 };
+
+/* restore_single.c. Each says why when it returns false. */
+
+/* Narrows the manifest to the keyspace that is asked for. */
+bool restore_single_choose(struct restore *restore);
+/* Instead of restore_may_begin: its name is free, or that of an empty keyspace 0. */
+bool restore_single_may_begin(struct restore *restore);
+/* Instead of restore_name_keyspaces. */
+bool restore_single_name(struct restore *restore);
 
 /* restore_keyspaces.c. Each says why when it returns false. */
 
 /* The cluster is new, or this restore has been here before. */
 bool restore_may_begin(struct restore *restore);
+/* The keyspace of number 0, which has that name. */
+bool restore_first_is_empty(struct restore *restore, const char *name);
 /* All keyspaces are there, and take what comes. */
 bool restore_make_keyspaces(struct restore *restore);
 /* They get their names and the settings that they had. */
 bool restore_name_keyspaces(struct restore *restore);
+
+/* In an array of keyspaces; NULL when none has that value in the field. Borrowed. */
+const json_t *restore_find_keyspace(const json_t *keyspaces,
+                                    const char *field,
+                                    const json_t *value);
+/* That of number 0, likewise. */
+const json_t *restore_find_first(const json_t *keyspaces);
+/* The settings that a keyspace other than the first gets when it is filled. The caller owns it. */
+json_t *restore_final_settings(const json_t *keyspace);
+/* Takes over `body`. */
+bool restore_alter(const struct restore *restore, const char *name, json_t *body);
 
 /* restore_check.c */
 

@@ -13,13 +13,14 @@
 #define VALUE_SIZE_ANY 16777216 /* What was stored may be larger than what may be sent today. */
 #define PATH_SIZE      200
 #define RF_DEFAULT     3
+#define SINGLE_HINT    ". --keyspace restores one keyspace into a running cluster"
 
 static const char *name_of(const json_t *keyspace)
 {
     return json_string_value(json_object_get(keyspace, "name"));
 }
 
-static const json_t *find_by(const json_t *keyspaces, const char *field, const json_t *value)
+const json_t *restore_find_keyspace(const json_t *keyspaces, const char *field, const json_t *value)
 {
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
@@ -31,7 +32,7 @@ static const json_t *find_by(const json_t *keyspaces, const char *field, const j
 }
 
 /* The keyspace in which connections begin; every cluster has it. NULL in a backup without it. */
-static const json_t *find_first(const json_t *keyspaces)
+const json_t *restore_find_first(const json_t *keyspaces)
 {
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *number = json_object_get(json_array_get(keyspaces, i), "number");
@@ -52,7 +53,7 @@ static bool change(const struct restore *restore,
     return cluster_change(&restore->request->client, method, path, body, &id, &version) == CLI_OK;
 }
 
-static bool alter(const struct restore *restore, const char *name, json_t *body)
+bool restore_alter(const struct restore *restore, const char *name, json_t *body)
 {
     char path[PATH_SIZE];
     (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name);
@@ -61,7 +62,7 @@ static bool alter(const struct restore *restore, const char *name, json_t *body)
 
 /* ---- may it begin? ---- */
 
-static bool is_empty(struct restore *restore, const char *name)
+bool restore_first_is_empty(struct restore *restore, const char *name)
 {
     int64_t keys = 0;
     char error[400];
@@ -75,11 +76,17 @@ static bool is_empty(struct restore *restore, const char *name)
                          restore->target.address, error);
         return false;
     }
-    if (keys > 0) {
+    if (keys > 0 && restore->name[0] != '\0') {
         cluster_complain(client,
-                         "the cluster is not empty: keyspace %s holds %lld keys. A backup is "
-                         "restored into a new cluster: start one, or delete these keys first",
+                         "keyspace %s exists and holds %lld keys. Nothing was changed: delete "
+                         "them first, or choose another name with --as",
                          name, (long long)keys);
+    } else if (keys > 0) {
+        cluster_complain(
+            client,
+            "the cluster is not empty: keyspace %s holds %lld keys. A backup is "
+            "restored into a new cluster: start one, or delete these keys first" SINGLE_HINT,
+            name, (long long)keys);
     }
     return keys == 0;
 }
@@ -91,19 +98,19 @@ static bool is_new(struct restore *restore, const json_t *keyspaces, const json_
         if (keyspace != first) {
             cluster_complain(&restore->request->client,
                              "the cluster has a keyspace %s. A backup is restored into a new "
-                             "cluster: start one, or drop this keyspace first",
+                             "cluster: start one, or drop this keyspace first" SINGLE_HINT,
                              name_of(keyspace));
             return false;
         }
     }
-    return is_empty(restore, name_of(first));
+    return restore_first_is_empty(restore, name_of(first));
 }
 
 bool restore_may_begin(struct restore *restore)
 {
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
-    const json_t *first = find_first(keyspaces);
+    const json_t *first = restore_find_first(keyspaces);
     bool may = false;
     if (first == NULL) {
         cluster_complain(client, "the cluster has no keyspace of number 0 yet: wait until it is "
@@ -180,15 +187,15 @@ static bool reshard_first(const struct restore *restore)
 /* The first keyspace is there: it takes the settings, and a name by which it is known. */
 static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
 {
-    const json_t *there = find_first(json_object_get(cluster, "keyspaces"));
-    const json_t *wanted = find_first(json_object_get(restore->manifest, "keyspaces"));
+    const json_t *there = restore_find_first(json_object_get(cluster, "keyspaces"));
+    const json_t *wanted = restore_find_first(json_object_get(restore->manifest, "keyspaces"));
     json_t *body = json_object();
     (void)json_object_set_new(body, "name", json_string(restore->marker));
     if (wanted != NULL) {
         (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
     }
-    return alter(restore, name_of(there), body) &&
+    return restore_alter(restore, name_of(there), body) &&
            (wanted == NULL || restore->request->shards == 0 || reshard_first(restore));
 }
 
@@ -198,8 +205,9 @@ static uint16_t free_number(const struct restore *restore, const json_t *cluster
     for (int64_t number = NUMBER_MAX; number > 0; number--) {
         json_t *json = json_integer(number);
         const bool is_used =
-            find_by(json_object_get(cluster, "keyspaces"), "number", json) != NULL ||
-            find_by(json_object_get(restore->manifest, "keyspaces"), "number", json) != NULL;
+            restore_find_keyspace(json_object_get(cluster, "keyspaces"), "number", json) != NULL ||
+            restore_find_keyspace(json_object_get(restore->manifest, "keyspaces"), "number",
+                                  json) != NULL;
         json_decref(json);
         if (!is_used) {
             return (uint16_t)number;
@@ -245,8 +253,8 @@ static bool make_other(struct restore *restore, size_t place, int64_t processes)
     if (cluster == NULL) {
         return false;
     }
-    const json_t *there =
-        find_by(json_object_get(cluster, "keyspaces"), "name", json_object_get(keyspace, "name"));
+    const json_t *there = restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name",
+                                                json_object_get(keyspace, "name"));
     const json_t *number = json_object_get(there != NULL ? there : keyspace, "number");
     bool is_made = true;
     restore->numbers[place] = json_is_integer(number) ? (uint16_t)json_integer_value(number)
@@ -254,8 +262,8 @@ static bool make_other(struct restore *restore, size_t place, int64_t processes)
     if (there == NULL) {
         is_made = create(restore, keyspace, restore->numbers[place], processes);
     } else if (!json_is_integer(number)) { /* It was made, and has lost its number again. */
-        is_made = alter(restore, name_of(keyspace),
-                        json_pack("{s:i}", "number", (int)restore->numbers[place]));
+        is_made = restore_alter(restore, name_of(keyspace),
+                                json_pack("{s:i}", "number", (int)restore->numbers[place]));
     }
     json_decref(cluster);
     return is_made;
@@ -265,13 +273,14 @@ bool restore_make_keyspaces(struct restore *restore)
 {
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
-    const json_t *first = find_first(keyspaces);
+    const json_t *first = restore_find_first(keyspaces);
     json_t *cluster = cluster_fetch(client, client->errors);
     if (cluster == NULL) {
         return false;
     }
     const int64_t processes = (int64_t)quorum_normal_count(cluster);
-    bool is_made = take_first(restore, cluster, processes);
+    const bool leaves_first = first == NULL && restore->name[0] != '\0';
+    bool is_made = leaves_first || take_first(restore, cluster, processes);
     json_decref(cluster);
     for (size_t i = 0; i < json_array_size(keyspaces) && is_made; i++) {
         if (json_array_get(keyspaces, i) != first) {
@@ -287,7 +296,7 @@ bool restore_make_keyspaces(struct restore *restore)
 static json_t *unused_name(const json_t *keyspaces)
 {
     json_t *name = json_string("default");
-    for (unsigned i = 0; find_by(keyspaces, "name", name) != NULL; i++) {
+    for (unsigned i = 0; restore_find_keyspace(keyspaces, "name", name) != NULL; i++) {
         json_decref(name);
         name = json_sprintf("default-%u", i);
     }
@@ -302,20 +311,25 @@ static void copy_quota(json_t *to, const json_t *from)
     }
 }
 
+json_t *restore_final_settings(const json_t *keyspace)
+{
+    json_t *body = json_object();
+    copy_field(body, keyspace, "number");
+    copy_field(body, keyspace, "value_size_max");
+    copy_full_order(body, keyspace);
+    copy_quota(body, keyspace);
+    return body;
+}
+
 bool restore_name_keyspaces(struct restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
-    const json_t *first = find_first(keyspaces);
+    const json_t *first = restore_find_first(keyspaces);
     bool is_done = true;
     for (size_t i = 0; i < json_array_size(keyspaces) && is_done; i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (keyspace != first) {
-            json_t *body = json_object();
-            copy_field(body, keyspace, "number");
-            copy_field(body, keyspace, "value_size_max");
-            copy_full_order(body, keyspace);
-            copy_quota(body, keyspace);
-            is_done = alter(restore, name_of(keyspace), body);
+            is_done = restore_alter(restore, name_of(keyspace), restore_final_settings(keyspace));
         }
     }
     /* Its name last: as long as it has the other one, all of this may be done again. */
@@ -333,5 +347,5 @@ bool restore_name_keyspaces(struct restore *restore)
     if (!is_done) {
         json_decref(body);
     }
-    return is_done && alter(restore, restore->marker, body);
+    return is_done && restore_alter(restore, restore->marker, body);
 }

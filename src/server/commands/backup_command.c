@@ -1,12 +1,17 @@
 /* `quorate backup` and `quorate restore`: flags. The work is done in cli/backup and
  * cli/backup/restore. */
+#include "base/err.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/restore.h"
+#include "cli/credentials.h"
+#include "core/cluster/map.h"
 #include "server/commands/commands.h"
 
 static const struct option_spec backup_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"keyspace", OPTION_TEXT, false, "", "name or number of the only keyspace to copy", 0, 0, NULL},
+    {"no-users", OPTION_SWITCH, false, "false",
+     "leave out the users and the hashes of their passwords, as --keyspace does", 0, 0, NULL},
     {"since", OPTION_PATH, false, "", "an earlier backup: what has not changed is taken from there",
      0, 0, NULL},
 };
@@ -21,6 +26,13 @@ static const struct option_spec restore_specs[] = {
      NULL},
     {"rf", OPTION_TEXT, false, "",
      "replicas of each shard, 1 to 7, or all; as they were if not said", 0, 0, NULL},
+    {"keyspace", OPTION_TEXT, false, "",
+     "restore only this keyspace, by name or number, into a cluster that may be in use", 0, 0,
+     NULL},
+    {"as", OPTION_TEXT, false, "", "the name that it gets; its own if not said", 0, 0, NULL},
+    {"no-users", OPTION_SWITCH, false, "false", "do not add the users of the backup", 0, 0, NULL},
+    {"users-only", OPTION_SWITCH, false, "false",
+     "add the users of the backup that the cluster lacks, and no keys", 0, 0, NULL},
     {"verify-only", OPTION_SWITCH, false, "false", "look at the files of the backup, at no cluster",
      0, 0, NULL},
 };
@@ -42,8 +54,9 @@ const struct option_table backup_options = {
 
 const struct option_table restore_options = {
     .command = "restore",
-    .purpose = "Fills a new cluster from a backup, and compares the two.",
+    .purpose = "Fills a new cluster, or one keyspace, from a backup, and compares the two.",
     .examples = "  quorate restore /backups/monday --url http://db1\n"
+                "  quorate restore /backups/monday --keyspace shop --as shop-monday\n"
                 "  quorate restore /backups/monday --verify-only\n",
     .specs = restore_specs,
     .count = COUNT(restore_specs),
@@ -70,9 +83,23 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
     struct backup_request request = {.client = *client,
                                      .directory = options->operands[0],
                                      .since = text_or_null(options, "since"),
+                                     .skips_users = options_switch(options, "no-users"),
                                      .keyspace = name[0] != '\0' ? name : NULL};
     request.client.http = http;
     return backup_run(&request);
+}
+
+/* A new cluster refuses the users of the backup, and a redis:// URL is resolved with a login. */
+static bool locate_without_login(struct locator *locator)
+{
+    char error[LOCATOR_ERROR_SIZE];
+    if (locator_find(locator, error) || strstr(error, CREDENTIALS_HINT) == NULL) {
+        return false;
+    }
+    credentials_suspend(true);
+    const bool is_found = locator_find(locator, error);
+    credentials_suspend(false);
+    return is_found;
 }
 
 /* Restore speaks both protocols. `out_resp` holds the host that the flags borrow. False after a
@@ -88,7 +115,8 @@ static bool locate_both(const struct options *options,
     *out_flags =
         (struct endpoint_flags){.has_http = has_http || !has_resp || locator->url.count > 1,
                                 .tries_local = has_http || has_resp};
-    if (out_flags->has_http && !cluster_options_locate(options, locator)) {
+    if (out_flags->has_http && !locate_without_login(locator) &&
+        !cluster_options_locate(options, locator)) {
         return false;
     }
     const struct cluster_url_node *entry = &locator->url.nodes[locator->chosen];
@@ -110,6 +138,22 @@ static bool locate_both(const struct options *options,
     return true;
 }
 
+/* NULL, or what is wrong. */
+static const char *check_restore(const struct restore_request *request)
+{
+    struct cluster_name name;
+    if (request->name != NULL && (cluster_name_set(&name, bytes_of_text(request->name)) != Q_OK ||
+                                  strcmp(request->name, "cluster") == 0)) {
+        return "--as: the name of a keyspace has 1 to 63 of A-Z a-z 0-9 . _ -, begins with neither "
+               ". nor -, and is not `cluster`";
+    }
+    if (request->only_users && (request->keyspace != NULL || request->name != NULL ||
+                                request->skips_users || request->verify_only)) {
+        return "--users-only does not go with --keyspace, --as, --no-users or --verify-only";
+    }
+    return NULL;
+}
+
 static enum cli_exit run_restore(const struct options *options, const struct cluster_client *client)
 {
     struct endpoint_flags flags = {0};
@@ -125,7 +169,16 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         .shards =
             options_is_set(options, "shards") ? (int64_t)options_number(options, "shards") : 0,
         .rf = options_text(options, "rf"),
+        .keyspace = text_or_null(options, "keyspace"),
+        .name = text_or_null(options, "as"),
+        .skips_users = options_switch(options, "no-users"),
+        .only_users = options_switch(options, "users-only"),
         .verify_only = options_switch(options, "verify-only")};
+    const char *mistake = check_restore(&request);
+    if (mistake != NULL) {
+        cluster_complain(client, "%s", mistake);
+        return CLI_USAGE;
+    }
     return restore_run(&request);
 }
 

@@ -1,0 +1,171 @@
+/* Restoring one keyspace of a backup into a running cluster.
+ *
+ * It is created under a temporary name and number, and gets the real ones when it is verified, so
+ * clients never see a part of it. Keyspace 0 cannot be dropped or created: that one is filled in
+ * place, if it is empty.
+ */
+#include "base/hash.h"
+#include "cli/backup/restore.h"
+
+#include <string.h>
+
+/* The numbers below it belong to whoever sends SELECT. */
+#define FREE_NUMBER_MIN 16
+
+static json_t *chosen_keyspace(const struct restore *restore)
+{
+    return json_array_get(json_object_get(restore->manifest, "keyspaces"), 0);
+}
+
+static const json_t *find_named(const json_t *keyspaces, const char *name)
+{
+    json_t *value = json_string(name);
+    const json_t *found = restore_find_keyspace(keyspaces, "name", value);
+    json_decref(value);
+    return found;
+}
+
+static const json_t *find_numbered(const json_t *keyspaces, int64_t number)
+{
+    json_t *value = json_integer(number);
+    const json_t *found = restore_find_keyspace(keyspaces, "number", value);
+    json_decref(value);
+    return found;
+}
+
+static const json_t *find_asked(const json_t *keyspaces, const char *asked)
+{
+    if (asked == NULL) {
+        return json_array_size(keyspaces) == 1 ? json_array_get(keyspaces, 0) : NULL;
+    }
+    int64_t number = 0;
+    const json_t *named = find_named(keyspaces, asked);
+    return named == NULL && bytes_to_int64(bytes_of_text(asked), &number)
+               ? find_numbered(keyspaces, number)
+               : named;
+}
+
+static void list_choices(const struct restore *restore, const json_t *keyspaces)
+{
+    const struct restore_request *request = restore->request;
+    struct buf names = {0};
+    char unused[24];
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        buf_append_format(&names, "%s%s", i > 0 ? ", " : "",
+                          cluster_field(json_array_get(keyspaces, i), "name", unused));
+    }
+    buf_append(&names, bytes_of("", 1));
+    cluster_complain(&request->client, "%s; %s has: %s",
+                     request->keyspace != NULL ? "--keyspace: the backup has no such keyspace"
+                                               : "--as needs --keyspace",
+                     request->directory, (const char *)buf_bytes(&names).data);
+    buf_deinit(&names);
+}
+
+bool restore_single_choose(struct restore *restore)
+{
+    const struct restore_request *request = restore->request;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    const json_t *keyspace = find_asked(keyspaces, request->keyspace);
+    if (keyspace == NULL) {
+        list_choices(restore, keyspaces);
+        return false;
+    }
+    char unused[24];
+    const char *own = cluster_field(keyspace, "name", unused);
+    const json_t *number = json_object_get(keyspace, "number");
+    (void)snprintf(restore->name, sizeof restore->name, "%s",
+                   request->name != NULL ? request->name : own);
+    restore->number = json_is_integer(number) ? json_integer_value(number) : -1;
+    /* So the temporary name is that of this very restore. */
+    restore->id = hash_bytes_seeded(bytes_of_text(own), restore->id);
+    restore->id = hash_bytes_seeded(bytes_of_text(restore->name), restore->id);
+    (void)json_object_set_new(restore->manifest, "keyspaces",
+                              json_pack("[o]", json_deep_copy(keyspace)));
+    return true;
+}
+
+static bool may_fill_first(struct restore *restore)
+{
+    json_t *keyspace = chosen_keyspace(restore);
+    char unused[24];
+    if (strcmp(cluster_field(keyspace, "engine", unused), "leaderless") == 0) {
+        cluster_complain(&restore->request->client,
+                         "%s is keyspace 0, which cannot become leaderless. Nothing was changed: "
+                         "choose another name with --as",
+                         restore->name);
+        return false;
+    }
+    (void)json_object_set_new(keyspace, "name", json_string(restore->name));
+    (void)json_object_set_new(keyspace, "number", json_integer(0));
+    return restore->is_repeated || restore_first_is_empty(restore, restore->name);
+}
+
+bool restore_single_may_begin(struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
+    const json_t *first = restore_find_first(keyspaces);
+    const json_t *holder = find_named(keyspaces, restore->name);
+    const json_t *begun = find_named(keyspaces, restore->marker);
+    restore->is_repeated = begun != NULL;
+    if (holder != NULL && (holder != first || begun != NULL)) {
+        cluster_complain(client,
+                         "keyspace %s exists. Nothing was changed: drop it first, or choose "
+                         "another name with --as",
+                         restore->name);
+        return false;
+    }
+    if (restore->is_repeated) {
+        cluster_complain(client, "this restore has broken off here: it is done again");
+    }
+    if (first != NULL && (holder == first || begun == first)) {
+        return may_fill_first(restore);
+    }
+    (void)json_object_set_new(chosen_keyspace(restore), "name", json_string(restore->marker));
+    (void)json_object_set_new(chosen_keyspace(restore), "number", json_null());
+    return true;
+}
+
+static json_t *final_settings(const struct restore *restore)
+{
+    json_t *body = restore_final_settings(chosen_keyspace(restore));
+    (void)json_object_set_new(body, "name", json_string(restore->name));
+    if (restore->number >= 0) {
+        (void)json_object_set_new(body, "number", json_integer(restore->number));
+    }
+    return body;
+}
+
+/* Only the cluster knows whether the number is free: a database that was selected and never written
+ * to gives way. */
+static bool try_own_number(const struct restore *restore)
+{
+    char path[100];
+    json_t *answer = NULL;
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", restore->marker);
+    const int status =
+        cluster_ask(&restore->request->client, "PATCH", path, final_settings(restore), &answer);
+    json_decref(answer);
+    return status == 200;
+}
+
+bool restore_single_name(struct restore *restore)
+{
+    if (restore_find_first(json_object_get(restore->manifest, "keyspaces")) != NULL) {
+        restore->number = 0;
+        return restore_name_keyspaces(restore);
+    }
+    /* A copy must not get the clients of the original. */
+    if (restore->number > 0 && restore->request->name == NULL && try_own_number(restore)) {
+        return true;
+    }
+    const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
+    if (restore->number >= 0) {
+        restore->number = FREE_NUMBER_MIN;
+        while (find_numbered(keyspaces, restore->number) != NULL) {
+            restore->number++;
+        }
+    }
+    return restore_alter(restore, restore->marker, final_settings(restore));
+}
