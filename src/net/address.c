@@ -6,19 +6,27 @@
 #include <stdio.h>
 #include <string.h>
 
-bool address_resolve(const struct address *address, struct sockaddr_storage *out_socket_address)
+static bool resolve(const char *host,
+                    uint16_t number,
+                    int flags,
+                    struct sockaddr_storage *out_socket_address)
 {
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    const struct addrinfo hints = {.ai_flags = flags, .ai_socktype = SOCK_STREAM};
     char port[8];
-    (void)snprintf(port, sizeof port, "%u", (unsigned)address->port);
+    (void)snprintf(port, sizeof port, "%u", (unsigned)number);
     struct addrinfo *found = NULL;
-    if (getaddrinfo(address->host, port, &hints, &found) != 0) {
+    if (getaddrinfo(host, port, &hints, &found) != 0) {
         return false;
     }
     *out_socket_address = (struct sockaddr_storage){0};
     memcpy(out_socket_address, found->ai_addr, found->ai_addrlen);
     freeaddrinfo(found);
     return true;
+}
+
+bool address_resolve(const struct address *address, struct sockaddr_storage *out_socket_address)
+{
+    return resolve(address->host, address->port, 0, out_socket_address);
 }
 
 bool address_is_loopback(const struct sockaddr_storage *socket_address)
@@ -39,6 +47,18 @@ bool address_is_wildcard(const struct sockaddr_storage *socket_address)
     }
     const struct sockaddr_in6 *v6 = (const void *)socket_address;
     return socket_address->ss_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&v6->sin6_addr);
+}
+
+bool address_is_numeric(const char *host)
+{
+    struct sockaddr_storage where;
+    return resolve(host, 0, AI_NUMERICHOST, &where);
+}
+
+bool address_names_wildcard(const char *host)
+{
+    struct sockaddr_storage where;
+    return resolve(host, 0, AI_NUMERICHOST, &where) && address_is_wildcard(&where);
 }
 
 void address_print(const struct sockaddr_storage *socket_address, char *out)

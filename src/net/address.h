@@ -16,6 +16,10 @@ bool address_is_loopback(const struct sockaddr_storage *socket_address);
 /* 0.0.0.0 or [::]: every interface, and no address that anybody could be told. */
 bool address_is_wildcard(const struct sockaddr_storage *socket_address);
 
+/* Of a host as it is written; neither asks a name server. */
+bool address_is_numeric(const char *host);
+bool address_names_wildcard(const char *host);
+
 /* "10.0.0.1:7480", "[::1]:7480"; "?" for anything that is not IP. `out` has
  * ADDRESS_TEXT_SIZE_MAX bytes. */
 void address_print(const struct sockaddr_storage *socket_address, char *out);

@@ -278,11 +278,13 @@ void server_tell_addresses(struct server *server)
     }
     for (size_t i = 0; i < server->config.http_count; i++) {
         const struct http_door_config *config = &server->config.http[i];
-        struct sockaddr_storage where;
-        if (config->kind == SESSION_HTTP && address_resolve(&config->advertise, &where) &&
-            !address_is_wildcard(&where)) {
+        if (config->kind == SESSION_HTTP && !address_names_wildcard(config->advertise.host)) {
             fill_address(&addresses[count++], CLIENT_HTTP, config->name, &config->advertise,
                          listener_port(server->http[i].listener));
+            log_event(LOG_INFO, "listening", "listener=%s address=%s:%u advertised=%s:%u",
+                      config->name, config->listen.host,
+                      (unsigned)listener_port(server->http[i].listener), addresses[count - 1].host,
+                      (unsigned)addresses[count - 1].port);
         }
     }
     node_advertise(server->node, addresses, count);

@@ -197,8 +197,10 @@ static void compare_list(const struct server *server)
     const struct node_options *options = &server->config.node;
     struct node_status status;
     node_status(server->node, &status);
-    const bool has_list = options->address_count > 1;
-    if (!has_list || !status.booted) {
+    const bool has_list = options->address_count > 1 && server->place.cell == 0;
+    /* A node that has moved uses its list to find the others. */
+    if (!has_list || !status.booted ||
+        strcmp(node_address(server->node, status.self), options->self) != 0) {
         return;
     }
     const size_t members = cluster_count_processes(node_map(server->node), NULL);
@@ -357,13 +359,16 @@ void server_run(struct server *server)
 {
     char resp[280];
     char http[280];
+    char peer[ADDRESS_SIZE_MAX];
+    address_format(&server->config.peer, peer);
     print_door(&server->config.listeners[0].listen, &server->resp[0], resp);
     print_door(&server->config.http[0].listen, &server->http[0], http);
-    log_event(LOG_INFO, "serving",
-              "version=%s pid=%ld node=%u resp=%s http=%s profile=%s data=\"%s\"", QUORATE_VERSION,
-              (long)getpid(), node_self(server->node), resp, http,
-              server->config.profile != NULL ? server->config.profile : "-",
-              server->config.data_directory);
+    log_event(
+        LOG_INFO, "serving",
+        "version=%s pid=%ld node=%u resp=%s http=%s profile=%s data=\"%s\" peer=%s advertise=%s",
+        QUORATE_VERSION, (long)getpid(), node_self(server->node), resp, http,
+        server->config.profile != NULL ? server->config.profile : "-",
+        server->config.data_directory, peer, server->config.node.self);
     if (server->place.cell == 0) {
         notify_send("READY=1");
     }

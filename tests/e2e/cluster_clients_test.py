@@ -575,10 +575,10 @@ def settings():
     equal(code, 0, err)
     contains(out, f"listener = name=moved,listen=127.0.0.1:{cluster.port(1, 'moved')},moved=always "
                   f"name=public,listen=127.0.0.1:{cluster.port(1, 'public')}")
-    code, out, err = run([*words, "--listener", "name=all,listen=0.0.0.0:1", "--insecure",
-                          "--check-config"])
+    code, out, err = run([*words, "--listener", "name=all,listen=0.0.0.0:1,advertise=0.0.0.0:1",
+                          "--insecure", "--check-config"])
     equal(code, 2)
-    contains(err, "advertise=HOST:PORT")
+    contains(err, "not 0.0.0.0")
 
 
 if __name__ == "__main__":

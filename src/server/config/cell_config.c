@@ -35,6 +35,7 @@ static size_t highest_port(const struct config *process)
     }
     for (size_t i = 0; i < process->http_count; i++) {
         port = larger(port, process->http[i].listen.port);
+        port = larger(port, process->http[i].advertise.port);
     }
     return port;
 }
@@ -75,6 +76,31 @@ static void divide_budgets(struct config *config)
     config->node.parked_max = larger(config->node.parked_max / count, 1);
 }
 
+/* A further cell founds nothing. Its list is where all cells of the listed processes would be, for
+ * the case that they have moved (node/membership/joining.h). */
+static void list_all_cells(const struct config *process, struct node_options *node)
+{
+    const struct node_options *first = &process->node;
+    node->address_count = 0;
+    for (size_t i = 0; i < first->address_count + first->contact_count; i++) {
+        const char *text = i < first->address_count ? first->addresses[i]
+                                                    : first->contacts[i - first->address_count];
+        for (size_t cell = 0; cell < process->cell_count; cell++) {
+            struct address address = {0};
+            char shifted[ADDRESS_SIZE_MAX];
+            (void)address_parse(text, &address); /* It was checked. */
+            if (cell > 0) {
+                shift(process, cell, &address);
+            }
+            address_format(&address, shifted);
+            if (node->address_count < CLUSTER_NODES_MAX &&
+                strlen(shifted) < NODE_ADDRESS_SIZE_MAX) {
+                memcpy(node->addresses[node->address_count++], shifted, strlen(shifted) + 1);
+            }
+        }
+    }
+}
+
 void cell_config_make(const struct config *process, size_t cell, struct config *out_config)
 {
     *out_config = *process;
@@ -100,7 +126,7 @@ void cell_config_make(const struct config *process, size_t cell, struct config *
     cell_config_address(process, cell, node->self);
     cell_config_address(process, 0, node->contacts[0]);
     node->contact_count = 1;
-    node->address_count = 0;
+    list_all_cells(process, node);
     node->await_invite = false;
 }
 

@@ -8,6 +8,7 @@
 #include "compat/replicas/front/replicas.h"
 #include "core/cluster/map.h"
 #include "server/cgroup.h"
+#include "server/config/address_check.h"
 #include "server/config/cell_config.h"
 #include "server/probe.h"
 
@@ -77,7 +78,9 @@ static const struct option_spec specs[] = {
     {"peer", OPTION_ADDRESS, false, "127.0.0.1:7482", "where the other nodes connect", PORT_PEER, 0,
      NULL},
     {"advertise", OPTION_TEXT, false, "",
-     "own peer address as it stands in --cluster; default --peer", 0, 0, NULL},
+     "own peer address as it stands in --cluster; default --peer. Listeners on 0.0.0.0 advertise "
+     "its host",
+     0, 0, NULL},
     {"insecure", OPTION_SWITCH, false, "false",
      "allow addresses that others can reach, without TLS or without a password", 0, 0, NULL},
     {"tls-cert", OPTION_PATH, false, "",
@@ -308,7 +311,8 @@ static bool read_cluster(const struct options *options,
     if (!has_self) {
         (void)snprintf(error, size,
                        "cluster: this node's own peer address %s is not in the list; give it as "
-                       "it stands there with --advertise; a node that has data needs no list",
+                       "it stands there with --advertise, and listen with --peer 0.0.0.0 if the "
+                       "others are on other hosts; a node that has data needs no list",
                        self);
     }
     return has_self;
@@ -421,7 +425,7 @@ static bool read_listeners(const struct options *options,
     config->has_default_shards = strcmp(options_origin(options, "shards"), "default") == 0;
     if (!check_exposure(options, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
-                                error, size)) {
+                                &config->http[0].advertise, (struct option_error){error, size})) {
         return false;
     }
     for (size_t i = 1; i < config->listener_count; i++) {
@@ -443,12 +447,18 @@ static bool read_native_http(const struct options *options,
         return true;
     }
     struct http_door_config *door = &config->http[config->http_count++];
-    *door = (struct http_door_config){
-        .name = LISTENER_HTTP, .kind = SESSION_HTTP, .dialect = &http_native};
+    *door = (struct http_door_config){.advertise = door->advertise, /* Of --listener. */
+                                      .name = LISTENER_HTTP,
+                                      .kind = SESSION_HTTP,
+                                      .dialect = &http_native};
     if (!check_exposure(options, "http", &door->listen, error, size)) {
         return false;
     }
-    door->advertise = door->listen;
+    struct address own = {0};
+    (void)address_parse(config->node.self, &own); /* read_cluster has looked at it. */
+    if (door->advertise.host[0] == '\0') {
+        door->advertise = listener_default_advertise(&door->listen, own.host);
+    }
     return true;
 }
 
@@ -629,7 +639,8 @@ bool config_from_options(struct options *options,
     config.cell_count = options_number(options, "cells");
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
-    if (!cell_config_check(&config, error, error_size)) {
+    if (!cell_config_check(&config, error, error_size) ||
+        !address_check(options, &config, error, error_size)) {
         return false;
     }
     *out_config = config;

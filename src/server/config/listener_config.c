@@ -1,7 +1,10 @@
 #include "server/config/listener_config.h"
 
+#include "base/url.h"
+
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Where errors go, and the entry they are about. */
 struct reading {
@@ -24,25 +27,16 @@ static bool is_name(const char *text)
            strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-") == size;
 }
 
-/* What is told to clients goes into lines that are split at blanks and commas. */
-static bool is_tellable(const char *host)
+/* Without a port it has port 0, which stands for the one that is bound. */
+static bool read_advertised(const char *text, struct address *out_address)
 {
-    for (const char *at = host; *at != '\0'; at++) {
-        if (*at <= ' ' || *at > '~' || *at == ',' || *at == '@') {
-            return false;
-        }
+    struct url url;
+    if (strpbrk(text, "/@") != NULL || text[0] == ':' ||
+        url_read(bytes_of_text(text), &url) != NULL || address_names_wildcard(url.address.host)) {
+        return false;
     }
-    return host[0] != '\0';
-}
-
-static bool is_wildcard(const char *host)
-{
-    struct address address = {0};
-    struct sockaddr_storage where;
-    (void)snprintf(address.host, sizeof address.host, "%s", host);
-    /* Only numbers can be one, and they need no looking up. */
-    return strspn(host, "0123456789abcdefABCDEF.:") == strlen(host) &&
-           address_resolve(&address, &where) && address_is_wildcard(&where);
+    *out_address = url.address;
+    return true;
 }
 
 static bool read_moved(const char *text, enum moved_rule *out_moved)
@@ -75,24 +69,22 @@ static bool take_part(const struct reading *reading,
 {
     struct listener_config *config = &entry->config;
     if (strcmp(key, "name") == 0) {
-        if (entry->name[0] != '\0' || !is_name(value) || strcmp(value, LISTENER_HTTP) == 0 ||
-            strcmp(value, "peer") == 0) {
-            return fail(reading, "name: once, 1 to 31 of a-z 0-9 -, and not 'http' or 'peer'");
+        if (entry->name[0] != '\0' || !is_name(value) || strcmp(value, "peer") == 0) {
+            return fail(reading, "name: once, 1 to 31 of a-z 0-9 -, and not 'peer'");
         }
         (void)snprintf(entry->name, sizeof entry->name, "%s", value);
         return true;
     }
     if (strcmp(key, "listen") == 0) {
-        if (entry->has_listen || !address_parse(value, &config->listen)) {
+        if (entry->has_listen ||
+            address_read(bytes_of_text(value), PORT_RESP, &config->listen) != NULL) {
             return fail(reading, "listen: once, an address HOST:PORT");
         }
         entry->has_listen = true;
         return true;
     }
     if (strcmp(key, "advertise") == 0) {
-        if (entry->has_advertise || !address_parse(value, &config->advertise) ||
-            config->advertise.port == 0 || !is_tellable(config->advertise.host) ||
-            is_wildcard(config->advertise.host)) {
+        if (entry->has_advertise || !read_advertised(value, &config->advertise)) {
             return fail(reading, "advertise: once, the HOST:PORT by which clients reach it; not "
                                  "0.0.0.0, not port 0");
         }
@@ -159,6 +151,7 @@ struct listener_list {
     size_t count;
     bool told[RESP_LISTENERS_MAX]; /* Has an advertise=. */
     bool named_default;
+    struct address *http_advertise;
 };
 
 static bool is_same_address(const struct address *a, const struct address *b)
@@ -166,10 +159,28 @@ static bool is_same_address(const struct address *a, const struct address *b)
     return a->port == b->port && a->port != 0 && strcmp(a->host, b->host) == 0;
 }
 
+static bool add_http(const struct reading *reading,
+                     const struct entry *entry,
+                     struct listener_list *list)
+{
+    if (list->http_advertise->host[0] != '\0') {
+        return fail(reading, "two listeners have this name");
+    }
+    if (!entry->has_advertise || entry->has_listen || entry->has_moved || entry->has_mode ||
+        entry->has_trailing) {
+        return fail(reading, "the listener 'http' is the one of --http, and takes only advertise=");
+    }
+    *list->http_advertise = entry->config.advertise;
+    return true;
+}
+
 static bool add_entry(const struct reading *reading,
                       const struct entry *entry,
                       struct listener_list *list)
 {
+    if (strcmp(entry->name, LISTENER_HTTP) == 0) {
+        return add_http(reading, entry, list);
+    }
     if (strcmp(entry->name, LISTENER_DEFAULT) == 0) {
         if (list->named_default) {
             return fail(reading, "two listeners have this name");
@@ -229,52 +240,44 @@ static bool read_entries(const char *text,
     return true;
 }
 
-/* True when others than this machine can use it. */
-static bool is_far_address(const char *host)
+struct address listener_default_advertise(const struct address *listen, const char *own)
 {
-    struct address address = {0};
-    struct sockaddr_storage where;
-    (void)snprintf(address.host, sizeof address.host, "%s", host);
-    if (!address_resolve(&address, &where)) {
-        return true; /* A name that means something elsewhere. */
+    struct address address = *listen;
+    if (!address_names_wildcard(listen->host)) {
+        return address;
     }
-    return !address_is_loopback(&where) && !address_is_wildcard(&where);
+    char name[ADDRESS_HOST_SIZE_MAX] = "";
+    const bool is_own_useful = !address_names_loopback(own) && !address_names_wildcard(own);
+    if (!is_own_useful) {
+        (void)gethostname(name, sizeof name - 1); /* Else it stays empty. */
+    }
+    if (!read_advertised(name, &address)) {
+        (void)snprintf(address.host, sizeof address.host, "%s", is_own_useful ? own : "localhost");
+    }
+    address.port = listen->port;
+    return address;
 }
 
 bool listeners_from_options(const struct options *options,
                             const char *own,
                             struct listener_config out[RESP_LISTENERS_MAX],
                             size_t *out_count,
-                            char *error,
-                            size_t error_size)
+                            struct address *out_http_advertise,
+                            struct option_error error)
 {
-    struct listener_list list = {.items = out, .count = 1};
+    struct listener_list list = {.items = out, .count = 1, .http_advertise = out_http_advertise};
     out[0] = (struct listener_config){.name = LISTENER_DEFAULT};
     if (!address_parse(options_text(options, "listen"), &out[0].listen)) {
-        (void)snprintf(error, error_size, "listen: not an address HOST:PORT");
+        (void)snprintf(error.text, error.size, "listen: not an address HOST:PORT");
         return false;
     }
-    if (!read_entries(options_text(options, "listener"), &list, error, error_size)) {
+    if (!read_entries(options_text(options, "listener"), &list, error.text, error.size)) {
         return false;
     }
     for (size_t i = 0; i < list.count; i++) {
-        struct listener_config *item = &out[i];
-        if (list.told[i]) {
-            continue;
+        if (!list.told[i]) {
+            out[i].advertise = listener_default_advertise(&out[i].listen, own);
         }
-        item->advertise = item->listen;
-        if (!is_wildcard(item->listen.host)) {
-            continue;
-        }
-        if (!is_far_address(own)) {
-            (void)snprintf(error, error_size,
-                           "listener '%s' takes every interface (%s:%u): say by which address "
-                           "clients reach this node, with --listener name=%s%s,advertise=HOST:PORT",
-                           item->name, item->listen.host, (unsigned)item->listen.port, item->name,
-                           i == 0 ? "" : ",listen=...");
-            return false;
-        }
-        (void)snprintf(item->advertise.host, sizeof item->advertise.host, "%s", own);
     }
     *out_count = list.count;
     return true;

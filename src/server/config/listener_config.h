@@ -6,6 +6,8 @@
  *
  *   name=public,listen=10.0.0.1:7490,advertise=db1.example:7490,moved=always
  *
+ * `name=http,advertise=...` gives the advertised address of the HTTP port.
+ *
  * A listener of the same name on another node is the same door: a client that came in by "public"
  * is told the "public" addresses of all nodes.
  */
@@ -14,7 +16,7 @@
 
 #include "front/session.h"
 #include "net/address.h"
-#include "server/config/options.h"
+#include "server/config/options_private.h"
 
 /* HTTP has two more: LISTENER_HTTP, and a profile's. */
 #define RESP_LISTENERS_MAX (LISTENERS_MAX - 2)
@@ -29,14 +31,18 @@ struct listener_config {
     bool ignores_trailing; /* trailing-options=off. */
 };
 
-/* Fills the list: the default listener first. `own` is the host by which other nodes reach this
- * one; it stands in where a listener takes all interfaces and says no address. False: `error` says
- * what is wrong and what to do. */
+/* What a listener advertises unless it is told: its own address. One on all interfaces advertises
+ * `own`, the host by which other nodes reach this one, or the machine's name if that is of no use
+ * to other hosts. No name is looked up: here it may resolve to loopback, or not yet at all. */
+struct address listener_default_advertise(const struct address *listen, const char *own);
+
+/* Fills the list: the default listener first. `out_http_advertise` must be zero, and stays so
+ * unless it is given. False: `error` says what is wrong and what to do. */
 bool listeners_from_options(const struct options *options,
                             const char *own,
                             struct listener_config out[RESP_LISTENERS_MAX],
                             size_t *out_count,
-                            char *error,
-                            size_t error_size);
+                            struct address *out_http_advertise,
+                            struct option_error error);
 
 #endif

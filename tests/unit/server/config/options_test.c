@@ -271,7 +271,7 @@ TEST(settings_that_contradict_each_other_are_refused)
     for (int i = 2; i <= CLUSTER_NODES_MAX; i++) {
         (void)snprintf(list + strlen(list), sizeof list - strlen(list), ",192.168.100.%d:18090", i);
     }
-    EXPECT(CONFIGURE(&config, error, "--data-dir=/x", list));
+    EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--peer=127.0.0.1", list));
     EXPECT(config.node.address_count == CLUSTER_NODES_MAX);
     (void)snprintf(list + strlen(list), sizeof list - strlen(list), ",h:1");
     EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", list));
@@ -322,15 +322,20 @@ static bool is_address(const struct address *address, const char *host, uint16_t
     return strcmp(address->host, host) == 0 && address->port == port;
 }
 
-TEST(a_listener_of_every_interface_needs_an_address_that_can_be_told)
+TEST(a_listener_of_every_interface_advertises_an_address_that_others_can_use)
 {
     struct config config;
     char error[800];
-    EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", "--listen=0.0.0.0:7480", "--insecure"));
-    EXPECT(strstr(error, "--listener name=client,advertise=HOST:PORT") != NULL);
-    EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", "--listener=name=b,listen=[::]:1",
-                      "--insecure"));
-    EXPECT(strstr(error, "--listener name=b,listen=...,advertise=HOST:PORT") != NULL);
+    EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--listen=0.0.0.0", "--http=[::]",
+                     "--peer=0.0.0.0:9000", "--advertise=db1", "--insecure"));
+    EXPECT(strcmp(config.node.self, "db1:9000") == 0);
+    EXPECT(is_address(&config.listeners[0].advertise, "db1", 7480));
+    EXPECT(is_address(&config.http[0].advertise, "db1", 7481));
+    EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--listen=0.0.0.0", "--insecure",
+                     "--listener=name=http,advertise=web:80"));
+    EXPECT(!address_names_wildcard(config.listeners[0].advertise.host));
+    EXPECT(config.listeners[0].advertise.host[0] != '\0' && config.listener_count == 1);
+    EXPECT(is_address(&config.http[0].advertise, "web", 80));
     EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--listen=0.0.0.0:7480", "--insecure",
                      "--listener=name=client,advertise=db1.example:17480,moved=never"));
     EXPECT(is_address(&config.listeners[0].advertise, "db1.example", 17480));
@@ -382,15 +387,15 @@ TEST(a_listener_that_cannot_be_is_refused_with_what_to_do)
         {"name=a", "needs a listen=HOST:PORT"},
         {"name=A,listen=127.0.0.1:1", "a-z 0-9 -"},
         {"name=,listen=127.0.0.1:1", "a-z 0-9 -"},
-        {"name=http,listen=127.0.0.1:1", "not 'http'"},
-        {"name=peer,listen=127.0.0.1:1", "or 'peer'"},
+        {"name=http,listen=127.0.0.1:1", "takes only advertise="},
+        {"name=peer,listen=127.0.0.1:1", "not 'peer'"},
         {"name=abcdefghijabcdefghijabcdefghijab,listen=127.0.0.1:1", "1 to 31"},
         {"name=a,listen=1", "HOST:PORT"},
         {"name=a,listen=127.0.0.1:1,advertise=0.0.0.0:1", "not 0.0.0.0"},
         {"name=a,listen=127.0.0.1:1,advertise=[::]:1", "not 0.0.0.0"},
         {"name=a,listen=127.0.0.1:1,advertise=:1", "not 0.0.0.0"},
         {"name=a,listen=127.0.0.1:1,advertise=db:0", "not port 0"},
-        {"name=a,listen=127.0.0.1:1,advertise=db", "HOST:PORT"},
+        {"name=a,listen=127.0.0.1:1,advertise=d=b", "HOST:PORT"},
         {"name=a,listen=127.0.0.1:1,moved=maybe", "auto|always|never"},
         {"name=a,listen=127.0.0.1:1,moved=auto,moved=auto", "once"},
         {"name=a,listen=127.0.0.1:1,tls=yes", "its parts are"},
@@ -550,7 +555,7 @@ TEST_MAIN(CASE(a_flag_wins_over_the_environment_and_that_over_the_file_and_that_
           CASE(settings_that_contradict_each_other_are_refused),
           CASE(a_node_forms_a_cluster_or_joins_one),
           CASE(addresses_that_others_can_reach_need_an_explicit_insecure),
-          CASE(a_listener_of_every_interface_needs_an_address_that_can_be_told),
+          CASE(a_listener_of_every_interface_advertises_an_address_that_others_can_use),
           CASE(listeners_are_read_from_flags_environment_and_file_alike),
           CASE(a_listener_that_cannot_be_is_refused_with_what_to_do),
           CASE(without_a_list_a_node_is_a_cluster_of_itself),
