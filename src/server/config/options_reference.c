@@ -41,7 +41,7 @@ static const char *const introduction =
     "  address that others can reach is refused unless `insecure` is true. Port 0 lets the system\n"
     "  choose for `listen` and `http`; the log line `serving` tells which.\n"
     "- Without a port, `listen` has 7480, `http` 7481, and `peer`, `cluster` and `join` 7482;\n"
-    "  `advertise` has the port of `peer`.\n"
+    "  `advertise` has the port of `peer`. See [addresses](addresses.md).\n"
     "- `listener` is `name=NAME,listen=HOST:PORT,advertise=HOST:PORT,moved=auto|always|never`;\n"
     "  with `mode=standalone` it presents itself as one Redis server without cluster commands;\n"
     "  it may be given several times, and several may stand in one value with blanks between.\n"
