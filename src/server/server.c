@@ -363,12 +363,12 @@ void server_run(struct server *server)
     address_format(&server->config.peer, peer);
     print_door(&server->config.listeners[0].listen, &server->resp[0], resp);
     print_door(&server->config.http[0].listen, &server->http[0], http);
-    log_event(
-        LOG_INFO, "serving",
-        "version=%s pid=%ld node=%u resp=%s http=%s profile=%s data=\"%s\" peer=%s advertise=%s",
-        QUORATE_VERSION, (long)getpid(), node_self(server->node), resp, http,
-        server->config.profile != NULL ? server->config.profile : "-",
-        server->config.data_directory, peer, server->config.node.self);
+    log_event(LOG_INFO, "serving",
+              "version=%s pid=%ld node=%u resp=%s http=%s profile=%s "
+              "data=\"%s\" peer=%s advertise=%s",
+              QUORATE_VERSION, (long)getpid(), node_self(server->node), resp, http,
+              server->config.profile != NULL ? server->config.profile : "-",
+              server->config.data_directory, peer, server->config.node.self);
     if (server->place.cell == 0) {
         notify_send("READY=1");
     }

@@ -157,7 +157,8 @@ def failover():
 @case("a shell goes on at the next node when its node dies")
 def shell_failover():
     with subprocess.Popen([QUORATE, "shell", "--url", f"{redis(4)},{redis(1)}"], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=1) as shell:
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, bufsize=1) as shell:
         def ask(line):
             shell.stdin.write(line + "\n")
             return shell.stdout.readline()
