@@ -536,6 +536,7 @@ static void do_role(struct replica *replica)
         log_event(LOG_INFO, "raft_role", "group=%u role=%s leader=%u term=%llu", replica->group,
                   raft_role_name(raft->role), raft->leader, (unsigned long long)raft->hard.term);
     }
+    role_history_note(&replica->role_history, raft, replica->node->now_ms);
     replica->role = raft->role;
     replica->term = raft->hard.term;
     replica->leader = raft->leader;

@@ -13,6 +13,7 @@
 #include "node/replica/liveness.h"
 #include "node/replica/maintenance.h"
 #include "node/replica/outcomes.h"
+#include "node/replica/role_history.h"
 #include "node/replica/shard_clock.h"
 #include "store/wal.h"
 
@@ -91,6 +92,7 @@ struct replica {
 
     struct changes changes; /* What its entries have changed lately. */
     struct outcomes outcomes;
+    struct role_history role_history;
     struct watches watches; /* While it is quiet: on whose life it rests. */
 
     struct list dirty_link;   /* In node->groups->dirty: raft may have something to ask for. */

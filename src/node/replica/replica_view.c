@@ -1,0 +1,16 @@
+#include "node/replica/replica_view.h"
+
+#include "node/context/context.h"
+#include "node/replica/groups.h"
+#include "node/replica/replica.h"
+
+bool node_replica_view(const struct node *node, group_id group, struct replica_view *out_view)
+{
+    const struct replica *replica = node_replica(node, group);
+    if (replica == NULL) {
+        return false;
+    }
+    *out_view = (struct replica_view){
+        .raft = &replica->raft, .history = &replica->role_history, .now_ms = node->now_ms};
+    return true;
+}
