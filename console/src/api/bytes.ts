@@ -1,0 +1,82 @@
+// Keys and values are bytes. This shows them as text, and reads that text back without loss.
+
+/** As the API has them: UTF-8 as a string, anything else in base64. */
+export type Bytes = string | { base64: string };
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** Control characters, and those that are invisible or reorder the text around them. */
+const HIDDEN =
+  /[\p{Cc}\p{Zl}\p{Zp}\u00ad\u061c\u200b\u200e\u200f\u202a-\u202e\u2060-\u2069\ufeff]/gu;
+/** What may be one UTF-8 character of several bytes, or else one byte, in a binary string. */
+const NOT_ASCII =
+  /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
+
+/** A binary string has one character for each byte. */
+function binaryOf(bytes: Bytes): string {
+  if (typeof bytes !== "string") return atob(bytes.base64);
+  return Array.from(encoder.encode(bytes), (byte) => String.fromCharCode(byte)).join("");
+}
+
+function fromBinary(binary: string): Bytes {
+  try {
+    return decoder.decode(Uint8Array.from(binary, (character) => character.charCodeAt(0)));
+  } catch {
+    return { base64: btoa(binary) };
+  }
+}
+
+function hex(binary: string, prefix: string): string {
+  return binary.replace(/./gs, (byte) => prefix + byte.charCodeAt(0).toString(16).padStart(2, "0"));
+}
+
+function byteOf(digits: string): string {
+  return String.fromCharCode(Number.parseInt(digits, 16));
+}
+
+export function sizeOf(bytes: Bytes): number {
+  return binaryOf(bytes).length;
+}
+
+/** Whether a text field would lose or hide something. Only a multi-line one keeps \n and \t. */
+export function needsEscapes(bytes: Bytes, multiline = false): boolean {
+  if (typeof bytes !== "string") return true;
+  return (multiline ? bytes.replace(/[\n\t]/g, "") : bytes).search(HIDDEN) >= 0;
+}
+
+/** With \xNN for hidden characters and for bytes that are not UTF-8, and \\ for a backslash. */
+export function toEscaped(bytes: Bytes, multiline = false): string {
+  return binaryOf(bytes)
+    .replaceAll("\\", "\\\\")
+    .replace(NOT_ASCII, (binary) => {
+      const character = fromBinary(binary);
+      return typeof character === "string" ? character : hex(binary, "\\x");
+    })
+    .replace(HIDDEN, (character) =>
+      multiline && "\n\t".includes(character) ? character : hex(binaryOf(character), "\\x"),
+    );
+}
+
+export function fromEscaped(text: string): Bytes {
+  return fromBinary(
+    binaryOf(text).replace(/\\(?:\\|x([0-9a-fA-F]{2}))?/g, (whole, digits?: string) => {
+      if (whole === "\\") throw new Error("A backslash must begin \\xNN or \\\\.");
+      return digits === undefined ? "\\" : byteOf(digits);
+    }),
+  );
+}
+
+export function display(bytes: Bytes, multiline = false): string {
+  return typeof bytes === "string" && !needsEscapes(bytes, multiline)
+    ? bytes
+    : toEscaped(bytes, multiline);
+}
+
+export function toPercent(bytes: Bytes): string {
+  return binaryOf(bytes).replace(/[^\w:~-]/g, (byte) => hex(byte, "%"));
+}
+
+export function fromPercent(text: string): Bytes {
+  return fromBinary(text.replace(/%([0-9a-fA-F]{2})/g, (_, digits: string) => byteOf(digits)));
+}

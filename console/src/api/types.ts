@@ -1,0 +1,165 @@
+// The answers of the HTTP API that the console reads: docs/reference/http.md.
+
+export type Engine = "raft" | "leaderless";
+
+export interface SessionKeyspace {
+  name: string;
+  engine: Engine;
+  siblings: boolean;
+}
+
+export interface Session {
+  user: string;
+  has_users: boolean;
+  admin: boolean;
+  info: boolean;
+  write: boolean;
+  keys: string;
+  keyspaces: SessionKeyspace[];
+  lab: boolean;
+}
+
+export interface NodeStatus {
+  number: number;
+  addresses: Record<string, string>;
+  state: string;
+  leads: number[];
+}
+
+export interface Keyspace {
+  name: string;
+  engine: Engine;
+  rf: number | string;
+  placement: string;
+  shards: number;
+  reshard: { shards: number; percent: number; seconds_left: number | null } | null;
+}
+
+export interface Shard {
+  id: number;
+  keyspace: string | null;
+  leader: number | null;
+  replicas: number[];
+}
+
+export interface Status {
+  verdict: string;
+  nodes: NodeStatus[];
+  keyspaces: Keyspace[];
+  shards: Shard[];
+  map_version: number;
+  map_group: Shard | null;
+  moves: { done: number; left: number; seconds_left: number | null } | null;
+  upgrade: {
+    cluster_version: number;
+    supported_version: number;
+    finalized: boolean;
+    nodes: { number: number; supported_version: number | null }[];
+  } | null;
+  leaderless: {
+    conflicts: number;
+    comparisons: number;
+    repairs: number;
+    differing: number;
+  } | null;
+  self: number;
+  version: string;
+}
+
+export interface ClusterMap {
+  shards: { id: number; target: number[] }[];
+}
+
+export interface Finding {
+  node: number | null;
+  check: string;
+  result: "fine" | "note" | "wrong";
+  text: string;
+}
+
+export interface SlowLog {
+  threshold_us: number;
+  entries: {
+    id: number;
+    unix_ms: number;
+    took_us: number;
+    command: string;
+    key: string;
+    key_size: number;
+    client: string;
+  }[];
+}
+
+export interface Events {
+  events: { unix_ms: number; version: number; text: string }[];
+}
+
+export interface Lags {
+  lag: { shard: number; node: number; entries: number }[];
+}
+
+export interface Placement {
+  placement: string;
+  ranges: { first: string; last: string; shard: number; first_key?: string }[];
+}
+
+export interface KeyLocation {
+  shard: number;
+  point: string | null;
+  leader: number | null;
+  replicas: number[];
+}
+
+export type Role = "leader" | "follower" | "candidate" | "pre-candidate";
+
+export interface RaftReplica {
+  role: Role;
+  voter: boolean;
+  quiet: boolean;
+  term: number;
+  leader: number | null;
+  voted_for: number | null;
+  last: number;
+  commit: number;
+  applied: number;
+  log: { index: number; term: number; kind: string; bytes: number }[];
+  followers: { node: number; match: number; state: string }[];
+  history: { role: Role; term: number; leader: number | null; age_ms: number }[];
+}
+
+export interface LeaderlessReplica {
+  complete: boolean;
+  applied: number;
+  tombstones: number;
+  backlog: { node: number; reachable: boolean; writes: number; bytes: number; age_ms: number }[];
+}
+
+export interface Replica {
+  raft: RaftReplica | null;
+  leaderless: LeaderlessReplica | null;
+}
+
+export interface Conflicts {
+  conflicts: {
+    unix_ms: number;
+    keyspace: string | null;
+    key: string;
+    won: { node: number };
+    lost: { node: number; deleted: boolean; value: string; value_base64?: string };
+  }[];
+}
+
+export interface Inspection {
+  node: number;
+  error?: string;
+  holds?: string;
+  version?: string;
+  written_ms?: number;
+}
+
+export interface LabNode {
+  number: number;
+  http: string;
+  state: "running" | "paused" | "killed" | "restarting" | "exited";
+  isolated: boolean;
+}

@@ -1,0 +1,165 @@
+// The frame around the views: navigation, the node that is asked, and cluster-wide notices.
+
+import type { FunctionComponent } from "preact";
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { hasLogin, messageOf, setLogin } from "./api/http";
+import type { Session } from "./api/types";
+import { Login } from "./login";
+import { type Cluster, cluster, connect, showLogin } from "./state/cluster";
+import { healthOf } from "./state/health";
+import { href, route } from "./state/route";
+import { useStore } from "./state/store";
+import { theme, toggleTheme } from "./state/theme";
+import { duration, plural } from "./ui/format";
+import { Badge, Button, Empty, Failure, Notice, Select } from "./ui/widgets";
+import { Keys } from "./views/keys/keys";
+import { Lab } from "./views/lab/lab";
+import { Overview } from "./views/overview/overview";
+import { Raft } from "./views/raft/raft";
+import { Topology } from "./views/topology/topology";
+import type { ViewProps } from "./views/view";
+
+const CLUSTER_VIEWS: Record<string, FunctionComponent<ViewProps> | undefined> = {
+  overview: Overview,
+  topology: Topology,
+  raft: Raft,
+  lab: Lab,
+};
+
+function titlesFor(session: Session | undefined): Map<string, string> {
+  const titles = ["Overview", "Topology", "Raft", "Keys", ...(session?.lab ? ["Lab"] : [])];
+  return new Map(titles.map((title) => [title.toLowerCase(), title]));
+}
+
+/** Reloads, so that nothing that the user has seen stays in the page. */
+function logOut(): void {
+  setLogin(null);
+  location.reload();
+}
+
+function Tools({ state }: { state: Cluster }) {
+  const { session, status, members, error } = state;
+  const { isDark } = useStore(theme);
+  const health = status && healthOf(status);
+  return (
+    <div class="tools">
+      {session && error !== undefined && <Badge tone="warn">Stale</Badge>}
+      {health && error === undefined && <Badge tone={health.tone}>{health.title}</Badge>}
+      {status && (
+        <Select
+          label="Seen from"
+          value={state.base}
+          options={members.flatMap((m) => (m.base === null ? [] : [[m.base, `Node ${m.number}`]]))}
+          onChange={connect}
+        />
+      )}
+      <Button
+        kind="quiet"
+        label={`Use the ${isDark ? "light" : "dark"} theme`}
+        onClick={toggleTheme}
+      >
+        <svg viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
+          <circle cx="8" cy="8" r="6.5" fill="none" stroke="currentColor" stroke-width="1.5" />
+          <path d="M8 1.5a6.5 6.5 0 0 1 0 13z" fill="currentColor" />
+        </svg>
+      </Button>
+      {session?.has_users && hasLogin() && <Button onClick={logOut}>Log out {session.user}</Button>}
+      {session?.has_users && !hasLogin() && <Button onClick={showLogin}>Log in</Button>}
+    </div>
+  );
+}
+
+function Notices({ state }: { state: Cluster }) {
+  const { status, error, updatedAt, leftNode } = state;
+  const withoutQuorum = status ? healthOf(status).withoutQuorum : 0;
+  if (error !== undefined && updatedAt !== undefined) {
+    return (
+      <Notice tone="warn">
+        <strong>This page is stale.</strong> Its data are {duration(Date.now() - updatedAt)} old:{" "}
+        {error}. Retrying.
+      </Notice>
+    );
+  }
+  return (
+    <>
+      {withoutQuorum > 0 && (
+        <Notice tone="bad">
+          <strong>No quorum.</strong> Node {status?.self} cannot reach a majority of{" "}
+          {plural(withoutQuorum, "replica group")}. There it serves only local reads, and the levels
+          one and causal of leaderless keyspaces.
+        </Notice>
+      )}
+      {leftNode !== undefined && (
+        <Notice tone="accent">
+          Node {leftNode} stopped answering. This page now asks node {status?.self}.
+        </Notice>
+      )}
+      {state.policyIsOld && (
+        <Notice tone="accent">A node has joined or moved. Reload the page to include it.</Notice>
+      )}
+    </>
+  );
+}
+
+function Content({ view, state }: { view: string; state: Cluster }) {
+  const { params } = useStore(route);
+  const [crash] = useErrorBoundary();
+  const { session, status, members, base, error } = state;
+  const View = CLUSTER_VIEWS[view];
+  if (crash) return <Failure error={`this view failed: ${messageOf(crash)}`} />;
+  if (!session) {
+    return (
+      <Empty title={error === undefined ? "Connecting…" : "The cluster is not available"}>
+        {error !== undefined && `${error}. Retrying.`}
+      </Empty>
+    );
+  }
+  if (!View) return <Keys session={session} members={members} base={base} params={params} />;
+  if (!status) {
+    return (
+      <Empty title="No permission">
+        User {session.user} needs the INFO command to see the cluster.
+      </Empty>
+    );
+  }
+  return <View session={session} status={status} members={members} base={base} params={params} />;
+}
+
+export function App() {
+  const state = useStore(cluster);
+  const wanted = useStore(route).view;
+  const main = useRef<HTMLElement>(null);
+  const titles = titlesFor(state.session);
+  const view = titles.has(wanted) ? wanted : state.session?.info === false ? "keys" : "overview";
+  const title = state.needsLogin ? "Log in" : titles.get(view);
+  useEffect(() => {
+    document.title = `${title} · Quorate`;
+  }, [title]);
+  if (state.needsLogin) return <Login />;
+  return (
+    <>
+      <header class="top">
+        <button type="button" class="skip" onClick={() => main.current?.focus()}>
+          Skip to content
+        </button>
+        <span class="brand">
+          <img src="console/icon.svg" alt="" width={24} height={24} />
+          <span>Quorate</span>
+        </span>
+        <nav aria-label="Views">
+          {[...titles].map(([name, text]) => (
+            <a key={name} href={href(name)} aria-current={name === view ? "page" : undefined}>
+              {text}
+            </a>
+          ))}
+        </nav>
+        <Tools state={state} />
+      </header>
+      <main ref={main} tabIndex={-1} class={state.error === undefined ? "page" : "page stale"}>
+        <h1 class="hidden">{title}</h1>
+        {state.session && <Notices state={state} />}
+        <Content key={view} view={view} state={state} />
+      </main>
+    </>
+  );
+}

@@ -1,0 +1,137 @@
+// The connection to the cluster: who is logged in, which node is asked, and what it says.
+// When that node stops answering, the first other member that answers takes its place.
+
+import { ApiError, basicAuthorization, messageOf, requestJson, setLogin } from "../api/http";
+import type { NodeStatus, Session, Status } from "../api/types";
+import { repeat } from "./poll";
+import { Store } from "./store";
+
+export interface Member extends NodeStatus {
+  base: string | null; // Of its HTTP API; null when this browser cannot reach it.
+}
+
+export interface Cluster {
+  needsLogin: boolean;
+  session?: Session;
+  status?: Status;
+  members: Member[];
+  base: string; // Of the node that is asked.
+  updatedAt?: number;
+  error?: string; // No node answers: the rest is stale.
+  leftNode?: number; // The node that stopped answering, after a failover.
+  policyIsOld: boolean; // The page's content security policy lacks a member.
+}
+
+const HOME = new URL(".", location.href).href.slice(0, -1);
+const SESSION_MS = 5000;
+
+export const cluster = new Store<Cluster>({
+  needsLogin: false,
+  members: [],
+  base: HOME,
+  policyIsOld: false,
+});
+
+let homeNode: number | undefined;
+let sessionAt = 0;
+let stop = () => {};
+
+function isLoopback(host: string): boolean {
+  return /^(localhost|127\.[\d.]+|\[::1\])(:|$)/.test(host);
+}
+
+function baseOf(node: NodeStatus): string | null {
+  const address = node.addresses.http;
+  if (node.number === homeNode) return HOME;
+  // Another machine's loopback address would lead to the user's own.
+  if (address === undefined || (isLoopback(address) && !isLoopback(location.host))) return null;
+  return `${location.protocol}//${address}`;
+}
+
+/** Slower in large clusters, where an answer costs the node more. */
+export function pace(intervalMs: number): number {
+  return intervalMs * Math.max(1, (cluster.value.status?.shards.length ?? 0) / 400);
+}
+
+async function ask(base: string): Promise<Partial<Cluster>> {
+  const options = { timeoutMs: pace(2000) };
+  let { session } = cluster.value;
+  if (!session?.info || Date.now() - sessionAt > SESSION_MS) {
+    // The first request of a login waits for the password's hash.
+    session = await requestJson<Session>(
+      base,
+      "/v1/cluster/session",
+      session ? options : { timeoutMs: 15000 },
+    );
+    sessionAt = Date.now();
+  }
+  if (!session.info) return { base, session, status: undefined, members: [] };
+  const status = await requestJson<Status>(base, "/status", options);
+  if (base === HOME) homeNode = status.self;
+  const members = status.nodes.map((node) => ({ ...node, base: baseOf(node) }));
+  return { base, session, status, members };
+}
+
+async function askAny(): Promise<Partial<Cluster>> {
+  const { base, members, status } = cluster.value;
+  try {
+    return await ask(base);
+  } catch (error) {
+    if (error instanceof ApiError && error.status >= 400 && error.status < 500) throw error;
+    const others = members.flatMap((m) => (m.base !== null && m.base !== base ? [m.base] : []));
+    const answer = await Promise.any(others.map(ask)).catch(() => Promise.reject(error));
+    return { ...answer, leftNode: status?.self };
+  }
+}
+
+async function poll(isStopped: () => boolean): Promise<void> {
+  try {
+    const answer = await askAny();
+    if (isStopped()) return;
+    if (answer.status?.map_version !== cluster.value.status?.map_version) sessionAt = 0;
+    const left = answer.leftNode ?? cluster.value.leftNode;
+    const isBack = answer.members?.some((m) => m.number === left && m.state === "up");
+    const leftNode = answer.leftNode === undefined && isBack ? undefined : left;
+    cluster.update({
+      ...answer,
+      leftNode,
+      needsLogin: false,
+      error: undefined,
+      updatedAt: Date.now(),
+    });
+  } catch (error) {
+    if (isStopped()) return;
+    sessionAt = 0;
+    if (error instanceof ApiError && error.status === 401) showLogin();
+    else cluster.update({ error: messageOf(error) });
+  }
+}
+
+/** Starts polling, or polls again at once; `base` chooses the node. */
+export function connect(base?: string): void {
+  stop();
+  sessionAt = 0;
+  if (base !== undefined) cluster.update({ base, leftNode: undefined });
+  stop = repeat(poll, () => pace(1000));
+}
+
+export function showLogin(): void {
+  stop();
+  setLogin(null);
+  cluster.update({ needsLogin: true, session: undefined, status: undefined, error: undefined });
+}
+
+export async function logIn(user: string, password: string): Promise<void> {
+  const authorization = basicAuthorization(user, password);
+  await requestJson(cluster.value.base, "/v1/cluster/session", {
+    headers: { Authorization: authorization },
+    timeoutMs: 15000,
+  });
+  setLogin(authorization);
+  cluster.update({ needsLogin: false });
+  connect();
+}
+
+document.addEventListener("securitypolicyviolation", (event) => {
+  if (event.effectiveDirective === "connect-src") cluster.update({ policyIsOld: true });
+});

@@ -1,0 +1,19 @@
+import type { Bytes } from "../../api/bytes";
+import type { Target } from "../../api/commands";
+import type { SessionKeyspace } from "../../api/types";
+
+/** The keyspace that is browsed, and what the user may do there. */
+export interface Scope {
+  keyspace: SessionKeyspace;
+  reads: Target; // At the level that the user chose.
+  writes: Target; // At the keyspace's own level.
+  mayWrite: boolean;
+  revision: number;
+  /** Reads everything that is shown again. */
+  refresh: () => void;
+}
+
+export interface KeyProps {
+  scope: Scope;
+  name: Bytes;
+}

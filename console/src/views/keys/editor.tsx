@@ -1,0 +1,59 @@
+// A dialog with fields for bytes. Binary data are edited with escapes, so that no byte changes.
+
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { type Bytes, fromEscaped, needsEscapes, toEscaped } from "../../api/bytes";
+import { Dialog } from "../../ui/dialog";
+import { Check, TextField } from "../../ui/widgets";
+
+const MULTILINE = ["Value", "Element"];
+
+export function Editor(props: {
+  title: string;
+  action: string;
+  labels: string[];
+  /** Of the first field. */
+  initial?: Bytes;
+  onSubmit: (values: Bytes[]) => Promise<void>;
+  onClose: () => void;
+  children?: ComponentChildren;
+}) {
+  const { labels, initial = "" } = props;
+  const [first = ""] = labels;
+  const isBinary = needsEscapes(initial, MULTILINE.includes(first));
+  const [usesEscapes, setUsesEscapes] = useState(isBinary);
+  const [texts, setTexts] = useState<Record<string, string>>({
+    [first]: isBinary || typeof initial !== "string" ? toEscaped(initial, true) : initial,
+  });
+  const read = (label: string) =>
+    usesEscapes ? fromEscaped(texts[label] ?? "") : (texts[label] ?? "");
+  return (
+    <Dialog
+      title={props.title}
+      action={props.action}
+      onClose={props.onClose}
+      onSubmit={() => props.onSubmit(labels.map(read))}
+    >
+      {props.children}
+      {labels.map((label) => {
+        const set = (text: string) => setTexts({ ...texts, [label]: text });
+        return MULTILINE.includes(label) ? (
+          <label class="field" key={label}>
+            <span>{label}</span>
+            <textarea
+              rows={8}
+              spellcheck={false}
+              value={texts[label] ?? ""}
+              onInput={(event) => set(event.currentTarget.value)}
+            />
+          </label>
+        ) : (
+          <TextField key={label} label={label} value={texts[label] ?? ""} onInput={set} />
+        );
+      })}
+      <Check checked={usesEscapes} onChange={setUsesEscapes}>
+        Read {"\\xNN"} as a byte, and {"\\\\"} as a backslash
+      </Check>
+    </Dialog>
+  );
+}

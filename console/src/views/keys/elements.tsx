@@ -1,0 +1,187 @@
+// The elements of a list, hash, set, sorted set or stream, a page at a time.
+
+import { Fragment } from "preact";
+import { useState } from "preact/hooks";
+import { type Bytes, display, toPercent } from "../../api/bytes";
+import { type Command, type Reply, runCommand, runCommands } from "../../api/commands";
+import { useLoad } from "../../state/poll";
+import { Dialog } from "../../ui/dialog";
+import { Await, Button, Data, Empty, Pager, Table } from "../../ui/widgets";
+import type { KeyProps } from "./context";
+import { Editor } from "./editor";
+import type { Collection, Row } from "./types";
+
+const CELL_LIMIT = 300;
+
+type Change = { kind: "add" } | { kind: "edit" | "remove"; row: Row };
+
+/** A long value is cut, and can be opened. */
+function Cell({ of }: { of: Bytes }) {
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <>
+      <Data of={of} limit={isOpen ? Number.POSITIVE_INFINITY : CELL_LIMIT} />{" "}
+      {display(of).length > CELL_LIMIT && (
+        <Button kind="quiet" onClick={() => setIsOpen(!isOpen)}>
+          {isOpen ? "Less" : "More"}
+        </Button>
+      )}
+    </>
+  );
+}
+
+/** One value, or the fields and values of a stream's entry. */
+function Values({ of }: { of: Bytes[] }) {
+  return of.map((value, i) => (
+    // biome-ignore lint/suspicious/noArrayIndexKey: the fields of an entry never change.
+    <Fragment key={i}>
+      {i > 0 && (i % 2 === 1 ? <span class="muted">= </span> : <br />)}
+      <Cell of={value} />
+    </Fragment>
+  ));
+}
+
+function ChangeDialog(
+  props: KeyProps & { collection: Collection; change: Change; onClose: () => void },
+) {
+  const { scope, name, collection, change, onClose } = props;
+  const [unit] = collection.unit;
+  const apply = async (commands: Command[]) => {
+    if (change.kind !== "add" && collection.check) {
+      const now = await runCommand(scope.writes, ...collection.check(name, change.row));
+      if (JSON.stringify(now) !== JSON.stringify(change.row[1])) {
+        scope.refresh();
+        throw new Error("Somebody else has changed this key. Nothing was done.");
+      }
+    }
+    await runCommands(scope.writes, commands);
+    scope.refresh();
+  };
+  if (change.kind === "add") {
+    return (
+      <Editor
+        title={`Add ${unit}`}
+        action="Add"
+        labels={collection.inputs}
+        onClose={onClose}
+        onSubmit={(values) => apply([collection.add(name, values)])}
+      />
+    );
+  }
+  const { row } = change;
+  const subject = (
+    <p>
+      {collection.columns[0]} <Data of={row[0]} />
+    </p>
+  );
+  const { update } = collection;
+  if (change.kind === "edit" && update) {
+    return (
+      <Editor
+        title={`Edit ${unit}`}
+        action="Save"
+        labels={collection.columns.slice(1)}
+        initial={row[1]}
+        onClose={onClose}
+        onSubmit={([value = ""]) => apply([update(name, row, value)])}
+      >
+        {subject}
+      </Editor>
+    );
+  }
+  return (
+    <Dialog
+      title={`Remove this ${unit}?`}
+      action="Remove"
+      isDangerous
+      onClose={onClose}
+      onSubmit={() => apply(collection.remove(name, row))}
+    >
+      {subject}
+    </Dialog>
+  );
+}
+
+export function Elements(props: KeyProps & { collection: Collection; length?: number }) {
+  const { scope, name, collection } = props;
+  const [cursors, setCursors] = useState<string[]>([]); // Of the pages after the first.
+  const [change, setChange] = useState<Change>();
+  const cursor = cursors.at(-1) ?? "0";
+  const page = useLoad(
+    "elements",
+    async () => ({
+      cursor,
+      ...collection.parse(
+        await runCommand<Reply[]>(scope.reads, ...collection.read(name, cursor)),
+        cursor,
+      ),
+    }),
+    {
+      revision: `${cursor} ${props.length} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
+    },
+  );
+  const next = page.data?.next;
+  const action = (kind: "edit" | "remove", text: string, row: Row) => (
+    <Button
+      kind="quiet"
+      label={`${text} ${display(row[0]).slice(0, 60)}`}
+      onClick={() => setChange({ kind, row })}
+    >
+      {text}
+    </Button>
+  );
+  return (
+    <>
+      <Await of={page}>
+        {({ rows }) =>
+          rows.length === 0 ? (
+            <Empty title={`No ${collection.unit[1]} on this page`} />
+          ) : (
+            <div class="elements">
+              <Table
+                label="Elements"
+                head={[...collection.columns, ...(scope.mayWrite ? ["Actions"] : [])]}
+              >
+                {rows.map((row) => (
+                  <tr key={toPercent(row[0])}>
+                    <td>
+                      <Cell of={row[0]} />
+                    </td>
+                    {row.length > 1 && (
+                      <td>
+                        <Values of={row.slice(1)} />
+                      </td>
+                    )}
+                    {scope.mayWrite && (
+                      <td class="actions">
+                        {collection.update && action("edit", "Edit", row)}
+                        {action("remove", "Remove", row)}
+                      </td>
+                    )}
+                  </tr>
+                ))}
+              </Table>
+            </div>
+          )
+        }
+      </Await>
+      <div class="buttons">
+        {scope.mayWrite && (
+          <Button onClick={() => setChange({ kind: "add" })}>Add {collection.unit[0]}</Button>
+        )}
+        {(cursors.length > 0 || next !== undefined) && (
+          <Pager
+            text={`Page ${cursors.length + 1}`}
+            previous={cursors.length > 0 ? () => setCursors(cursors.slice(0, -1)) : undefined}
+            next={
+              next !== undefined && page.data?.cursor === cursor
+                ? () => setCursors([...cursors, next])
+                : undefined
+            }
+          />
+        )}
+      </div>
+      {change && <ChangeDialog {...props} change={change} onClose={() => setChange(undefined)} />}
+    </>
+  );
+}

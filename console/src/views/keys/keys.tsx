@@ -1,0 +1,99 @@
+// The key browser: a search on the left, the selected key on the right.
+
+import { useState } from "preact/hooks";
+import { fromPercent, toPercent } from "../../api/bytes";
+import { READ_LEVELS } from "../../api/commands";
+import { navigate } from "../../state/route";
+import { Badge, Button, Empty, Select } from "../../ui/widgets";
+import type { ViewProps } from "../view";
+import type { Scope } from "./context";
+import { Detail } from "./detail";
+import { NewKey } from "./new_key";
+import { Search } from "./search";
+
+export function Keys({ session, members, base, params }: Omit<ViewProps, "status">) {
+  const [revision, setRevision] = useState(0);
+  const [searches, setSearches] = useState(0);
+  const [chosenLevel, setLevel] = useState("");
+  const [isCreating, setIsCreating] = useState(false);
+  const keyspace =
+    session.keyspaces.find(({ name }) => name === params.keyspace) ?? session.keyspaces[0];
+  if (!keyspace) return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
+  const levels = READ_LEVELS[keyspace.engine];
+  const level = levels.includes(chosenLevel) ? chosenLevel : "";
+  const scope: Scope = {
+    keyspace,
+    reads: { base, keyspace: keyspace.name, level },
+    writes: { base, keyspace: keyspace.name },
+    mayWrite: session.write,
+    revision,
+    refresh: () => setRevision((old) => old + 1),
+  };
+  const reload = () => {
+    scope.refresh();
+    setSearches(searches + 1);
+  };
+  // A link to a keyspace that is gone must not open the same key of another.
+  const selected = (params.keyspace ?? keyspace.name) === keyspace.name ? params.key : undefined;
+  const name = selected === undefined ? undefined : fromPercent(selected);
+  return (
+    <>
+      <div class="toolbar">
+        <Select
+          label="Keyspace"
+          value={keyspace.name}
+          options={session.keyspaces.map((one) => one.name)}
+          onChange={(chosen) => navigate("keys", { keyspace: chosen })}
+        />
+        <Select
+          label="Read level"
+          value={level}
+          options={[["", "default"], ...levels]}
+          onChange={setLevel}
+        />
+        <div class="buttons end">
+          {!session.write && <Badge>read-only user</Badge>}
+          <Button onClick={reload}>Refresh</Button>
+          {session.write && (
+            <Button kind="primary" onClick={() => setIsCreating(true)}>
+              New key
+            </Button>
+          )}
+        </div>
+      </div>
+      <div class={name === undefined ? "browser" : "browser has-key"}>
+        <Search
+          key={keyspace.name}
+          scope={scope}
+          patterns={session.keys}
+          selected={name}
+          searches={searches}
+        />
+        {name === undefined ? (
+          <div class="card detail">
+            <Empty title="No key is selected">
+              Choose one to see its value and every replica's copy.
+            </Empty>
+          </div>
+        ) : (
+          <Detail
+            key={`${keyspace.name} ${selected}`}
+            scope={scope}
+            name={name}
+            members={members}
+          />
+        )}
+      </div>
+      {isCreating && (
+        <NewKey
+          scope={scope}
+          onClose={() => setIsCreating(false)}
+          onCreated={(key) => {
+            reload();
+            navigate("keys", { keyspace: keyspace.name, key: toPercent(key) });
+          }}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,132 @@
+// A string: read in pages, edited as a whole.
+
+import { useState } from "preact/hooks";
+import { type Bytes, display, needsEscapes } from "../../api/bytes";
+import { runCommand } from "../../api/commands";
+import { useAction, useLoad } from "../../state/poll";
+import { count, size } from "../../ui/format";
+import { Await, Button, Failure, Pager, Scroll } from "../../ui/widgets";
+import type { KeyProps } from "./context";
+import { Editor } from "./editor";
+
+const PAGE_BYTES = 16 * 1024;
+const EDIT_BYTES_MAX = 1024 * 1024;
+
+/** What an edit starts from. `context` names the siblings that it replaces. */
+interface Original {
+  value: Bytes;
+  context?: Bytes;
+}
+
+async function readSiblings({ scope, name }: KeyProps) {
+  const reply = await runCommand<(Bytes | Bytes[])[]>(scope.reads, "Q.SIBLINGS", name);
+  const [context = "", ...values] = reply.flat();
+  return { context, values };
+}
+
+async function readOriginal(props: KeyProps): Promise<Original> {
+  if (props.scope.keyspace.siblings) {
+    const { context, values } = await readSiblings(props);
+    return { context, value: values[0] ?? "" };
+  }
+  return { value: (await runCommand<Bytes | null>(props.scope.reads, "GET", props.name)) ?? "" };
+}
+
+/** Keeps the TTL. In a Raft keyspace it fails if somebody else has changed the value. */
+async function save({ scope, name }: KeyProps, original: Original, value: Bytes): Promise<void> {
+  const { writes } = scope;
+  if (original.context !== undefined) {
+    await runCommand(writes, "Q.REPLACE", name, original.context, value);
+  } else if (scope.keyspace.engine === "leaderless") {
+    const ttlMs = await runCommand<number>(writes, "PTTL", name);
+    await runCommand(writes, "SET", name, value, ...(ttlMs > 0 ? ["PX", ttlMs] : []));
+  } else if (
+    (await runCommand(writes, "SET", name, value, "IFEQ", original.value, "KEEPTTL")) === null
+  ) {
+    scope.refresh();
+    throw new Error("Somebody else has changed this key. Nothing was saved.");
+  }
+  scope.refresh();
+}
+
+function Value({ of, label }: { of: Bytes; label: string }) {
+  return (
+    <div class="value-box">
+      <Scroll label={label}>
+        <pre>{of === "" ? <i class="muted">empty</i> : display(of, true)}</pre>
+      </Scroll>
+    </div>
+  );
+}
+
+export function StringValue(props: KeyProps & { length: number }) {
+  const { scope, name, length } = props;
+  const { siblings } = scope.keyspace;
+  const pageCount = siblings ? 1 : Math.max(1, Math.ceil(length / PAGE_BYTES));
+  const [wanted, setPage] = useState(0);
+  const page = Math.min(wanted, pageCount - 1);
+  const [original, setOriginal] = useState<Original>();
+  const opening = useAction();
+  const first = page * PAGE_BYTES;
+  const loaded = useLoad(
+    "value",
+    async () =>
+      siblings
+        ? (await readSiblings(props)).values
+        : [await runCommand<Bytes>(scope.reads, "GETRANGE", name, first, first + PAGE_BYTES - 1)],
+    {
+      revision: `${page} ${length} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
+      intervalMs: 5000,
+    },
+  );
+  const values = loaded.data ?? [];
+  return (
+    <>
+      <Await of={loaded}>
+        {() =>
+          values.map((value, i) => (
+            // biome-ignore lint/suspicious/noArrayIndexKey: siblings may be equal.
+            <Value key={i} of={value} label={i === 0 ? "Value" : `Sibling ${i + 1}`} />
+          ))
+        }
+      </Await>
+      <Failure error={opening.error} />
+      <div class="buttons">
+        {scope.mayWrite && (
+          <Button
+            disabled={length > EDIT_BYTES_MAX}
+            onClick={() => opening.run(async () => setOriginal(await readOriginal(props)))}
+          >
+            Edit value
+          </Button>
+        )}
+        <span class="muted small">
+          {scope.mayWrite &&
+            length > EDIT_BYTES_MAX &&
+            `Values over ${size(EDIT_BYTES_MAX)} cannot be edited here. `}
+          {values.length > 1 &&
+            `${values.length} siblings, newest first; an edit replaces them all. `}
+          {values.some((value) => needsEscapes(value, true)) &&
+            "Bytes that are not visible text are shown as \\xNN."}
+        </span>
+        {pageCount > 1 && (
+          <Pager
+            text={`Bytes ${count(first + 1)}–${count(Math.min(first + PAGE_BYTES, length))}`}
+            previous={page > 0 ? () => setPage(page - 1) : undefined}
+            next={page + 1 < pageCount ? () => setPage(page + 1) : undefined}
+          />
+        )}
+      </div>
+      {original && (
+        <Editor
+          title="Edit value"
+          action="Save"
+          labels={["Value"]}
+          initial={original.value}
+          onSubmit={([value = ""]) => save(props, original, value)}
+          onClose={() => setOriginal(undefined)}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,117 @@
+// How each collection type is read in pages, and changed.
+
+import type { Bytes } from "../../api/bytes";
+import type { Command, Reply } from "../../api/commands";
+
+export const PAGE_SIZE = 50;
+
+export type Row = [Bytes, ...Bytes[]];
+
+export interface Collection {
+  columns: string[];
+  lengthCommand: string;
+  unit: [string, string];
+  /** The first page has the cursor "0". */
+  read(key: Bytes, cursor: string): Command;
+  parse(reply: Reply[], cursor: string): { rows: Row[]; next?: string };
+  /** What the user types to add an element. */
+  inputs: string[];
+  add(key: Bytes, values: Bytes[]): Command;
+  /** Sets the second column of a row. */
+  update?(key: Bytes, row: Row, value: Bytes): Command;
+  remove(key: Bytes, row: Row): Command[];
+  /** Reads the second column. Indexes shift, so a row of a list is checked before it is changed. */
+  check?(key: Bytes, row: Row): Command;
+}
+
+function pairs(items: Reply[]): Row[] {
+  return items.flatMap((item, i) => (i % 2 === 0 ? [[item, items[i + 1]] as Row] : []));
+}
+
+function scanned(reply: Reply[], rowsOf: (items: Reply[]) => Row[]) {
+  const [cursor, items] = reply as [string, Reply[]];
+  return { rows: rowsOf(items), next: cursor === "0" ? undefined : cursor };
+}
+
+/** `rows` were asked for with one more than a page, which tells whether there is a next. */
+function ranged(rows: Row[], cursor: string) {
+  const next = rows.length > PAGE_SIZE ? String(Number(cursor) + PAGE_SIZE) : undefined;
+  return { rows: rows.slice(0, PAGE_SIZE), next };
+}
+
+export const COLLECTIONS: Record<string, Collection | undefined> = {
+  list: {
+    columns: ["Index", "Element"],
+    lengthCommand: "LLEN",
+    unit: ["element", "elements"],
+    read: (key, cursor) => ["LRANGE", key, cursor, Number(cursor) + PAGE_SIZE],
+    parse: (reply, cursor) =>
+      ranged(
+        reply.map((element, i) => [String(Number(cursor) + i), element as Bytes]),
+        cursor,
+      ),
+    inputs: ["Element"],
+    add: (key, values) => ["RPUSH", key, ...values],
+    update: (key, [index], value) => ["LSET", key, index, value],
+    remove: (key, [index]) => {
+      // No command removes by index, and LREM alone would take the first equal element.
+      const mark = `console-removed-${crypto.getRandomValues(new Uint32Array(4)).join("")}`;
+      return [
+        ["LSET", key, index, mark],
+        ["LREM", key, 1, mark],
+      ];
+    },
+    check: (key, [index]) => ["LINDEX", key, index],
+  },
+  hash: {
+    columns: ["Field", "Value"],
+    lengthCommand: "HLEN",
+    unit: ["field", "fields"],
+    read: (key, cursor) => ["HSCAN", key, cursor, "COUNT", PAGE_SIZE],
+    parse: (reply) => scanned(reply, pairs),
+    inputs: ["Field", "Value"],
+    add: (key, values) => ["HSET", key, ...values],
+    update: (key, [field], value) => ["HSET", key, field, value],
+    remove: (key, [field]) => [["HDEL", key, field]],
+  },
+  set: {
+    columns: ["Member"],
+    lengthCommand: "SCARD",
+    unit: ["member", "members"],
+    read: (key, cursor) => ["SSCAN", key, cursor, "COUNT", PAGE_SIZE],
+    parse: (reply) => scanned(reply, (members) => members.map((member) => [member as Bytes])),
+    inputs: ["Member"],
+    add: (key, values) => ["SADD", key, ...values],
+    remove: (key, [member]) => [["SREM", key, member]],
+  },
+  zset: {
+    columns: ["Member", "Score"],
+    lengthCommand: "ZCARD",
+    unit: ["member", "members"],
+    read: (key, cursor) => ["ZRANGE", key, cursor, Number(cursor) + PAGE_SIZE, "WITHSCORES"],
+    parse: (reply, cursor) => ranged(pairs(reply), cursor),
+    inputs: ["Member", "Score"],
+    add: (key, values) => ["ZADD", key, ...values.toReversed()],
+    update: (key, [member], score) => ["ZADD", key, score, member],
+    remove: (key, [member]) => [["ZREM", key, member]],
+  },
+  stream: {
+    columns: ["ID", "Fields"],
+    lengthCommand: "XLEN",
+    unit: ["entry", "entries"],
+    read: (key, cursor) => ["XRANGE", key, cursor, "+", "COUNT", PAGE_SIZE + 1],
+    parse: (reply) => {
+      const entries = reply as [string, Bytes[]][];
+      const rows = entries.slice(0, PAGE_SIZE).map(([id, fields]): Row => [id, ...fields]);
+      return { rows, next: entries[PAGE_SIZE]?.[0] };
+    },
+    inputs: ["Field", "Value"],
+    add: (key, values) => ["XADD", key, "*", ...values],
+    remove: (key, [id]) => [["XDEL", key, id]],
+  },
+};
+
+export const TYPES = {
+  raft: ["string", "list", "hash", "set", "zset", "stream"],
+  leaderless: ["string", "hash", "set"],
+};

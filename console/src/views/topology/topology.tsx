@@ -1,0 +1,44 @@
+// The topology of one keyspace: which node has which shard, and which shard has which keys.
+
+import { navigate } from "../../state/route";
+import { count } from "../../ui/format";
+import { Empty, Facts, Select } from "../../ui/widgets";
+import type { ViewProps } from "../view";
+import { Matrix } from "./matrix";
+import { Placement } from "./placement";
+
+export function Topology({ status, base, members, params }: ViewProps) {
+  const keyspace =
+    status.keyspaces.find((one) => one.name === params.keyspace) ?? status.keyspaces[0];
+  if (!keyspace) return <Empty title="No keyspaces">The cluster has not formed yet.</Empty>;
+  return (
+    <>
+      <div class="toolbar">
+        <Select
+          label="Keyspace"
+          value={keyspace.name}
+          options={status.keyspaces.map((one) => one.name)}
+          onChange={(name) => navigate("topology", { keyspace: name })}
+        />
+        <Facts
+          of={{
+            Engine: keyspace.engine,
+            Shards:
+              count(keyspace.shards) +
+              (keyspace.reshard ? ` → ${count(keyspace.reshard.shards)}` : ""),
+            Replicas: keyspace.rf,
+            Placement: keyspace.placement,
+          }}
+        />
+      </div>
+      <Matrix
+        key={`matrix ${keyspace.name}`}
+        keyspace={keyspace}
+        status={status}
+        members={members}
+        base={base}
+      />
+      <Placement key={keyspace.name} keyspace={keyspace} status={status} base={base} />
+    </>
+  );
+}

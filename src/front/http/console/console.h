@@ -1,0 +1,30 @@
+/* What the server gives the front for the web console. The simulator has none of it. */
+#ifndef Q_FRONT_HTTP_CONSOLE_CONSOLE_H
+#define Q_FRONT_HTTP_CONSOLE_CONSOLE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct json_t;
+
+struct console_file {
+    const char *path;
+    const char *type;
+    const uint8_t *data;
+    size_t size;
+    const uint8_t *gzip; /* The same, compressed. */
+    size_t gzip_size;
+};
+
+/* All zero: there is no console. */
+struct front_console {
+    const struct console_file *files; /* Static. Ends with one whose path is NULL. */
+    /* The findings of `quorate doctor` for this node's /status and /metrics. The caller owns the
+     * result. */
+    struct json_t *(*doctor)(struct json_t *status, const char *metrics);
+    /* The lab of `quorate dev`, on 127.0.0.1; 0 under a plain `quorate serve`. */
+    uint16_t lab_port;
+    const char *lab_token; /* Borrowed. */
+};
+
+#endif
