@@ -13,6 +13,7 @@
 #include "base/list.h"
 #include "base/os/buf.h"
 #include "front/fair_share.h"
+#include "front/http/console/console.h"
 #include "front/http/http_dialect.h"
 #include "front/settings.h"
 #include "front/slow_log.h"
@@ -99,6 +100,7 @@ struct front {
     struct front_scripts *scripts; /* Owned while there are sessions; NULL = none yet. */
     struct directory *directory;   /* Of users. Borrowed; NULL = there are none, ever. */
     struct settings settings;
+    struct front_console console;
     struct channels *channels; /* Owned (front/pubsub/channels.h); NULL = nobody is subscribed. */
     struct list monitors;      /* Sessions in MONITOR; all zero before the first. */
 };

@@ -165,13 +165,28 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
     return peer_link_new(server->loop, &options);
 }
 
+static bool is_isolated(const struct server *server, uint16_t peer_port)
+{
+    return lab_board_isolates(server->lab, server->partition, peer_port, server->config.cell_count,
+                              server->config.cell_port_step);
+}
+
+/* Both sides close their links, so nothing crosses a partition of the lab in either direction. */
+static bool is_cut(const struct server *server, const struct node_link *wanted)
+{
+    struct address address;
+    return server->partition != 0 && address_parse(wanted->address, &address) &&
+           is_isolated(server, address.port) != is_isolated(server, server->config.peer.port);
+}
+
 /* Takes a link that is still wanted over into `out`, or dials a new one. */
 static void make_link(struct server *server,
                       const struct node_link *wanted,
                       struct server_link *out)
 {
     struct server_link *old = find_link(server, wanted->id);
-    if (old != NULL && strcmp(old->address, wanted->address) == 0) {
+    out->is_cut = is_cut(server, wanted);
+    if (old != NULL && old->is_cut == out->is_cut && strcmp(old->address, wanted->address) == 0) {
         *out = *old;
         old->link = NULL;
         old->is_local = false;
@@ -179,7 +194,7 @@ static void make_link(struct server *server,
     }
     out->id = wanted->id;
     out->is_local = find_cell(server, wanted, &out->cell);
-    out->link = out->is_local ? NULL : dial(server, wanted);
+    out->link = out->is_local || out->is_cut ? NULL : dial(server, wanted);
     (void)snprintf(out->address, sizeof out->address, "%s", wanted->address);
 }
 
@@ -200,9 +215,12 @@ static void tell_connected(struct server *server)
 void server_follow_peers(struct server *server)
 {
     const uint64_t version = node_peers_version(server->node);
-    if (server->peer_input == NULL || version == server->peers_version) {
+    const uint32_t partition = lab_board_partition(server->lab);
+    if (server->peer_input == NULL ||
+        (version == server->peers_version && partition == server->partition)) {
         return;
     }
+    server->partition = partition;
     server->peers_version = version;
     node_watch_links(server->node, send_back); /* The node may be a new one. */
     const size_t count = node_link_count(server->node);

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "cli/admin/doctor.h"
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
 #include "front/http/http_overflow.h"
@@ -13,6 +14,7 @@
 #include "node/offline/rescue_alone.h"
 #include "server/allocator.h"
 #include "server/config/cell_config.h"
+#include "server/console_files.h"
 #include "server/damage/damage.h"
 #include "server/notify.h"
 #include "server/server_private.h"
@@ -168,6 +170,12 @@ static void fill_front(struct server *server)
     server->metrics.process_usage = allocator_process_usage;
     server->metrics.context = server;
     front->metrics = &server->metrics;
+    server->lab = lab_board_open();
+    front->console = (struct front_console){.files = console_files, .doctor = doctor_examine};
+    if (server->lab != NULL) {
+        front->console.lab_port = server->lab->port;
+        front->console.lab_token = server->lab->token;
+    }
     front->data_directory = server->config.data_directory;
     const struct node_options *options = &server->config.node;
     front->partition_size = server->config.partition_size;
@@ -393,6 +401,7 @@ void server_free(struct server *server)
     password_worker_stop(&server->password_worker);
     loop_free(server->loop);
     directory_free(server->front.directory);
+    lab_board_close(server->lab);
     peer_input_free(server->peer_input);
     certificates_close(&server->certificates);
     if (server->has_directory) {

@@ -11,6 +11,7 @@
 #include "net/peer_link.h"
 #include "server/certificates.h"
 #include "server/data_directory.h"
+#include "server/dev/lab_board.h"
 #include "server/exchange.h"
 #include "server/flush_thread.h"
 #include "server/log_thread.h"
@@ -38,6 +39,7 @@ struct door {
 struct server_link {
     node_id id;
     struct peer_link *link;              /* NULL = it is local, or its address cannot be dialled. */
+    bool is_cut;                         /* By a partition of the lab: it is not dialled. */
     bool is_local;                       /* To a cell of this process ... */
     size_t cell;                         /* ... which is this one. */
     char address[NODE_ADDRESS_SIZE_MAX]; /* It dials. */
@@ -74,6 +76,8 @@ struct server {
     struct server_link *links; /* Owned; sorted by id. */
     size_t link_count;
     uint64_t peers_version;      /* Of the node's peers that the links were made for. */
+    struct lab_board *lab;       /* Owned; NULL unless `quorate dev` has started this process. */
+    uint32_t partition;          /* Of the lab, that the links were made for. */
     struct keepalive *keepalive; /* Owned; NULL until there is a peer to speak to. */
     uint64_t keepalive_at_ms;    /* When its frames are made anew. */
     uv_signal_t signals[4];

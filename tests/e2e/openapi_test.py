@@ -195,6 +195,27 @@ def cuts():
     ask(404, "GET", path)
 
 
+@case("what the console reads, and commands of any type")
+def console():
+    for name in ("session", "doctor", "slowlog", "lag", "shards/0", "shards/1"):
+        ask(200, "GET", f"/v1/cluster/{name}")
+        ask(400, "GET", f"/v1/cluster/{name}?ttl=1")
+    for name in ("lab", "shards/99", "shards/x"):
+        ask(404, "GET", f"/v1/cluster/{name}")
+    ask(400, "GET", "/v1/cluster/lab?ttl=1")
+    here, nowhere = "/v1/cluster/keyspaces/default", "/v1/cluster/keyspaces/nothing"
+    for name in ("placement", "locate?for=k"):
+        ask(200, "GET", f"{here}/{name}")
+        ask(404, "GET", f"{nowhere}/{name}")
+    ask(400, "GET", f"{here}/placement?ttl=1")
+    ask(400, "GET", f"{here}/locate")
+    ask(200, "POST", f"{here}/commands", JSON, b'[["LRANGE", "list", 0, -1], ["GET", "list"]]')
+    ask(400, "POST", f"{here}/commands", JSON, b'[["SUBSCRIBE", "news"]]')
+    ask(404, "POST", f"{nowhere}/commands", JSON, b"[]")
+    ask(413, "POST", f"{here}/commands", JSON, json.dumps([["GET", "k"]] * 1001))
+    ask(415, "POST", f"{here}/commands", BYTES, b"[]")
+
+
 def await_invitation(place):
     """The body that invites the node."""
     command = server.command(place, cluster=None) + ["--await-invite"]
@@ -276,7 +297,12 @@ def users():
         headers = basic(b"guest") | (BYTES if "{key}" in template else {})
         for method in set(item) - {"parameters"}:
             ask(401, method.upper(), here)
-            ask(403, method.upper(), here, headers, b'[{"op": "get", "key": "k"}]')
+            if not here.endswith(("/session", "/commands")):
+                ask(403, method.upper(), here, headers, b'[{"op": "get", "key": "k"}]')
+    expect(not ask(200, "GET", "/v1/cluster/session", basic(b"guest"))["write"])
+    replies = ask(200, "POST", "/v1/cluster/keyspaces/default/commands", basic(b"guest"),
+                  b'[["GET", "k"]]')["results"]
+    expect(replies[0]["error"].startswith("NOPERM"), replies)
     set_user(200, "default", "on", basic(b"root"))
     records = "/v1/cluster/user-records"
     guest = next(user for user in ask(200, "GET", records)["users"] if user["name"] == "guest")

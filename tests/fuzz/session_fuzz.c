@@ -22,6 +22,7 @@
 #include "node/map/map_change.h"
 #include "node/rebalance/resharding.h"
 #include "node/request/blocking/unblock.h"
+#include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_scan_snapshot.h"
 #include "unit/front/fake_upgrade.h"
 

@@ -29,8 +29,8 @@
 enum severity { FINE, WORTH_KNOWING, WRONG };
 
 struct doctor {
-    const struct cluster_client *client;
-    json_t *findings; /* Owned: objects {node, check, severity, text}. */
+    const struct cluster_client *client; /* NULL inside a node, which asks nobody. */
+    json_t *findings;                    /* Owned: objects {node, check, severity, text}. */
     size_t wrong;
 };
 
@@ -335,6 +335,25 @@ static bool check_identity(struct doctor *doctor, int64_t number, const char *ad
     return there == 0 || there == number;
 }
 
+static void check_page(struct doctor *doctor,
+                       const json_t *nodes,
+                       int64_t number,
+                       const struct page *page)
+{
+    check_load(doctor, number, page);
+    check_disk(doctor, number, page);
+    check_space(doctor, number, page);
+    check_quotas(doctor, number, page);
+    if (doctor->client != NULL) {
+        check_clock(doctor, number, page);
+    }
+    check_time(doctor, number, page);
+    check_files(doctor, number, page);
+    check_replicas(doctor, number, page);
+    check_transfers(doctor, number, page);
+    check_lag(doctor, nodes, number, page);
+}
+
 static void check_node(struct doctor *doctor, const json_t *nodes, const json_t *node)
 {
     const int64_t number = cluster_number(node, "number");
@@ -359,16 +378,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
         return;
     }
     check_loop(doctor, number, &page);
-    check_load(doctor, number, &page);
-    check_disk(doctor, number, &page);
-    check_space(doctor, number, &page);
-    check_quotas(doctor, number, &page);
-    check_clock(doctor, number, &page);
-    check_time(doctor, number, &page);
-    check_files(doctor, number, &page);
-    check_replicas(doctor, number, &page);
-    check_transfers(doctor, number, &page);
-    check_lag(doctor, nodes, number, &page);
+    check_page(doctor, nodes, number, &page);
     buf_deinit(&page.text);
 }
 
@@ -475,14 +485,18 @@ static void check_cluster(struct doctor *doctor, json_t *status)
                 "the asked node does not hear it: it is down, or its peer address %.200s cannot be "
                 "reached",
                 cluster_field(json_object_get(node, "addresses"), "peer", scratch));
-        } else {
+        } else if (doctor->client != NULL) {
             learn_leaders(doctor, status, node);
         }
     }
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
+        const bool can_tell =
+            doctor->client != NULL || !json_is_null(json_object_get(shard, "term"));
         leaderless +=
-            json_is_null(json_object_get(shard, "leader")) && is_raft(status, shard) ? 1 : 0;
+            can_tell && json_is_null(json_object_get(shard, "leader")) && is_raft(status, shard)
+                ? 1
+                : 0;
     }
     if (leaderless > 0) {
         find(doctor, 0, "leaders", WRONG,
@@ -556,6 +570,19 @@ static void print_findings(const struct doctor *doctor, const char *verdict)
                       text_of(finding, "text"));
     }
     (void)fprintf(client->out, client->output == CLI_PLAIN ? "verdict\t%s\n" : "\n%s\n", verdict);
+}
+
+json_t *doctor_examine(json_t *status, const char *metrics)
+{
+    struct doctor doctor = {.findings = json_array()};
+    struct page page = {0};
+    buf_append(&page.text, bytes_of(metrics, strlen(metrics) + 1));
+    check_cluster(&doctor, status);
+    check_sharding(&doctor, status);
+    check_upgrade(&doctor, status);
+    check_page(&doctor, json_object_get(status, "nodes"), cluster_number(status, "self"), &page);
+    buf_deinit(&page.text);
+    return doctor.findings;
 }
 
 enum cli_exit doctor_run(const struct cluster_client *client)

@@ -9,12 +9,15 @@
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
 #include "front/http/admin/http_cluster.h"
+#include "front/http/admin/http_inspect.h"
+#include "front/http/console/http_console.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_openapi.h"
 #include "front/http/http_origin.h"
 #include "front/http/http_routes.h"
 #include "front/http/keys/http_batch.h"
 #include "front/http/keys/http_changes.h"
+#include "front/http/keys/http_commands.h"
 #include "front/http/keys/http_keys.h"
 #include "front/http/keys/http_scan.h"
 #include "front/metrics.h"
@@ -156,15 +159,24 @@ static const struct http_route routes[] = {
      CUT_PAGES},
     {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/slots", http_cluster_cut_slots,
      CUT_PAGES},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/doctor", http_inspect_doctor, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces", http_cluster_create_keyspace,
      NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/changes", http_changes_read,
      CHANGES},
+    {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/commands", http_commands_post,
+     BODY | HTTP_TAKES(LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/keyspaces/{name}/locate", http_inspect_locate,
+     PAGE | HTTP_TAKES(LOCATE_KEY)},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/keyspaces/{name}/placement",
+     http_inspect_placement, PAGE},
     {HTTP_METHOD_PATCH, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
      http_cluster_alter_keyspace, NO_KEYS | BODY},
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}",
      http_cluster_drop_keyspace, NO_KEYS | HTTP_TAKES(FORCE)},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/lab", http_console_lab, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/lag", http_inspect_lag, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes", http_cluster_invite, NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/drain", http_cluster_drain,
      NO_KEYS | BODY},
@@ -174,7 +186,10 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
      NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/session", http_console_session, PAGE},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/shards/{shard}", http_inspect_shard, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/cut", http_cluster_cut, BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/slowlog", http_inspect_slow_log, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize,
      NO_KEYS | BODY},
@@ -266,6 +281,9 @@ static void answer_method(struct http_session *http, size_t first)
 
 static void serve(struct http_session *http)
 {
+    if (!http_origin_share(http)) {
+        return;
+    }
     const struct http_request *request = &http->request;
     const enum http_method method = http->is_head ? HTTP_METHOD_GET : request->method;
     const struct bytes cluster = bytes_of_text("/v1/cluster/");
@@ -280,7 +298,9 @@ static void serve(struct http_session *http)
         first++;
     }
     if (first == ROUTE_COUNT) {
-        http_answer_error(http, 404, "not_found", "there is no such page", request->path);
+        if (!http_console_serve_file(http)) {
+            http_answer_error(http, 404, "not_found", "there is no such page", request->path);
+        }
         return;
     }
     for (size_t i = first; i < ROUTE_COUNT && strcmp(routes[i].path, routes[first].path) == 0;

@@ -3,6 +3,8 @@
 #include "front/http/http_answer.h"
 #include "node/health/routing.h"
 
+#include <stdio.h>
+
 /* "scheme://host:port" without scheme and port; `null`, of a page without a home, stays as it is.
  */
 static struct bytes host_of(struct bytes origin)
@@ -57,6 +59,104 @@ static bool is_own(const struct node *node, struct bytes host)
     return false;
 }
 
+static bool is_origin(struct bytes origin, const char *host, uint16_t port)
+{
+    static const struct {
+        const char *name;
+        uint16_t port; /* Browsers leave it out. */
+    } schemes[] = {{"http", 80}, {"https", 443}};
+    const bool is_v6 = strchr(host, ':') != NULL;
+    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
+        char text[CLIENT_HOST_SIZE + 24];
+        char suffix[8] = "";
+        if (port != schemes[i].port) {
+            (void)snprintf(suffix, sizeof suffix, ":%u", (unsigned)port);
+        }
+        (void)snprintf(text, sizeof text, "%s://%s%.255s%s%s", schemes[i].name, is_v6 ? "[" : "",
+                       host, is_v6 ? "]" : "", suffix);
+        if (is_same_host(bytes_of_text(text), origin)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool http_origin_is_at(struct bytes origin, const char *host, uint16_t port)
+{
+    static const char *const loopback[] = {"localhost", "127.0.0.1", "::1"};
+    bool host_is_loopback = false;
+    bool origin_is_loopback = false;
+    for (size_t i = 0; i < sizeof loopback / sizeof loopback[0]; i++) {
+        host_is_loopback = host_is_loopback || strcmp(host, loopback[i]) == 0;
+        origin_is_loopback = origin_is_loopback || is_origin(origin, loopback[i], port);
+    }
+    return host_is_loopback ? origin_is_loopback : is_origin(origin, host, port);
+}
+
+bool http_origin_of_member(const struct node *node, node_id id, struct client_address *out_address)
+{
+    struct client_address addresses[LISTENERS_MAX];
+    const size_t count = node_client_addresses(node, id, addresses);
+    for (size_t i = 0; i < count; i++) {
+        if (addresses[i].protocol == CLIENT_HTTP && strcmp(addresses[i].name, "http") == 0) {
+            *out_address = addresses[i];
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_member(const struct node *node, struct bytes origin)
+{
+    const struct cluster_map *map = node_map(node);
+    for (size_t i = 0; map != NULL && i < map->node_count; i++) {
+        struct client_address address;
+        if (http_origin_of_member(node, map->nodes[i].id, &address) &&
+            http_origin_is_at(origin, address.host, address.port)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A rebound name gets no further than the certificate. */
+static bool is_same_secure_origin(const struct http_request *request, struct bytes origin)
+{
+    const struct bytes scheme = bytes_of_text("https://");
+    return origin.size > scheme.size && memcmp(origin.data, scheme.data, scheme.size) == 0 &&
+           is_same_host(bytes_of(origin.data + scheme.size, origin.size - scheme.size),
+                        request->host);
+}
+
+bool http_origin_allow(struct http_session *http, struct bytes origin)
+{
+    struct buf *headers = &http->headers;
+    struct bytes method = {0};
+    buf_append_text(headers, "Access-Control-Allow-Origin: ");
+    buf_append(headers, origin);
+    buf_append_text(headers, "\r\nAccess-Control-Expose-Headers: *\r\n");
+    if (http->request.method != HTTP_METHOD_OTHER ||
+        !http_header_find(&http->request, "ACCESS-CONTROL-REQUEST-METHOD", &method)) {
+        return true;
+    }
+    buf_append_text(headers, "Access-Control-Allow-Methods: *\r\n"
+                             "Access-Control-Allow-Headers: Authorization, *\r\n"
+                             "Access-Control-Max-Age: 600\r\n");
+    http_answer_as(http, 204, NULL, bytes_of(NULL, 0));
+    return false;
+}
+
+bool http_origin_share(struct http_session *http)
+{
+    struct bytes origin = {0};
+    /* A request that was held for its login has its headers from the first time. */
+    if (http->held.data != NULL || !http_header_find(&http->request, "ORIGIN", &origin) ||
+        !is_member(http->session->front->node, origin)) {
+        return true;
+    }
+    return http_origin_allow(http, origin);
+}
+
 bool http_origin_may_change(struct http_session *http)
 {
     struct bytes origin = {0};
@@ -65,7 +165,8 @@ bool http_origin_may_change(struct http_session *http)
     }
     const struct bytes host = host_of(origin);
     if (is_number(host) || bytes_equal_word(host, "LOCALHOST") ||
-        is_own(http->session->front->node, host)) {
+        is_own(http->session->front->node, host) || is_member(http->session->front->node, origin) ||
+        is_same_secure_origin(&http->request, origin)) {
         return true;
     }
     http_answer_error(http, 403, "foreign_origin",

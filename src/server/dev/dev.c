@@ -14,6 +14,7 @@
 #include "server/config/config.h"
 #include "server/dev/dev_child.h"
 #include "server/dev/dev_tls.h"
+#include "server/dev/lab.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -81,6 +82,7 @@ struct dev {
     bool had_certs;       /* Before this run: --throw-away leaves them. */
     struct dev_launch launch;
     struct ring_servers servers; /* With --profile ring. */
+    struct lab *lab;             /* Owned; NULL with a profile. */
     bool throws_away;
     bool restarts;
     int lock_fd;  /* Of DIR/dev.pid. */
@@ -302,6 +304,19 @@ static void report_end(const struct dev *dev, const struct dev_child *child, int
     }
 }
 
+/* A node that the lab has killed stays down until the lab starts it. */
+static void look_after_killed(struct dev *dev, struct dev_child *child)
+{
+    int status = 0;
+    if (dev_child_reap(child, &status)) {
+        (void)fprintf(stderr, "quorate dev: node %u was killed in the lab\n", child->number);
+    }
+    if (child->pid == 0 && child->fault == DEV_FAULT_RESTARTING) {
+        child->fault = DEV_FAULT_NONE;
+        (void)start_child(dev, child); /* It has said why not, and the next look tries again. */
+    }
+}
+
 /* False: the cluster cannot work at all (wrong flags, a foreign data directory). */
 static bool look_after_children(struct dev *dev)
 {
@@ -309,7 +324,10 @@ static bool look_after_children(struct dev *dev)
     for (size_t i = 0; i < dev->count; i++) {
         struct dev_child *child = &dev->children[i];
         int status = 0;
-        if (dev_child_reap(child, &status)) {
+        if (child->fault == DEV_FAULT_KILLED || child->fault == DEV_FAULT_RESTARTING) {
+            look_after_killed(dev, child);
+        } else if (dev_child_reap(child, &status)) {
+            child->fault = DEV_FAULT_NONE;
             const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
             report_end(dev, child, status);
             if (!child->was_ready && (code == EXIT_USAGE || code == EXIT_LOCKED)) {
@@ -346,6 +364,10 @@ static void announce(struct dev *dev)
     }
     if (dev->launch.certs != NULL) {
         (void)printf("for the other commands: export QUORATE_TLS_CA=%s/ca.crt\n", dev->certs);
+    }
+    if (dev->launch.profile == NULL) {
+        (void)printf("console: %s://127.0.0.1:%u/\n", dev->launch.certs != NULL ? "https" : "http",
+                     dev->children[0].port + 1U);
     }
     (void)printf("%s\n", dev->ready_fd >= 0 ? "`quorate dev stop` with this --dir ends it."
                                             : "Ctrl-C stops all.");
@@ -410,7 +432,12 @@ static bool supervise(struct dev *dev, const sigset_t *signals)
         if (!dev->is_ready) {
             look_for_readiness(dev);
         }
-        const int number = wait_for_signal(signals, LOOK_MS);
+        /* Asking a node whether it is ready takes a while, and must not happen for each request. */
+        const bool serves_lab = dev->lab != NULL && dev->is_ready;
+        if (serves_lab) {
+            lab_serve(dev->lab, LOOK_MS);
+        }
+        const int number = wait_for_signal(signals, serves_lab ? 0 : LOOK_MS);
         if (number != 0 && number != SIGCHLD) {
             return true;
         }
@@ -474,6 +501,18 @@ static void throw_away(const struct dev *dev)
     (void)rmdir(dev->directory); /* Not empty: then it is not ours to remove. */
 }
 
+/* The servers of a profile have no console. The cluster is of use without a lab, too. */
+static void open_lab(struct dev *dev)
+{
+    char error[400];
+    if (dev->launch.profile == NULL) {
+        dev->lab = lab_new(dev->children, dev->count, error, sizeof error);
+        if (dev->lab == NULL) {
+            (void)fprintf(stderr, "quorate dev: there will be no lab: %s\n", error);
+        }
+    }
+}
+
 static int run(struct dev *dev)
 {
     sigset_t signals;
@@ -487,11 +526,13 @@ static int run(struct dev *dev)
     (void)printf("starting %zu node(s) in %s\n", dev->count, dev->directory);
     (void)fflush(stdout);
     dev->tell_at_ms = clock_monotonic_ms() + PATIENCE_MS;
+    open_lab(dev);
     bool is_fine = write_own_pid(dev) || fail("write", "the pid file");
     for (size_t i = 0; i < dev->count && is_fine; i++) {
         is_fine = start_child(dev, &dev->children[i]);
     }
     is_fine = is_fine && supervise(dev, &signals);
+    lab_free(dev->lab);
     stop_children(dev, &signals);
     if (dev->throws_away) {
         throw_away(dev);

@@ -11,6 +11,9 @@
 
 #define DEV_PORTS_PER_NODE 10 /* Node i: RESP at base + 10 (i - 1), HTTP one up, peers two up. */
 
+/* What the lab has done to it. */
+enum dev_fault { DEV_FAULT_NONE, DEV_FAULT_PAUSED, DEV_FAULT_KILLED, DEV_FAULT_RESTARTING };
+
 struct dev_child {
     unsigned number;    /* From 1. */
     uint16_t port;      /* RESP. */
@@ -20,6 +23,7 @@ struct dev_child {
     uint64_t started_at_ms;
     uint64_t restart_at_ms;
     uint32_t delay_ms; /* Before the next restart; grows while it dies young. */
+    enum dev_fault fault;
     bool was_ready;
     char reason[400]; /* Why it was not ready when asked last; empty = it said nothing. */
 };

@@ -8,6 +8,7 @@
 #include "node/map/events.h"
 #include "node/rebalance/resharding.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
+#include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_upgrade.h"
 
 size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)

@@ -9,6 +9,18 @@
 
 /* --- What all changes have in common ---------------------------------------------------------- */
 
+bool http_cluster_is_known(struct http_session *http)
+{
+    if (node_map(http->session->front->node) == NULL) {
+        struct node_status status;
+        node_status(http->session->front->node, &status);
+        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
+                          bytes_of_text(status.waiting_for));
+        return false;
+    }
+    return true;
+}
+
 bool http_cluster_may_change(struct http_session *http)
 {
     const struct http_request *request = &http->request;
@@ -23,14 +35,7 @@ bool http_cluster_may_change(struct http_session *http)
         http_answer_error(http, 413, "too_big", "the body exceeds 64 KiB", bytes_of(NULL, 0));
         return false;
     }
-    if (node_map(http->session->front->node) == NULL) {
-        struct node_status status;
-        node_status(http->session->front->node, &status);
-        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
-                          bytes_of_text(status.waiting_for));
-        return false;
-    }
-    return true;
+    return http_cluster_is_known(http);
 }
 
 static void answer_bad_field(struct http_session *http, const struct http_fields_error *error)
@@ -282,11 +287,7 @@ static void serve_page(struct http_session *http,
                        void (*print)(struct buf *out, const struct front *front))
 {
     const struct front *front = http->session->front;
-    if (node_map(front->node) == NULL) {
-        struct node_status status;
-        node_status(front->node, &status);
-        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
-                          bytes_of_text(status.waiting_for));
+    if (!http_cluster_is_known(http)) {
         return;
     }
     node_ask_silent(front->node);

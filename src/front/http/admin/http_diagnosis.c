@@ -1,0 +1,60 @@
+/* What `quorate doctor` would find at this node, and its slow log. */
+#include "front/http/admin/http_cluster.h"
+#include "front/http/admin/http_inspect.h"
+#include "front/http/http_answer.h"
+#include "front/http/json_text.h"
+#include "front/http/keys/http_value.h"
+#include "front/metrics.h"
+
+void http_inspect_doctor(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct front *front = http->session->front;
+    if (front->console.doctor == NULL) {
+        http_answer_error(http, 404, "not_found", "there is no such page", http->request.path);
+        return;
+    }
+    if (!http_cluster_is_known(http)) {
+        return;
+    }
+    struct buf text = {0};
+    http_status_print(&text, front);
+    json_t *status = json_loadb((const char *)buf_bytes(&text).data, buf_size(&text), 0, NULL);
+    buf_clear(&text);
+    metrics_print(&text, front);
+    buf_append(&text, bytes_of("", 1));
+    json_t *findings = front->console.doctor(status, (const char *)buf_bytes(&text).data);
+    buf_deinit(&text);
+    json_decref(status);
+    http_answer_json(http, 200, json_pack("{s:o}", "findings", findings));
+}
+
+static json_t *make_entry(const struct slow_entry *entry)
+{
+    const struct slow_command *command = &entry->command;
+    const bool is_cut = command->key_size > SLOW_KEY_SIZE_MAX;
+    struct buf key = {0};
+    http_key_encode(&key, bytes_of(command->key, is_cut ? SLOW_KEY_SIZE_MAX : command->key_size));
+    json_t *json = json_pack("{s:s}", "command", command->name);
+    (void)json_object_set_new(json, "key", json_text_of(buf_bytes(&key)));
+    (void)json_object_set_new(json, "key_size", http_json_of_count(command->key_size));
+    (void)json_object_set_new(json, "id", http_json_of_count(entry->id));
+    (void)json_object_set_new(json, "unix_ms", http_json_of_count(entry->wall_ms));
+    (void)json_object_set_new(json, "took_us", http_json_of_count(entry->took_us));
+    (void)json_object_set_new(json, "client", http_json_of_bytes(bytes_of_text(entry->peer)));
+    buf_deinit(&key);
+    return json;
+}
+
+void http_inspect_slow_log(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct slow_log *log = &http->session->front->slow_log;
+    json_t *entries = json_array();
+    for (size_t i = 0; i < slow_log_count(log); i++) {
+        (void)json_array_append_new(entries, make_entry(slow_log_at(log, i)));
+    }
+    http_answer_json(http, 200,
+                     json_pack("{s:o,s:o}", "threshold_us", http_json_of_count(log->least_us),
+                               "entries", entries));
+}

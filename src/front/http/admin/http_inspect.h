@@ -1,0 +1,21 @@
+/* Read-only routes that show one node's view in detail (docs/reference/http.md). None of them asks
+ * another node, so they answer during a partition.
+ */
+#ifndef Q_FRONT_HTTP_ADMIN_HTTP_INSPECT_H
+#define Q_FRONT_HTTP_ADMIN_HTTP_INSPECT_H
+
+#include "front/http/http_routes.h"
+
+/* http_shard.c: GET /v1/cluster/shards/ID and /v1/cluster/lag. */
+void http_inspect_shard(struct http_session *http, const struct http_words *words);
+void http_inspect_lag(struct http_session *http, const struct http_words *words);
+
+/* http_placement.c: GET /v1/cluster/keyspaces/NAME/placement and /locate. */
+void http_inspect_placement(struct http_session *http, const struct http_words *words);
+void http_inspect_locate(struct http_session *http, const struct http_words *words);
+
+/* http_diagnosis.c: GET /v1/cluster/doctor and /v1/cluster/slowlog. */
+void http_inspect_doctor(struct http_session *http, const struct http_words *words);
+void http_inspect_slow_log(struct http_session *http, const struct http_words *words);
+
+#endif

@@ -1,0 +1,22 @@
+/* The lab: an HTTP port of the `quorate dev` supervisor that kills, pauses, restarts and partitions
+ * its nodes (docs/reference/http.md).
+ *
+ * It is the supervisor's because it must outlive any node, and so that `quorate serve` has no fault
+ * routes. Every request needs a token, which the nodes give to administrators.
+ */
+#ifndef Q_SERVER_DEV_LAB_H
+#define Q_SERVER_DEV_LAB_H
+
+#include "server/dev/dev_child.h"
+
+struct lab;
+
+/* Listens on a free port of 127.0.0.1. Call it before the children are started; it borrows them.
+ * NULL: `error` says why. The caller owns the result. */
+struct lab *lab_new(struct dev_child *children, size_t count, char *error, size_t error_size);
+/* Resumes paused nodes and heals the partition, so that the nodes can stop. NULL is fine. */
+void lab_free(struct lab *lab);
+/* Serves the requests that come within `wait_ms`; may return sooner. */
+void lab_serve(struct lab *lab, uint32_t wait_ms);
+
+#endif

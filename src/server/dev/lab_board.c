@@ -1,0 +1,86 @@
+#include "server/dev/lab_board.h"
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "server/dev/dev_child.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Without the prefix of settings: it is none. */
+#define FD_VARIABLE "_QUORATE_LAB_FD"
+#define SEALS       (F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
+
+static struct lab_board *map_board(int fd, int protection)
+{
+    void *memory = mmap(NULL, sizeof(struct lab_board), protection, MAP_SHARED, fd, 0);
+    return memory != MAP_FAILED ? memory : NULL;
+}
+
+struct lab_board *lab_board_create(uint16_t base_port, uint16_t port)
+{
+    /* Not CLOEXEC, and never closed: every node that is started later needs it. */
+    const int fd = memfd_create("quorate-lab", MFD_ALLOW_SEALING);
+    if (fd < 0) {
+        return NULL;
+    }
+    unsigned long long random[2];
+    char number[16];
+    (void)snprintf(number, sizeof number, "%d", fd);
+    const bool is_made = getrandom(random, sizeof random, 0) == (ssize_t)sizeof random &&
+                         ftruncate(fd, sizeof(struct lab_board)) == 0 &&
+                         fcntl(fd, F_ADD_SEALS, SEALS) == 0 && setenv(FD_VARIABLE, number, 1) == 0;
+    struct lab_board *board = is_made ? map_board(fd, PROT_READ | PROT_WRITE) : NULL;
+    if (board == NULL) {
+        (void)close(fd);
+        return NULL;
+    }
+    board->base_port = base_port;
+    board->port = port;
+    (void)snprintf(board->token, sizeof board->token, "%016llx%016llx", random[0], random[1]);
+    return board;
+}
+
+struct lab_board *lab_board_open(void)
+{
+    const char *number = getenv(FD_VARIABLE);
+    int64_t fd = 0;
+    struct stat file;
+    const bool is_board = number != NULL && bytes_to_int64(bytes_of_text(number), &fd) && fd >= 0 &&
+                          fd <= INT_MAX && fcntl((int)fd, F_GET_SEALS) == SEALS &&
+                          fstat((int)fd, &file) == 0 && file.st_size == sizeof(struct lab_board);
+    return is_board ? map_board((int)fd, PROT_READ) : NULL;
+}
+
+void lab_board_close(struct lab_board *board)
+{
+    if (board != NULL) {
+        (void)munmap(board, sizeof *board);
+    }
+}
+
+uint32_t lab_board_partition(const struct lab_board *board)
+{
+    return board != NULL ? board->isolated : 0;
+}
+
+bool lab_board_isolates(const struct lab_board *board,
+                        uint32_t partition,
+                        uint16_t port,
+                        size_t cell_count,
+                        size_t cell_port_step)
+{
+    for (size_t place = 0; partition != 0 && place < NODES_MAX; place++) {
+        for (size_t cell = 0; cell < cell_count; cell++) {
+            if (port == board->base_port + place * DEV_PORTS_PER_NODE + 2 + cell * cell_port_step) {
+                return (partition >> place & 1) != 0;
+            }
+        }
+    }
+    return false;
+}
