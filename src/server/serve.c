@@ -153,6 +153,13 @@ static int open_process(const struct config *config,
 static void warn_of_profile(const struct config *config)
 {
     const struct http_door_config *own = &config->http[config->http_count - 1];
+    if (config->admin_password[0] != '\0') {
+        (void)fprintf(stderr,
+                      "quorate serve: warning: profile %s has no TLS: whoever reaches the peer "
+                      "port %s:%u can read and change everything\n",
+                      config->profile, config->peer.host, (unsigned)config->peer.port);
+        return;
+    }
     (void)fprintf(stderr,
                   "quorate serve: warning: profile %s has neither TLS nor passwords: whoever "
                   "reaches %s:%u or %s:%u can read and change everything\n",

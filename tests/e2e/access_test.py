@@ -7,7 +7,7 @@ import json
 import re
 import socket
 
-from harness import (QUORATE, STEADY_LEADERS, Error, Resp, Serve, case, contains, encode, equal,
+from harness import (QUORATE, Dev, Error, Resp, Serve, case, contains, encode, equal,
                      expect, http_get, main, new_directory, raw_exchange, resp, run, wait_until)
 
 WAIT_S = 30
@@ -18,7 +18,7 @@ ROOT = {"QUORATE_USER": "root"}
 files = new_directory()
 password_file = files / "admin.password"
 password_file.write_bytes(b"\xef\xbb\xbf" + PASSWORD.encode() + b"\r\n")
-cluster = Serve(4, options=["--shards", "2", "--replication", "2", *STEADY_LEADERS[-2:]])
+cluster = Serve(4, options=["--shards", "2", "--replication", "2", "--prefer-leader-ms", "0"])
 FOUNDERS = ",".join(f"127.0.0.1:{cluster.peer(node)}" for node in (1, 2, 3))
 
 # They take any password, which saves this test the hashes. Keyspace shop has the number 1.
@@ -55,7 +55,7 @@ def basic(user, password=None):
 
 def ask(user, method, path, body=None, node=1):
     is_json = body is None or body[:1] in b"[{"
-    headers = basic(user) | ({"Content-Type": "application/json"} if is_json else {})
+    headers = basic(user) | {"Content-Type": f"application/{'json' if is_json else 'octet-stream'}"}
     return http_get(cluster.http(node), path, method, headers, body, WAIT_S)
 
 
@@ -162,7 +162,7 @@ FOR_EVERY_USER = {"q.token", "q.after", "q.with", "client|on-error", "client|tra
 WITHOUT_KEY_NAMES = {"dbsize", "exec", "wait", "waitaof", "cluster|countkeysinslot"}
 # Other lines are filled with the word 1, which is a key, a count and a number.
 LINES = {"xread": "STREAMS 1 0", "xreadgroup": "GROUP g c STREAMS 1 >", "q.explain": "GET 1",
-         "q.with": "LEVEL", "select": "0"}
+         "q.with": "LEVEL", "select": "0", "auth": "root any"}
 LINES |= dict.fromkeys(["eval", "eval_ro", "evalsha", "evalsha_ro"], "1 1 1")
 
 
@@ -509,6 +509,19 @@ def only_initial():
     cluster.wait_ready([1])
     equal(ask("admin", "GET", "/status")[0], 401)
     equal(ask("root", "GET", "/status")[0], 200)
+
+
+@case("quorate dev and cells start closed too", long_only=True)
+def dev_and_cells():
+    flag = ["--admin-password-file", password_file]
+    with Dev(2, options=["--", *flag, "--shards", "2"]) as dev, \
+            Serve(1, options=[*flag, "--cells", "2", "--cell-port-step", "5"]) as cells:
+        cells.start_all()
+        for port in (dev.resp(1), dev.resp(2), cells.resp(1), cells.resp(1)):
+            equal(refusal(resp(port, "GET", "k")), "NOAUTH")
+            with Resp(port, WAIT_S) as admin:
+                admin.ok("AUTH", "admin", PASSWORD)
+                admin.ok("SET", "k", 1)
 
 
 if __name__ == "__main__":

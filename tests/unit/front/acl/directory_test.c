@@ -374,6 +374,72 @@ TEST(an_http_request_outlives_its_login_and_the_next_one_has_its_own)
     end();
 }
 
+TEST(keyspace_rules_need_version_2_and_never_take_the_last_administrator)
+{
+    begin(SESSION_RESP);
+    bench->node.map->cluster_version = CLUSTER_VERSION_1;
+    EXPECT(says("AUTH root any\r\nACL SETUSER app keyspace=a", "need cluster version 2"));
+    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    EXPECT(says("ACL SETUSER root keyspace=default", "nobody would be left"));
+    EXPECT(says("ACL SETUSER app resetkeyspaces\r\nACL LIST", "-@admin resetkeyspaces\r\n"));
+    EXPECT(says("ACL SETUSER app KEYSPACE=a resetkeys allkeys resetchannels\r\nACL LIST",
+                " ~* resetchannels +@all -@admin resetkeyspaces keyspace=a\r\n"));
+    EXPECT(says("AUTH app pw\r\nGET k", "access the selected keyspace"));
+    as_root("ACL SETUSER app allkeyspaces");
+    EXPECT(says("SELECT 0", "+OK"));
+    end();
+}
+
+/* Whether the Thrift port refuses its greeting. */
+static bool ring_refuses(void)
+{
+    static const char hello[] = "\x80\x01\x00\x01\x00\x00\x00\x05hello\x00\x00\x00\x01";
+    struct session *before = connect_from("a:1", SESSION_RING);
+    memcpy(session_input_reserve(bench->session, sizeof hello), hello, sizeof hello);
+    session_input_added(bench->session, sizeof hello);
+    const struct bytes got = buf_bytes(session_output(bench->session));
+    REQUIRE(got.size > 0);
+    const bool refuses = memmem(got.data, got.size, "NOPERM", 6) != NULL;
+    return_to(before);
+    return refuses;
+}
+
+TEST(the_port_of_a_dialect_is_open_until_default_has_keyspace_rules)
+{
+    begin(SESSION_RESP);
+    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    EXPECT(!ring_refuses());
+    as_root("ACL SETUSER default on keyspace=other");
+    EXPECT(ring_refuses());
+    end();
+}
+
+/* Starts the front anew, with a password file. */
+static void restart_with_password(const char *password)
+{
+    const struct password_hasher hasher = {&jobs, new_salt, start, fingerprint};
+    session_free(connect_from("a:1", SESSION_RESP));
+    REQUIRE(bench->node.change == NULL && list_is_empty(&jobs));
+    directory_free(bench->front.directory);
+    (void)directory_new(&bench->front, &hasher, false, bytes_of_text(password));
+}
+
+TEST(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone)
+{
+    begin(SESSION_RESP);
+    bench->node.map->user_count = 0;
+    restart_with_password("first");
+    hash_one();
+    fake_apply_change(&bench->node);
+    REQUIRE(bench->node.map->user_count == 1 && !bench->node.map->users[0].is_enabled);
+    restart_with_password("second");
+    EXPECT(ring_refuses());
+    EXPECT(says("GET k", "-NOAUTH") && says("AUTH admin second", "+OK"));
+    restart_with_password("third");
+    EXPECT(says("AUTH admin third", "-WRONGPASS") && says("AUTH admin second", "+OK"));
+    end();
+}
+
 TEST(channel_rules_limit_publishing_and_subscribing)
 {
     begin(SESSION_RESP);
@@ -402,6 +468,9 @@ TEST(channel_rules_limit_publishing_and_subscribing)
 }
 
 TEST_MAIN(CASE(channel_rules_limit_publishing_and_subscribing),
+          CASE(keyspace_rules_need_version_2_and_never_take_the_last_administrator),
+          CASE(the_port_of_a_dialect_is_open_until_default_has_keyspace_rules),
+          CASE(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone),
           CASE(no_command_but_four_is_served_without_login_or_permission),
           CASE(no_way_leads_to_the_keys_of_others),
           CASE(what_was_queued_is_not_done_after_its_right_has_gone),
