@@ -14,13 +14,13 @@ import ctypes
 import importlib.util
 import os
 import pathlib
-import shlex
 import shutil
 import sys
 import tempfile
 import time
 
 from harness import ROOT, Skip, equal, expect, note, resp, run, wait_until
+from hosts import debian_mirror, do
 
 TOOLS = ("unshare", "mmdebstrap", "podman", "runc", "iptables", "ip", "ccache")
 STORE = pathlib.Path("/var/lib/containers")  # A tmpfs here, as is what they have in /run.
@@ -65,22 +65,6 @@ def enter_namespaces():
     if why_not() is None and os.getpid() != 1:
         os.execvp("unshare", ["unshare", "--mount", "--pid", "--fork", "--kill-child",
                               "--mount-proc", sys.executable, *sys.argv])
-
-
-def do(*words, limit_s=60):
-    code, out, err = run(words, limit_s=limit_s)
-    equal(code, 0, f"{shlex.join(str(word) for word in words)}: {err[-3000:]}")
-    return out
-
-
-def mirror():
-    """Where this machine has its own packages from."""
-    lines = do("apt-get", "indextargets", "--format", "$(CODENAME) $(COMPONENT) $(REPO_URI)",
-               "Created-By: Packages").split("\n")
-    found = [line.split()[2] for line in lines if line.startswith("bookworm main ")]
-    if not found:
-        raise Skip("this machine has no mirror of Debian 12")
-    return found[0]
 
 
 def prepare_store():
@@ -151,7 +135,7 @@ def build(name, *words):
 def build_image():
     """From the Dockerfile in the repository's root."""
     began = time.monotonic()
-    do("mmdebstrap", "--quiet", "--variant=apt", "bookworm", STORE / "base.tar", mirror(),
+    do("mmdebstrap", "--quiet", "--variant=apt", "bookworm", STORE / "base.tar", debian_mirror(),
        limit_s=BUILD_LIMIT_S)
     podman("import", "--quiet", STORE / "base.tar", BASE)
     (STORE / "base.tar").unlink()

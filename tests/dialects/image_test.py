@@ -118,7 +118,7 @@ def image():
     expect(added < 60 << 20, f"{added >> 20} MiB beside the base image")
 
 
-@case("three nodes of compose.yaml have their data again in new containers")
+@case("three nodes of compose.yaml pass doctor and backup, and keep their data in new containers")
 def native():
     with running("compose.yaml") as nodes:
         wait_until(lambda: http_get(7481, "/readyz")[0] == 200, SETTLE_S, "the cluster serves")
@@ -128,6 +128,9 @@ def native():
                   for replica in slots[2:]}
         equal(places, {(b"127.0.0.1", port) for port in (7480, 7490, 7500)},
               "what clients on this machine are told")
+        wait_until(lambda: run(["podman", "exec", "node1", "quorate", "doctor"])[0] == 0, SETTLE_S,
+                   "doctor finds nothing wrong")
+        contains(podman("exec", "node1", "quorate", "backup", "monday"), "is complete")
         for name in nodes.services:
             stop(name)
         for name in nodes.services:

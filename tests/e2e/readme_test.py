@@ -19,6 +19,8 @@ FIRST_PORT = 7480
 PORT = re.compile(r"\b75[0-3]\d\b|\b74[89]\d\b")
 STATUS_LIMIT_S = 15
 LINE_LIMIT_S = 60
+# deployment_test.py and package_test.py cover these.
+NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md")
 
 
 class Page:
@@ -115,7 +117,8 @@ def register(path):
 
 
 for document in [ROOT / "README.md", *sorted((ROOT / "docs" / "guide").glob("*.md"))]:
-    register(document)
+    if document.name not in NEED_OTHER_HOSTS:
+        register(document)
 
 if __name__ == "__main__":
     main()
