@@ -86,6 +86,11 @@ bool cli_tls_configure(const struct cli_tls *settings, char *error, size_t error
     return cli_tls_transport(&tls, error, error_size);
 }
 
+void cli_tls_turn_off(void)
+{
+    configure(&(struct cli_tls){.use = CLI_TLS_OFF});
+}
+
 bool cli_tls_is_on(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;

@@ -28,6 +28,9 @@ struct cli_tls {
 /* Copies the settings and reads the files. Not while connections are open or other threads run.
  * False: `error` says what is wrong, and connections fail with the same message. */
 bool cli_tls_configure(const struct cli_tls *settings, char *error, size_t error_size);
+/* Plain from now on, whatever the environment says: QUORATE_TLS_CA may be meant for another
+ * cluster. */
+void cli_tls_turn_off(void);
 bool cli_tls_is_on(void);
 
 /* For connections: *out_tls is NULL without TLS, else borrowed. False as cli_tls_configure. */

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "cli/cli_tls.h"
 #include "compat/common/server/profile.h"
 #include "server/allocator.h"
 #include "server/commands/commands.h"
@@ -254,6 +255,7 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     if (profile_chosen(&options) != NULL && profile_chosen(&options)->run != NULL) {
         unused_settings_warn(&options);
         options_print_warnings(&options);
+        cli_tls_turn_off(); /* It asks its own nodes. */
         code = profile_chosen(&options)->run(&options);
         goto out;
     }

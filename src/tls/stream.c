@@ -22,6 +22,7 @@ struct tls_stream {
     bool has_ended;  /* Failed or closed ... */
     int reason;      /* ... with this errno; 0 = closed by the other side. */
     bool has_io_failed;
+    bool is_mid_write; /* OpenSSL holds a record that has not left whole. */
     char error[160];
 };
 
@@ -302,7 +303,9 @@ ssize_t tls_stream_write(struct tls_stream *stream, struct bytes bytes)
     clear_errors();
     while (total < bytes.size) {
         size_t count = 0;
-        if (SSL_write_ex(stream->ssl, bytes.data + total, bytes.size - total, &count) != 1) {
+        stream->is_mid_write =
+            SSL_write_ex(stream->ssl, bytes.data + total, bytes.size - total, &count) != 1;
+        if (stream->is_mid_write) {
             const bool has_failed = judge(stream, 0) == TLS_FAILED;
             errno = stream->reason;
             return has_failed && total == 0 ? -1 : (ssize_t)total;
@@ -314,7 +317,9 @@ ssize_t tls_stream_write(struct tls_stream *stream, struct bytes bytes)
 
 void tls_stream_shutdown(struct tls_stream *stream)
 {
-    if (SSL_is_init_finished(stream->ssl) && stream->reason == 0 && !stream->has_io_failed) {
+    /* Behind half a record it could complete a write that the caller counts as not sent. */
+    if (SSL_is_init_finished(stream->ssl) && stream->reason == 0 && !stream->has_io_failed &&
+        !stream->is_mid_write) {
         (void)SSL_shutdown(stream->ssl); /* A courtesy. */
         clear_errors();
     }

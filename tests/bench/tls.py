@@ -1,14 +1,15 @@
 #!/usr/bin/python3
 """`make bench-tls`: what TLS costs Quorate, and what it costs redis-server.
 
-usage: tests/bench/tls.py [--rounds N] [--requests N] [--nodes N]
+usage: tests/bench/tls.py [--rounds N] [--duration-ms N] [--nodes N]
 
 Four systems run side by side: a plain Quorate cluster, one with TLS for clients and between nodes,
-and a redis-server that syncs every write, on a plain and on a TLS port. redis-benchmark drives them
+and a redis-server that syncs every write, on a plain and on a TLS port. `quorate bench` drives them
 in turn, and the order is reversed in every other round, so that a machine that speeds up or slows
-down affects both sides of a ratio. Prints the medians as Markdown.
+down affects both sides of a ratio. Handshakes are not timed. Prints the medians as Markdown.
 """
 import argparse
+import json
 import os
 import pathlib
 import statistics
@@ -16,14 +17,14 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-from harness import (STEADY_LEADERS, Process, Resp, Serve, answers_ping,  # noqa: E402
+from harness import (QUORATE, STEADY_LEADERS, Process, Resp, Serve, answers_ping,  # noqa: E402
                      free_base_port, need, new_directory, wait_until)
 from tls_harness import Authority, TlsServe, context, must  # noqa: E402
 
 CONNECTIONS = 50
-# Command, commands in a pipeline, bytes of a value, and requests as a multiple of --requests.
-WORKLOADS = [("set", 1, 128, 1), ("get", 1, 128, 1), ("set", 16, 128, 4), ("get", 16, 128, 8),
-             ("set", 1, 16384, 0.1), ("get", 1, 16384, 0.5)]
+# Command, requests in flight on a connection, bytes of a value. A GET reads what the SET wrote.
+WORKLOADS = [(command, pipeline, size) for pipeline, size in ((1, 128), (16, 128), (1, 16384))
+             for command in ("SET", "GET")]
 
 
 def leader_port(cluster, connect):
@@ -46,12 +47,12 @@ def start_redis(authority):
     return port
 
 
-def measure(target, workload, requests):
-    command, pipeline, size, share = workload
-    count = max(int(requests * share), CONNECTIONS * pipeline)
-    out = must(need("redis-benchmark"), *target, "-c", CONNECTIONS, "-P", pipeline, "-d", size,
-               "-t", command, "-r", 1000, "-n", count, "--csv")
-    return float(out.strip().splitlines()[-1].split(",")[1].strip('"'))
+def measure(target, workload, duration_ms):
+    command, pipeline, size = workload
+    out = must(QUORATE, "bench", *target, "--clients", CONNECTIONS, "--pipeline", pipeline,
+               "--value-size", size, "--reads", 100 if command == "GET" else 0, "--keys", 100,
+               "--warm-up-ms", 100, "--duration-ms", duration_ms, "-o", "json")
+    return json.loads(out)["ops_per_s"]
 
 
 def report(rates, arguments):
@@ -60,7 +61,7 @@ def report(rates, arguments):
     print("| workload | Quorate | with TLS | ratio | redis-server | with TLS | ratio |")
     print("|---|---:|---:|---:|---:|---:|---:|")
     for workload in WORKLOADS:
-        cells = [f"{workload[0].upper()}, {workload[2]:,} bytes, pipeline {workload[1]}"]
+        cells = [f"{workload[0]}, {workload[2]:,} bytes, pipeline {workload[1]}"]
         for system in ("quorate", "redis"):
             plain, tls = rates[workload, system, False], rates[workload, system, True]
             ratio = statistics.median(b / a for a, b in zip(plain, tls))
@@ -72,7 +73,7 @@ def report(rates, arguments):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--requests", type=int, default=30000, help="of the unpipelined workloads")
+    parser.add_argument("--duration-ms", type=int, default=800, help="of each measurement")
     parser.add_argument("--nodes", type=int, default=3)
     arguments = parser.parse_args()
     authority = Authority()
@@ -83,17 +84,17 @@ def main():
                       options + authority.flags()) as secure:
             secure.start_all()
             redis = start_redis(authority)
-            tls = ["--tls", "--cacert", authority.ca]
-            targets = [
-                ("quorate", False, ["-p", leader_port(plain, lambda n: Resp(plain.resp(n)))]),
-                ("quorate", True, ["-p", leader_port(secure, secure.client), *tls]),
-                ("redis", False, ["-p", redis]),
-                ("redis", True, ["-p", redis + 1, *tls])]
+            ports = {("quorate", False): leader_port(plain, lambda node: Resp(plain.resp(node))),
+                     ("quorate", True): leader_port(secure, secure.client),
+                     ("redis", False): redis, ("redis", True): redis + 1}
+            targets = [(system, has_tls, ["--nodes", f"127.0.0.1:{port}",
+                                          *(["--tls-ca", authority.ca] if has_tls else [])])
+                       for (system, has_tls), port in ports.items()]
             rates = {}
             for number in range(arguments.rounds):
                 for workload in WORKLOADS:
                     for system, has_tls, target in targets[::-1 if number % 2 else 1]:
-                        rate = measure(target, workload, arguments.requests)
+                        rate = measure(target, workload, arguments.duration_ms)
                         rates.setdefault((workload, system, has_tls), []).append(rate)
     report(rates, arguments)
 

@@ -210,8 +210,7 @@ def keepalives():
     with TlsServe(3, context(ours.ca), options) as cluster:
         cluster.start_all()
         before = cluster.status(1)
-        node = next(node for node in cluster.all_nodes()
-                    if cluster.status(node)["node"] == leader_of(before))
+        node = leader_of(before)
         with cluster.client(node) as connection:
             connection.ok("SET", "k", "v")
             time.sleep(1)  # The keepalive thread learns of the links twice a second.

@@ -1,5 +1,6 @@
 /* `quorate bench`: its flags. The work is done in cli/load. */
 #include "base/os/heap.h"
+#include "cli/cli_tls.h"
 #include "cli/load/print.h"
 #include "cli/load/protocol.h"
 #include "core/cluster/slot.h"
@@ -174,6 +175,7 @@ int bench_load_main(const struct load_protocol *protocol,
 int bench_main(int argc, char *const *argv, char *const *environment)
 {
     if (argc > 0 && strcmp(argv[0], "replicas") == 0) {
+        cli_tls_turn_off();
         return bench_replicas_main(argc - 1, argv + 1, environment);
     }
     return bench_load_main(&load_resp, argc, argv, environment);
