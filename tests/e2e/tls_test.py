@@ -346,7 +346,7 @@ def bad_files():
 @case("certificates from elsewhere work: RSA, a chain, one file with CRLF, a bundle of CAs")
 def foreign_certificates():
     root, _ = other.openssl("root", INTERMEDIATE, issuer=None)
-    middle, _ = other.openssl("middle", INTERMEDIATE, issuer="root", days=20)
+    middle, _ = other.openssl("middle", INTERMEDIATE, issuer="root", days=10)
     leaf, key = other.openssl("leaf", NODE, issuer="middle", key="rsa:2048")
     both, bundle = other.directory / "both.pem", other.directory / "bundle.pem"
     replace(both, key, middle, leaf)
@@ -360,7 +360,11 @@ def foreign_certificates():
             connection.ok("SET", "k", "v")
         node, ca = (two.metric(1, f'quorate_tls_expiry_timestamp_seconds{{certificate="{kind}"}}')
                     for kind in ("node", "ca"))
-        equal(round((node - ca) / 86400), 10, "the intermediate CA expires first")
+        equal(round((node - ca) / 86400), 20, "the intermediate CA expires first")
+        code, out, _ = run([QUORATE, "doctor", "--url", f"https://127.0.0.1:{two.http(1)}",
+                            "--tls-ca", root])
+        equal(code, 1, out)
+        contains(out, "its CA expires in 9 days")
 
 
 @case("quorate cert keeps keys private, replaces nothing unasked, and refuses bad names")

@@ -25,6 +25,8 @@
 #define FILES_SHARE 0.8
 #define BUSY_SHARE  0.6
 #define ROUND_S     0.1
+/* As in packaging/alerts.yml. */
+#define EXPIRY_DAYS 14
 
 enum severity { FINE, WORTH_KNOWING, WRONG };
 
@@ -240,6 +242,24 @@ static void check_files(struct doctor *doctor, int64_t node, const struct page *
          is_close ? ": raise the limit (ulimit -n, LimitNOFILE), or clients are refused" : "");
 }
 
+static void check_tls(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double own = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"node\"}");
+    const double ca = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"ca\"}");
+    if (own < 0) {
+        return;
+    }
+    const double days = floor((fmin(own, ca) - (double)clock_wall_ms() / 1000) / 86400);
+    find(doctor, node, "tls", days < EXPIRY_DAYS ? WRONG : FINE, "its %s expires in %.0f days%s",
+         own < ca ? "certificate" : "CA", days,
+         days < EXPIRY_DAYS ? ": replace the files, which needs no restart" : "");
+    if (metric(page, "quorate_tls_reload_failing") > 0) {
+        find(doctor, node, "tls", WRONG,
+             "its changed TLS files cannot be used, and it would not start again: the log event "
+             "tls_reload_failed says why");
+    }
+}
+
 static void check_replicas(struct doctor *doctor, int64_t node, const struct page *page)
 {
     const double repaired =
@@ -349,6 +369,7 @@ static void check_page(struct doctor *doctor,
     }
     check_time(doctor, number, page);
     check_files(doctor, number, page);
+    check_tls(doctor, number, page);
     check_replicas(doctor, number, page);
     check_transfers(doctor, number, page);
     check_lag(doctor, nodes, number, page);
