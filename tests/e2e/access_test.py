@@ -223,15 +223,18 @@ def commands():
 
 # A route that is in none of these must be for administrators alone.
 OPEN_ROUTES = {"/livez", "/readyz", "/health", "/healthz", "/version", "/openapi.json", "/",
-               "/console/{file}", "/v1/cluster/session"}
+               "/console/{file}"}
 INFO_ROUTES = {"/status", "/metrics", "/v1/cluster", "/v1/cluster/events", "/v1/cluster/upgrade",
-               "/v1/cluster/doctor", "/v1/cluster/shards/{shard}",
-               "/v1/cluster/keyspaces/{name}/placement"}
-KEY_ROUTES = {"/v1/{keyspace}", "/v1/{keyspace}/{key}", "/v1/cluster/keyspaces/{name}/changes"}
+               "/v1/cluster/doctor", "/v1/cluster/lag", "/v1/cluster/shards/{shard}"}
+KEYSPACE_INFO_ROUTES = {"/v1/cluster/keyspaces/{name}/placement",
+                        "/v1/cluster/keyspaces/{name}/locate"}
+COMMANDS_ROUTE = "/v1/cluster/keyspaces/{name}/commands"
+KEY_ROUTES = {"/v1/{keyspace}", "/v1/{keyspace}/{key}", "/v1/cluster/keyspaces/{name}/changes",
+              COMMANDS_ROUTE}
 BACKUP_ROUTES = {"/v1/cluster/shards/{shard}/cut", "/v1/cluster/cuts/{cut}",
                  "/v1/cluster/cuts/{cut}/records", "/v1/cluster/cuts/{cut}/slots"}
 BODIES = {"/v1/{keyspace}": b'[{"op": "get", "key": "99"}]', "/v1/{keyspace}/{key}": b"1",
-          "/v1/cluster/shards/{shard}/cut": None}
+          "/v1/cluster/shards/{shard}/cut": None, COMMANDS_ROUTE: b'[["SET", "99", "1"]]'}
 
 
 def users_of_route(method, template, keyspace):
@@ -240,6 +243,10 @@ def users_of_route(method, template, keyspace):
         return {None, *USERS}
     if template in INFO_ROUTES:
         return {"root", "scraper", "app", "prefix", "tenant"}
+    if template in KEYSPACE_INFO_ROUTES:
+        return {"root", "scraper", "app", "prefix"} | tenant
+    if template == "/v1/cluster/session":
+        return set(USERS) - {"disabled"}
     if template in KEY_ROUTES:
         reads = method == "GET" or template == "/v1/{keyspace}"  # The batch above only reads.
         return {"root", "app"} | tenant | ({"reader"} if reads else set())
@@ -278,7 +285,8 @@ def routes():
             body = BODIES.get(template, b"{}") if method not in ("GET", "DELETE") else None
             allowed = users_of_route(method, template, keyspace)
             for user in sorted([None, *USERS], key=lambda each: each in allowed):
-                status = ask(user, method, path, body, node)[0]
+                status, _, answer = ask(user, method, path, body, node)
+                status = 403 if template == COMMANDS_ROUTE and b"NOPERM" in answer else status
                 wanted = None if user in allowed else 401 if user in (None, "disabled") else 403
                 if (status if status in (401, 403) else None) != wanted:
                     wrong.append(f"{user}: {method} {path}: {status}, wanted {wanted}")

@@ -286,6 +286,9 @@ def users():
     ask(413, "PATCH", f"{path}/a", JSON, TOO_MUCH)
     ask(415, "PATCH", f"{path}/a", BYTES, b"{}")
     set_user(409, "default", "off")
+    off = base64.b64encode(b"\7\0default\0\0\1" + bytes(3 + 16 + 1 + 4)).decode()
+    ask(409, "POST", "/v1/cluster/user-records", JSON,
+        json.dumps({"name": "default", "record": off}))
     set_user(200, "root", "on nopass +@admin")
     set_user(200, "guest", "on nopass ~*")
     set_user(200, "default", "off")
