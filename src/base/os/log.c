@@ -1,8 +1,14 @@
 #include "base/os/log.h"
 
+#include "base/utf8.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
+
+#define RAW_SIZE              1024
+#define END_SIZE              ((size_t)8) /* Room for any one character, escaped. */
+#define REPLACEMENT_CHARACTER 0xfffdU
 
 static _Atomic enum log_level lowest_level = LOG_INFO;
 static _Atomic bool as_json;
@@ -31,23 +37,82 @@ static const char *level_name(enum log_level level)
     return "error";
 }
 
-/* Control characters would let a client forge log lines; quotes and backslashes would break JSON.
- */
-static void escape(char *out, size_t size, const char *in, bool quotes)
+/* A line that is being made. What does not fit is dropped, but END_SIZE bytes are always free. */
+struct fields {
+    char text[2048];
+    size_t size;
+    bool is_json; /* The text goes into a JSON string, which needs escapes of its own. */
+};
+
+static void add_byte(struct fields *fields, char c)
 {
-    size_t used = 0;
-    for (; *in != '\0' && used + 7 < size; in++) {
-        const unsigned char c = (unsigned char)*in;
-        if (c < 0x20 || c == 0x7f) {
-            used += (size_t)snprintf(out + used, size - used, "\\u%04x", c);
-        } else if (quotes && (c == '"' || c == '\\')) {
-            out[used++] = '\\';
-            out[used++] = (char)c;
-        } else {
-            out[used++] = (char)c;
-        }
+    if (fields->is_json && (c == '"' || c == '\\')) {
+        fields->text[fields->size++] = '\\';
     }
-    out[used] = '\0';
+    fields->text[fields->size++] = c;
+}
+
+/* Adds the character at the start of `text`, and returns its size. Control characters would let a
+ * client forge log lines, and a quote in a quoted value could forge fields. */
+static size_t add_character(struct fields *fields, struct bytes text, bool is_quoted)
+{
+    const size_t size = utf8_character_size(text);
+    const uint8_t first = text.data[0];
+    if (utf8_printable_size(text) == 0) {
+        const unsigned code = size == 0 ? REPLACEMENT_CHARACTER : text.data[size - 1];
+        fields->size += (size_t)snprintf(fields->text + fields->size, END_SIZE, "\\u%04x", code);
+        return size > 0 ? size : 1;
+    }
+    if (is_quoted && (first == '"' || first == '\\')) {
+        add_byte(fields, '\\');
+    }
+    for (size_t i = 0; i < size; i++) {
+        add_byte(fields, (char)text.data[i]);
+    }
+    return size;
+}
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral"
+/* Where the format's own `quote` lands in the formatted text: as far as its prefix prints. */
+static size_t locate_quote(const char *format, const char *quote, va_list arguments)
+{
+    if (quote == NULL) {
+        return SIZE_MAX;
+    }
+    char prefix[RAW_SIZE];
+    va_list copy;
+    va_copy(copy, arguments);
+    (void)snprintf(prefix, sizeof prefix, "%.*s", (int)(quote - format), format);
+    const int size = vsnprintf(NULL, 0, prefix, copy);
+    va_end(copy);
+    return (size_t)size;
+}
+#pragma GCC diagnostic pop
+
+/* The quotes of `format` delimit values; those that come from its arguments are escaped there. */
+static void add_formatted(struct fields *fields,
+                          struct bytes raw,
+                          const char *format,
+                          va_list arguments)
+{
+    const char *quote = strchr(format, '"');
+    size_t quote_at = locate_quote(format, quote, arguments);
+    bool is_quoted = false;
+    for (size_t at = 0; at < raw.size && fields->size + 2 * END_SIZE < sizeof fields->text;) {
+        if (quote == NULL || at != quote_at) {
+            at += add_character(fields, bytes_of(raw.data + at, raw.size - at), is_quoted);
+            continue;
+        }
+        add_byte(fields, '"');
+        at++;
+        is_quoted = !is_quoted;
+        quote = strchr(quote + 1, '"');
+        quote_at = locate_quote(format, quote, arguments);
+    }
+    if (is_quoted) {
+        add_byte(fields, '"');
+    }
 }
 
 void log_event(enum log_level level, const char *event, const char *format, ...)
@@ -55,15 +120,18 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
     if (level < lowest_level || lowest_level == LOG_OFF) {
         return;
     }
-    char raw[1024];
-    const size_t used = cell > 0 ? (size_t)snprintf(raw, sizeof raw, "cell=%u ", cell) : 0;
+    struct fields fields = {.is_json = as_json};
+    if (cell > 0) {
+        fields.size = (size_t)snprintf(fields.text, sizeof fields.text, "cell=%u ", cell);
+    }
+    char raw[RAW_SIZE];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(raw + used, sizeof raw - used, format, arguments);
+    (void)vsnprintf(raw, sizeof raw, format, arguments);
     va_end(arguments);
-    char fields[2048];
-    const bool is_json = as_json;
-    escape(fields, sizeof fields, raw, is_json);
+    va_start(arguments, format);
+    add_formatted(&fields, bytes_of_text(raw), format, arguments);
+    va_end(arguments);
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     struct tm utc;
@@ -71,8 +139,8 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
     char stamp[32];
     (void)strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &utc);
     (void)fprintf(stderr,
-                  is_json ? "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"event\":\"%s\","
-                            "\"fields\":\"%s\"}\n"
-                          : "time=%s.%03ldZ level=%s event=%s %s\n",
-                  stamp, now.tv_nsec / 1000000, level_name(level), event, fields);
+                  fields.is_json ? "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"event\":\"%s\","
+                                   "\"fields\":\"%s\"}\n"
+                                 : "time=%s.%03ldZ level=%s event=%s %s\n",
+                  stamp, now.tv_nsec / 1000000, level_name(level), event, fields.text);
 }

@@ -16,7 +16,8 @@ void log_configure(enum log_level lowest, bool json);
 /* Events of the calling thread begin with cell=NUMBER from now on; 0 = they do not. */
 void log_set_cell(unsigned number);
 
-/* `format` gives the key=value part; quote values that may hold spaces: reason="...". */
+/* `format` gives the key=value part; quote values that may hold spaces: reason="%s". Quotes
+ * and backslashes that arguments bring into such a value are escaped. */
 void log_event(enum log_level level, const char *event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -46,7 +46,7 @@ TEST(json_escapes_quotes_and_backslashes)
     EXPECT(is_one_line());
     EXPECT(line[0] == '{');
     EXPECT(strstr(line, "\"level\":\"error\",\"event\":\"peer.lost\"") != NULL);
-    EXPECT(strstr(line, "reason=\\\"a\\\\b\\\"") != NULL);
+    EXPECT(strstr(line, "reason=\\\"a\\\\\\\\b\\\"") != NULL);
 }
 
 /* A client's bytes in a log line must not be able to begin another one. */
@@ -59,13 +59,21 @@ TEST(control_characters_cannot_forge_a_line)
     EXPECT(strchr(line, '\x7f') == NULL);
 }
 
+TEST(a_value_cannot_close_its_quotes_or_break_the_encoding)
+{
+    capture(LOG_INFO, false, LOG_INFO, "a\" peer=9 \\ \xc3\xa9\xff\xc2\x9b");
+    EXPECT(strstr(line, " reason=\"a\\\" peer=9 \\\\ \xc3\xa9\\ufffd\\u009b\"\n") != NULL);
+    capture(LOG_INFO, true, LOG_INFO, "\"\xff");
+    EXPECT(strstr(line, " reason=\\\"\\\\\\\"\\ufffd\\\"\"}\n") != NULL);
+}
+
 TEST(an_overlong_event_is_cut_but_still_one_line)
 {
     static char value[5000];
     memset(value, '\n', sizeof value - 1);
     capture(LOG_INFO, false, LOG_INFO, value);
     EXPECT(is_one_line());
-    EXPECT(strlen(line) < 2300);
+    EXPECT(strlen(line) < 2300 && strstr(line, "\\u000a\"\n") != NULL);
 }
 
 TEST(levels_below_the_lowest_and_off_say_nothing)
@@ -81,5 +89,6 @@ TEST(levels_below_the_lowest_and_off_say_nothing)
 TEST_MAIN(CASE(an_event_is_one_logfmt_line),
           CASE(json_escapes_quotes_and_backslashes),
           CASE(control_characters_cannot_forge_a_line),
+          CASE(a_value_cannot_close_its_quotes_or_break_the_encoding),
           CASE(an_overlong_event_is_cut_but_still_one_line),
           CASE(levels_below_the_lowest_and_off_say_nothing))
