@@ -16,6 +16,7 @@
 
 void cluster_complain(const struct cluster_client *client, const char *format, ...)
 {
+    (void)fflush(NULL); /* What was printed before comes first, also in a pipe. */
     (void)fprintf(client->errors, "quorate %s: ", client->command);
     va_list arguments;
     va_start(arguments, format);

@@ -163,5 +163,24 @@ def grown():
     equal(more.stop(), 0)
 
 
+@case("a removed node is not started again", long_only=True)
+def removed():
+    directory = new_directory()
+    base = free_base_port(3)
+    words = [QUORATE, "dev", "--dir", directory / "data", "--base-port", base, "--",
+             "--shards", "1", "--replication", "2"]
+    http = ["--http", f"127.0.0.1:{base + 1}"]
+    first = Process(words, directory, "first")
+    wait_until(lambda: "ready" in first.stdout(), 30, "the cluster is ready")
+    equal(run([QUORATE, "member", "remove", "3", *http])[0], 0)
+    wait_until(lambda: "node 3 has left the cluster" in first.stderr(), 30, "it is left alone")
+    equal(first.stop(), 0)
+    second = Process(words, directory, "second")
+    wait_until(lambda: "Ctrl-C" in second.stdout(), 30, "the cluster is ready without it")
+    expect("node 3:" not in second.stdout(), second.stdout())
+    equal(second.stderr().count("node 3"), 1, second.stderr())
+    equal(second.stop(), 0)
+
+
 if __name__ == "__main__":
     main()

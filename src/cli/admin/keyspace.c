@@ -22,24 +22,45 @@ static const struct {
 
 #define COLUMN_COUNT (sizeof columns / sizeof columns[0])
 
-static void print_one(const json_t *keyspace, enum cli_output output, FILE *out)
+/* Of all keyspaces, so that the tables of different commands line up. */
+static int column_width(const json_t *keyspaces, size_t column)
 {
-    for (size_t i = 0; i < COLUMN_COUNT; i++) {
+    int width = columns[column].width;
+    for (size_t i = 0; width > 0 && i < json_array_size(keyspaces); i++) {
         char scratch[24];
-        const char *text = cluster_field(keyspace, columns[i].field, scratch);
-        if (output == CLI_TABLE) {
-            (void)fprintf(out, "%-*s%s", columns[i].width, text, i + 1 < COLUMN_COUNT ? " " : "\n");
-        } else {
-            (void)fprintf(out, "%s%s", text, i + 1 < COLUMN_COUNT ? "\t" : "\n");
-        }
+        const int size = (int)strlen(
+            cluster_field(json_array_get(keyspaces, i), columns[column].field, scratch));
+        width = size > width ? size : width;
+    }
+    return width;
+}
+
+/* The titles if `keyspace` is NULL. */
+static void print_row(const struct cluster_client *client,
+                      const json_t *keyspaces,
+                      const json_t *keyspace)
+{
+    const bool is_table = client->output == CLI_TABLE;
+    for (size_t i = 0; i < COLUMN_COUNT && (is_table || keyspace != NULL); i++) {
+        char scratch[24];
+        (void)fprintf(client->out, "%-*s%s", is_table ? column_width(keyspaces, i) : 0,
+                      keyspace != NULL ? cluster_field(keyspace, columns[i].field, scratch)
+                                       : columns[i].title,
+                      i + 1 == COLUMN_COUNT ? "\n"
+                      : is_table            ? " "
+                                            : "\t");
     }
 }
 
-static void print_titles(FILE *out)
+/* The row has the old number of shards until the reshard ends. */
+static void tell_of_reshard(const struct cluster_client *client, const json_t *keyspace)
 {
-    for (size_t i = 0; i < COLUMN_COUNT; i++) {
-        (void)fprintf(out, "%-*s%s", columns[i].width, columns[i].title,
-                      i + 1 < COLUMN_COUNT ? " " : "\n");
+    const json_t *reshard = json_object_get(keyspace, "reshard");
+    char scratch[24];
+    if (client->output == CLI_TABLE && json_is_object(reshard)) {
+        cluster_complain(
+            client, "%s is being resharded to %lld shards; quorate status shows how far it is",
+            cluster_field(keyspace, "name", scratch), (long long)cluster_number(reshard, "shards"));
     }
 }
 
@@ -53,11 +74,9 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
     if (client->output == CLI_JSON) {
         cluster_print_json(keyspaces, client->out);
     } else {
-        if (client->output == CLI_TABLE) {
-            print_titles(client->out);
-        }
+        print_row(client, keyspaces, NULL);
         for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-            print_one(json_array_get(keyspaces, i), client->output, client->out);
+            print_row(client, keyspaces, json_array_get(keyspaces, i));
         }
     }
     json_decref(cluster);
@@ -81,10 +100,9 @@ static enum cli_exit show(const struct cluster_client *client, uint64_t id, uint
             cluster_print_json(keyspace, client->out);
             continue;
         }
-        if (client->output == CLI_TABLE) {
-            print_titles(client->out);
-        }
-        print_one(keyspace, client->output, client->out);
+        print_row(client, keyspaces, NULL);
+        print_row(client, keyspaces, keyspace);
+        tell_of_reshard(client, keyspace);
     }
     json_decref(cluster);
     return CLI_OK;

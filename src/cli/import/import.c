@@ -111,7 +111,8 @@ static enum cli_exit may_begin(struct import *import)
         return CLI_OK;
     }
     cluster_complain(&request->client,
-                     "keyspace %s has %llu keys, and nothing was done. --replace lets the "
+                     "keyspace %s has %llu keys, and nothing was done. To keep the source's keys "
+                     "apart from them, name an empty one with --keyspace. --replace lets the "
                      "source's keys take the place of those of the same name, also to go on after "
                      "an import that broke off; --skip leaves every key that is there as it is",
                      import->reader.label, (unsigned long long)count);

@@ -68,6 +68,21 @@ static void add_line(struct screen *screen, const char *style, const char *text)
     screen->lines++;
 }
 
+/* As many lines as the text needs, broken at blanks. */
+static void add_wrapped(struct screen *screen, const char *style, const char *text)
+{
+    const size_t width = screen->frame->width;
+    while (width > 0 && strlen(text) > width) {
+        const char *blank = memrchr(text, ' ', width + 1);
+        const size_t size = blank != NULL && blank > text ? (size_t)(blank - text) : width;
+        char line[LINE_SIZE];
+        (void)snprintf(line, sizeof line, "%.*s", (int)size, text);
+        add_line(screen, style, line);
+        text += size + (text[size] == ' ' ? 1 : 0);
+    }
+    add_line(screen, style, text);
+}
+
 static void draw_total(struct screen *screen, const struct top_picture *picture)
 {
     char line[LINE_SIZE];
@@ -144,7 +159,7 @@ void top_picture_draw(const struct top_picture *picture,
                 {TOP_BY_MEMORY, "memory"}};
     struct screen screen = {.out = out, .frame = frame};
     const size_t kept = frame->height > 0 ? 1 : 0; /* For the keys. */
-    add_line(&screen, BOLD, picture->verdict);
+    add_wrapped(&screen, BOLD, picture->verdict);
     draw_total(&screen, picture);
     add_line(&screen, "", "");
     add_line(&screen, REVERSE,

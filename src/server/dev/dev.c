@@ -131,7 +131,7 @@ static int lock_directory(const struct dev *dev, long *out_holder)
     char path[PATH_MAX];
     path_in(dev, PID_FILE, path);
     *out_holder = 0;
-    const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
         (void)fail("write", path);
         return -1;
@@ -329,13 +329,19 @@ static bool look_after_children(struct dev *dev)
         } else if (dev_child_reap(child, &status)) {
             child->fault = DEV_FAULT_NONE;
             const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+            if (code == EXIT_ERROR && dev_child_note_removal(child)) {
+                (void)fprintf(
+                    stderr, "quorate dev: node %u has left the cluster, and is not started again\n",
+                    child->number);
+                continue;
+            }
             report_end(dev, child, status);
             if (!child->was_ready && (code == EXIT_USAGE || code == EXIT_LOCKED)) {
                 return false;
             }
             dev_child_plan_restart(child, now_ms);
-        } else if (child->pid == 0 && dev->restarts && now_ms >= child->restart_at_ms &&
-                   !start_child(dev, child)) {
+        } else if (child->pid == 0 && dev->restarts && !child->has_left &&
+                   now_ms >= child->restart_at_ms && !start_child(dev, child)) {
             dev_child_plan_restart(child, now_ms);
         }
     }
@@ -347,6 +353,9 @@ static void announce(struct dev *dev)
     (void)printf("ready\n");
     for (size_t i = 0; i < dev->count; i++) {
         const unsigned port = dev->children[i].port;
+        if (dev->children[i].has_left) {
+            continue;
+        }
         if (dev->children[i].server != NULL) {
             (void)printf("server %zu: %s | log %s/log\n", i, dev->children[i].server,
                          dev->children[i].directory);
@@ -567,7 +576,7 @@ static int detach(struct dev *dev)
     (void)close(ends[0]);
     (void)setsid();
     dev->ready_fd = ends[1];
-    const int log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    const int log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
     const int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (log < 0 || nothing < 0 || dup2(nothing, 0) < 0 || dup2(log, 1) < 0 || dup2(log, 2) < 0) {
         _exit(EXIT_ERROR);

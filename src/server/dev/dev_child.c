@@ -213,6 +213,16 @@ void dev_child_last_words(const struct dev_child *child, char *out, size_t size)
     (void)snprintf(out, size, "%s", line != NULL ? line + 1 : tail);
 }
 
+bool dev_child_note_removal(struct dev_child *child)
+{
+    char last[1024];
+    dev_child_last_words(child, last, sizeof last);
+    /* By its words: the exit code is 1, as of any other failure, and is a released interface. */
+    child->has_left = strstr(last, "this node has left the cluster") != NULL;
+    child->was_ready = child->was_ready || child->has_left;
+    return child->has_left;
+}
+
 void dev_child_plan_restart(struct dev_child *child, uint64_t now_ms)
 {
     if (now_ms - child->started_at_ms >= YOUNG_MS) {

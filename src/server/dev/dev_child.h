@@ -25,6 +25,7 @@ struct dev_child {
     uint32_t delay_ms; /* Before the next restart; grows while it dies young. */
     enum dev_fault fault;
     bool was_ready;
+    bool has_left;    /* It was removed from the cluster, and cannot come back. */
     char reason[400]; /* Why it was not ready when asked last; empty = it said nothing. */
 };
 
@@ -55,5 +56,8 @@ void dev_child_last_words(const struct dev_child *child, char *out, size_t size)
 void dev_child_plan_restart(struct dev_child *child, uint64_t now_ms);
 /* Asks its /readyz, or a server of a ring for a key; waits a moment at most. */
 bool dev_child_is_ready(struct dev_child *child);
+
+/* After its end. True if it said that it has left the cluster; nobody waits for it then. */
+bool dev_child_note_removal(struct dev_child *child);
 
 #endif

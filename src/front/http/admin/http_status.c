@@ -27,6 +27,7 @@ struct overview {
     json_t *led[CLUSTER_NODES_MAX]; /* Owned until they are part of the page. */
     /* Of groups that this node leads, the largest. */
     bool has_lag[CLUSTER_NODES_MAX];
+    const struct cluster_shard *stalled_shard; /* The first below a majority, or NULL. */
     uint64_t lags[CLUSTER_NODES_MAX];
 };
 
@@ -42,6 +43,9 @@ static void look_at_group(struct overview *overview, const struct cluster_shard 
     if (spare < overview->spare) {
         overview->spare = spare;
         overview->spare_group = shard->group;
+    }
+    if (spare < 0 && shard->group != CLUSTER_GROUP_ROOT && overview->stalled_shard == NULL) {
+        overview->stalled_shard = shard;
     }
     overview->moving += cluster_shard_is_moving(shard) ? 1 : 0;
     const struct cluster_node *leader =
@@ -101,12 +105,12 @@ static void print_group(struct buf *out, group_id group)
 }
 
 /* What goes on although a majority of its replicas cannot be reached. */
-static const char *what_is_left(const struct overview *overview)
+static const char *what_is_left(const struct overview *overview, group_id group)
 {
-    if (overview->spare_group == CLUSTER_GROUP_ROOT) {
+    if (group == CLUSTER_GROUP_ROOT) {
         return "members and keyspaces stay as they are";
     }
-    const struct cluster_shard *shard = cluster_map_shard(overview->map, overview->spare_group);
+    const struct cluster_shard *shard = cluster_map_shard(overview->map, group);
     return cluster_shard_is_leaderless(overview->map, shard)
                ? "only LEVEL one and causal are served"
                : "only LEVEL local reads are served";
@@ -119,7 +123,13 @@ static void print_spare(struct buf *out, const struct overview *overview)
     if (overview->spare < 0) {
         buf_append_text(out, ", ");
         print_group(out, overview->spare_group);
-        buf_append_format(out, " is below a majority: %s", what_is_left(overview));
+        buf_append_format(out, " is below a majority: %s",
+                          what_is_left(overview, overview->spare_group));
+        if (overview->spare_group == CLUSTER_GROUP_ROOT && overview->stalled_shard != NULL) {
+            const group_id group = overview->stalled_shard->group;
+            buf_append_format(out, ", and shard %u is below a majority: %s", group,
+                              what_is_left(overview, group));
+        }
     } else if (overview->leaderless > 0) {
         buf_append_text(out, ", requests wait for an election");
     } else if (overview->spare == 0) {

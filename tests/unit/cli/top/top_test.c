@@ -177,6 +177,7 @@ TEST(a_screen_of_any_size_is_filled_and_never_more)
             EXPECT(strchr(line, '\n') - line <= 30);
         }
     }
+    EXPECT(strstr(draw(&scene, 30, 20, &out), "every shard has a\nleader\n") != NULL);
     EXPECT(strstr(draw(&scene, 80, 20, &out), "[lag]") != NULL);
     buf_deinit(&out);
     end(&scene);

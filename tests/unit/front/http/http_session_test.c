@@ -243,6 +243,7 @@ TEST(status_tells_what_is_wrong)
     EXPECT(get(bench, "/status", &json) == 200);
     EXPECT(strstr(text_of(json, "verdict"), "2 groups have no leader") != NULL);
     EXPECT(strstr(text_of(json, "verdict"), "the cluster map is below a majority") != NULL);
+    EXPECT(strstr(text_of(json, "verdict"), "only LEVEL local reads are served") != NULL);
     const json_t *shard = json_array_get(json_object_get(json, "shards"), 0);
     EXPECT(json_is_null(json_object_get(shard, "leader")));
     json_decref(json);
