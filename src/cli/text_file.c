@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-static const char *const has_nul = "it has a NUL byte, so it is not a text file";
+static const char *const has_nul = "the input has a NUL byte, so it is not text";
 
 static int peek(struct text_reader *reader)
 {
@@ -96,6 +96,20 @@ bool text_reader_secret(struct text_reader *reader, struct buf *out_secret)
         }
     }
     return false;
+}
+
+const char *text_secret_doubt(struct bytes secret)
+{
+    if (text_trim(secret).size < secret.size) {
+        return "the password begins or ends with a blank, which is a part of it";
+    }
+    for (size_t at = 0; at < secret.size; at++) {
+        const struct bytes rest = bytes_of(secret.data + at, secret.size - at);
+        if (rest.data[0] < ' ' || text_blank_size(rest) > 1) {
+            return "the password has a no-break space or another invisible character in it";
+        }
+    }
+    return NULL;
 }
 
 bool text_file_read(

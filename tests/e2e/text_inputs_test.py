@@ -30,13 +30,13 @@ def serve(*flags, config=None, env=None):
 
 def settings(*flags, **sources):
     code, out, err = serve(*flags, **sources)
-    equal((code, err), (0, ""), sources)
+    equal((code, err), (0, ""), repr(sources))
     return dict(line.split("  ; ")[0].split(" = ", 1) for line in out.splitlines())
 
 
 def refusal(*flags, **sources):
     code, _, err = serve(*flags, **sources)
-    equal(code, 2, (flags, sources))
+    equal(code, 2, repr((flags, sources)))
     return err
 
 
@@ -93,7 +93,7 @@ def config_files():
               "listener": "name=a,listen=127.0.0.1:1 name=b,listen=127.0.0.1:2"}
     for saved in savings(text):
         got = settings(config=saved)
-        equal({name: got[name] for name in wanted}, wanted, saved)
+        equal({name: got[name] for name in wanted}, wanted, repr(saved))
     contains(refusal(config=b"\nlisten 127.0.0.1:7480\n"), "quorate.conf:2: an = is missing")
     contains(refusal(config=b'data-dir = "a\n'), "begins with a quote")
     contains(refusal(config=text.encode("utf-32")), "UTF-32")
@@ -125,6 +125,7 @@ def no_effect():
         contains(err, f"warning: {name} has no effect")
         expect("s3cret" not in err, err)
     contains(serve(config=b"token = s3cret")[2], "protects nothing")
+    contains(serve(config=b"\n")[2], "quorate.conf is empty")
     settings(config=serve()[1].encode())  # Defaults that are spelled out get none.
 
 
@@ -134,7 +135,7 @@ def scripts():
     settled(server.resp(1), "SET", "a", "0")
     text = "SET name \"Corner shop\"\n# the shop's keys\nSET b 2\n  # that's all\nMGET name b\n"
     for saved in savings(text):
-        equal(shell(saved), (0, "OK\nOK\nCorner shop\n2\n", ""), saved)
+        equal(shell(saved), (0, "OK\nOK\nCorner shop\n2\n", ""), repr(saved))
     equal(shell(b'SET a "x\r\n#y\rz"\r\nGET a')[1], "OK\nx\r\n#y\rz\n")
 
 
@@ -147,7 +148,7 @@ def failing_scripts():
     expect(code == 1 and err.startswith("line 3: WRONGTYPE"), err)
     for choice in (b"keyspace crats", b"SELECT 4711", b"level strong", b"AUTH nobody x"):
         code, _, err = shell(choice + b"\nSET cart:7 apples\n")
-        equal((code, ask("GET", "cart:7")), (1, None), choice)
+        equal((code, ask("GET", "cart:7")), (1, None), repr(choice))
         contains(err, "line 1: stopped here")
     contains(shell(b"RPUSH l" + b" x" * 1023)[2], "at most 1024 words")
 
@@ -171,6 +172,11 @@ def passwords():
     for password in ("\ufeffcorrect horse battery", "correct horse battery\r"):
         code, out, err = tool("get", "c", env={"QUORATE_USER": "u", "QUORATE_PASSWORD": password})
         equal((code, out.strip()), (0, "3"), err)
+    for saved, doubt in ((b"secret \n", "ends with a blank"), (b"a\xc2\xa0b", "no-break space")):
+        (home / "password").write_bytes(saved)
+        contains(serve("--admin-password-file", "password")[2], doubt)
+    code, _, err = admin("user", "set", "u", "--password-stdin", stdin=saved)
+    expect(code == 0 and f"warning: line 1: the password has a {doubt}" in err, err)
     code, _, err = admin("user", "set", "u", "--password-stdin", stdin=b"\r\n")
     expect(code == 2 and "at least one" in err, err)
 
@@ -199,7 +205,7 @@ def etcd_dumps():
     text = json.dumps({"header": {"revision": 4}, "kvs": keys, "count": 2}, indent=1) + "\n"
     for saved in savings(text):
         (home / "dump").write_bytes(saved)
-        contains(tool("import", "etcd", home / "dump", "--replace")[1], "all 2 keys", saved)
+        contains(tool("import", "etcd", home / "dump", "--replace")[1], "all 2 keys", repr(saved))
     for saved, cause in ((b'{"header":{},"members":[{"ID":1}]}', "list of etcd members"),
                          (bytes(16) + b"\xed\xda\x0c\xed\x02\0\0\0", "is a snapshot")):
         (home / "dump").write_bytes(saved)
@@ -215,7 +221,17 @@ def other_commands():
     code, out, err = admin("keyspace", "create", "near", "--shards", "1", "--level", "LOCAL",
                            "-o", "JSON")
     equal(code, 0, err)
-    expect(isinstance(json.loads(out), dict))
+    equal(json.loads(out)["level"], "local")
+
+
+@case("the table of keyspaces keeps its columns, and alter says that it has begun a reshard")
+def keyspace_table():
+    equal(admin("keyspace", "create", "n" * 30, "--engine", "leaderless", "--shards", "1")[0], 0)
+    rows = admin("keyspace", "list")[1].splitlines()
+    equal({row.index("slots") for row in rows[1:]}, {rows[0].index("placement")})
+    code, out, err = admin("keyspace", "alter", "near", "--shards", "2")
+    equal(code, 0, err)
+    expect("resharded to 2 shards" in err or out.splitlines()[1].split()[5] == "2", out + err)
 
 
 if __name__ == "__main__":

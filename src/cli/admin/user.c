@@ -67,7 +67,7 @@ static const char *add_password(json_t *rules, struct bytes password)
 }
 
 /* NULL, or what is wrong. */
-static const char *add_passwords(json_t *rules, FILE *in)
+static const char *add_passwords(const struct cluster_client *client, json_t *rules, FILE *in)
 {
     const char *const none = "--password-stdin wants a password on each line, and at least one";
     (void)json_array_append_new(rules, json_string("resetpass"));
@@ -80,6 +80,10 @@ static const char *add_passwords(json_t *rules, FILE *in)
     const char *mistake = none;
     while ((mistake == NULL || mistake == none) && text_reader_secret(&reader, &password)) {
         mistake = add_password(rules, buf_bytes(&password));
+        const char *doubt = text_secret_doubt(buf_bytes(&password));
+        if (doubt != NULL) {
+            cluster_complain(client, "warning: line %zu: %s", reader.line_number, doubt);
+        }
     }
     buf_deinit(&password);
     return reader.problem != NULL ? reader.problem : mistake;
@@ -172,7 +176,7 @@ enum cli_exit user_set(const struct cluster_client *client,
         mistake = add_rules(rules, texts[i]);
     }
     if (mistake == NULL && passwords != NULL) {
-        mistake = add_passwords(rules, passwords);
+        mistake = add_passwords(client, rules, passwords);
     }
     json_t *body = json_object();
     if (json_object_set_new(body, "rules", rules) != 0 || mistake != NULL) {

@@ -154,6 +154,12 @@ int shell_main(int argc, char *const *argv, char *const *environment)
         options_print_help(&shell_options, stdout);
         code = EXIT_OK;
     } else {
+        if (strcmp(options_origin(&options, "token"), "flag") == 0 &&
+            strcmp(options_text(&options, "profile"), "replicas") != 0) {
+            options_warn(&options, "token has no effect without --profile replicas; log in with "
+                                   "QUORATE_USER and QUORATE_PASSWORD");
+        }
+        options_print_warnings(&options);
         code = run(&options);
     }
     options_deinit(&options);

@@ -91,9 +91,10 @@ static const struct option_spec specs[] = {
      "PEM file with the CAs that sign the certificates of nodes and clients; all three files are "
      "reloaded when they change",
      0, 0, NULL},
-    {"tls-mode", OPTION_CHOICE, false, "required",
-     "optional: each port also serves plain connections, while a cluster moves to TLS", 0, 0,
-     "required|optional"},
+    {"tls-mode", OPTION_CHOICE, false, "",
+     "required if not set; optional: each port also serves plain connections, while a cluster "
+     "moves to TLS",
+     0, 0, "required|optional"},
     {"tls-client-auth", OPTION_SWITCH, false, "false",
      "Redis and HTTP clients must show a certificate too", 0, 0, NULL},
     {"tls-peer-names", OPTION_TEXT, false, "",
@@ -566,7 +567,7 @@ static void read_disk(const struct options *options, struct config *config)
     config->heals_damage = options_switch(options, "heal-damage");
 }
 
-static bool read_admin_password(const struct options *options,
+static bool read_admin_password(struct options *options,
                                 struct config *config,
                                 char *error,
                                 size_t size)
@@ -582,6 +583,10 @@ static bool read_admin_password(const struct options *options,
     if (is_read) {
         memcpy(config->admin_password, buf_bytes(&password).data, buf_size(&password));
         config->node.joins_need_users = true;
+        const char *doubt = text_secret_doubt(buf_bytes(&password));
+        if (doubt != NULL) {
+            options_warn(options, "admin-password-file: %s", doubt);
+        }
     } else {
         (void)snprintf(error, size, "admin-password-file: %s", reason);
     }

@@ -131,6 +131,9 @@ bool options_load_file(struct options *options, const char *path, struct option_
     struct reading reading = {.options = options, .error = error};
     struct buf text = {0};
     bool is_fine = text_file_read(path, FILE_SIZE_MAX, &text, error.text, error.size);
+    if (is_fine && text_trim(buf_bytes(&text)).size == 0) {
+        options_warn(options, "config: %.300s is empty", path);
+    }
     for (size_t number = 1; is_fine && buf_size(&text) > 0; number++) {
         const struct bytes rest = buf_bytes(&text);
         const size_t size =
