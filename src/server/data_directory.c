@@ -40,6 +40,25 @@ static int fail(const char *what, const char *path, char *error, size_t size)
     return error_of_errno(number);
 }
 
+/* Makes the directory unless it is there. Its name is synced: without it, a power cut could take
+ * all that was synced inside. False: see errno. */
+static bool make_directory(const char *path, mode_t mode)
+{
+    if (mkdir(path, mode) != 0) {
+        return errno == EEXIST;
+    }
+    char parent[PATH_MAX + 4];
+    (void)snprintf(parent, sizeof parent, "%s/..", path);
+    const int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno == EACCES; /* A parent may be writable and not readable. */
+    }
+    const int number = fsync(fd) == 0 ? 0 : errno;
+    (void)close(fd);
+    errno = number;
+    return number == 0 || number == EINVAL; /* Some file systems do not sync directories. */
+}
+
 /* mkdir -p; only the last one is ours to protect. */
 static int make_directories(const char *path, char *error, size_t size)
 {
@@ -51,12 +70,12 @@ static int make_directories(const char *path, char *error, size_t size)
     (void)snprintf(part, sizeof part, "%s", path);
     for (char *slash = strchr(part + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        if (mkdir(part, 0755) != 0 && errno != EEXIST) {
+        if (!make_directory(part, 0755)) {
             return fail("make directory", part, error, size);
         }
         *slash = '/';
     }
-    if (mkdir(path, 0700) != 0 && errno != EEXIST) {
+    if (!make_directory(path, 0700)) {
         return fail("make data directory", path, error, size);
     }
     struct stat status;
@@ -69,7 +88,14 @@ static int make_directories(const char *path, char *error, size_t size)
     }
     /* Somebody made it wider (a mount point, say); what we put in is nobody else's business. */
     if ((status.st_mode & 077) != 0 && chmod(path, 0700) != 0) {
-        return fail("set mode 0700 of data directory", path, error, size);
+        const bool is_writable = errno == EPERM && access(path, W_OK) == 0;
+        const int result = fail("set mode 0700 of data directory", path, error, size);
+        if (is_writable) {
+            const size_t used = strlen(error);
+            (void)snprintf(error + used, size - used,
+                           "; or name a directory below it, such as --data-dir %s/data", path);
+        }
+        return result;
     }
     return Q_OK;
 }
@@ -98,7 +124,7 @@ static void name_holder(int fd, const char *path, char *error, size_t size)
 
 static int take_lock(int directory_fd, const char *path, int *out_fd, char *error, size_t size)
 {
-    const int fd = openat(directory_fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    const int fd = openat(directory_fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
         return fail("write into data directory", path, error, size);
     }
@@ -174,8 +200,8 @@ static int write_version(int directory_fd, const char *path, char *error, size_t
 {
     char text[32];
     const int length = snprintf(text, sizeof text, DATA_VERSION_FORMAT, CLUSTER_VERSION_1);
-    const int fd =
-        openat(directory_fd, DATA_VERSION_PATH_NEW, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    const int fd = openat(directory_fd, DATA_VERSION_PATH_NEW,
+                          O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
         return fail("write into data directory", path, error, size);
     }

@@ -13,12 +13,15 @@
 #include "server/process.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#define SPACE_LOOK_S    1
+#define SPACE_LOOK_MS   1000
 #define SPACE_LOG_EVERY 10 /* Looks. */
 
 /* What a reload needs again. */
@@ -146,8 +149,7 @@ static int open_process(const struct config *config,
         if (tries % SPACE_LOG_EVERY == 0) {
             say_waiting(config, error);
         }
-        notify_send("WATCHDOG=1"); /* After start_again, systemd is still watching. */
-        (void)sleep(SPACE_LOOK_S);
+        notify_sleep(SPACE_LOOK_MS);
     }
 }
 
@@ -192,9 +194,22 @@ static void log_memory(const struct config *config)
     }
 }
 
+/* After start_again the kernel names the process after /proc/self/exe. */
+static void restore_process_name(void)
+{
+    char name[16] = "";
+    if (prctl(PR_GET_NAME, name) == 0 && strcmp(name, "exe") == 0) {
+        (void)prctl(PR_SET_NAME, "quorate"); /* It is for ps and top only. */
+    }
+}
+
 static int run(struct invocation *invocation, const struct config *config)
 {
     invocation->data_directory = config->data_directory;
+    /* Until the node handles them, and while it waits for space, they must not end it. */
+    (void)signal(SIGHUP, SIG_IGN);
+    (void)signal(SIGUSR1, SIG_IGN);
+    restore_process_name();
     log_configure((enum log_level)config->log_level, config->log_json);
     log_memory(config);
     if (config->is_insecure) {
@@ -231,6 +246,7 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     struct options options;
     struct config config;
     char error[800];
+    (void)umask(077); /* RocksDB would make its files readable by all. */
     options_init(&options, &serve_options);
     int code = EXIT_USAGE;
     if (!load(&invocation, &options, error, sizeof error)) {

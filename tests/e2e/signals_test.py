@@ -6,8 +6,8 @@ import socket
 import threading
 import time
 
-from harness import (LONG, Error, Resp, Serve, case, equal, expect, fastest, leader_of, main, note,
-                     resp, wait_until)
+from harness import (LONG, Error, Process, Resp, Serve, Skip, case, contains, equal, expect,
+                     fastest, leader_of, main, note, resp, run, wait_until)
 
 cluster = Serve(3)
 
@@ -128,6 +128,27 @@ def systemd():
         wait_until(lambda: has_heard("READY", "STATUS", "WATCHDOG"), 30, "its first words")
         equal(process.stop(), 0)
         wait_until(lambda: has_heard("STOPPING"), 10, "its last word")
+
+
+@case("a node that waits for disk space feeds the watchdog, and HUP does not end it")
+def waits_for_space():
+    with Serve(1) as alone, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
+        if run(["unshare", "-m", "mount", "-t", "tmpfs", "none", alone.directory])[0] != 0:
+            raise Skip("no mount namespace")
+        path = str(alone.directory / "notify")
+        listener.bind(path)
+        listener.settimeout(20)
+        disk = alone.data_directory(1)
+        disk.mkdir()
+        process = Process(["unshare", "-m", "sh", "-c",
+                           'mount -t tmpfs -o size=1m none "$0" && exec "$@"', disk,
+                           *alone.command(1)], alone.directory,
+                          env={"NOTIFY_SOCKET": path, "WATCHDOG_USEC": "100000"})
+        contains(listener.recv(4096).decode(), "waiting for space")
+        process.send_signal(signal.SIGHUP)
+        equal([listener.recv(4096) for _ in range(5)], [b"WATCHDOG=1"] * 5)
+        expect(process.is_running(), process.stderr())
+        process.kill()
 
 
 @case("USR1 and HUP do not end a node")

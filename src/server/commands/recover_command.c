@@ -7,6 +7,7 @@
 #include "server/recover/recover.h"
 
 #include <string.h>
+#include <sys/stat.h>
 
 #define DATA_DIR(help)                                                                             \
     {                                                                                              \
@@ -284,5 +285,6 @@ const struct subcommands recover_command = {
 
 int recover_main(int argc, char *const *argv, char *const *environment)
 {
+    (void)umask(077); /* As serve does, for the files of RocksDB. */
     return subcommand_run(&recover_command, argc, argv, environment);
 }
