@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "compat/ring/front/ring_session.h"
+#include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
 #include "front/http/http_session.h"
 #include "front/http/long_poll.h"
@@ -185,7 +186,8 @@ size_t session_output_limit(const struct session *session)
 {
     const struct budget *memory = session->front->share.memory;
     const size_t allowed = memory != NULL ? budget_allowance(memory) : SESSION_OUTPUT_MAX;
-    return allowed < SESSION_OUTPUT_MAX ? allowed : SESSION_OUTPUT_MAX;
+    const size_t most = session_is_anonymous(session) ? ANONYMOUS_OUTPUT_MAX : SESSION_OUTPUT_MAX;
+    return allowed < most ? allowed : most;
 }
 
 struct buf *session_output(struct session *session)
@@ -279,6 +281,13 @@ void session_set_overflow(struct session *session)
 {
     Q_CHECK(session->kind == SESSION_HTTP);
     session->http->is_overflow = true;
+}
+
+bool session_is_anonymous(const struct session *session)
+{
+    const struct front *front = session->front;
+    return front->checks_access && front->directory->initial != NULL &&
+           session->kind != SESSION_RING && session_user(session) == NULL;
 }
 
 bool session_is_polling(const struct session *session)

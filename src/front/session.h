@@ -29,6 +29,11 @@ struct metrics;
  * all clients together runs out. */
 #define SESSION_OUTPUT_MAX ((size_t)1024 * 1024)
 
+/* The same for an anonymous session (session_is_anonymous). */
+#define ANONYMOUS_OUTPUT_MAX ((size_t)64 * 1024)
+/* Of an unfinished command or an HTTP body, before a login that is needed. */
+#define ANONYMOUS_INPUT_MAX ((size_t)16 * 1024)
+
 enum session_kind { SESSION_RESP, SESSION_HTTP, SESSION_RING };
 
 /* Whether clients are answered MOVED instead of having their requests sent on. */
@@ -61,6 +66,7 @@ struct front {
     const struct env *env;
     char run_id[41];        /* 40 hex digits, for INFO and HELLO. */
     uint64_t started_at_ms; /* Monotonic. */
+    char http_date[32];     /* For the header Date; its owner keeps it current, or empty. */
     int process_id;         /* For INFO. */
     bool checks_access;     /* There are users, or may be: `directory` sets it. */
     uint64_t value_size_max;
@@ -151,6 +157,9 @@ void session_probe(struct session *session);
 void session_finish(struct session *session);
 /* An HTTP session came past the limit of connections (front/http/http_overflow.h). */
 void session_set_overflow(struct session *session);
+/* True: it has to log in and has not, at a node with an initial administrator. Other nodes keep
+ * the limits of release 0.1.0, whose clients may connect long before they log in. */
+bool session_is_anonymous(const struct session *session);
 /* True: it waits in a long poll. */
 bool session_is_polling(const struct session *session);
 /* True: commands were read whose replies are not in the output yet. */

@@ -578,7 +578,8 @@ static void check_stuck(struct connection *connection, uint64_t now_ms)
     const struct listener_options *options = &connection->listener->options;
     if (options->overrun.size == 0 || options->budget == NULL || connection->is_reading ||
         connection->is_overrun || connection->listener->is_draining ||
-        now_ms < connection->moved_ms + STUCK_MS || !connection_has_unread_input(connection)) {
+        connection_is_anonymous(connection) || now_ms < connection->moved_ms + STUCK_MS ||
+        !connection_has_unread_input(connection)) {
         return;
     }
     connection->is_stuck = true;

@@ -63,6 +63,8 @@ struct connection_owner {
     bool (*is_polling)(void *session);
     /* Likewise; follows `opened`. It came past the limit, and is to end after one request. */
     void (*overflowed)(void *session);
+    /* True: the client has to log in and has not, so stricter limits apply. NULL: never. */
+    bool (*is_anonymous)(void *session);
     /* The connection is gone; called once for each `opened` that was not NULL. */
     void (*closed)(void *session);
 };

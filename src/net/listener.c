@@ -33,6 +33,9 @@ struct connection_limits connection_limits_default(void)
         .handshake_ms = TLS_HANDSHAKE_MS,
         .keepalive_s = 60,
         .sweep_ms = 500,
+        .anonymous_ms = ANONYMOUS_MS,
+        .anonymous_max = ANONYMOUS_MAX,
+        .anonymous_per_host_max = ANONYMOUS_PER_HOST_MAX,
     };
 }
 
@@ -92,6 +95,7 @@ static void sweep(uv_timer_t *timer)
         link = link->next; /* Closing takes effect later, so the list does not change here. */
         connection_check_time(connection, now_ms);
     }
+    anonymous_sweep(listener, now_ms);
 }
 
 static int allow_missing_address(const struct listener *listener, sa_family_t family)

@@ -6,6 +6,10 @@
 #include "net/connection.h"
 #include "net/tls_channel.h"
 
+#define ANONYMOUS_MS           10000
+#define ANONYMOUS_MAX          1000
+#define ANONYMOUS_PER_HOST_MAX 100
+
 struct connection_limits {
     size_t connections_max;   /* Past it a client is told `refusal` and closed. */
     size_t read_size;         /* Room asked for one read: one system call for a whole pipeline. */
@@ -18,6 +22,11 @@ struct connection_limits {
     uint32_t handshake_ms;    /* Closed when its TLS handshake takes so long. */
     uint32_t keepalive_s;     /* TCP keep-alive: finds clients whose machine is gone. */
     uint32_t sweep_ms;        /* How often the limits above are looked at. */
+    /* Of connections that the owner calls anonymous (anonymous.c): closed when they get no reply
+     * for so long, however many bytes they send, and the oldest past these numbers. */
+    uint32_t anonymous_ms;
+    size_t anonymous_max;
+    size_t anonymous_per_host_max;
     /* Connections past connections_max that get one request each. With any, idle connections and
      * long polls give way to new clients once they were inactive for evict_after_ms
      * (admission.c). */

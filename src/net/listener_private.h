@@ -57,6 +57,7 @@ struct connection {
     bool is_stuck;   /* Its replies do not move: it is read ahead. */
     bool is_overrun; /* That took too much: what it has sent ahead, and sends, is thrown away. */
     bool was_told;   /* Of the overrun. */
+    uint8_t anonymous_sweeps; /* In a row, up to a few (anonymous.c). */
     uint64_t leave_by_ms;
     struct tls_channel *tls;    /* Owned; NULL = plain, or is_undecided. */
     struct list handshake_link; /* In listener->handshakes, or in no list. */
@@ -95,6 +96,11 @@ void connection_tls_input(struct connection *connection, struct bytes input);
 bool connection_tls_check(struct connection *connection, uint64_t now_ms);
 /* Closes the connection whose handshake began first. False: there is none. */
 bool connection_tls_evict(struct listener *listener);
+
+/* Its client has to log in, and has not. */
+bool connection_is_anonymous(const struct connection *connection);
+/* Closes those of them that are too slow or too many. */
+void anonymous_sweep(struct listener *listener, uint64_t now_ms);
 
 /* Finds a place for a new connection, perhaps by evicting another. False: there is none. */
 bool admission_admit(struct connection *connection);

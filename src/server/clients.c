@@ -120,6 +120,11 @@ static bool is_polling(void *session)
     return session_is_polling(session);
 }
 
+static bool is_anonymous(void *session)
+{
+    return session_is_anonymous(session);
+}
+
 static void overflowed(void *session)
 {
     session_set_overflow(session);
@@ -161,6 +166,7 @@ struct connection_owner clients_owner(
         .finish = finish,
         .is_polling = is_polling,
         .overflowed = overflowed,
+        .is_anonymous = is_anonymous,
         .closed = closed,
     };
 }

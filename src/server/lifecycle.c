@@ -18,6 +18,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #define HOUSEKEEPING_MS 500
 /* How many heartbeats a former leader stays: the new one has told everybody by then. */
@@ -175,6 +176,18 @@ static void tell_systemd(struct server *server)
     }
 }
 
+/* The process never leaves the "C" locale, whose names HTTP uses. */
+static void update_http_date(struct front *front)
+{
+    const time_t now = (time_t)(clock_wall_ms() / 1000);
+    struct tm utc;
+    (void)gmtime_r(&now, &utc);
+    if (strftime(front->http_date, sizeof front->http_date, "%a, %d %b %Y %H:%M:%S GMT", &utc) ==
+        0) {
+        front->http_date[0] = '\0';
+    }
+}
+
 static void on_housekeeping(uv_timer_t *timer)
 {
     struct server *server = timer->data;
@@ -187,9 +200,8 @@ static void on_housekeeping(uv_timer_t *timer)
         /* Readers that are slow, and not slow enough to be closed, must not keep it for ever. */
         budget_make_room(&server->client_memory);
     }
-    const uint64_t now_ms = clock_monotonic_ms();
-    if (server->watchdog_ms > 0 && now_ms >= server->watchdog_at_ms) {
-        server->watchdog_at_ms = now_ms + server->watchdog_ms;
+    update_http_date(&server->front);
+    if (server->watchdog_ms > 0) { /* On every tick: one may come early, and be the last in time. */
         notify_send("WATCHDOG=1");
     }
 }

@@ -83,7 +83,6 @@ struct server {
     uv_signal_t signals[4];
     uv_timer_t housekeeping; /* systemd's status and watchdog. */
     uint64_t watchdog_ms;
-    uint64_t watchdog_at_ms;
     char status_text[512]; /* What systemd was told last. */
     enum server_stage stage;
     uint64_t resign_until_ms;

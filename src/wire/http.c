@@ -404,11 +404,12 @@ static bool equal_ignoring_case(struct bytes a, struct bytes b)
     return true;
 }
 
-/* Takes "http://host" off an absolute target; its host must be the Host header's. */
+/* Takes "http://host" or "https://host" off an absolute target; its host must be the Host header's.
+ */
 static int strip_absolute(struct http_parser *parser, struct bytes host, struct bytes *target)
 {
-    static const char scheme[] = "http://";
-    const size_t scheme_size = sizeof scheme - 1;
+    const char *scheme = target->size > 4 && target->data[4] == 's' ? "https://" : "http://";
+    const size_t scheme_size = strlen(scheme);
     if (target->size < scheme_size || memcmp(target->data, scheme, scheme_size) != 0) {
         return fail(parser, 400, "the request target must be a path");
     }
@@ -527,6 +528,19 @@ int http_parse(struct http_parser *parser,
     *out_consumed = parser->raw;
     start_next_request(parser);
     return Q_OK;
+}
+
+size_t http_parser_body_size(const struct http_parser *parser)
+{
+    return parser->stage == HTTP_STAGE_HEAD ? 0 : parser->raw - parser->head_size;
+}
+
+bool http_parser_header(const struct http_parser *parser,
+                        const char *upper_name,
+                        struct bytes *out_value)
+{
+    Q_CHECK(parser->stage != HTTP_STAGE_HEAD);
+    return count_headers(parser, upper_name, out_value) > 0;
 }
 
 bool http_header_find(const struct http_request *request,

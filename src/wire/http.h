@@ -116,6 +116,13 @@ int http_parse(struct http_parser *parser,
                struct http_request *out_request,
                size_t *out_consumed);
 
+/* After Q_EAGAIN: the size that the body has announced, or has reached; 0 within the head. */
+size_t http_parser_body_size(const struct http_parser *parser);
+/* As http_header_find, of the request whose body is awaited; until its bytes move. */
+bool http_parser_header(const struct http_parser *parser,
+                        const char *upper_name,
+                        struct bytes *out_value);
+
 /* The value of the first header called `upper_name` (upper case). False when there is none. */
 bool http_header_find(const struct http_request *request,
                       const char *upper_name,
@@ -147,6 +154,7 @@ struct http_head {
     size_t content_length;
     bool close;        /* Say that the connection is closed after this. */
     const char *allow; /* The Allow header of a 405, or NULL. */
+    const char *date;  /* The Date header; NULL or empty = there is no clock. */
     struct bytes more; /* Further headers, each a whole line: "Name: value\r\n". */
 };
 

@@ -77,6 +77,10 @@ void http_print_head(struct writer *w, const struct http_head *head)
     /* The answers are states of the moment, and JSON that no browser may take for a page. */
     write_text(w, "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nConnection: ");
     write_text(w, head->close ? "close" : "keep-alive");
+    if (head->date != NULL && head->date[0] != '\0') {
+        write_text(w, "\r\nDate: ");
+        write_text(w, head->date);
+    }
     if (head->allow != NULL) {
         write_text(w, "\r\nAllow: ");
         write_text(w, head->allow);

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A request over HTTP is done as it says, or refused with the name of what was not understood."""
 # takes: 1 s
+import email.utils
 import gzip
 import json
 import socket
@@ -123,6 +124,37 @@ def expects():
         answer = client.makefile("rb").read()
     expect(answer.startswith(b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 "), answer)
     equal(answer.count(b"100 Continue"), 1)
+
+
+@case("Accept is a list with weights, a target may be absolute, and an answer has a Date")
+def negotiation():
+    changes = "/v1/cluster/keyspaces/default/changes"
+    ask("GET", "/k")
+    for path, accept, wanted in (
+            (changes, "text/event-stream, */*", "text/event-stream"),
+            (changes, "application/json;q=0.9, Text/Event-Stream;charset=utf-8",
+             "text/event-stream"),
+            (changes, "application/json, text/event-stream", "application/json"),
+            (changes, "text/event-stream;q=0", "application/json"),
+            (changes, "*/*", "application/json"),
+            ("/v1/default", "application/x-ndjson, */*;q=0.1", "application/x-ndjson")):
+        status, headers, _ = http_get(server.http(1), path, headers={"Accept": accept})
+        equal((status, headers["Content-Type"]), (200, wanted), accept)
+    equal(email.utils.formatdate(email.utils.parsedate_to_datetime(headers["Date"]).timestamp(),
+                                 usegmt=True), headers["Date"])
+    contains(raw("GET https://x/livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"), " 200 ")
+
+
+@case("an EventSource is told to come again where others get 503")
+def event_source():
+    with Serve(3, options=["--request-timeout-ms", "100"]) as lonely:
+        lonely.start(1)
+        path = "/v1/cluster/keyspaces/default/changes"
+        wait_until(lambda: http_get(lonely.http(1), path)[0] == 503, 20, "a refusal")
+        status, headers, body = http_get(lonely.http(1), path,
+                                         headers={"Accept": "text/event-stream"})
+        equal((status, headers["Content-Type"]), (200, "text/event-stream"))
+        expect(body.startswith(b'retry: 1000\n: {"error"') and b"\n\n" not in body, body)
 
 
 if __name__ == "__main__":

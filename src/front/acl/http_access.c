@@ -163,6 +163,25 @@ bool http_access_admits(struct http_session *http, enum http_need need)
     return true;
 }
 
+bool http_access_admits_body(struct http_session *http)
+{
+    if (http_parser_body_size(&http->parser) <= ANONYMOUS_INPUT_MAX ||
+        !session_is_anonymous(http->session)) {
+        return true;
+    }
+    http_begin_early_answer(http);
+    struct bytes header = {0};
+    if (!http_parser_header(&http->parser, "AUTHORIZATION", &header)) {
+        return refuse_anonymous(http);
+    }
+    if (!http->session->front->directory->has_map) {
+        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
+                          bytes_of(NULL, 0));
+        return false;
+    }
+    return log_in(http, header);
+}
+
 bool http_access_admits_dialect(struct http_session *http)
 {
     if (!front_guards_dialects(http->session->front)) {

@@ -11,7 +11,10 @@
 /* First, for every request. False also when it has to wait (login.is_waiting): then the session
  * holds the request and serves it again. */
 bool http_access_admits(struct http_session *http, enum http_need need);
-/* Instead of that, for a request to a dialect. */
+/* Before that, while a body is arriving: an anonymous session must log in to send a large one. A
+ * refusal closes the connection. False also when it has to wait; then ask again. */
+bool http_access_admits_body(struct http_session *http);
+/* Instead of http_access_admits, for a request to a dialect. */
 bool http_access_admits_dialect(struct http_session *http);
 /* Then, if it changes the members or the shards; the request is logged. */
 bool http_access_may_change_view(struct http_session *http);

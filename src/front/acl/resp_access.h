@@ -9,9 +9,6 @@
 
 #include "front/resp/resp_session.h"
 
-/* Of an unfinished command, before a login that is needed. */
-#define ANONYMOUS_INPUT_MAX ((size_t)16 * 1024)
-
 enum access_verdict {
     ACCESS_GRANTED,
     ACCESS_HELD,   /* Ask again when the session is woken. */

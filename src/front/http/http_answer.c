@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "base/utf8.h"
 
-#define JSON_TYPE "application/json"
+#define JSON_TYPE      "application/json"
+#define EVENT_RETRY_MS 1000
 
 static void print_head(struct http_session *http, struct http_head *head)
 {
@@ -13,6 +14,7 @@ static void print_head(struct http_session *http, struct http_head *head)
     struct writer w = writer_of(buf_reserve(out, head_max), head_max);
     http->close_after = http->close_after || http->is_last;
     head->close = http->close_after;
+    head->date = http->session->front->http_date;
     head->more = buf_bytes(&http->headers);
     http_print_head(&w, head);
     Q_CHECK(!w.failed);
@@ -129,7 +131,16 @@ void http_answer_error(struct http_session *http,
                        const char *message,
                        struct bytes detail)
 {
-    answer_json(http, status, NULL, make_error(error, message, detail));
+    if (!http->is_event_source || (status != 503 && status != 504)) {
+        answer_json(http, status, NULL, make_error(error, message, detail));
+        return;
+    }
+    /* No empty line follows: it would dispatch an event, which resets the client's position. */
+    struct buf body = {0};
+    buf_append_format(&body, "retry: %d\n: ", EVENT_RETRY_MS);
+    http_print_json(&body, make_error(error, message, detail));
+    answer(http, 200, HTTP_EVENT_STREAM, NULL, buf_bytes(&body));
+    buf_deinit(&body);
 }
 
 void http_answer_method(struct http_session *http, const char *allow)

@@ -6,6 +6,8 @@
 
 #include <jansson.h>
 
+#define HTTP_EVENT_STREAM "text/event-stream"
+
 /* Each of these answers the request that is being served; call one, once. */
 void http_answer(struct http_session *http, int status, struct bytes body);
 /* 200, with a value as it is. */
@@ -13,7 +15,8 @@ void http_answer_value(struct http_session *http, struct bytes value);
 /* Takes over `json`. */
 void http_answer_json(struct http_session *http, int status, json_t *json);
 /* {error, message, detail}: `error` is a stable word of docs/reference/errors.md, `message` a
- * sentence, `detail` what it is about. */
+ * sentence, `detail` what it is about. An EventSource gives up for good on any status but 200, so
+ * in place of a 503 or 504 it is told when to come again. */
 void http_answer_error(struct http_session *http,
                        int status,
                        const char *error,

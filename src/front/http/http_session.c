@@ -7,6 +7,7 @@
 #include "front/http/admin/http_change.h"
 #include "front/http/admin/http_cut.h"
 #include "front/http/http_overflow.h"
+#include "front/http/keys/http_changes.h"
 #include "front/metrics.h"
 #include "front/request_level.h"
 
@@ -116,16 +117,24 @@ void http_errand_ended(struct http_session *http)
 
 /* --- Input --- */
 
+void http_begin_early_answer(struct http_session *http)
+{
+    http->request.header_count = 0; /* They are those of the request before. */
+    http->is_head = false;
+    http->is_event_source = false;
+    http->close_after = true;
+}
+
 static void refuse_input(struct http_session *http)
 {
-    http->is_head = false;
-    http->close_after = true;
+    http_begin_early_answer(http);
     http->dialect->refuse(http, http->parser.status, http->parser.error);
 }
 
 static bool has_room(const struct http_session *http)
 {
     return !http->is_closing && !http->is_waiting && http->held.data == NULL &&
+           !http->session->login.is_waiting &&
            buf_size(&http->session->output) < session_output_limit(http->session);
 }
 
@@ -168,6 +177,9 @@ void http_session_process(struct http_session *http)
         size_t consumed = 0;
         const int result = http_parse(&http->parser, input->data + input->start, buf_size(input),
                                       &http->request, &consumed);
+        if (result == Q_EAGAIN && !http_access_admits_body(http)) {
+            break;
+        }
         if (result == Q_EAGAIN && http->parser.expects_continue) {
             http->parser.expects_continue = false;
             buf_append_text(&http->session->output, go_on);
@@ -183,6 +195,8 @@ void http_session_process(struct http_session *http)
             buf_append_text(&http->session->output, go_on);
         }
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
+        http->is_event_source =
+            http->dialect == &http_native && http_changes_is_event_source(&http->request);
         http->close_after = !http->request.keep_alive;
         http->is_last =
             http->is_overflow || (http->session->is_finishing && consumed == buf_size(input));

@@ -45,6 +45,7 @@ struct http_session {
     bool close_after;           /* Close when it is answered. */
     bool is_closing;            /* Answered with close: read nothing more. */
     bool is_last;               /* The server wants to close: say so, unless the head has left. */
+    bool is_event_source;       /* Of the request being answered; see http_answer_error. */
     bool is_overflow;           /* front/http/http_overflow.h */
     bool is_overflow_counted;   /* In front->overflow_requests. */
     bool is_older;              /* The dialect `sharded`: the request is in older words. */
@@ -58,6 +59,8 @@ struct http_session *http_session_new(struct session *session);
 void http_session_free(struct http_session *http);
 /* Serves the session's input as far as it goes. */
 void http_session_process(struct http_session *http);
+/* An answer is about to be given before its request is whole: the connection ends with it. */
+void http_begin_early_answer(struct http_session *http);
 /* As session_probe. False: there are no such words now. */
 bool http_session_probe(struct http_session *http);
 /* What it holds beside the session's input and output. */

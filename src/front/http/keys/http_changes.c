@@ -1,8 +1,10 @@
 #include "front/http/keys/http_changes.h"
 
+#include "base/glob.h"
 #include "base/os/heap.h"
 #include "db/version_text.h"
 #include "front/acl/http_access.h"
+#include "front/http/http_accept.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_overflow.h"
 #include "front/http/http_refusal.h"
@@ -12,7 +14,6 @@
 #include "front/http/long_poll.h"
 #include "front/watch/feed.h"
 
-#define STREAM_TYPE "text/event-stream"
 /* How long a browser waits before it asks for more. */
 #define RETRY_MS 100
 /* What it may wait for an event without asking for it. */
@@ -93,7 +94,7 @@ static void on_done(struct feed *feed, struct bytes error)
         http_causal_tell(http, &read);
         feed_print_position(feed, &position);
         (changes->is_stream ? print_events : print_page)(changes, buf_bytes(&position), &body);
-        http_answer_as(http, 200, changes->is_stream ? STREAM_TYPE : "application/json",
+        http_answer_as(http, 200, changes->is_stream ? HTTP_EVENT_STREAM : "application/json",
                        buf_bytes(&body));
     }
     buf_deinit(&position);
@@ -107,10 +108,8 @@ static void on_done(struct feed *feed, struct bytes error)
 static bool take_query(struct changes *changes, struct buf *prefix, struct buf *position)
 {
     const struct http_session *http = changes->http;
-    struct bytes accept = {0};
     struct bytes last = {0};
-    (void)http_header_find(&http->request, "ACCEPT", &accept);
-    changes->is_stream = bytes_equal(accept, bytes_of_text(STREAM_TYPE));
+    changes->is_stream = http->is_event_source;
     int64_t wait_ms = changes->is_stream ? STREAM_WAIT_MS : 0;
     int64_t limit = FEED_COUNT_DEFAULT;
     const bool is_sound = http_query_text(http, "prefix", prefix) &&
@@ -154,6 +153,13 @@ static bool begin(struct changes *changes, const struct cluster_keyspace *keyspa
     buf_deinit(&prefix);
     buf_deinit(&position);
     return is_begun;
+}
+
+bool http_changes_is_event_source(const struct http_request *request)
+{
+    return glob_matches(bytes_of_text("/v1/cluster/keyspaces/*/changes*"), request->path,
+                        GLOB_EXACT) &&
+           http_accept_prefers(request, "TEXT/EVENT-STREAM");
 }
 
 void http_changes_read(struct http_session *http, const struct http_words *words)

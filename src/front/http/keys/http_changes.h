@@ -10,5 +10,7 @@
 #include "front/http/http_routes.h"
 
 void http_changes_read(struct http_session *http, const struct http_words *words);
+/* The request asks this route for server-sent events. */
+bool http_changes_is_event_source(const struct http_request *request);
 
 #endif

@@ -5,6 +5,7 @@
 #include "db/reply.h"
 #include "db/version_text.h"
 #include "front/acl/http_access.h"
+#include "front/http/http_accept.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_refusal.h"
 #include "front/http/json_text.h"
@@ -395,12 +396,10 @@ static bool begin_after(struct scan *scan, const struct cluster_keyspace *keyspa
 static bool take_query(struct scan *scan)
 {
     const struct http_session *http = scan->http;
-    struct bytes accept = {0};
     int64_t cursor = 0;
     int64_t values = 0;
     int64_t snapshot = 0;
-    (void)http_header_find(&http->request, "ACCEPT", &accept);
-    scan->is_lines = bytes_equal(accept, bytes_of_text(LINES_TYPE));
+    scan->is_lines = http_accept_prefers(&http->request, "APPLICATION/X-NDJSON");
     scan->left = scan->is_lines ? INT64_MAX : LIMIT_DEFAULT;
     if (!take_after(scan) || !take_prefix(scan) ||
         !http_query_number(http, "limit", 1, INT64_MAX, &scan->left) ||
