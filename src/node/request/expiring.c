@@ -110,6 +110,18 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
     return true;
 }
 
+/* No tick may ever bring the time that it waits for: entries with earlier stamps can have removed
+ * the keys that were due. */
+static bool has_waited_enough(struct replica *replica, const struct node_request *request)
+{
+    if (machine_ms(&replica->machine) >= request->due_ms) {
+        return true;
+    }
+    uint64_t next_ms = 0;
+    /* The read meets an error of the engine again, and reports it. */
+    return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
+}
+
 void expiring_applied(struct replica *replica)
 {
     shard_clock_applied(replica);
@@ -132,7 +144,7 @@ void expiring_applied(struct replica *replica)
         /* After a rewind, the time that the read began with would move the shard ahead again. */
         const bool is_rewound = request->read_now_ms > expiring_clock_ms(replica);
         request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
-        if (is_rewound || machine_ms(&replica->machine) >= request->due_ms) {
+        if (is_rewound || has_waited_enough(replica, request)) {
             request_read_again(replica, request);
         } else {
             list_append(&replica->due_reads, link);

@@ -181,6 +181,41 @@ TEST(a_read_that_meets_a_due_key_waits_for_the_tick)
     }
 }
 
+static void hold_disks(struct world *world, bool hold)
+{
+    for (node_id id = 1; id <= world->count; id++) {
+        world->places[id].disk_holds = hold;
+    }
+}
+
+/* The entry is stamped before the time that the read waits for, and leaves no reason to tick. */
+TEST(a_waiting_read_is_answered_when_an_earlier_entry_removes_the_due_key)
+{
+    for (int deletes = 0; deletes < 2; deletes++) {
+        struct world world;
+        struct answer deleted = {0};
+        struct answer answer = {0};
+        world_open(&world, 3);
+        const node_id leader = world_settle(&world);
+        set_for(&world, leader, "k", 100);
+        hold_disks(&world, true);
+        if (deletes) {
+            ask(&world, leader, &deleted, (struct request){.op = OP_DEL}, "k");
+        }
+        world_run_for(&world, 150);
+        ask(&world, leader, &answer, (struct request){.op = deletes ? OP_EXISTS : OP_DBSIZE}, "k");
+        world_run_for(&world, 50);
+        EXPECT(answer.count == 0 &&
+               !list_is_empty(&node_replica(world.places[leader].node, GROUP_FIRST)->due_reads));
+        hold_disks(&world, false);
+        answer_wait(&world, &answer);
+        EXPECT(answer.item.kind == REPLY_INTEGER && answer.item.integer == 0);
+        answer_deinit(&answer);
+        answer_deinit(&deleted);
+        world_close(&world);
+    }
+}
+
 /* Before cluster version 2 each leader goes by its own clock. */
 static void open_unfinalized(struct world *world)
 {
@@ -263,6 +298,7 @@ TEST_MAIN(CASE(an_idle_leader_ticks_once_when_a_key_is_due),
           CASE(a_tick_that_does_not_commit_is_not_proposed_again),
           CASE(a_busy_shard_does_not_tick),
           CASE(a_read_that_meets_a_due_key_waits_for_the_tick),
+          CASE(a_waiting_read_is_answered_when_an_earlier_entry_removes_the_due_key),
           CASE(a_read_that_waits_for_a_tick_follows_the_leader),
           CASE(what_one_leader_let_go_does_not_come_back_with_the_next),
           CASE(remaining_times_are_by_the_leaders_clock_or_by_shard_time))
