@@ -91,10 +91,10 @@ static const struct option_spec specs[] = {
      "PEM file with the CAs that sign the certificates of nodes and clients; all three files are "
      "reloaded when they change",
      0, 0, NULL},
-    {"tls-mode", OPTION_CHOICE, false, "",
-     "required if not set; optional: each port also serves plain connections, while a cluster "
-     "moves to TLS",
-     0, 0, "required|optional"},
+    {"tls-mode", OPTION_CHOICE, false, OPTION_AUTO,
+     "auto: required if there is a tls-cert; optional: each port also serves plain connections, "
+     "while a cluster moves to TLS",
+     0, 0, OPTION_AUTO "|required|optional"},
     {"tls-client-auth", OPTION_SWITCH, false, "false",
      "Redis and HTTP clients must show a certificate too", 0, 0, NULL},
     {"tls-peer-names", OPTION_TEXT, false, "",

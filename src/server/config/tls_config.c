@@ -33,7 +33,7 @@ static bool is_wanted(const struct options *options)
     return options_is_set(options, "tls-cert") || options_is_set(options, "tls-key") ||
            options_is_set(options, "tls-peer-names") ||
            options_switch(options, "tls-client-auth") ||
-           strcmp(options_origin(options, "tls-mode"), "default") != 0 ||
+           strcmp(options_text(options, "tls-mode"), OPTION_AUTO) != 0 ||
            (options_is_set(options, "tls-ca") &&
             strcmp(options_origin(options, "tls-ca"), "QUORATE_TLS_CA") != 0);
 }
