@@ -5,6 +5,7 @@ import email.utils
 import gzip
 import json
 import socket
+import urllib.parse
 
 from harness import (IO_LIMIT_S, Serve, case, contains, equal, expect, http_get, main, raw_exchange,
                      settled, wait_until)
@@ -143,6 +144,19 @@ def negotiation():
     equal(email.utils.formatdate(email.utils.parsedate_to_datetime(headers["Date"]).timestamp(),
                                  usegmt=True), headers["Date"])
     contains(raw("GET https://x/livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"), " 200 ")
+
+
+@case("a position that is too long for a head is taken from the body")
+def long_position():
+    changes = "/v1/cluster/keyspaces/default/changes"
+    cluster, place = json.loads(http_get(server.http(1), changes)[2])["position"].split("/")
+    ask("PUT", "/watched", {}, b"1")
+    # Shards that the keyspace does not have make it long; they count as missed.
+    position = f"{cluster}/{place}," + ",".join(f"{group}:1" for group in range(100, 2000))
+    equal(http_get(server.http(1), f"{changes}?from={position}")[0], 431)
+    status, _, body = http_get(server.http(1), f"{changes}?wait=10000",
+                               body=urllib.parse.urlencode({"from": position}))
+    equal((status, [change["key"] for change in json.loads(body)["changes"]]), (200, ["watched"]))
 
 
 @case("an EventSource is told to come again where others get 503")

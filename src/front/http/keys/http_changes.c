@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "db/version_text.h"
 #include "front/acl/http_access.h"
+#include "front/http/form.h"
 #include "front/http/http_accept.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_overflow.h"
@@ -119,6 +120,12 @@ static bool take_query(struct changes *changes, struct buf *prefix, struct buf *
     if (http_header_find(&http->request, "LAST-EVENT-ID", &last)) {
         buf_clear(position);
         buf_append(position, last);
+    }
+    /* The position of many shards does not fit into a head. */
+    const struct form form = form_of(bytes_of_text(""), http->request.body);
+    if (buf_size(position) == 0 &&
+        form_get(&form, "from", HTTP_BODY_MAX, position) == FORM_TOO_LARGE) {
+        return false;
     }
     changes->feed.count_max = (size_t)limit;
     /* Whoever has no position wants one now. */
