@@ -198,27 +198,74 @@ static bool may_send(const struct slot *slot, struct bytes encoded)
            resp_access_has_channel(slot->resp, publication.channel);
 }
 
-bool resp_publish_committed(struct slot *slot, struct bytes reply)
+static void run_committed(struct resp_errand *base)
 {
-    const bool may_hold_some = slot->node_request.request.op == OP_EXEC ||
-                               (reply.size > 0 && reply.data[0] == REPLY_PUBLISHING);
-    const size_t count = may_hold_some ? count_publications(reply) : 0;
-    if (count == 0) {
-        return false;
+    struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
+    base->run = NULL;
+    base->slot->resp->unpublished_count--;
+    struct reader r = reader_of(buf_bytes(&publishing->text));
+    struct reply_item item;
+    for (size_t place = 0; reply_read(&r, &item); place += item.kind == REPLY_PUBLICATION) {
+        if (item.kind == REPLY_PUBLICATION && may_send(base->slot, item.bytes)) {
+            send(publishing, place, item.bytes);
+        }
     }
+    close_one(publishing);
+}
+
+/* The first reply whose messages wait, unless a request before it has no reply yet. */
+static struct resp_errand *next_to_publish(const struct slot *answered)
+{
+    const struct resp_session *resp = answered->resp;
+    for (size_t i = 0; i < resp->slot_count && resp->unpublished_count > 0; i++) {
+        const struct slot *slot = slot_at(resp, i);
+        if (slot->is_done) {
+            continue;
+        }
+        if (slot->errand == NULL ? slot != answered : slot->errand->run == run_committed) {
+            return slot->errand;
+        }
+    }
+    return NULL;
+}
+
+/* Replies may come in any order: from several shards, or after a failover. */
+static void publish_in_order(const struct slot *answered)
+{
+    struct resp_session *resp = answered->resp;
+    if (resp->is_publishing) {
+        return; /* A broadcast has ended within the loop below. */
+    }
+    resp->is_publishing = true;
+    for (struct resp_errand *next = next_to_publish(answered); next != NULL;
+         next = next_to_publish(answered)) {
+        run_committed(next);
+    }
+    resp->is_publishing = false;
+}
+
+static void hold_publications(struct slot *slot, struct bytes reply, size_t count)
+{
     struct publishing *publishing = publishing_new(slot->resp, count);
+    publishing->base.run = run_committed;
     publishing->base.abandon = abandon_committed;
     publishing->base.slot = slot;
     publishing->finish = finish_committed;
     buf_append(&publishing->text, reply);
     slot->errand = &publishing->base;
-    struct reader r = reader_of(reply);
-    struct reply_item item;
-    for (size_t place = 0; reply_read(&r, &item); place += item.kind == REPLY_PUBLICATION) {
-        if (item.kind == REPLY_PUBLICATION && may_send(slot, item.bytes)) {
-            send(publishing, place, item.bytes);
-        }
+    slot->resp->unpublished_count++;
+}
+
+bool resp_publish_committed(struct slot *slot, struct bytes reply)
+{
+    const bool may_hold_some = slot->node_request.request.op == OP_EXEC ||
+                               (reply.size > 0 && reply.data[0] == REPLY_PUBLISHING);
+    const size_t count = may_hold_some ? count_publications(reply) : 0;
+    if (count > 0) {
+        hold_publications(slot, reply, count);
     }
-    close_one(publishing);
-    return true;
+    if (slot->resp->unpublished_count > 0) {
+        publish_in_order(slot);
+    }
+    return count > 0;
 }

@@ -79,11 +79,6 @@ uint64_t resp_session_random(const struct resp_session *resp)
 
 /* --- Slots --- */
 
-static struct slot *slot_at(const struct resp_session *resp, size_t position)
-{
-    return resp->slots[(resp->slot_first + position) & (resp->slot_capacity - 1)];
-}
-
 static void grow_slots(struct resp_session *resp)
 {
     const size_t capacity = resp->slot_capacity == 0 ? SLOTS_FIRST : resp->slot_capacity * 2;

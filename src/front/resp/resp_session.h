@@ -76,6 +76,7 @@ struct resp_session {
     bool skip_this;
     bool is_closing;      /* QUIT or a protocol error: no command after it is read. */
     bool is_held;         /* The command in args waits for the run before it. */
+    bool is_publishing;   /* Within resp_publish_committed. */
     bool knows_cluster;   /* Sent a command that only cluster-aware clients send. */
     bool reads_here;      /* READONLY. */
     keyspace_id keyspace; /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
@@ -92,6 +93,8 @@ struct resp_session {
     enum run run;         /* What is in flight. */
     size_t in_flight;     /* In the node. */
     size_t yielded_count; /* Errands that wait to be resumed. */
+    size_t
+        unpublished_count; /* Replies whose messages wait for earlier replies (resp_publish.h). */
     size_t slot_first;
     size_t slot_count;
     size_t waiting_bytes; /* Printed in slots. */
@@ -116,6 +119,12 @@ struct resp_session {
     struct resp_blocking blocking;
     struct written written; /* For WAIT. */
 };
+
+/* Counted from the oldest that is open. */
+static inline struct slot *slot_at(const struct resp_session *resp, size_t position)
+{
+    return resp->slots[(resp->slot_first + position) & (resp->slot_capacity - 1)];
+}
 
 /* The caller owns the result; it belongs to `session`. */
 struct resp_session *resp_session_new(struct session *session);

@@ -140,6 +140,35 @@ TEST(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts)
     bench_free(bench);
 }
 
+static void answer_exec(struct bench *bench, size_t index, const char *message)
+{
+    struct buf reply = {0};
+    reply_array(&reply, 1);
+    reply_publication(&reply, message);
+    fake_answer(&bench->node, index, &reply);
+    buf_deinit(&reply);
+}
+
+TEST(pipelined_transactions_publish_in_the_order_sent_whatever_the_order_of_their_replies)
+{
+    struct bench *bench = open_bench();
+    struct session *other = bench_session(bench, SESSION_RESP);
+    EXPECT(mentions(other, "subscribe a", ":1"));
+    send_line(bench->session, "set k v");
+    for (size_t i = 0; i < 4; i++) {
+        send_line(bench->session, "multi\nget k\nexec");
+    }
+    answer_exec(bench, 4, "z");
+    answer_exec(bench, 2, "y");
+    answer_exec(bench, 1, "x");
+    EXPECT(has_got(other, ""));
+    fake_answer_status(&bench->node, 0, "OK");
+    EXPECT(has_got(other, "*3 $7 message $1 a $1 x *3 $7 message $1 a $1 y"));
+    EXPECT(has_got(bench->session, "+OK +OK +QUEUED *1 :1 +OK +QUEUED *1 :1 +OK +QUEUED"));
+    session_free(other);
+    bench_free(bench); /* With a message that still waits. */
+}
+
 TEST(a_subscriber_that_does_not_read_is_closed_and_no_longer_counted)
 {
     struct bench *bench = open_bench();
@@ -289,15 +318,17 @@ TEST(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written)
     bench_free(bench);
 }
 
-TEST_MAIN(CASE(a_queued_flush_reaches_only_the_selected_keyspace_and_all_of_it),
-          CASE(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written),
-          CASE(keys_lets_others_run_between_pages_that_are_answered_at_once),
-          CASE(channels_patterns_and_shard_channels_are_apart),
-          CASE(answers_of_other_nodes_are_added_and_names_are_listed_once),
-          CASE(a_publish_waits_for_the_earlier_writes_of_its_connection),
-          CASE(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts),
-          CASE(a_subscriber_that_does_not_read_is_closed_and_no_longer_counted),
-          CASE(thousands_of_channels_come_and_go),
-          CASE(monitor_quotes_arguments_and_shows_no_credentials),
-          CASE(info_counts_calls_failures_and_rejections_until_they_are_reset),
-          CASE(info_has_the_counts_of_keyspaces_that_answer_and_a_flush_holds_later_commands))
+TEST_MAIN(
+    CASE(a_queued_flush_reaches_only_the_selected_keyspace_and_all_of_it),
+    CASE(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written),
+    CASE(keys_lets_others_run_between_pages_that_are_answered_at_once),
+    CASE(channels_patterns_and_shard_channels_are_apart),
+    CASE(answers_of_other_nodes_are_added_and_names_are_listed_once),
+    CASE(a_publish_waits_for_the_earlier_writes_of_its_connection),
+    CASE(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts),
+    CASE(pipelined_transactions_publish_in_the_order_sent_whatever_the_order_of_their_replies),
+    CASE(a_subscriber_that_does_not_read_is_closed_and_no_longer_counted),
+    CASE(thousands_of_channels_come_and_go),
+    CASE(monitor_quotes_arguments_and_shows_no_credentials),
+    CASE(info_counts_calls_failures_and_rejections_until_they_are_reset),
+    CASE(info_has_the_counts_of_keyspaces_that_answer_and_a_flush_holds_later_commands))
