@@ -4,6 +4,7 @@
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
 #include "db/parse.h"
+#include "db/publication.h"
 #include "db/transaction.h"
 
 /* Roughly what a row costs; a write is executed again by every replica. */
@@ -85,7 +86,8 @@ static bool is_permitted(struct calls *calls,
         reply_error(&calls->reply, "ERR", "The user executing the script %s", refusal);
         return false;
     }
-    if (calls->is_read_only && command->op != OP_NOTHING && op_writes(command->op)) {
+    if (calls->is_read_only && command->op != OP_NOTHING &&
+        (op_writes(command->op) || op_publishes(command->op))) {
         return refuse(calls, "Write commands are not allowed from read-only scripts.");
     }
     if (command_is_about_all_keys(command) && calls->evaluation->host->are_together != NULL) {

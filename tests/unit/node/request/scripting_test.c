@@ -170,6 +170,20 @@ TEST(a_request_id_makes_a_script_take_effect_once)
     world_close(&world);
 }
 
+/* Reads are not ordered among themselves, so its message could overtake another. */
+TEST(a_read_only_script_cannot_publish)
+{
+    struct world world;
+    const node_id leader = open_world(&world);
+    struct answer answer = {0};
+    run_script(&world, leader, &answer, "return redis.pcall('publish', 'news', 'x')",
+               (struct request){.op = OP_SCRIPT_RO});
+    answer_wait(&world, &answer);
+    EXPECT(answer_starts(&answer, "ERR Write commands are not allowed from read-only scripts"));
+    answer_deinit(&answer);
+    world_close(&world);
+}
+
 /* Watches an absent key, creates and removes `touched`, and tells whether EXEC then did anything.
  */
 static bool exec_succeeds(struct world *world, node_id leader, const char *touched, bool waits)
@@ -220,4 +234,5 @@ TEST_MAIN(
     CASE(long_scripts_take_turns_and_keep_the_order_of_their_connection),
     CASE(a_deposed_leader_runs_its_script_again_on_the_state_of_the_next_one),
     CASE(a_request_id_makes_a_script_take_effect_once),
+    CASE(a_read_only_script_cannot_publish),
     CASE(watch_notices_a_key_that_came_and_went_whether_that_is_applied_or_pending))
