@@ -46,6 +46,15 @@ static void count_group(struct host *host, group_id group, struct tally_keys *ke
     ops->iterator_free(iterator);
 }
 
+/* The keyspace of the model clients is not counted. */
+static bool is_of_database(const struct world *world, group_id group)
+{
+    const struct cluster_map *map = world->maps.map;
+    const struct cluster_shard *shard = map->version > 0 ? cluster_map_shard(map, group) : NULL;
+    return shard != NULL && world->options.database != 0 &&
+           cluster_map_keyspace(map, shard->keyspace)->number == world->options.database;
+}
+
 /* Of each group by the node of the core that has applied most of it. */
 static void count_all(struct world *world, struct tally_keys *out)
 {
@@ -61,7 +70,7 @@ static void count_all(struct world *world, struct tally_keys *out)
                 applied = raft->applied_index;
             }
         }
-        if (best != NULL) {
+        if (best != NULL && !is_of_database(world, group)) {
             count_group(best, group, out);
         }
     }

@@ -130,6 +130,24 @@ static void draw_pipeliners(struct sim_options *out, uint64_t seed)
     }
 }
 
+/* What cluster version 2 has added to the Redis commands. */
+static void draw_commands(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("commands"), seed));
+    out->watch_absent = true;
+    out->scripts = prng_chance(&prng, 1, 2);
+    out->queue_type = (uint32_t)prng_below(&prng, 3);
+    out->publisher_count =
+        prng_chance(&prng, 1, 4) ? (uint32_t)prng_between(&prng, 1, PUBLISHERS_MAX) : 0;
+    /* Values are most at risk where they move. */
+    const uint64_t of_4 = out->steward_every_us > 0 ? 2 : 1;
+    if (prng_chance(&prng, of_4, 4)) {
+        out->model_client_count = (uint32_t)prng_between(&prng, 1, MODEL_CLIENTS_MAX);
+        out->database = prng_chance(&prng, of_4, 4) ? (uint32_t)prng_between(&prng, 1, 15) : 0;
+    }
+}
+
 /* From a source of its own: nothing else of a run is drawn otherwise because of it. */
 static void draw_checksums(struct sim_options *out, uint64_t seed)
 {
@@ -508,6 +526,7 @@ static bool make_scenario(struct sim_options *out, uint64_t seed)
     }
     draw_hot_path(out, seed);
     draw_pipeliners(out, seed);
+    draw_commands(out, seed);
     return true;
 }
 
@@ -566,6 +585,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_rovers(out, seed);
     draw_leases(out, seed);
     draw_pipeliners(out, seed);
+    draw_commands(out, seed);
     /* A feed keeps one request for each shard waiting all the time: clients need room besides. */
     if (out->parked_max < 1000) {
         out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;

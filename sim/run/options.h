@@ -18,6 +18,8 @@
 #define PIPELINERS_MAX      4
 #define PIPELINER_DEPTH_MAX 32
 #define CONSUMERS_MAX       8
+#define MODEL_CLIENTS_MAX   3
+#define PUBLISHERS_MAX      2
 #define IDLE_MAX            20
 #define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
 
@@ -86,6 +88,11 @@
       "commands that each has in flight")                                                          \
     X(uint32_t, consumer_count, "consumers", 0, CONSUMERS_MAX, 0,                                  \
       "clients of a job queue that block")                                                         \
+    X(uint32_t, queue_type, "queue_type", 0, 2, 0, "0: lists, 1: sorted sets, 2: streams")         \
+    X(uint32_t, model_client_count, "model_clients", 0, MODEL_CLIENTS_MAX, 0,                      \
+      "clients of a sorted set, stream, bitmap or HyperLogLog")                                    \
+    X(uint32_t, database, "database", 0, 15, 0, "that they SELECT")                                \
+    X(uint32_t, publisher_count, "publishers", 0, PUBLISHERS_MAX, 0, "with two subscribers")       \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
       "a node gathers events before a turn")                                                       \
@@ -116,6 +123,8 @@
     X(bool, lease_differs, "lease_differs", 0, 1, 0, "some starts have half of it, or none")       \
     X(bool, odd_more, "odd_more", 0, 1, 0, "... and those that came later")                        \
     X(bool, watch_deletes, "watch_deletes", 0, 1, 0, "tellers delete keys that they watch")        \
+    X(bool, watch_absent, "watch_absent", 0, 1, 0, "... also keys that they create after WATCH")   \
+    X(bool, scripts, "scripts", 0, 1, 0, "tellers run Lua scripts")                                \
     X(bool, ids_lag, "ids_lag", 0, 1, 0, "some request ids are of clocks that are wrong")          \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
     X(bool, selftest, "selftest", 0, 1, 0, "drop one acknowledged write (not drawn)")              \

@@ -15,7 +15,19 @@
 /* Of DELIVERIES_MAX, for the closing phase. */
 #define JOBS_SPARE 512
 
-static const char *const TIMEOUTS[] = {"0", "0", "0.001", "0.05", "0.5", "3"};
+#define TEXT_SIZE_MAX 96
+
+static const uint32_t TIMEOUTS_MS[] = {0, 0, 1, 50, 500, 3000};
+static const char *const CREATE_GROUP[] = {"XGROUP CREATE", " g 0 MKSTREAM"};
+/* By enum queue_type. */
+static const char *const LENGTHS[][2] = {{"LLEN", ""}, {"ZCARD", ""}, {"XLEN", ""}};
+static const char *const LAST_READS[][2] = {
+    {"LRANGE", " 0 -1"}, {"ZRANGE", " 0 -1"}, {"XREADGROUP GROUP g c0 STREAMS", " >"}};
+
+static enum queue_type queue_type_of(const struct world *world)
+{
+    return (enum queue_type)world->options.queue_type;
+}
 
 void consumers_init(struct world *world)
 {
@@ -23,7 +35,7 @@ void consumers_init(struct world *world)
     world->consumers.deliveries.violation = &world->violation;
     for (uint32_t i = 0; i < options->consumer_count; i++) {
         struct consumer *consumer = &world->consumers.all[i];
-        *consumer = (struct consumer){.world = world, .number = i};
+        *consumer = (struct consumer){.world = world, .connection = {.world = world}, .number = i};
         prng_init(&consumer->prng, hash_bytes_seeded(bytes_of_text("consumer"), options->seed) ^
                                        (uint64_t)options->variation << 40 ^ i);
     }
@@ -32,8 +44,7 @@ void consumers_init(struct world *world)
 void consumers_deinit(struct world *world)
 {
     for (uint32_t i = 0; i < world->options.consumer_count; i++) {
-        session_free(world->consumers.all[i].session);
-        buf_deinit(&world->consumers.all[i].request);
+        connection_deinit(&world->consumers.all[i].connection);
     }
     buf_deinit(&world->consumers.joined);
 }
@@ -56,121 +67,123 @@ void consumers_wake(struct world *world)
 
 bool consumers_are_closed(const struct world *world)
 {
-    return world->options.consumer_count == 0 || world->consumers.lists_read == DELIVERY_LISTS;
+    const bool is_unused = queue_type_of(world) != QUEUE_LIST && !world_has_version_2(world);
+    return world->options.consumer_count == 0 || is_unused ||
+           world->consumers.lists_read == DELIVERY_LISTS;
 }
 
 /* ---- the connection ---- */
 
+/* A read of streams takes a job from each, and their last read takes all that are left. */
+static void note_doubt(const struct consumer *consumer)
+{
+    uint32_t *in_doubt = &consumer->world->consumers.deliveries.pops_in_doubt;
+    const bool has_streams = queue_type_of(consumer->world) == QUEUE_STREAM;
+    if (consumer->task == CONSUMER_POP) {
+        *in_doubt += has_streams ? consumer->list_count : 1;
+    } else if (consumer->task == CONSUMER_LAST_READ && has_streams) {
+        *in_doubt += DELIVERIES_MAX;
+    }
+}
+
 static void disconnect(struct consumer *consumer)
 {
-    const bool has_arrived = buf_size(&consumer->request) == 0;
-    consumer->world->consumers.deliveries.pops_in_doubt +=
-        consumer->task == CONSUMER_POP && has_arrived;
-    session_free(consumer->session);
-    consumer->session = NULL;
-    consumer->has_output = false;
-    consumer->host = NODE_NONE;
+    if (buf_size(&consumer->connection.request) == 0) {
+        note_doubt(consumer);
+    }
+    connection_close(&consumer->connection);
     consumer->task = CONSUMER_IDLE;
-    consumer->connection++;
-    buf_clear(&consumer->request);
 }
 
 void consumers_disconnect(struct world *world, uint32_t host)
 {
     for (uint32_t i = 0; i < world->options.consumer_count; i++) {
-        if (world->consumers.all[i].host == host) {
+        if (world->consumers.all[i].connection.host == host) {
             disconnect(&world->consumers.all[i]);
         }
     }
 }
 
-/* With no bytes to send, the event closes the consumer's side of the connection. */
 static void post(struct consumer *consumer)
 {
-    struct world *world = consumer->world;
-    events_push(&world->events,
-                (struct event){.at_us = world->now_us + prng_below(&consumer->prng, 500),
-                               .kind = EVENT_CONSUMER_REQUEST,
-                               .node = consumer->host,
-                               .incarnation = world->hosts[consumer->host].incarnation,
-                               .a = consumer->number,
-                               .b = consumer->connection});
-}
-
-static void wake_session(void *context, struct session *session)
-{
-    (void)session;
-    ((struct consumer *)context)->has_output = true;
-}
-
-void consumer_request(struct consumer *consumer, const struct event *event)
-{
-    struct host *host = &consumer->world->hosts[event->node];
-    const struct bytes request = buf_bytes(&consumer->request);
-    if (consumer->connection != event->b || consumer->host != host->id ||
-        host->stop.stage == STOP_DRAINING) {
-        return;
-    }
-    if (consumer->session == NULL) {
-        consumer->session =
-            session_new(&host->front, SESSION_RESP, "10.1.0.5:1", wake_session, consumer);
-    }
-    if (request.size == 0) {
-        session_finish(consumer->session);
-    } else {
-        memcpy(session_input_reserve(consumer->session, request.size), request.data, request.size);
-        session_input_added(consumer->session, request.size);
-        buf_clear(&consumer->request);
-    }
-    consumer->has_output = true;
-    host_touch(host);
+    connection_post(&consumer->connection, EVENT_CONSUMER_REQUEST, consumer->number,
+                    &consumer->prng);
 }
 
 /* ---- commands ---- */
 
 static void send(struct consumer *consumer, enum consumer_task task, const char *text)
 {
-    world_trace(consumer->world, "consumer %u -> node %u: %s", consumer->number, consumer->host,
-                text);
+    world_trace(consumer->world, "consumer %u -> node %u: %s", consumer->number,
+                consumer->connection.host, text);
     consumer->task = task;
     consumer->began_us = consumer->world->now_us;
-    resp_append_words(&consumer->request, text);
+    resp_append_words(&consumer->connection.request, text);
     post(consumer);
 }
 
+/* Only the job is an integer, so that find_jobs can tell it in every reply. */
 static void push(struct consumer *consumer, uint32_t list)
 {
-    char text[64];
-    consumer->job = deliveries_push(&consumer->world->consumers.deliveries, list);
-    (void)snprintf(text, sizeof text, "RPUSH {queue}%u %u", list, consumer->job);
+    char text[TEXT_SIZE_MAX];
+    const uint32_t job = deliveries_push(&consumer->world->consumers.deliveries, list);
+    switch (queue_type_of(consumer->world)) {
+    case QUEUE_LIST: (void)snprintf(text, sizeof text, "RPUSH {queue}%u %u", list, job); break;
+    case QUEUE_SORTED_SET:
+        (void)snprintf(text, sizeof text, "ZADD {queue}%u %u.5 %u", list, job % 7, job);
+        break;
+    case QUEUE_STREAM:
+        (void)snprintf(text, sizeof text, "XADD {queue}%u * job %u", list, job);
+        break;
+    }
+    consumer->job = job;
     send(consumer, CONSUMER_PUSH, text);
 }
 
 static void pop(struct consumer *consumer)
 {
-    char text[64];
+    char text[TEXT_SIZE_MAX];
+    const enum queue_type type = queue_type_of(consumer->world);
     consumer->list_count = (uint32_t)prng_between(&consumer->prng, 1, DELIVERY_LISTS);
-    (void)snprintf(text, sizeof text, "BLPOP {queue}0 %s%s",
-                   consumer->list_count > 1 ? "{queue}1 " : "",
-                   TIMEOUTS[prng_below(&consumer->prng, sizeof TIMEOUTS / sizeof TIMEOUTS[0])]);
+    const char *keys = consumer->list_count > 1 ? "{queue}0 {queue}1" : "{queue}0";
+    const uint32_t ms =
+        TIMEOUTS_MS[prng_below(&consumer->prng, sizeof TIMEOUTS_MS / sizeof TIMEOUTS_MS[0])];
+    if (type == QUEUE_STREAM) {
+        (void)snprintf(text, sizeof text, "XREADGROUP GROUP g c%u COUNT 1 BLOCK %u STREAMS %s %s",
+                       consumer->number, ms, keys, consumer->list_count > 1 ? "> >" : ">");
+    } else {
+        (void)snprintf(text, sizeof text, "%s %s %u.%03u",
+                       type == QUEUE_LIST ? "BLPOP" : "BZPOPMIN", keys, ms / 1000, ms % 1000);
+    }
     send(consumer, CONSUMER_POP, text);
+}
+
+/* A command with a queue between its first and its last words. */
+static void send_about(struct consumer *consumer,
+                       enum consumer_task task,
+                       const char *const words[2],
+                       uint32_t list)
+{
+    char text[TEXT_SIZE_MAX];
+    (void)snprintf(text, sizeof text, "%s {queue}%u%s", words[0], list, words[1]);
+    send(consumer, task, text);
 }
 
 static void close_next(struct consumer *consumer)
 {
     struct consumers *consumers = &consumer->world->consumers;
+    const enum queue_type type = queue_type_of(consumer->world);
     bool are_all_served = true;
     for (uint32_t i = 1; i < consumer->world->options.consumer_count; i++) {
         are_all_served = are_all_served && consumers->all[i].task == CONSUMER_IDLE;
     }
     if (are_all_served) {
-        send(consumer, CONSUMER_LAST_READ,
-             consumers->lists_read == 0 ? "LRANGE {queue}0 0 -1" : "LRANGE {queue}1 0 -1");
+        send_about(consumer, CONSUMER_LAST_READ, LAST_READS[type], consumers->lists_read);
     } else if (consumers->needs_job && consumers->deliveries.count < DELIVERIES_MAX) {
         consumers->needs_job = false;
         push(consumer, 0);
     } else {
-        send(consumer, CONSUMER_LENGTH, "LLEN {queue}0");
+        send_about(consumer, CONSUMER_LENGTH, LENGTHS[type], 0);
     }
 }
 
@@ -186,14 +199,17 @@ static bool has_work(const struct consumer *consumer)
 static void begin_task(struct consumer *consumer)
 {
     struct world *world = consumer->world;
-    if (consumer->host == NODE_NONE || prng_chance(&consumer->prng, 1, 8)) {
+    if (consumer->connection.host == NODE_NONE || prng_chance(&consumer->prng, 1, 8)) {
         disconnect(consumer);
-        consumer->host = atlas_choose_host(world, &consumer->prng);
+        consumer->connection.host = atlas_choose_host(world, &consumer->prng);
     }
-    if (consumer->host == NODE_NONE) {
+    if (consumer->connection.host == NODE_NONE) {
         return;
     }
-    if (world->phase == PHASE_CLOSING) {
+    const uint32_t groups = world->consumers.groups_created;
+    if (consumer->number == 0 && queue_type_of(world) == QUEUE_STREAM && groups < DELIVERY_LISTS) {
+        send_about(consumer, CONSUMER_CREATE_GROUP, CREATE_GROUP, groups);
+    } else if (world->phase == PHASE_CLOSING) {
         close_next(consumer);
     } else if (consumer->number == 0) {
         push(consumer, (uint32_t)prng_chance(&consumer->prng, 1, 4));
@@ -209,15 +225,16 @@ void consumer_wake(struct consumer *consumer, const struct event *event)
         return;
     }
     const bool is_under_fire = world->phase == PHASE_FIRE;
-    if (consumer->host != NODE_NONE && !is_under_fire && !atlas_is_in_core(world, consumer->host)) {
+    if (consumer->connection.host != NODE_NONE && !is_under_fire &&
+        !atlas_is_in_core(world, consumer->connection.host)) {
         disconnect(consumer);
     }
     if (consumer->task == CONSUMER_IDLE && has_work(consumer)) {
         begin_task(consumer);
     } else if (consumer->task == CONSUMER_POP && is_under_fire &&
-               buf_size(&consumer->request) == 0 && prng_chance(&consumer->prng, 1, 8)) {
+               buf_size(&consumer->connection.request) == 0 && prng_chance(&consumer->prng, 1, 8)) {
         world_trace(world, "consumer %u hangs up", consumer->number);
-        post(consumer);
+        post(consumer); /* Without bytes it ends the input. */
     }
     if (is_under_fire) {
         /* About as many pushes as pops. */
@@ -247,16 +264,15 @@ static void find_jobs(struct consumer *consumer, struct bytes text)
     }
 }
 
-static void take_error(struct consumer *consumer, struct bytes text)
+static void take_error(struct consumer *consumer, const struct resp_reply *reply)
 {
-    static const char UNKNOWN[] = "OUTCOMEUNKNOWN";
-    struct deliveries *deliveries = &consumer->world->consumers.deliveries;
-    const bool is_unknown =
-        text.size >= sizeof UNKNOWN - 1 && memcmp(text.data, UNKNOWN, sizeof UNKNOWN - 1) == 0;
-    if (consumer->task == CONSUMER_PUSH && !is_unknown) {
-        deliveries_refused(deliveries, consumer->job);
+    struct consumers *consumers = &consumer->world->consumers;
+    if (resp_is_error(reply, "OUTCOMEUNKNOWN")) {
+        note_doubt(consumer);
+    } else if (consumer->task == CONSUMER_PUSH) {
+        deliveries_refused(&consumers->deliveries, consumer->job);
     }
-    deliveries->pops_in_doubt += consumer->task == CONSUMER_POP && is_unknown;
+    consumers->groups_created += resp_is_error(reply, "BUSYGROUP ");
 }
 
 static void take_reply(struct consumer *consumer, const struct resp_reply *reply)
@@ -264,17 +280,20 @@ static void take_reply(struct consumer *consumer, const struct resp_reply *reply
     struct world *world = consumer->world;
     struct consumers *consumers = &world->consumers;
     if (reply->kind == RESP_ERROR) {
-        take_error(consumer, reply->text);
+        take_error(consumer, reply);
+    } else if (consumer->task == CONSUMER_CREATE_GROUP) {
+        consumers->groups_created++;
     } else if (consumer->task == CONSUMER_PUSH) {
         deliveries_acknowledged(&consumers->deliveries, consumer->job, world->now_us);
     } else if (consumer->task == CONSUMER_LENGTH) {
-        consumers->needs_job = reply->integer == 0;
-    } else if (reply->kind == RESP_NIL) {
+        /* The length of a stream includes the jobs that were taken. */
+        consumers->needs_job = reply->integer == 0 || queue_type_of(world) == QUEUE_STREAM;
+    } else if (reply->kind == RESP_NIL && consumer->task == CONSUMER_POP) {
         deliveries_timed_out(
             &consumers->deliveries,
             (struct pop_timeout){consumer->began_us, world->now_us, consumer->list_count});
     } else {
-        find_jobs(consumer, reply->text);
+        find_jobs(consumer, reply->kind == RESP_NIL ? bytes_of_text("") : reply->text);
         if (consumer->task == CONSUMER_LAST_READ && ++consumers->lists_read == DELIVERY_LISTS) {
             deliveries_close(&consumers->deliveries);
         }
@@ -285,8 +304,8 @@ static void take_reply(struct consumer *consumer, const struct resp_reply *reply
 static void collect(struct consumer *consumer)
 {
     struct world *world = consumer->world;
-    struct buf *output = session_output(consumer->session);
-    consumer->has_output = false;
+    struct buf *output = session_output(consumer->connection.session);
+    consumer->connection.has_output = false;
     if (buf_size(output) == 0) {
         return;
     }
@@ -298,14 +317,14 @@ static void collect(struct consumer *consumer)
                          consumer->number);
         return;
     }
-    world_trace(world, "consumer %u <- node %u: %.*s", consumer->number, consumer->host,
+    world_trace(world, "consumer %u <- node %u: %.*s", consumer->number, consumer->connection.host,
                 (int)(reply.text.size < 80 ? reply.text.size : 80),
                 reply.text.size > 0 ? (const char *)reply.text.data : "");
     world_note(world, hash_bytes(reply.text), (uint64_t)reply.kind << 32 | consumer->number);
     take_reply(consumer, &reply);
     buf_trim(output, consumed);
-    session_resume(consumer->session);
-    if (session_wants_close(consumer->session)) {
+    session_resume(consumer->connection.session);
+    if (session_wants_close(consumer->connection.session)) {
         disconnect(consumer);
     }
 }
@@ -314,7 +333,7 @@ void consumers_collect(struct world *world, uint32_t host)
 {
     for (uint32_t i = 0; i < world->options.consumer_count; i++) {
         struct consumer *consumer = &world->consumers.all[i];
-        if (consumer->host == host && consumer->has_output) {
+        if (consumer->connection.host == host && consumer->connection.has_output) {
             collect(consumer);
         }
     }

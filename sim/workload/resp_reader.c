@@ -88,6 +88,19 @@ int resp_read(struct bytes in, struct buf *joined, struct resp_reply *out, size_
     return Q_OK;
 }
 
+bool resp_is_error(const struct resp_reply *reply, const char *prefix)
+{
+    const size_t size = strlen(prefix);
+    return reply->kind == RESP_ERROR && reply->text.size >= size &&
+           memcmp(reply->text.data, prefix, size) == 0;
+}
+
+bool resp_is_refusal(const struct resp_reply *reply)
+{
+    return resp_is_error(reply, "CLUSTERDOWN ") || resp_is_error(reply, "BUSY ") ||
+           resp_is_error(reply, "TRYAGAIN ");
+}
+
 void resp_append_words(struct buf *out, const char *text)
 {
     size_t words = 1;

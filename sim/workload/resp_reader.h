@@ -19,6 +19,11 @@ struct resp_reply {
 /* Reads the reply at the front of `in`. Q_OK; Q_EAGAIN when more bytes are needed; Q_EPROTO. */
 int resp_read(struct bytes in, struct buf *joined, struct resp_reply *out, size_t *out_consumed);
 
+/* Whether it is an error that begins with `prefix`. */
+bool resp_is_error(const struct resp_reply *reply, const char *prefix);
+/* An error that any request may get, and that promises that nothing was done. */
+bool resp_is_refusal(const struct resp_reply *reply);
+
 /* The other direction: appends the command whose words `text` separates by one space. */
 void resp_append_words(struct buf *out, const char *text);
 

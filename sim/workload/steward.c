@@ -25,6 +25,12 @@ void steward_init(struct world *world)
 
 /* ---- what it asks for ---- */
 
+/* SELECT may need one more group at any time. */
+static bool has_room(const struct world *world, const struct cluster_map *map, size_t groups)
+{
+    return map->next_group + groups + (world->options.database != 0) <= SIM_GROUPS_MAX;
+}
+
 static node_id pick_member(struct world *world, const struct cluster_map *map)
 {
     return map->nodes[prng_below(&world->prng, map->node_count)].id;
@@ -90,7 +96,7 @@ static bool draw_creation(struct world *world,
                           struct cluster_command *out)
 {
     const uint16_t shards = (uint16_t)prng_between(&world->prng, 1, 2);
-    if (map->next_group + shards > SIM_GROUPS_MAX || map->keyspace_count >= 4) {
+    if (!has_room(world, map, shards) || map->keyspace_count >= 4) {
         return false;
     }
     *out = (struct cluster_command){
@@ -109,6 +115,28 @@ static bool draw_creation(struct world *world,
     return cluster_name_set(&out->keyspace.name, bytes_of_text(name)) == Q_OK;
 }
 
+/* The keyspace that SELECT has created, while this map shows no write to it; else NULL. */
+static const struct cluster_keyspace *find_provisional(const struct world *world,
+                                                       const struct cluster_map *map)
+{
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_number(map, (uint16_t)world->options.database);
+    return keyspace != NULL && keyspace->is_provisional ? keyspace : NULL;
+}
+
+/* A keyspace with its number. It races with the first write, and must lose if that came first. */
+static bool draw_replacement(struct world *world,
+                             const struct cluster_map *map,
+                             const struct cluster_keyspace *provisional,
+                             struct cluster_command *out)
+{
+    *out = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_CREATE, .made_for = map->version, .keyspace = *provisional};
+    out->keyspace.id = KEYSPACE_NONE;
+    out->keyspace.is_provisional = false;
+    return has_room(world, map, 1);
+}
+
 static bool draw_drop(struct world *world,
                       const struct cluster_map *map,
                       struct cluster_command *out)
@@ -120,10 +148,7 @@ static bool draw_drop(struct world *world,
         &map->keyspaces[prng_between(&world->prng, 1, map->keyspace_count - 1)];
     *out = (struct cluster_command){
         .kind = CLUSTER_COMMAND_DROP, .made_for = keyspace->changed, .keyspace = *keyspace};
-    if (keyspace->number == ROVER_KEYSPACE) {
-        return false; /* The rovers remember what is in it. */
-    }
-    return true;
+    return keyspace->number == CLUSTER_NUMBER_NONE; /* Clients remember what the others hold. */
 }
 
 /* Another number of shards, or that which it has: then the reshard is to be called off. */
@@ -139,7 +164,7 @@ static bool draw_reshard(struct world *world,
     *out = (struct cluster_command){
         .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
     out->keyspace.shard_count = (uint16_t)prng_between(&world->prng, 1, most < 8 ? most : 8);
-    return map->next_group + (size_t)out->keyspace.shard_count <= SIM_GROUPS_MAX;
+    return has_room(world, map, out->keyspace.shard_count);
 }
 
 /* One of three users is set or deleted. No client logs in: this is about all nodes coming to the
@@ -165,6 +190,10 @@ static bool draw_command(struct world *world,
     const uint32_t user_percent = world->options.user_percent;
     if (user_percent > 0 && prng_chance(&world->prng, user_percent, 100)) {
         return draw_user(world, map, out);
+    }
+    const struct cluster_keyspace *provisional = find_provisional(world, map);
+    if (provisional != NULL && prng_chance(&world->prng, 3, 4)) {
+        return draw_replacement(world, map, provisional, out);
     }
     switch (prng_below(&world->prng, 14)) {
     case 0:

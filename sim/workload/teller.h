@@ -24,8 +24,12 @@ enum teller_deed {
     DEED_AUDIT,    /* Reads a line: by MGET, or in a transaction. */
     DEED_ODD,      /* A transaction that must not take effect. */
     DEED_DELETE,   /* Deletes a key that it watches: the EXEC behind that must fail. */
+    DEED_LOAD,     /* SCRIPT LOAD of the transfer. */
     DEED_CLOSE     /* The closing reads of a line. */
 };
+
+/* How a transfer or an audit is sent. */
+enum teller_form { TELLER_COMMANDS, TELLER_EVAL, TELLER_EVALSHA, TELLER_EVAL_IN_MULTI };
 
 struct teller {
     struct world *world;
@@ -41,7 +45,10 @@ struct teller {
     bool has_output;
     /* What it does. */
     enum teller_deed deed;
+    enum teller_form form;
     struct bank_ticket ticket;
+    bool is_loaded;      /* The script was, before the deed began. */
+    bool watches_absent; /* The key that it deletes is created after WATCH. */
     bool is_local;       /* An audit by LEVEL local ... */
     bool in_transaction; /* ... or inside MULTI. */
     uint8_t oddity;

@@ -1,6 +1,7 @@
 /* What tellers say, and what they make of the answers. */
 #include "base/check.h"
 #include "base/err.h"
+#include "db/script/source.h"
 #include "sim/workload/teller.h"
 #include "sim/world/clock.h"
 #include "sim/world/world.h"
@@ -10,13 +11,24 @@
 
 #define ATTEMPTS_MAX 10
 
+/* Scripts have no spaces, which would split them into words. KEYS[1] is the line's hash tag. The
+ * transfer writes what it has computed from its reads, and replies as the transaction does. */
+#define TRANSFER_SCRIPT                                                                            \
+    "local\tk,call=KEYS[1],redis.call;"                                                            \
+    "local\tadd=function(s,d)local\tv=(call('GET',k..s)or(0))+d;call('SET',k..s,v);return(v)end;"  \
+    "return{add('a',-ARGV[1]),add('b',ARGV[1]),add('n',1),call('RPUSH',k..'l',ARGV[2]),"           \
+    "call('LINDEX',k..'l',-1),call('MGET',k..'a',k..'b')}"
+#define AUDIT_SCRIPT                                                                               \
+    "local\tk,call=KEYS[1],redis.call;"                                                            \
+    "return{call('GET',k..'n'),call('GET',k..'a'),call('GET',k..'b')}"
+
 /* ---- what is said ---- */
 
 /* One command, its words separated by one space. */
 static void __attribute__((format(printf, 2, 3)))
 say(struct teller *teller, const char *format, ...)
 {
-    char text[256];
+    char text[512];
     va_list arguments;
     va_start(arguments, format);
     const int size = vsnprintf(text, sizeof text, format, arguments);
@@ -49,9 +61,33 @@ static void say_count(struct teller *teller)
     say_exec(teller);
 }
 
+static void say_transfer_script(struct teller *teller)
+{
+    const struct script_sha sha = script_sha_of(bytes_of_text(TRANSFER_SCRIPT));
+    const bool is_by_sha = teller->form == TELLER_EVALSHA;
+    const bool is_in_multi = teller->form == TELLER_EVAL_IN_MULTI;
+    const struct bytes script = is_by_sha ? script_sha_bytes(&sha) : bytes_of_text(TRANSFER_SCRIPT);
+    char options[96] = "";
+    if (is_in_multi) {
+        say(teller, "MULTI");
+    } else if (teller->request_id[0] != '\0') {
+        (void)snprintf(options, sizeof options, "Q.WITH REQID %s ", teller->request_id);
+    }
+    say(teller, "%s%s %.*s 1 {t%u} %lld %llu", options, is_by_sha ? "EVALSHA" : "EVAL",
+        (int)script.size, (const char *)script.data, (unsigned)teller->ticket.line,
+        (long long)teller->amount, (unsigned long long)teller->ticket.change);
+    if (is_in_multi) {
+        say_exec(teller);
+    }
+}
+
 static void say_transfer(struct teller *teller)
 {
     const unsigned line = (unsigned)teller->ticket.line;
+    if (teller->form != TELLER_COMMANDS) {
+        say_transfer_script(teller);
+        return;
+    }
     say(teller, "MULTI");
     say(teller, "INCRBY {t%u}a %lld", line, (long long)-teller->amount);
     say(teller, "INCRBY {t%u}b %lld", line, (long long)teller->amount);
@@ -65,6 +101,11 @@ static void say_transfer(struct teller *teller)
 static void say_audit(struct teller *teller)
 {
     const unsigned line = (unsigned)teller->ticket.line;
+    if (teller->form != TELLER_COMMANDS) {
+        say(teller, "%sEVAL_RO " AUDIT_SCRIPT " 1 {t%u}",
+            teller->is_local ? "Q.WITH LEVEL local " : "", line);
+        return;
+    }
     if (teller->in_transaction) {
         say(teller, "MULTI");
         say(teller, "GET {t%u}n", line);
@@ -78,43 +119,49 @@ static void say_audit(struct teller *teller)
 
 /* Each is to have no effect. An answer begins with what stands behind the command; "?" is any. */
 struct odd_line {
-    const char *command; /* With the line's number twice at most. */
+    const char *command; /* With the line's number once at most. */
     const char *answer;
+    /* In their place where the keyspace may have one shard, and so no slot rule. */
+    const char *one_shard_command;
+    const char *one_shard_answer;
 };
+#define LINE(text, reply)                                                                          \
+    {                                                                                              \
+        .command = (text), .answer = (reply)                                                       \
+    }
 static const struct odd_line ODD[][6] = {
-    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"DISCARD", "OK"}},
-    {{"MULTI", "OK"},
-     {"INCRBY {t%u}a 1000", "QUEUED"},
-     {"SET elsewhere 1", "CROSSSLOT "},
-     {"EXEC", "EXECABORT "}},
-    {{"MULTI", "OK"},
-     {"INCRBY {t%u}a 1000", "QUEUED"},
-     {"SELECT 0", "ERR 'select' is not possible"},
-     {"INCRBY {t%u}b 1000", "QUEUED"},
-     {"EXEC", "EXECABORT "}},
-    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"RESET", "RESET"}},
-    {{"WATCH {t%u}a", "?"}, {"WATCH {t%u}a elsewhere", "CROSSSLOT "}, {"UNWATCH", "OK"}},
-    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}}, /* And goes away. */
+    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"), LINE("DISCARD", "OK")},
+    {LINE("MULTI", "OK"),
+     LINE("INCRBY {t%u}a 1000", "QUEUED"),
+     {"SET elsewhere 1", "CROSSSLOT ", "SET elsewhere 1", "QUEUED"},
+     {"EXEC", "EXECABORT ", "DISCARD", "OK"}},
+    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"),
+     LINE("SELECT 0", "ERR 'select' is not possible"), LINE("INCRBY {t%u}b 1000", "QUEUED"),
+     LINE("EXEC", "EXECABORT ")},
+    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"), LINE("RESET", "RESET")},
+    {LINE("WATCH {t%u}a", "?"),
+     {"WATCH {t%u}a elsewhere", "CROSSSLOT ", "WATCH {t%u}a elsewhere", "?"},
+     LINE("UNWATCH", "OK")},
+    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED")}, /* And goes away. */
 };
 #define ODD_COUNT  (sizeof ODD / sizeof ODD[0])
 #define ODD_LEAVES (ODD_COUNT - 1)
 
-/* One shard has no slot rule, and the steward's reshards may lead to one shard or away from it. */
-static uint8_t draw_oddity(struct teller *teller)
+/* The steward's reshards may lead to one shard or away from it. */
+static bool may_lack_slot_rule(const struct teller *teller, const struct odd_line *line)
 {
     const struct sim_options *options = &teller->world->options;
-    const size_t drawn = prng_below(&teller->prng, ODD_COUNT);
-    const bool needs_slot_rule = drawn == 1 || drawn == 4;
-    const bool has_slot_rule = options->shard_count > 1 && options->steward_every_us == 0;
-    return (uint8_t)(needs_slot_rule && !has_slot_rule ? drawn - 1 : drawn);
+    return line->one_shard_command != NULL &&
+           (options->shard_count == 1 || options->steward_every_us > 0);
 }
 
 static void say_odd(struct teller *teller)
 {
     char number[16];
     (void)snprintf(number, sizeof number, "%u", (unsigned)teller->ticket.line);
-    for (size_t i = 0; i < 6 && ODD[teller->oddity][i].command != NULL; i++) {
-        const char *text = ODD[teller->oddity][i].command;
+    for (const struct odd_line *line = ODD[teller->oddity]; line->command != NULL; line++) {
+        const char *text =
+            may_lack_slot_rule(teller, line) ? line->one_shard_command : line->command;
         const char *hole = strstr(text, "%u");
         if (hole == NULL) {
             say(teller, "%s", text);
@@ -130,9 +177,17 @@ static void say_delete(struct teller *teller)
     char key[48];
     (void)snprintf(key, sizeof key, "{t%u}w%u-%u", (unsigned)teller->ticket.line, teller->number,
                    teller->deeds_left);
-    say(teller, "SET %s 1", key);
-    say(teller, "WATCH %s", key);
+    if (teller->watches_absent) {
+        say(teller, "WATCH %s", key);
+        say(teller, "SET %s 1", key);
+    } else {
+        say(teller, "SET %s 1", key);
+        say(teller, "WATCH %s", key);
+    }
     say(teller, "DEL %s", key);
+    if (teller->watches_absent && prng_chance(&teller->prng, 1, 2)) {
+        say(teller, "TYPE %s", key); /* With a read between them, DEL is applied before EXEC. */
+    }
     say(teller, "MULTI");
     say(teller, "DEL %s", key);
     say(teller, "EXEC");
@@ -156,6 +211,7 @@ void teller_say(struct teller *teller)
     case DEED_AUDIT: say_audit(teller); break;
     case DEED_ODD: say_odd(teller); break;
     case DEED_DELETE: say_delete(teller); break;
+    case DEED_LOAD: say(teller, "SCRIPT LOAD " TRANSFER_SCRIPT); break;
     case DEED_CLOSE: say_close(teller); break;
     case DEED_NONE: Q_CHECK(false);
     }
@@ -163,12 +219,21 @@ void teller_say(struct teller *teller)
 
 const char *teller_text(const struct teller *teller)
 {
+    static const char *const FORMS[] = {[TELLER_EVAL] = "EVAL",
+                                        [TELLER_EVALSHA] = "EVALSHA",
+                                        [TELLER_EVAL_IN_MULTI] = "MULTI EVAL EXEC"};
+    if (teller->form != TELLER_COMMANDS) {
+        return teller->deed == DEED_AUDIT ? "EVAL_RO" : FORMS[teller->form];
+    }
     switch (teller->deed) {
     case DEED_COUNT: return teller->executes ? "MULTI SET GET EXEC" : "WATCH GET";
     case DEED_TRANSFER: return "MULTI INCRBY INCRBY INCR RPUSH LRANGE MGET EXEC";
     case DEED_AUDIT: return teller->in_transaction ? "MULTI GET MGET EXEC" : "MGET";
     case DEED_ODD: return "a transaction without effect";
-    case DEED_DELETE: return "SET WATCH DEL MULTI DEL EXEC";
+    case DEED_DELETE:
+        return teller->watches_absent ? "WATCH SET DEL MULTI DEL EXEC"
+                                      : "SET WATCH DEL MULTI DEL EXEC";
+    case DEED_LOAD: return "SCRIPT LOAD";
     case DEED_CLOSE: return "MGET LRANGE";
     case DEED_NONE: break;
     }
@@ -189,6 +254,26 @@ static void draw_request_id(struct teller *teller)
                    teller->number, teller->deeds_left);
 }
 
+/* Turns some deeds into those that need cluster version 2. */
+static void draw_variant(struct teller *teller)
+{
+    const struct world *world = teller->world;
+    if (teller->deed == DEED_DELETE && world->options.watch_absent) {
+        teller->watches_absent = prng_chance(&teller->prng, 1, 2);
+    }
+    const bool is_audit = teller->deed == DEED_AUDIT && !teller->in_transaction;
+    if (!world->options.scripts || (teller->deed != DEED_TRANSFER && !is_audit)) {
+        return;
+    }
+    teller->form = (enum teller_form)prng_below(&teller->prng, is_audit ? TELLER_EVAL + 1
+                                                                        : TELLER_EVAL_IN_MULTI + 1);
+    teller->is_loaded = world->has_loaded_script;
+    if (teller->form == TELLER_EVALSHA && !teller->is_loaded && prng_chance(&teller->prng, 1, 2)) {
+        teller->deed = DEED_LOAD;
+        teller->form = TELLER_COMMANDS;
+    }
+}
+
 void teller_draw(struct teller *teller)
 {
     struct world *world = teller->world;
@@ -198,6 +283,8 @@ void teller_draw(struct teller *teller)
     teller->watch_failed = false;
     teller->is_local = false;
     teller->in_transaction = false;
+    teller->watches_absent = false;
+    teller->form = TELLER_COMMANDS;
     teller->attempts = 0;
     teller->request_id[0] = '\0';
     if (world->phase == PHASE_CLOSING) {
@@ -212,7 +299,7 @@ void teller_draw(struct teller *teller)
     teller->ticket = bank_begin(&world->bank, line);
     if (kind == 0) {
         teller->deed = DEED_ODD;
-        teller->oddity = draw_oddity(teller);
+        teller->oddity = (uint8_t)prng_below(&teller->prng, ODD_COUNT);
     } else if (kind < 5) {
         teller->deed = DEED_AUDIT;
         teller->is_local = kind == 1;
@@ -222,6 +309,9 @@ void teller_draw(struct teller *teller)
     } else {
         teller->deed = line < BANK_COUNTERS ? DEED_COUNT : DEED_TRANSFER;
         draw_request_id(teller);
+    }
+    if (host_has_version_2(&world->hosts[teller->host])) {
+        draw_variant(teller);
     }
     if (teller->deed == DEED_TRANSFER) {
         teller->executes = true;
@@ -238,16 +328,13 @@ static bool starts_with(struct bytes text, const char *prefix)
     return text.size >= size && memcmp(text.data, prefix, size) == 0;
 }
 
-/* Errors that any request may get, and that promise that nothing was done. */
-static bool is_trouble(const struct resp_reply *reply)
+/* A script may be repeated at a node that has not learned of the upgrade yet. */
+static bool is_too_new(const struct teller *teller, const struct resp_reply *reply)
 {
-    static const char *const TROUBLE[] = {"CLUSTERDOWN ", "BUSY ", "TRYAGAIN "};
-    for (size_t i = 0; i < sizeof TROUBLE / sizeof TROUBLE[0]; i++) {
-        if (reply->kind == RESP_ERROR && starts_with(reply->text, TROUBLE[i])) {
-            return true;
-        }
-    }
-    return false;
+    const struct bytes end = bytes_of_text("`quorate upgrade finalize` first");
+    const struct bytes text = reply->text;
+    return teller->world->options.upgrades && reply->kind == RESP_ERROR && text.size >= end.size &&
+           bytes_equal(bytes_of(text.data + text.size - end.size, end.size), end);
 }
 
 static void complain(struct teller *teller, const struct resp_reply *reply)
@@ -383,7 +470,11 @@ static void hear_exec(struct teller *teller, const struct resp_reply *reply)
     } else if (reply->kind == RESP_ERROR && starts_with(reply->text, "REQIDEXPIRED ")) {
         teller->attempts = ATTEMPTS_MAX;
         refuse(teller);
-    } else if (is_trouble(reply)) {
+    } else if (resp_is_error(reply, "NOSCRIPT ") && teller->is_loaded) {
+        violation_report(&teller->world->violation, "bank",
+                         "node %u does not know a script that was loaded", teller->host);
+    } else if (resp_is_refusal(reply) || resp_is_error(reply, "NOSCRIPT ") ||
+               is_too_new(teller, reply)) {
         refuse(teller);
     } else {
         complain(teller, reply);
@@ -404,7 +495,7 @@ static void hear_change(struct teller *teller, uint32_t at, const struct resp_re
 static void hear_watch(struct teller *teller, uint32_t at, const struct resp_reply *reply)
 {
     if (at == 0) {
-        teller->watch_failed = is_trouble(reply);
+        teller->watch_failed = resp_is_refusal(reply);
         if (!teller->watch_failed && reply->kind != RESP_STATUS) {
             complain(teller, reply);
         }
@@ -413,7 +504,7 @@ static void hear_watch(struct teller *teller, uint32_t at, const struct resp_rep
     teller->seen = 0;
     const bool has_read = reply->kind == RESP_NIL ||
                           (reply->kind == RESP_BULK && bytes_to_int64(reply->text, &teller->seen));
-    if (!has_read && !is_trouble(reply)) {
+    if (!has_read && !resp_is_refusal(reply)) {
         complain(teller, reply);
         return;
     }
@@ -450,17 +541,25 @@ static void hear_audit(struct teller *teller, uint32_t at, const struct resp_rep
     if (reply->kind == RESP_ARRAY && numbers_of(reply->text, n, 3)) {
         bank_saw(&teller->world->bank, &teller->ticket, n[0], !teller->is_local);
         bank_saw_balances(&teller->world->bank, teller->ticket.line, n[0], n[1], n[2]);
-    } else if (!is_trouble(reply) &&
+    } else if (!resp_is_refusal(reply) &&
                !(teller->in_transaction && starts_with(reply->text, "OUTCOMEUNKNOWN"))) {
         complain(teller, reply);
     }
     finish(teller);
 }
 
+static bool is_answer(const struct resp_reply *reply, const char *answer)
+{
+    return answer[0] == '?' || starts_with(reply->text, answer);
+}
+
 static void hear_odd(struct teller *teller, uint32_t at, const struct resp_reply *reply)
 {
-    const char *answer = ODD[teller->oddity][at].answer;
-    if (answer[0] != '?' && !starts_with(reply->text, answer)) {
+    const struct odd_line *line = &ODD[teller->oddity][at];
+    const bool may_lack_rule = may_lack_slot_rule(teller, line);
+    const bool may_have_rule = !may_lack_rule || teller->world->options.steward_every_us > 0;
+    if (!(may_have_rule && is_answer(reply, line->answer)) &&
+        !(may_lack_rule && is_answer(reply, line->one_shard_answer))) {
         complain(teller, reply);
     }
     if (at + 1 == teller->reply_count) {
@@ -472,7 +571,7 @@ static void hear_odd(struct teller *teller, uint32_t at, const struct resp_reply
 static void hear_delete(struct teller *teller, uint32_t at, const struct resp_reply *reply)
 {
     if (at + 1 < teller->reply_count) {
-        /* Nothing follows unless the key was there, was watched, and was deleted. */
+        /* Nothing follows unless the key was set, was watched, and was deleted. */
         const bool is_done = at == 2 ? reply->kind == RESP_INTEGER && reply->integer == 1
                                      : reply->kind == RESP_STATUS;
         teller->watch_failed = teller->watch_failed || !is_done;
@@ -486,14 +585,24 @@ static void hear_delete(struct teller *teller, uint32_t at, const struct resp_re
     finish(teller);
 }
 
+static void hear_load(struct teller *teller, const struct resp_reply *reply)
+{
+    if (reply->kind == RESP_BULK) {
+        teller->world->has_loaded_script = true;
+    } else if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN")) {
+        complain(teller, reply);
+    }
+    finish(teller);
+}
+
 static void hear_close(struct teller *teller, uint32_t at, const struct resp_reply *reply)
 {
     struct world *world = teller->world;
     const size_t line = teller->ticket.line;
-    if (is_trouble(reply)) {
+    if (resp_is_refusal(reply)) {
         teller->watch_failed = true; /* Asked once more. */
     }
-    if (reply->kind != RESP_ARRAY && !is_trouble(reply)) {
+    if (reply->kind != RESP_ARRAY && !resp_is_refusal(reply)) {
         complain(teller, reply);
     }
     int64_t n[3] = {0};
@@ -534,6 +643,7 @@ void teller_hear(struct teller *teller, uint32_t at, const struct resp_reply *re
     case DEED_AUDIT: hear_audit(teller, at, reply); break;
     case DEED_ODD: hear_odd(teller, at, reply); break;
     case DEED_DELETE: hear_delete(teller, at, reply); break;
+    case DEED_LOAD: hear_load(teller, reply); break;
     case DEED_CLOSE: hear_close(teller, at, reply); break;
     case DEED_NONE: Q_CHECK(false);
     }

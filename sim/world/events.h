@@ -11,35 +11,37 @@
 #include <stdint.h>
 
 enum event_kind {
-    EVENT_MESSAGE,          /* To node: a frame from `a` on connection `b`; data = its bytes. */
-    EVENT_TIMER,            /* To node: node_next_deadline may have come. */
-    EVENT_TURN,             /* To node: the turn that a batch of events waits for. */
-    EVENT_LOG,              /* To node: the log job ends; `a` = result of its write, negated. */
-    EVENT_PEER,             /* To node: the connection to peer `a` is made (`b`) or lost. */
-    EVENT_REQUEST,          /* To node: bytes of client `a` on its connection `b`. */
-    EVENT_START,            /* To node (down): the process starts. */
-    EVENT_RECONNECT,        /* Nodes `a` and `b` try to connect. */
-    EVENT_CLIENT,           /* Client `a` issues its next operations. */
-    EVENT_CLIENT_TIMEOUT,   /* Client `a` gives its connection `b` up. */
-    EVENT_READ,             /* Client `a` reads what came on its connection `b`. */
-    EVENT_TELLER,           /* Teller `a` goes on. */
-    EVENT_TELLER_REQUEST,   /* To node: bytes of teller `a` on its connection `b`. */
-    EVENT_TELLER_TIMEOUT,   /* Teller `a` gives its connection `b` up. */
-    EVENT_ROVER,            /* Rover `a` goes on. */
-    EVENT_ROVER_REQUEST,    /* To node: bytes of rover `a` on its connection `b`. */
-    EVENT_ROVER_TIMEOUT,    /* Rover `a` gives its connection `b` up. */
-    EVENT_STEWARD,          /* The operator asks for a change of the cluster. */
-    EVENT_COPIER,           /* Whoever takes backups goes on. */
-    EVENT_FAULT,            /* The fault of class `a` happens. */
-    EVENT_FAULT_END,        /* The fault of class `a` with number `b` on `node` ends. */
-    EVENT_SAMPLE,           /* Costly checks are due. */
-    EVENT_PHASE,            /* The run looks whether its phase is over. */
-    EVENT_ONLOOKER,         /* Whoever watches keys looks again, ... */
-    EVENT_CACHE,            /* ... and whoever watches those of the rovers. */
-    EVENT_CONSUMER,         /* Consumer `a` goes on. */
-    EVENT_CONSUMER_REQUEST, /* To node: bytes of consumer `a` on connection `b`, or their end. */
-    EVENT_PIPELINER,        /* Pipeliner `a` goes on. */
-    EVENT_PIPELINER_REQUEST /* To node: bytes of pipeliner `a` on connection `b`. */
+    EVENT_MESSAGE,           /* To node: a frame from `a` on connection `b`; data = its bytes. */
+    EVENT_TIMER,             /* To node: node_next_deadline may have come. */
+    EVENT_TURN,              /* To node: the turn that a batch of events waits for. */
+    EVENT_LOG,               /* To node: the log job ends; `a` = result of its write, negated. */
+    EVENT_PEER,              /* To node: the connection to peer `a` is made (`b`) or lost. */
+    EVENT_REQUEST,           /* To node: bytes of client `a` on its connection `b`. */
+    EVENT_START,             /* To node (down): the process starts. */
+    EVENT_RECONNECT,         /* Nodes `a` and `b` try to connect. */
+    EVENT_CLIENT,            /* Client `a` issues its next operations. */
+    EVENT_CLIENT_TIMEOUT,    /* Client `a` gives its connection `b` up. */
+    EVENT_READ,              /* Client `a` reads what came on its connection `b`. */
+    EVENT_TELLER,            /* Teller `a` goes on. */
+    EVENT_TELLER_REQUEST,    /* To node: bytes of teller `a` on its connection `b`. */
+    EVENT_TELLER_TIMEOUT,    /* Teller `a` gives its connection `b` up. */
+    EVENT_ROVER,             /* Rover `a` goes on. */
+    EVENT_ROVER_REQUEST,     /* To node: bytes of rover `a` on its connection `b`. */
+    EVENT_ROVER_TIMEOUT,     /* Rover `a` gives its connection `b` up. */
+    EVENT_STEWARD,           /* The operator asks for a change of the cluster. */
+    EVENT_COPIER,            /* Whoever takes backups goes on. */
+    EVENT_FAULT,             /* The fault of class `a` happens. */
+    EVENT_FAULT_END,         /* The fault of class `a` with number `b` on `node` ends. */
+    EVENT_SAMPLE,            /* Costly checks are due. */
+    EVENT_PHASE,             /* The run looks whether its phase is over. */
+    EVENT_ONLOOKER,          /* Whoever watches keys looks again, ... */
+    EVENT_CACHE,             /* ... and whoever watches those of the rovers. */
+    EVENT_CONSUMER,          /* Consumer `a` goes on. */
+    EVENT_CONSUMER_REQUEST,  /* To node: bytes of consumer `a` on connection `b`, or their end. */
+    EVENT_PIPELINER,         /* Pipeliner `a` goes on. */
+    EVENT_PIPELINER_REQUEST, /* To node: bytes of pipeliner `a` on connection `b`. */
+    EVENT_ACTOR,             /* Actor `a` goes on. */
+    EVENT_ACTOR_REQUEST      /* To node: bytes of actor `a` on connection `b`. */
 };
 
 struct event {

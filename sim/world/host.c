@@ -20,6 +20,11 @@ bool host_has_booted(const struct host *host)
     return host->node != NULL && node_cluster_id(host->node) != 0;
 }
 
+bool host_has_version_2(const struct host *host)
+{
+    return host_has_booted(host) && node_has_version(host->node, CLUSTER_VERSION_2);
+}
+
 const struct raft *host_raft(const struct host *host, group_id group)
 {
     for (size_t i = 0; i < host_group_count(host); i++) {
@@ -255,6 +260,7 @@ static void collect_clients(struct host *host)
     }
     pipeliners_collect(world, host->id);
     consumers_collect(world, host->id);
+    actors_collect(world, host->id);
 }
 
 static bool is_starved(const struct host *host)

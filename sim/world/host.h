@@ -148,6 +148,8 @@ void host_resume(struct host *host);
 void host_env_init(struct host *host);
 /* Its process is up and knows its cluster; it may have no replica of any group. */
 bool host_has_booted(const struct host *host);
+/* Its process is up and knows that the cluster has version 2. */
+bool host_has_version_2(const struct host *host);
 /* How many groups its process has a replica of; 0 while it is down or does not know its cluster. */
 size_t host_group_count(const struct host *host);
 /* That group's raft; NULL when the process has none of it. */

@@ -379,6 +379,7 @@ static void disconnect_clients(struct host *host)
     }
     pipeliners_disconnect(world, host->id);
     consumers_disconnect(world, host->id);
+    actors_disconnect(world, host->id);
     disconnect_idle(host);
     if (host->front.session_count != 0) {
         violation_report(&world->violation, "bounds", "node %u has %zu sessions without a client",

@@ -44,6 +44,11 @@ bool world_has_group(const struct world *world, group_id group)
                : cluster_map_shard(map, group) != NULL && !world_is_leaderless(world, group);
 }
 
+bool world_has_version_2(const struct world *world)
+{
+    return world->maps.map->cluster_version >= CLUSTER_VERSION_2;
+}
+
 static void name_group(struct world *world, group_id group)
 {
     (void)snprintf(world->oracles[group].name, sizeof world->oracles[group].name,
@@ -96,7 +101,8 @@ static bool is_closed(const struct world *world)
 {
     return world->closing_done == workload_key_count(&world->workload) &&
            (world->options.teller_count == 0 || world->bank_closed == BANK_LINES) &&
-           rovers_are_closed(world) && pipeliners_are_closed(world) && consumers_are_closed(world);
+           rovers_are_closed(world) && pipeliners_are_closed(world) &&
+           consumers_are_closed(world) && actors_are_closed(world);
 }
 
 static void append_state(struct buf *out, const struct world *world, node_id id, group_id group)
@@ -504,7 +510,13 @@ static void happen(struct world *world, struct event *event)
     case EVENT_PIPELINER: pipeliner_wake(&world->pipeliners[event->a], event); break;
     case EVENT_PIPELINER_REQUEST: pipeliner_request(&world->pipeliners[event->a], event); break;
     case EVENT_CONSUMER: consumer_wake(&world->consumers.all[event->a], event); break;
-    case EVENT_CONSUMER_REQUEST: consumer_request(&world->consumers.all[event->a], event); break;
+    case EVENT_CONSUMER_REQUEST:
+        connection_deliver(&world->consumers.all[event->a].connection, event);
+        break;
+    case EVENT_ACTOR: actor_wake(&world->actors.all[event->a], event); break;
+    case EVENT_ACTOR_REQUEST:
+        connection_deliver(&world->actors.all[event->a].connection, event);
+        break;
     case EVENT_STEWARD: steward_wake(world); break;
     case EVENT_COPIER: copier_wake(&world->copier); break;
     case EVENT_CACHE: cache_wake(&world->cache); break;
@@ -607,6 +619,8 @@ struct world *world_new(const struct sim_options *options)
     rovers_init(world);
     pipeliners_init(world);
     consumers_init(world);
+    model_clients_init(world);
+    pubsub_init(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
@@ -626,6 +640,8 @@ void world_free(struct world *world)
     rovers_deinit(world);
     pipeliners_deinit(world);
     consumers_deinit(world);
+    actors_deinit(world);
+    model_clients_deinit(world);
     bank_deinit(&world->bank);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_deinit(&world->hosts[id]);

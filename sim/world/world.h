@@ -24,13 +24,16 @@
 #include "sim/run/options.h"
 #include "sim/run/partitions.h"
 #include "sim/run/trace.h"
+#include "sim/workload/actor.h"
 #include "sim/workload/cache.h"
 #include "sim/workload/client.h"
 #include "sim/workload/consumer.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/expiring.h"
+#include "sim/workload/model_client.h"
 #include "sim/workload/onlooker.h"
 #include "sim/workload/pipeliner.h"
+#include "sim/workload/pubsub.h"
 #include "sim/workload/rover.h"
 #include "sim/workload/steward.h"
 #include "sim/workload/teller.h"
@@ -108,6 +111,10 @@ struct world {
     size_t bank_closed; /* Lines whose closing read is done. */
     struct workload workload;
     struct consumers consumers;
+    struct actors actors;
+    struct model_client model_clients[MODEL_CLIENTS_MAX];
+    struct pubsub pubsub;
+    bool has_loaded_script; /* A teller's SCRIPT LOAD was acknowledged. */
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */
@@ -185,6 +192,8 @@ void world_run(const struct sim_options *options, struct world_result *out_resul
 bool world_has_group(const struct world *world, group_id group);
 /* Its keyspace is leaderless: no Raft group. */
 bool world_is_leaderless(const struct world *world, group_id group);
+/* The cluster was founded at version 2, or its upgrade is finalized. */
+bool world_has_version_2(const struct world *world);
 /* A map gives out ids of groups from there on: those below may be met. */
 void world_meet_groups(struct world *world, group_id next);
 

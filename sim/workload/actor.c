@@ -1,0 +1,202 @@
+#include "sim/workload/actor.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "sim/fault/atlas.h"
+#include "sim/world/draw.h"
+#include "sim/world/world.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define POLL_US (100 * MILLISECOND)
+/* Beyond the request timeout. PUBLISH waits 2 s for a silent node. */
+#define PATIENCE_US      (3 * SECOND)
+#define COMMAND_SIZE_MAX 4096
+#define SHOWN_SIZE_MAX   160
+
+static void wake_after(struct actor *actor, uint64_t delay_us)
+{
+    events_push(&actor->world->events, (struct event){.at_us = actor->world->now_us + delay_us,
+                                                      .kind = EVENT_ACTOR,
+                                                      .a = actor->place,
+                                                      .b = ++actor->wake_number});
+}
+
+void actors_add(struct world *world,
+                const struct actor_role *role,
+                uint32_t number,
+                uint32_t batches)
+{
+    const struct sim_options *options = &world->options;
+    Q_CHECK(world->actors.count < ACTORS_MAX);
+    struct actor *actor = &world->actors.all[world->actors.count];
+    *actor = (struct actor){.world = world,
+                            .role = role,
+                            .connection = {.world = world},
+                            .gap_mean_us = options->duration_us / (batches + 1) + 1,
+                            .place = world->actors.count++,
+                            .number = number};
+    prng_init(&actor->prng, hash_bytes_seeded(bytes_of_text(role->name), options->seed) ^
+                                (uint64_t)options->variation << 40 ^ number);
+    world->operations_left -= batches < world->operations_left ? batches : 0;
+    wake_after(actor, actor->place);
+}
+
+void actors_deinit(struct world *world)
+{
+    for (uint32_t i = 0; i < world->actors.count; i++) {
+        connection_deinit(&world->actors.all[i].connection);
+    }
+    buf_deinit(&world->actors.joined);
+}
+
+bool actors_are_closed(const struct world *world)
+{
+    for (uint32_t i = 0; i < world->actors.count && world_has_version_2(world); i++) {
+        const struct actor *actor = &world->actors.all[i];
+        if (actor->replies_due > 0 || actor->role->has_work(actor)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void disconnect(struct actor *actor)
+{
+    connection_close(&actor->connection);
+    if (actor->replies_due > 0 && actor->role->lose != NULL) {
+        actor->role->lose(actor);
+    }
+    actor->replies_due = 0;
+    actor->is_greeted = false;
+}
+
+void actors_disconnect(struct world *world, uint32_t host)
+{
+    for (uint32_t i = 0; i < world->actors.count; i++) {
+        if (world->actors.all[i].connection.host == host) {
+            disconnect(&world->actors.all[i]);
+        }
+    }
+}
+
+/* ---- commands ---- */
+
+void actor_say(struct actor *actor, const char *format, ...)
+{
+    char text[COMMAND_SIZE_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    const int size = vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    Q_CHECK(size > 0 && (size_t)size < sizeof text);
+    world_trace(actor->world, "%s %u -> node %u: %.*s", actor->role->name, actor->number,
+                actor->connection.host, SHOWN_SIZE_MAX, text);
+    resp_append_words(&actor->connection.request, text);
+    actor->reply_count++;
+}
+
+static void send_batch(struct actor *actor)
+{
+    struct world *world = actor->world;
+    struct connection *connection = &actor->connection;
+    if (connection->host == NODE_NONE ||
+        (world->phase == PHASE_FIRE && prng_chance(&actor->prng, 1, 8))) {
+        disconnect(actor);
+        const node_id id = atlas_choose_host(world, &actor->prng);
+        if (id == NODE_NONE || !host_has_version_2(&world->hosts[id])) {
+            return;
+        }
+        connection->host = id;
+    }
+    actor->reply_count = 0;
+    actor->role->act(actor);
+    if (actor->reply_count > 0) {
+        actor->replies_due = actor->reply_count;
+        actor->sent_us = world->now_us;
+        world->operations_done += world->phase == PHASE_FIRE;
+        connection_post(connection, EVENT_ACTOR_REQUEST, actor->place, &actor->prng);
+    }
+}
+
+void actor_wake(struct actor *actor, const struct event *event)
+{
+    const struct world *world = actor->world;
+    if (event->b != actor->wake_number) {
+        return;
+    }
+    const bool has_faults = world->phase == PHASE_FIRE;
+    const node_id host = actor->connection.host;
+    const uint64_t patience_us = PATIENCE_US + MILLISECOND * world->options.request_timeout_ms;
+    if ((actor->replies_due > 0 && world->now_us >= actor->sent_us + patience_us) ||
+        (host != NODE_NONE && !has_faults && !atlas_is_in_core(world, host))) {
+        world_trace(actor->world, "%s %u leaves node %u", actor->role->name, actor->number, host);
+        disconnect(actor);
+    }
+    if (actor->replies_due == 0 &&
+        (has_faults || (world->phase == PHASE_CLOSING && actor->role->has_work(actor)))) {
+        send_batch(actor);
+    }
+    const uint64_t gap_us = has_faults ? 1 + draw_exponential(&actor->prng, actor->gap_mean_us) : 0;
+    const uint64_t left_us =
+        world->phase_until_us > world->now_us ? world->phase_until_us - world->now_us : 0;
+    /* It must not sleep into the closing phase. */
+    wake_after(actor, !has_faults ? POLL_US : gap_us < left_us ? gap_us : left_us + POLL_US);
+}
+
+/* ---- replies ---- */
+
+static int shown_size(struct bytes text)
+{
+    return (int)(text.size < SHOWN_SIZE_MAX ? text.size : SHOWN_SIZE_MAX);
+}
+
+void actor_complain(const struct actor *actor, const struct resp_reply *reply)
+{
+    violation_report(&actor->world->violation, "protocol", "%s %u was answered %.*s",
+                     actor->role->name, actor->number, shown_size(reply->text),
+                     (const char *)reply->text.data);
+}
+
+static void collect(struct actor *actor)
+{
+    struct world *world = actor->world;
+    struct session *session = actor->connection.session;
+    struct buf *output = session_output(session);
+    actor->connection.has_output = false;
+    while (buf_size(output) > 0 && !world->violation.found) {
+        struct resp_reply reply;
+        size_t consumed = 0;
+        const int err = resp_read(buf_bytes(output), &world->actors.joined, &reply, &consumed);
+        if (err != Q_OK || (actor->replies_due == 0 && !actor->role->takes_pushes)) {
+            violation_report(&world->violation, "protocol", "%s %u: %s", actor->role->name,
+                             actor->number,
+                             err != Q_OK ? "malformed reply" : "a reply nobody asked for");
+            return;
+        }
+        world_trace(world, "%s %u <- node %u: %.*s", actor->role->name, actor->number,
+                    actor->connection.host, shown_size(reply.text), (const char *)reply.text.data);
+        world_note(world, hash_bytes(reply.text), (uint64_t)reply.kind << 32 | actor->place);
+        const uint32_t at =
+            actor->replies_due > 0 ? actor->reply_count - actor->replies_due-- : ACTOR_PUSH;
+        actor->role->hear(actor, at, &reply);
+        buf_trim(output, consumed);
+    }
+    session_resume(session);
+    if (session_wants_close(session)) {
+        disconnect(actor);
+    }
+}
+
+void actors_collect(struct world *world, uint32_t host)
+{
+    for (uint32_t i = 0; i < world->actors.count; i++) {
+        struct actor *actor = &world->actors.all[i];
+        /* Resuming a session may serve commands that it had held back. */
+        while (actor->connection.host == host && actor->connection.has_output) {
+            collect(actor);
+        }
+    }
+}

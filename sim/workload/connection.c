@@ -1,0 +1,66 @@
+#include "sim/workload/connection.h"
+
+#include "sim/world/world.h"
+
+#define DELAY_MAX_US 500
+
+void connection_deinit(struct connection *connection)
+{
+    session_free(connection->session);
+    buf_deinit(&connection->request);
+}
+
+void connection_close(struct connection *connection)
+{
+    session_free(connection->session);
+    connection->session = NULL;
+    connection->has_output = false;
+    connection->host = NODE_NONE;
+    connection->epoch++;
+    buf_clear(&connection->request);
+}
+
+void connection_post(const struct connection *connection,
+                     enum event_kind kind,
+                     uint32_t owner,
+                     struct prng *prng)
+{
+    struct world *world = connection->world;
+    events_push(&world->events,
+                (struct event){.at_us = world->now_us + prng_below(prng, DELAY_MAX_US),
+                               .kind = kind,
+                               .node = connection->host,
+                               .incarnation = world->hosts[connection->host].incarnation,
+                               .a = owner,
+                               .b = connection->epoch});
+}
+
+static void wake_session(void *context, struct session *session)
+{
+    (void)session;
+    ((struct connection *)context)->has_output = true;
+}
+
+void connection_deliver(struct connection *connection, const struct event *event)
+{
+    struct host *host = &connection->world->hosts[event->node];
+    const struct bytes request = buf_bytes(&connection->request);
+    if (connection->epoch != event->b || connection->host != host->id ||
+        host->stop.stage == STOP_DRAINING) {
+        return;
+    }
+    if (connection->session == NULL) {
+        connection->session =
+            session_new(&host->front, SESSION_RESP, "10.1.0.5:1", wake_session, connection);
+    }
+    if (request.size == 0) {
+        session_finish(connection->session);
+    } else {
+        memcpy(session_input_reserve(connection->session, request.size), request.data,
+               request.size);
+        session_input_added(connection->session, request.size);
+        buf_clear(&connection->request);
+    }
+    connection->has_output = true;
+    host_touch(host);
+}

@@ -1,0 +1,31 @@
+/* A simulated client's RESP connection to one node. Bytes reach the node as an event. */
+#ifndef Q_SIM_WORKLOAD_CONNECTION_H
+#define Q_SIM_WORKLOAD_CONNECTION_H
+
+#include "base/prng.h"
+#include "front/session.h"
+#include "sim/world/events.h"
+
+struct world;
+
+/* Zeroed but for `world`, it is closed. Setting `host` opens it. */
+struct connection {
+    struct world *world;
+    struct session *session; /* Owned; NULL until the first bytes have arrived. */
+    struct buf request;      /* Owned: bytes on their way to the host. */
+    uint64_t epoch;          /* Counts closes, so that late events are ignored. */
+    uint32_t host;           /* NODE_NONE = closed. */
+    bool has_output;
+};
+
+void connection_deinit(struct connection *connection);
+void connection_close(struct connection *connection);
+/* Schedules an event of that kind for the host, with `owner` as its `a`. */
+void connection_post(const struct connection *connection,
+                     enum event_kind kind,
+                     uint32_t owner,
+                     struct prng *prng);
+/* That event: gives `request` to the node. If it is empty, the client stops sending. */
+void connection_deliver(struct connection *connection, const struct event *event);
+
+#endif
