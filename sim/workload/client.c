@@ -238,7 +238,7 @@ static bool may_draw(const struct client *client)
     }
     return world->phase == PHASE_CLOSING && client->number == 0 &&
            (world->closing_next < workload_key_count(&world->workload) ||
-            (has_read_all(world) && !tally_is_done(world)));
+            (world->is_closed && !tally_is_done(world)));
 }
 
 static void fill_slots(struct client *client)

@@ -325,7 +325,7 @@ static void step_fire(struct world *world)
  * of the last SCAN. */
 static uint64_t work_done(const struct world *world)
 {
-    uint64_t made = world->maps.map->version + world->tally.steps;
+    uint64_t made = world->maps.map->version + world->is_closed + world->tally.steps;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
         made += node != NULL ? node_resharding_stats(node)->pieces : 0;
@@ -398,6 +398,10 @@ static void step_phase(struct world *world)
         return;
     case PHASE_CLOSING:
         hand_over_again(world);
+        if (!world->is_closed && is_closed(world)) {
+            world->is_closed = true;
+            client_wake_after(&world->clients[0], 0);
+        }
         allow_for_work(world);
         if (is_closed(world) && tally_is_done(world) && judge_has_converged(world) &&
             !is_fault_lingering(world)) {

@@ -121,6 +121,7 @@ struct world {
     struct uncommitted uncommitted[SIM_GROUPS_MAX];
     uint32_t closing_next; /* Key whose closing read comes next. */
     uint32_t closing_done;
+    bool is_closed; /* All workloads have made their closing reads: the tally may begin. */
     struct tally tally;
     struct history *history;
     struct timekeeping timekeeping;
