@@ -47,10 +47,11 @@ struct teller {
     enum teller_deed deed;
     enum teller_form form;
     struct bank_ticket ticket;
-    bool is_loaded;      /* The script was, before the deed began. */
-    bool watches_absent; /* The key that it deletes is created after WATCH. */
-    bool is_local;       /* An audit by LEVEL local ... */
-    bool in_transaction; /* ... or inside MULTI. */
+    bool is_loaded;          /* The script was, before the deed began. */
+    bool watches_absent;     /* The key that it deletes is created after WATCH. */
+    bool is_local;           /* An audit by LEVEL local ... */
+    bool in_transaction;     /* ... or inside MULTI. */
+    bool has_watched_absent; /* A counter that did not exist yet, in any attempt. */
     uint8_t oddity;
     bool executes;       /* The batch under way has the EXEC. */
     bool watch_failed;   /* So EXEC may only answer EXECABORT. */
@@ -59,6 +60,7 @@ struct teller {
     bool is_repeat;      /* It is over; this only asks for its answer again. */
     uint32_t attempts;   /* That reached the EXEC. */
     char request_id[64]; /* Empty = none. */
+    uint64_t leadership; /* Who led, and by which map, when the deed began: a stamp. */
     int64_t amount;
     int64_t seen;         /* Number that WATCH and GET found. */
     uint32_t reply_count; /* Of the batch under way. */

@@ -136,7 +136,7 @@ static const struct odd_line ODD[][6] = {
      {"SET elsewhere 1", "CROSSSLOT ", "SET elsewhere 1", "QUEUED"},
      {"EXEC", "EXECABORT ", "DISCARD", "OK"}},
     {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"),
-     LINE("SELECT 0", "ERR 'select' is not possible"), LINE("INCRBY {t%u}b 1000", "QUEUED"),
+     LINE("SELECT 99", "ERR 'select' is not possible"), LINE("INCRBY {t%u}b 1000", "QUEUED"),
      LINE("EXEC", "EXECABORT ")},
     {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"), LINE("RESET", "RESET")},
     {LINE("WATCH {t%u}a", "?"),
@@ -254,6 +254,27 @@ static void draw_request_id(struct teller *teller)
                    teller->number, teller->deeds_left);
 }
 
+/* Changes when a term begins anywhere, and with the cluster map. */
+static uint64_t leadership_stamp(const struct world *world)
+{
+    uint64_t stamp = world->maps.map->version;
+    for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
+        for (node_id id = 1; id <= world->options.node_count; id++) {
+            stamp += world->oracles[group].mirrors[id].durable_term;
+        }
+    }
+    return stamp;
+}
+
+/* WATCH of an absent key fails if the leader's history of changes does not reach back to it. */
+static bool may_lack_history(const struct teller *teller)
+{
+    const struct world *world = teller->world;
+    return teller->has_watched_absent &&
+           (world->options.changes_size > 0 || world->maps.map->keyspaces[0].next_count > 0 ||
+            leadership_stamp(world) != teller->leadership);
+}
+
 /* Turns some deeds into those that need cluster version 2. */
 static void draw_variant(struct teller *teller)
 {
@@ -284,6 +305,8 @@ void teller_draw(struct teller *teller)
     teller->is_local = false;
     teller->in_transaction = false;
     teller->watches_absent = false;
+    teller->has_watched_absent = false;
+    teller->leadership = leadership_stamp(world);
     teller->form = TELLER_COMMANDS;
     teller->attempts = 0;
     teller->request_id[0] = '\0';
@@ -459,10 +482,12 @@ static void hear_exec(struct teller *teller, const struct resp_reply *reply)
         succeed(teller, reply);
     } else if (reply->kind == RESP_NIL && teller->deed == DEED_COUNT) {
         /* Whichever attempt it was that found the line changed: its id is used up. */
-        if (!teller->is_repeat) {
-            bank_nil(&teller->world->bank, &teller->ticket);
-        } else {
+        if (teller->is_repeat) {
             complain(teller, reply);
+        } else if (may_lack_history(teller)) {
+            bank_refused(&teller->world->bank, &teller->ticket);
+        } else {
+            bank_nil(&teller->world->bank, &teller->ticket);
         }
         finish(teller);
     } else if (reply->kind == RESP_ERROR && starts_with(reply->text, "OUTCOMEUNKNOWN")) {
@@ -502,6 +527,7 @@ static void hear_watch(struct teller *teller, uint32_t at, const struct resp_rep
         return;
     }
     teller->seen = 0;
+    teller->has_watched_absent |= reply->kind == RESP_NIL;
     const bool has_read = reply->kind == RESP_NIL ||
                           (reply->kind == RESP_BULK && bytes_to_int64(reply->text, &teller->seen));
     if (!has_read && !resp_is_refusal(reply)) {
