@@ -71,7 +71,7 @@ def serves(place):
 def flags():
     for words, part in ((["--cluster", listed(4, 5), "--join", address(1)], "say one of the two"),
                         (["--join", address(4)], "own peer address"),
-                        (["--join", "nonsense"], "nonsense")):
+                        (["--join", "non sense"], "non sense")):
         process = start(4, *words)
         equal(process.wait(), 2, words)
         contains(process.stderr(), part)

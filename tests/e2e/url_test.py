@@ -158,7 +158,7 @@ def failover():
 def shell_failover():
     with subprocess.Popen([QUORATE, "shell", "--url", f"{redis(4)},{redis(1)}"], text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, bufsize=1) as shell:
+                          stderr=subprocess.DEVNULL, bufsize=1) as shell:
         def ask(line):
             shell.stdin.write(line + "\n")
             return shell.stdout.readline()
