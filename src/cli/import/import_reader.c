@@ -24,8 +24,10 @@ int import_reader_open(struct import_reader *reader)
 {
     const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("LEVEL"),
                                   bytes_of_text("quorum")}; /* Only leaderless keyspaces have it. */
+    struct resp_connection *connection = NULL;
     int result = resp_connection_open(reader->address, reader->label, reader->timeout_ms,
-                                      &reader->connection, reader->error, sizeof reader->error);
+                                      &connection, reader->error, sizeof reader->error);
+    reader->connection = connection;
     if (result != Q_OK) {
         return result;
     }

@@ -105,12 +105,14 @@ static bool connect_again(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
     char error[300];
+    struct resp_connection *connection = NULL;
     int result = resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms,
-                                      &talk->connection, error, sizeof error);
+                                      &connection, error, sizeof error);
     if (result == Q_EUNAVAILABLE && locator_fail_over(shell->locator)) {
         result = resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms,
-                                      &talk->connection, error, sizeof error);
+                                      &connection, error, sizeof error);
     }
+    talk->connection = connection;
     if (result != Q_OK) {
         complain(talk, error);
         return false;
