@@ -12,15 +12,15 @@ date=$(git log -1 --format=%cD 2>/dev/null || date --rfc-email)
 build_depends=$(scripts/install_deps.sh build --list | grep -vxE 'gcc|libc6-dev|make|ccache' |
     paste -sd,)
 
-# Object files stay, so a second build compiles only what changed. CMake's cache goes, because it
-# would keep the compiler flags of the first.
+# debhelper changes HOME, where npm and ccache have their configuration and caches.
+[ "${QUORATE_CONSOLE:-}" = OFF ] || scripts/console.sh install
+CCACHE_DIR=$(ccache --get-config cache_dir)
+export CCACHE_DIR
+
 source=build/deb/source
+rm -rf build/deb
 mkdir -p "$source"
-rm -f build/deb/*.{deb,buildinfo,changes} "$source/obj/CMakeCache.txt"
-find "$source" -mindepth 1 -maxdepth 1 ! -name obj -exec rm -rf {} +
-for entry in CMakeLists.txt ./*.md console docs examples include packaging scripts sim src; do
-    [ ! -e "$entry" ] || cp -a "$entry" "$source"
-done
+cp -a CMakeLists.txt ./*.md console docs examples include packaging scripts sim src "$source"
 cp -rL packaging/debian "$source"
 
 cd "$source"

@@ -126,10 +126,14 @@ def need_image():
 
 
 def build(name, *words):
-    cache = do("ccache", "--get-config", "cache_dir").strip()
-    pathlib.Path(cache).mkdir(parents=True, exist_ok=True)
+    """With this machine's caches of object files and npm packages."""
+    do(ROOT / "scripts" / "console.sh", "install", limit_s=BUILD_LIMIT_S)
+    for cache, inside in ((do("ccache", "--get-config", "cache_dir"), "/root/.cache/ccache"),
+                          (do("npm", "config", "get", "cache"), "/root/.npm")):
+        pathlib.Path(cache.strip()).mkdir(parents=True, exist_ok=True)
+        words += ("--volume", f"{cache.strip()}:{inside}")
     do("env", "BUILDER=podman", ROOT / "scripts" / "image.sh", name, *words, "--build-arg",
-       f"BASE={BASE}", "--volume", f"{cache}:/root/.cache/ccache", limit_s=BUILD_LIMIT_S)
+       f"BASE={BASE}", limit_s=BUILD_LIMIT_S)
 
 
 def build_image():
