@@ -105,7 +105,8 @@ def bad_files():
 
 @case("nobody is anonymous before, while and after the cluster forms, nor on a node that joins")
 def first_second():
-    cluster.start(1, cluster=FOUNDERS, admin_password_file=password_file)
+    probe = f"access-{cluster.base}"  # The health check of the container image.
+    cluster.start(1, cluster=FOUNDERS, admin_password_file=password_file, probe_socket=probe)
     cluster.start(4, cluster=None, join=f"127.0.0.1:{cluster.peer(1)}")  # It has no file.
     wait_until(lambda: ask(None, "GET", "/healthz")[0] == 200, WAIT_S, "node 1 lives")
     wait_until(lambda: ask(None, "GET", "/livez", node=4)[0] == 200, WAIT_S, "node 4 lives")
@@ -126,6 +127,7 @@ def first_second():
     with login("admin", 4) as admin:
         equal(admin.ok("ACL", "USERS"), [b"admin", b"default"])
         equal(admin.ok("GET", "early"), None)
+    equal(run([QUORATE, "probe"], env={"QUORATE_PROBE_SOCKET": probe})[0], 0)
     equal(sum(len(logged("admin_created", node)) for node in cluster.all_nodes()), 1)
 
 
