@@ -213,7 +213,7 @@ def well_and_ill():
     told = doctor()
     equal({finding["result"] for finding in told["findings"] if finding["check"] != "disk"}
           - {"note"}, {"fine"})
-    equal(len({finding["node"] for finding in told["findings"]}), 3)
+    equal(len({finding["node"] for finding in told["findings"]} - {None}), 3)
     os.kill(dev.pid_of(3), signal.SIGKILL)
     told = doctor((3, "answers"), (3, "peers"))
     contains(next(finding["text"] for finding in told["findings"]
