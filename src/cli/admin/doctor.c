@@ -554,9 +554,9 @@ static void check_upgrade(struct doctor *doctor, const json_t *status)
     }
 }
 
-static void check_access(struct doctor *doctor)
+static void check_access(struct doctor *doctor, bool is_open)
 {
-    if (user_default_is_open(doctor->client)) {
+    if (is_open) {
         find(doctor, 0, "access", WORTH_KNOWING,
              "the cluster is open to all who can reach it: the user default needs no password; "
              "see docs/guide/users.md");
@@ -593,7 +593,7 @@ static void print_findings(const struct doctor *doctor, const char *verdict)
     (void)fprintf(client->out, client->output == CLI_PLAIN ? "verdict\t%s\n" : "\n%s\n", verdict);
 }
 
-json_t *doctor_examine(json_t *status, const char *metrics)
+json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
 {
     struct doctor doctor = {.findings = json_array()};
     struct page page = {0};
@@ -601,6 +601,7 @@ json_t *doctor_examine(json_t *status, const char *metrics)
     check_cluster(&doctor, status);
     check_sharding(&doctor, status);
     check_upgrade(&doctor, status);
+    check_access(&doctor, is_open);
     check_page(&doctor, json_object_get(status, "nodes"), cluster_number(status, "self"), &page);
     buf_deinit(&page.text);
     return doctor.findings;
@@ -619,7 +620,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     check_cluster(&doctor, status);
     check_sharding(&doctor, status);
     check_upgrade(&doctor, status);
-    check_access(&doctor);
+    check_access(&doctor, user_default_is_open(client));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));
     }

@@ -9,8 +9,9 @@
 /* CLI_OK: nothing is wrong. CLI_ERROR: something is, or nobody could be asked. */
 enum cli_exit doctor_run(const struct cluster_client *client);
 
-/* The findings that one node's own /status and /metrics allow, without any request. The caller
+/* The findings that one node's own /status and /metrics allow, without any request; `is_open`:
+ * it admits clients without a password. The caller
  * owns the result: a list of {node, check, result, text}. */
-json_t *doctor_examine(json_t *status, const char *metrics);
+json_t *doctor_examine(json_t *status, const char *metrics, bool is_open);
 
 #endif

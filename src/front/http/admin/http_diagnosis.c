@@ -1,4 +1,5 @@
 /* What `quorate doctor` would find at this node, and its slow log. */
+#include "front/acl/directory.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/http_answer.h"
@@ -23,7 +24,8 @@ void http_inspect_doctor(struct http_session *http, const struct http_words *wor
     buf_clear(&text);
     metrics_print(&text, front);
     buf_append(&text, bytes_of("", 1));
-    json_t *findings = front->console.doctor(status, (const char *)buf_bytes(&text).data);
+    const bool is_open = !front->checks_access || front->directory->anonymous != NULL;
+    json_t *findings = front->console.doctor(status, (const char *)buf_bytes(&text).data, is_open);
     buf_deinit(&text);
     json_decref(status);
     http_answer_json(http, 200, json_pack("{s:o}", "findings", findings));

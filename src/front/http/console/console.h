@@ -2,6 +2,7 @@
 #ifndef Q_FRONT_HTTP_CONSOLE_CONSOLE_H
 #define Q_FRONT_HTTP_CONSOLE_CONSOLE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -19,9 +20,8 @@ struct console_file {
 /* All zero: there is no console. */
 struct front_console {
     const struct console_file *files; /* Static. Ends with one whose path is NULL. */
-    /* The findings of `quorate doctor` for this node's /status and /metrics. The caller owns the
-     * result. */
-    struct json_t *(*doctor)(struct json_t *status, const char *metrics);
+    /* doctor_examine of cli/admin/doctor.h. */
+    struct json_t *(*doctor)(struct json_t *status, const char *metrics, bool is_open);
     /* The lab of `quorate dev`, on 127.0.0.1; 0 under a plain `quorate serve`. */
     uint16_t lab_port;
     const char *lab_token; /* Borrowed. */
