@@ -42,8 +42,8 @@ def commands(*lines, path=COMMANDS, headers=None):
     return answer["results"]
 
 
-def lab(path, method="POST", headers=None):
-    access = get("/v1/cluster/lab")
+def lab(path, method="POST", headers=None, dev=None):
+    access = json.loads(http_get((dev or cluster()).http(1), "/v1/cluster/lab")[2])
     port = int(access["url"].rpartition(":")[2])
     status, _, body = http_get(port, f"/v1/lab{path}", method,
                                {"Authorization": f"Bearer {access['token']}", **(headers or {})})
@@ -224,6 +224,18 @@ def users():
 def stops():
     equal(cluster().process.stop(), 0)
     expect("did not stop in time" not in cluster().process.stderr())
+
+
+@case("a partition in the lab cuts off every cell of a process", long_only=True)
+def cells():
+    with Dev(3, options=["--cells", "2", "--", "--shards", "4"]) as dev:
+        def count(node, state):
+            return sum(one["state"] == state for one in dev.status(node)["nodes"])
+        wait_until(lambda: count(1, "up") == 6, 60, "all cells are up")
+        lab("/nodes/3/isolate", dev=dev)
+        wait_until(lambda: count(1, "unreachable") == 2, 30, "two cells are cut off")
+        lab("/heal", dev=dev)
+        wait_until(lambda: count(1, "up") == 6, 30, "they are back")
 
 
 @case("quorate serve has no lab")

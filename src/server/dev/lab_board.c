@@ -77,7 +77,9 @@ bool lab_board_isolates(const struct lab_board *board,
 {
     for (size_t place = 0; partition != 0 && place < NODES_MAX; place++) {
         for (size_t cell = 0; cell < cell_count; cell++) {
-            if (port == board->base_port + place * DEV_PORTS_PER_NODE + 2 + cell * cell_port_step) {
+            /* The first cell has the process's own peer port (server/config/cell_config.c). */
+            const size_t shift = cell == 0 ? 0 : (cell + 1) * cell_port_step;
+            if (port == board->base_port + place * DEV_PORTS_PER_NODE + 2 + shift) {
                 return (partition >> place & 1) != 0;
             }
         }
