@@ -63,7 +63,11 @@ function Tools({ state }: { state: Cluster }) {
           <path d="M8 1.5a6.5 6.5 0 0 1 0 13z" fill="currentColor" />
         </svg>
       </Button>
-      {session?.has_users && hasLogin() && <Button onClick={logOut}>Log out {session.user}</Button>}
+      {session?.has_users && hasLogin() && (
+        <Button label={`Log out ${session.user}`} onClick={logOut}>
+          Log out <span class="wide-only">{session.user}</span>
+        </Button>
+      )}
       {session?.has_users && !hasLogin() && <Button onClick={showLogin}>Log in</Button>}
     </div>
   );
@@ -71,7 +75,7 @@ function Tools({ state }: { state: Cluster }) {
 
 function Notices({ state }: { state: Cluster }) {
   const { status, error, updatedAt, leftNode } = state;
-  const withoutQuorum = status ? healthOf(status).withoutQuorum : 0;
+  const { mayFail = 0, shardsWithoutQuorum = 0 } = status ? healthOf(status) : {};
   if (error !== undefined && updatedAt !== undefined) {
     return (
       <Notice tone="warn">
@@ -82,11 +86,13 @@ function Notices({ state }: { state: Cluster }) {
   }
   return (
     <>
-      {withoutQuorum > 0 && (
+      {mayFail < 0 && (
         <Notice tone="bad">
-          <strong>No quorum.</strong> Node {status?.self} cannot reach a majority of{" "}
-          {plural(withoutQuorum, "replica group")}. There it serves only local reads, and the levels
-          one and causal of leaderless keyspaces.
+          <strong>No quorum.</strong> Node {status?.self} cannot reach a majority of the replicas of{" "}
+          {shardsWithoutQuorum > 0
+            ? `${plural(shardsWithoutQuorum, "shard")}, and serves only weak levels there`
+            : "the cluster map, so members and keyspaces cannot change"}
+          .
         </Notice>
       )}
       {leftNode !== undefined && (
@@ -157,7 +163,7 @@ export function App() {
       </header>
       <main ref={main} tabIndex={-1} class={state.error === undefined ? "page" : "page stale"}>
         <h1 class="hidden">{title}</h1>
-        {state.session && <Notices state={state} />}
+        <div class="notices">{state.session && <Notices state={state} />}</div>
         <Content key={view} view={view} state={state} />
       </main>
     </>

@@ -16,7 +16,7 @@ export function Login() {
       <Form class="card stack" onSubmit={submit}>
         <img src="console/icon.svg" alt="" width={40} height={40} />
         <h1>Log in to Quorate</h1>
-        <p class="muted">Use a user of the cluster at {location.host}.</p>
+        <p class="muted">Cluster at {location.host}</p>
         <label class="field">
           <span>User</span>
           <input ref={user} type="text" autocomplete="username" autocapitalize="off" required />

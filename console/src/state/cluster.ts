@@ -24,6 +24,8 @@ export interface Cluster {
 
 const HOME = new URL(".", location.href).href.slice(0, -1);
 const SESSION_MS = 5000;
+/** The others count a dead node as up for some seconds. */
+const NOTICE_MS = 15000;
 
 export const cluster = new Store<Cluster>({
   needsLogin: false,
@@ -34,6 +36,7 @@ export const cluster = new Store<Cluster>({
 
 let homeNode: number | undefined;
 let sessionAt = 0;
+let leftAt = 0;
 let stop = () => {};
 
 function isLoopback(host: string): boolean {
@@ -80,6 +83,7 @@ async function askAny(): Promise<Partial<Cluster>> {
     if (error instanceof ApiError && error.status >= 400 && error.status < 500) throw error;
     const others = members.flatMap((m) => (m.base !== null && m.base !== base ? [m.base] : []));
     const answer = await Promise.any(others.map(ask)).catch(() => Promise.reject(error));
+    leftAt = Date.now();
     return { ...answer, leftNode: status?.self };
   }
 }
@@ -91,7 +95,7 @@ async function poll(isStopped: () => boolean): Promise<void> {
     if (answer.status?.map_version !== cluster.value.status?.map_version) sessionAt = 0;
     const left = answer.leftNode ?? cluster.value.leftNode;
     const isBack = answer.members?.some((m) => m.number === left && m.state === "up");
-    const leftNode = answer.leftNode === undefined && isBack ? undefined : left;
+    const leftNode = isBack && Date.now() - leftAt > NOTICE_MS ? undefined : left;
     cluster.update({
       ...answer,
       leftNode,

@@ -9,7 +9,7 @@ export interface Health {
   title: string;
   up: number;
   mayFail: number; // Below 0: some shard has lost its majority.
-  withoutQuorum: number;
+  shardsWithoutQuorum: number;
 }
 
 export function downNodes(status: Status): Set<number> {
@@ -25,7 +25,7 @@ export function healthOf(status: Status): Health {
   const counts = {
     up: status.nodes.length - down.size,
     mayFail: spares.length > 0 ? Math.min(...spares) : 0,
-    withoutQuorum: spares.filter((spare) => spare < 0).length,
+    shardsWithoutQuorum: spares.slice(0, status.shards.length).filter((spare) => spare < 0).length,
   };
   if (!status.map_group) return { ...counts, tone: "warn", title: "Starting" };
   if (counts.mayFail < 0) return { ...counts, tone: "bad", title: "No quorum" };

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { useStore } from "../state/store";
 import { theme } from "../state/theme";
-import { optional, time } from "./format";
+import { optional, size, time } from "./format";
 import { Card } from "./widgets";
 
 /** Each has a contrast of 3:1 to the cards of both themes. */
@@ -18,7 +18,8 @@ const COLORS = [
   "#7d9420",
   "#8a8494",
 ];
-const HEIGHT = 150;
+const HEIGHT = 124;
+const BYTE_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power);
 const SPAN_MIN_S = 60;
 
 export function colorOf(index: number): string {
@@ -59,7 +60,13 @@ function optionsOf(box: HTMLElement, { nodes, format }: Props): uPlot.Options {
         grid: { show: false },
         values: (_, ticks) => ticks.map((s) => time(s * 1000)),
       },
-      { ...axis, size: 62, space: 28, values: (_, ticks) => ticks.map(format) },
+      {
+        ...axis,
+        size: 62,
+        space: 24,
+        ...(format === size && { incrs: BYTE_STEPS }),
+        values: (_, ticks) => ticks.map(format),
+      },
     ],
     series: [
       { class: "time" },

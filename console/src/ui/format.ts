@@ -46,6 +46,10 @@ export function optional(value: number | null | undefined, format: (n: number) =
   return value === null || value === undefined ? NONE : format(value);
 }
 
+export function numbers(nodes: number[]): string {
+  return nodes.toSorted((a, b) => a - b).join(", ");
+}
+
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -1,7 +1,7 @@
 // The small parts that every view is made of.
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { type Bytes, display } from "../api/bytes";
 import type { Tone } from "../state/health";
 import type { Loaded } from "../state/poll";
@@ -231,9 +231,12 @@ export function Pager(props: { text: string; previous?: () => void; next?: () =>
   );
 }
 
-/** One page of `items`, and its pager unless they all fit. */
-export function usePages<T>(items: T[], pageSize: number): [T[], ComponentChildren] {
+/** One page of `items`, and its pager unless they all fit. It turns to the item at `focus`. */
+export function usePages<T>(items: T[], pageSize: number, focus = -1): [T[], ComponentChildren] {
   const [wanted, setPage] = useState(0);
+  useEffect(() => {
+    if (focus >= 0) setPage(Math.floor(focus / pageSize));
+  }, [focus, pageSize]);
   const page = Math.max(0, Math.min(wanted, Math.ceil(items.length / pageSize) - 1));
   const first = page * pageSize;
   const end = Math.min(first + pageSize, items.length);

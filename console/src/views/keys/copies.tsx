@@ -44,7 +44,7 @@ async function preview({ scope, name }: KeyProps, base: string | null): Promise<
   );
   const lines = rows
     .slice(0, PREVIEW_ROWS)
-    .map((row) => row.map((cell) => display(cell).slice(0, 40)).join(" "));
+    .map((row) => row.map((cell) => display(cell).slice(0, 40)).join(": "));
   return lines.join("\n") + (rows.length > PREVIEW_ROWS ? "\n…" : "");
 }
 
@@ -90,7 +90,8 @@ export function Copies(props: KeyProps & { members: Member[] }) {
       keyspacePath(scope.keyspace.name, `locate?for=${toPercent(name)}`),
     ),
   );
-  const nodes = asked.data?.map(({ node }) => node) ?? location.data?.replicas ?? [];
+  const replicas = asked.data?.map(({ node }) => node) ?? location.data?.replicas ?? [];
+  const nodes = replicas.toSorted((a, b) => a - b);
   const holders = members.filter(({ number }) => nodes.includes(number));
   const values = useLoadEach(
     holders,

@@ -1,6 +1,6 @@
 // Finds keys with SCAN, a page at a time, and with a bounded amount of work for each page.
 
-import { useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Bytes, toPercent } from "../../api/bytes";
 import { isError, runCommand, type Target, tryCommands } from "../../api/commands";
 import { useLoad } from "../../state/poll";
@@ -22,7 +22,8 @@ import { TYPES } from "./types";
 
 const PAGE_SIZE = 25;
 const STEP_MAX = 2000; // Keys that one SCAN looks at.
-const BUDGET_MS = 1000;
+const SLICE_MS = 400; // What has been found is shown after each slice.
+const SLICES = 25; // After so many, the user is asked whether to go on.
 
 /** One pass over a keyspace. It keeps what it has found, so that pages can be turned back. */
 class Scan {
@@ -57,7 +58,7 @@ class Scan {
       const [found] = await tryCommands(target, [["TYPE", text]]);
       if (!isError(found) && (type === "" ? found !== "none" : found === type)) this.add(text);
     }
-    const until = Date.now() + BUDGET_MS;
+    const until = Date.now() + SLICE_MS;
     while (!this.isDone && this.keys.length < wanted && Date.now() < until) {
       const filter = [
         ...(text === "" ? [] : ["MATCH", pattern]),
@@ -123,7 +124,13 @@ export function Search(props: {
     revision: `${page} ${attempts} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
   });
   const search = (type: string) => setQuery({ text, type, serial: query.serial + 1 });
-  const turn = (to: number) => () => setPosition({ identity, page: to, attempts: attempts + 1 });
+  const turn = (to: number) => () => setPosition({ identity, page: to, attempts: 0 });
+  const isPartial = loaded.data !== undefined && !loaded.data.isDone && !loaded.data.hasNext;
+  const goesOn = isPartial && loaded.error === undefined && attempts < SLICES;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: once for each result.
+  useEffect(() => {
+    if (goesOn) setPosition({ identity, page, attempts: attempts + 1 });
+  }, [loaded.data]);
   const selected = props.selected === undefined ? undefined : toPercent(props.selected);
   const isFiltered = query.text !== "" || query.type !== "";
   return (
@@ -164,7 +171,8 @@ export function Search(props: {
                   : "Keys that clients write appear here."}
               </Empty>
             )}
-            {!isDone && !hasNext && (
+            {goesOn && <Empty title="Searching…" />}
+            {isPartial && !goesOn && (
               <Empty title="Only part of the keyspace has been searched">
                 <Button onClick={turn(shown)}>Keep searching</Button>
               </Empty>

@@ -18,7 +18,7 @@ interface Election {
   term: number;
   leader: number;
   at: number;
-  withoutLeaderMs?: number;
+  campaignMs?: number;
 }
 
 /** The last period of a node that no longer answers ends when it was last seen. */
@@ -40,8 +40,8 @@ function electionsOf(lanes: Period[][]): Election[] {
       if (leader === null) return;
       if (role === "leader") {
         const since = periods[periods.findLastIndex((one, j) => j < i && one.leader !== null) + 1];
-        terms.set(term, { term, leader, at: from, withoutLeaderMs: from - (since?.from ?? from) });
-      } else if (terms.get(term)?.withoutLeaderMs === undefined) {
+        terms.set(term, { term, leader, at: from, campaignMs: from - (since?.from ?? from) });
+      } else if (terms.get(term)?.campaignMs === undefined) {
         terms.set(term, { term, leader, at: Math.min(from, terms.get(term)?.at ?? from) });
       }
     });
@@ -135,12 +135,12 @@ export function Elections({ nodes, replicas }: { nodes: number[]; replicas: ByNo
       </ul>
       {elections.length === 0 && <Empty title="No election is known" />}
       <ul class="rows">
-        {elections.map(({ term, leader, at, withoutLeaderMs }) => (
+        {elections.map(({ term, leader, at, campaignMs }) => (
           <li key={term}>
             <time class="muted">{time(at)}</time>
             <span>
               <strong>Node {leader}</strong> won term {term}
-              {withoutLeaderMs ? `, after ${duration(withoutLeaderMs)} without a leader` : ""}
+              {campaignMs ? ` in a campaign of ${duration(campaignMs)}` : ""}
             </span>
           </li>
         ))}

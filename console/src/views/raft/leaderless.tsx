@@ -39,20 +39,22 @@ function ReplicaCard({ node, loaded = {} }: { node: number; loaded?: Loaded<Repl
       )}
       {copy && <Facts of={{ Applied: count(copy.applied), Tombstones: count(copy.tombstones) }} />}
       <ul class="rows">
-        {copy?.backlog.map((peer) => (
-          <li key={peer.node}>
-            <span class="muted">Backlog for node {peer.node}</span>
-            {peer.writes === 0 ? (
-              <Badge tone={peer.reachable ? "good" : "warn"}>
-                {peer.reachable ? "none" : "none, unreachable"}
-              </Badge>
-            ) : (
-              <Badge tone={peer.reachable ? "accent" : "warn"}>
-                {plural(peer.writes, "write")}, {size(peer.bytes)}, {duration(peer.age_ms)} old
-              </Badge>
-            )}
-          </li>
-        ))}
+        {copy?.backlog
+          .toSorted((a, b) => a.node - b.node)
+          .map((peer) => (
+            <li key={peer.node}>
+              <span class="muted">Backlog for node {peer.node}</span>
+              {peer.writes === 0 ? (
+                <Badge tone={peer.reachable ? "good" : "warn"}>
+                  {peer.reachable ? "none" : "none, unreachable"}
+                </Badge>
+              ) : (
+                <Badge tone={peer.reachable ? "accent" : "warn"}>
+                  {plural(peer.writes, "write")}, {size(peer.bytes)}, {duration(peer.age_ms)} old
+                </Badge>
+              )}
+            </li>
+          ))}
       </ul>
     </Card>
   );
@@ -145,7 +147,7 @@ export function Leaderless(props: {
   return (
     <>
       <div class="grid thirds">
-        {shard.replicas.map((node) => (
+        {holders.map(({ number: node }) => (
           <ReplicaCard key={node} node={node} loaded={replicas[node]} />
         ))}
       </div>

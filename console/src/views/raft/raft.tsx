@@ -15,6 +15,14 @@ import { RoleBadge } from "./role";
 const INTERVAL_MS = 400;
 const MAP: Option = ["", "(cluster map)"];
 
+function summaryOf(raft: RaftReplica, progress?: RaftReplica["followers"][number]): string {
+  if (progress?.state === "snapshot") return "Receiving a snapshot from the leader.";
+  if (progress?.match === 0) return "The leader has not heard from it in this term.";
+  if (progress) return `The leader knows that it has index ${count(progress.match)}.`;
+  if (raft.role !== "leader") return "No leader answers this page.";
+  return raft.quiet ? "Idle: it sends no heartbeats." : "Replicating to its followers.";
+}
+
 function ReplicaCard(props: { node: number; loaded?: Loaded<Replica>; leader?: RaftReplica }) {
   const { data, error, at } = props.loaded ?? {};
   const raft = data?.raft;
@@ -47,15 +55,7 @@ function ReplicaCard(props: { node: number; loaded?: Loaded<Replica>; leader?: R
         <p class="muted small">
           {error !== undefined
             ? `Last seen ${duration(Date.now() - (at ?? 0))} ago.`
-            : progress?.state === "snapshot"
-              ? "Receiving a snapshot from the leader."
-              : progress
-                ? `The leader knows that it has index ${count(progress.match)}.`
-                : raft.role === "leader"
-                  ? raft.quiet
-                    ? "Idle: it sends no heartbeats."
-                    : "Replicating to its followers."
-                  : "No leader is known."}
+            : summaryOf(raft, progress)}
         </p>
       )}
     </Card>
@@ -94,6 +94,7 @@ export function Raft(props: ViewProps) {
     );
   }, [status, shard]);
   if (!shard) return <Empty title="No shards">The cluster has not formed yet.</Empty>;
+  const nodes = shard.replicas.toSorted((a, b) => a - b);
   const engine = status.keyspaces.find(({ name }) => name === shard.keyspace)?.engine ?? "raft";
   // Of two that think they lead, the one with the higher term does.
   const [leader] = shard.replicas
@@ -129,12 +130,12 @@ export function Raft(props: ViewProps) {
       ) : (
         <>
           <div class="grid thirds">
-            {shard.replicas.map((node) => (
+            {nodes.map((node) => (
               <ReplicaCard key={node} node={node} loaded={replicas[node]} leader={leader} />
             ))}
           </div>
-          <Logs nodes={shard.replicas} replicas={replicas} />
-          <Elections key={shard.id} nodes={shard.replicas} replicas={replicas} />
+          <Logs nodes={nodes} replicas={replicas} />
+          <Elections key={shard.id} nodes={nodes} replicas={replicas} />
         </>
       )}
     </>

@@ -7,7 +7,7 @@ import type { KeyLocation, Keyspace, Status, Placement as Table } from "../../ap
 import { useLoad } from "../../state/poll";
 import { href } from "../../state/route";
 import { colorOf } from "../../ui/chart";
-import { count, NONE, optional, plural } from "../../ui/format";
+import { count, NONE, numbers, optional, plural } from "../../ui/format";
 import { Await, Card, Facts, Table as Rows, TextField, usePages } from "../../ui/widgets";
 
 /** Beyond so many ranges, gaps between them would hide the ring. */
@@ -88,7 +88,11 @@ function Ring({ table, parts, found }: { table: Table; parts: Part[]; found?: Ke
 
 function Parts({ table, status, found }: { table: Table; status: Status; found?: KeyLocation }) {
   const parts = useMemo(() => partsOf(table), [table]);
-  const [shown, pager] = usePages(parts, 8);
+  const [shown, pager] = usePages(
+    parts,
+    8,
+    parts.findIndex(({ shard }) => shard === found?.shard),
+  );
   const isOrdered = table.placement === "ranges";
   return (
     <div class={isOrdered ? "stack" : "placement"}>
@@ -127,7 +131,7 @@ function Parts({ table, status, found }: { table: Table; status: Status; found?:
                 <td>{describe(part, table)}</td>
                 {!isOrdered && <td>{(part.share * 100).toFixed(1)} %</td>}
                 <td>{optional(shard?.leader, (node) => `Node ${node}`)}</td>
-                <td>{shard?.replicas.join(", ") ?? NONE}</td>
+                <td>{shard ? numbers(shard.replicas) : NONE}</td>
               </tr>
             );
           })}
@@ -177,7 +181,7 @@ export function Placement({
                     ...(keyspace.placement === "slots" && point !== null && { Slot: point }),
                     Shard: <a href={href("raft", { shard: String(shard) })}>Shard {shard}</a>,
                     Leader: optional(leader, (node) => `Node ${node}`),
-                    Replicas: replicas.join(", "),
+                    Replicas: numbers(replicas),
                     Value: (
                       <a href={href("keys", { keyspace: keyspace.name, key: toPercent(key) })}>
                         Open
