@@ -112,6 +112,13 @@ bench-idle: ## what idle shards cost: CPU, messages and memory of three nodes wi
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/idle.py
 
+.PHONY: bench-console
+bench-console: ## the web console with 1,000 shards and 1,000,000 keys, and what an open page costs
+	@scripts/install_deps.sh test
+	@scripts/console.sh install dev
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/console.py $(ARGS)
+
 .PHONY: bench-scale
 bench-scale: ## what nodes say to each other in clusters of 10, 30 and 100, in simulated time
 	@scripts/install_deps.sh test

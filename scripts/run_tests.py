@@ -322,6 +322,9 @@ def setup_suites(suites, is_long):
         # The tests themselves are in networks that lead nowhere.
         yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],
                     judge_exit(), lane=Lane.FIRST)
+    if any("console" in suite.name for suite in suites):
+        yield Suite("build", "tools of the console", ["scripts/console.sh", "install", "dev"],
+                    judge_exit(), lane=Lane.FIRST)
     if any(suite.name == "applications_test.py" for suite in suites):
         yield Suite("build", "Django", [PYTHON, "tests/e2e/django_package.py"], judge_exit(),
                     lane=Lane.FIRST)
@@ -334,6 +337,7 @@ def tidy_suites(is_quick, is_long):
                 ["scripts/lint.py", "tidy", *([] if is_long else ["--changed"])], judge_exit(),
                 LONG_LIMIT_S, takes_s=200)
     yield Suite("tidy", "flake8, mypy, shellcheck", ["scripts/lint_scripts.py"], judge_exit())
+    yield Suite("tidy", "console: tsc, Biome", ["scripts/console.sh", "check"], judge_exit())
     yield Suite("tidy", "purity of core, wire and base", ["scripts/purity.sh"], judge_exit())
     yield Suite("tidy", "patches of planted bugs", ["scripts/plant_patches.py", "check"],
                 judge_exit())

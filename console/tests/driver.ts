@@ -1,0 +1,44 @@
+// Runs browser steps for tests/e2e/console_driver.py: a JSON request a line in, an answer out.
+
+import { createInterface } from "node:readline";
+import { close, launch, takeErrors } from "./browser";
+import * as codecs from "./codec_steps";
+import * as keys from "./key_steps";
+import * as lab from "./lab_steps";
+import * as measures from "./measure_steps";
+import * as users from "./user_steps";
+import * as views from "./view_steps";
+
+type Step = (argument: never) => unknown;
+
+const steps: Record<string, Step> = {
+  launch,
+  ...codecs,
+  ...keys,
+  ...lab,
+  ...measures,
+  ...users,
+  ...views,
+};
+
+async function serve(): Promise<void> {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const { name, argument, faults } = JSON.parse(line) as {
+      name: string;
+      argument: never;
+      faults: boolean;
+    };
+    const answer: { result?: unknown; failure?: string } = {};
+    try {
+      const step = steps[name];
+      if (!step) throw new Error(`there is no step ${name}`);
+      answer.result = await step(argument);
+    } catch (error) {
+      answer.failure = error instanceof Error ? error.stack : String(error);
+    }
+    console.log(JSON.stringify({ ...answer, errors: takeErrors(faults) }));
+  }
+  await close();
+}
+
+void serve();

@@ -1,0 +1,140 @@
+// Every view in both themes and at both widths, the keyboard, and the states of the page.
+
+import assert from "node:assert/strict";
+import {
+  button,
+  card,
+  choose,
+  current,
+  fitsItsWidth,
+  isAccessible,
+  LAPTOP,
+  PHONE,
+  requested,
+  sees,
+  show,
+} from "./browser";
+
+export async function open(url: string): Promise<void> {
+  await current().goto("about:blank");
+  await current().goto(url);
+}
+
+/** Shows a view, and waits for a text in it. */
+export async function look({
+  view,
+  text,
+  where = "main",
+}: {
+  view?: string;
+  text: string;
+  where?: string;
+}) {
+  if (view !== undefined) await show(view);
+  await sees(where, new RegExp(text));
+}
+
+export async function audit(inBothThemes: boolean): Promise<void> {
+  await isAccessible();
+  if (inBothThemes) {
+    await button("Use the dark theme").click();
+    await isAccessible(["color-contrast"]);
+    await button("Use the light theme").click();
+  }
+  await current().setViewportSize(PHONE);
+  await fitsItsWidth();
+  await current().setViewportSize(LAPTOP);
+}
+
+export function hostsRequested(): string[] {
+  return [...requested].sort();
+}
+
+export async function locate(key: string): Promise<string[]> {
+  await current().getByLabel("Where does a key live?").fill(key);
+  await sees(".ring", "has this key");
+  return current().locator(".locate dd").allTextContents();
+}
+
+/** The number of cells of a kind in the matrix of nodes by shards. */
+export async function cells({ kind, count }: { kind: string; count: number }): Promise<void> {
+  await current().waitForFunction(
+    ([selector, wanted]) => document.querySelectorAll(selector).length === wanted,
+    [`.matrix .cell.${kind}`, count] as const,
+  );
+}
+
+async function tabTo(name: string): Promise<void> {
+  const focused = () =>
+    current().evaluate(() => {
+      const element = document.activeElement;
+      return (element?.closest("label")?.firstChild ?? element)?.textContent;
+    });
+  for (let i = 0; i < 40 && !(await focused())?.startsWith(name); i++) {
+    await current().keyboard.press("Tab");
+  }
+  assert((await focused())?.startsWith(name), `Tab does not reach ${name}`);
+}
+
+/** From the top of a fresh page to a new value for `key`, without the mouse. */
+export async function editByKeyboard({ key, value }: { key: string; value: string }) {
+  const { keyboard } = current();
+  await sees("main", "Healthy");
+  await tabTo("Keys");
+  await keyboard.press("Enter");
+  await sees(".keys", /./);
+  await tabTo("Prefix or pattern");
+  await keyboard.type(`${key}\n`);
+  await sees(".keys li:only-child", key);
+  await tabTo(key);
+  await keyboard.press("Enter");
+  await sees(".value-box", /./);
+  await tabTo("Edit value");
+  await keyboard.press("Enter");
+  await current().locator("dialog textarea:focus").waitFor();
+  await isAccessible();
+  await keyboard.press("Escape");
+  await current().locator("dialog").waitFor({ state: "detached" });
+  await keyboard.press("Enter"); // The focus is back on the button.
+  await current().locator("dialog textarea:focus").waitFor();
+  await keyboard.press("Control+a");
+  await keyboard.type(value);
+  await tabTo("Save");
+  await keyboard.press("Enter");
+  await sees(".value-box", value);
+}
+
+export async function seeFrom(node: number): Promise<void> {
+  await choose("Seen from", `Node ${node}`);
+}
+
+export async function everyNodeAnswers(count: number): Promise<void> {
+  await show("overview");
+  const rows = card("Nodes").locator("tbody tr").filter({ hasText: "MiB" });
+  await rows.nth(count - 1).waitFor();
+}
+
+export async function screenshot(options: {
+  path: string;
+  phone?: boolean;
+  dark?: boolean;
+  whole?: boolean;
+}) {
+  await current().setViewportSize(options.phone ? PHONE : LAPTOP);
+  const toggle = button(`Use the ${options.dark ? "dark" : "light"} theme`);
+  if (await toggle.isVisible()) await toggle.click();
+  await current().mouse.move(0, 0);
+  await fitsItsWidth();
+  await current().screenshot({ path: options.path, fullPage: options.whole ?? true });
+}
+
+export async function press(name: string): Promise<void> {
+  await button(name).click();
+}
+
+/** From now on /status has this answer: for states that pass too soon to be seen. */
+export async function pretend(status: object): Promise<void> {
+  await current().route("**/status", async (route) => {
+    await route.fulfill({ json: status });
+  });
+}

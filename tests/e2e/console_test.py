@@ -1,0 +1,229 @@
+#!/usr/bin/python3
+"""The web console in Chromium, against one cluster of `quorate dev`. The cases build on each other.
+
+What needs no browser is in console_api_test.py, and times are in tests/bench/console.py.
+"""
+# takes: 70 s
+import base64
+import functools
+import json
+import random
+
+from console_driver import Browser
+from harness import LONG, Dev, Resp, case, equal, expect, http_get, main, resp, wait_until
+
+MARKUP = "<img src=x onerror=\"document.title='broken'\"><script>alert(1)</script>"
+dev = Dev(3, options=["--", "--slow-log-us", "1"])
+
+
+@functools.cache
+def start():
+    browser = Browser()
+    dev.start()
+    with Resp(dev.resp(1)) as client:
+        client.command("MSET", *(word for i in range(60) for word in (f"user:{i}", i)))
+        client.command("SET", "greeting", "hello", "EX", 3600)
+        client.command("SET", "long", "".join(f"{i:08}" for i in range(5000)))
+        client.command("SET", "binary", b"\xff\x00a\\b\r\n")
+        client.command("SET", MARKUP, MARKUP)
+        client.command("HSET", "markup", MARKUP, MARKUP)
+        client.command("RPUSH", "list", *["same"] * 60)
+        client.command("SADD", "set", *range(60))
+        client.command("HSET", "hash", *(word for i in range(60) for word in (i, "v")))
+        client.command("ZADD", "zset", *(word for i in range(60) for word in (i, i)))
+        for i in range(60):
+            client.command("XADD", "stream", f"{i + 1}-0", "n", i)
+    browser.open(url(1))
+    return browser
+
+
+def url(node):
+    return f"http://127.0.0.1:{dev.http(node)}/"
+
+
+def ask(*words):
+    return resp(dev.resp(1), *words)
+
+
+def shard_of(keyspace):
+    return next(one["id"] for one in dev.status(1)["shards"] if one["keyspace"] == keyspace)
+
+
+def wait_for_all_nodes(browser):
+    wait_until(lambda: all(dev.is_ready(node) for node in dev.all_nodes()), 30, "all are ready")
+    browser.look(where=".tools", text="Healthy")
+
+
+@case("any bytes come back from their text, and percentiles are right")
+def codecs():
+    pieces = [bytes([byte]) for byte in b"\\x0%aF \n\t\r\0\x7f\x80\xc3\xe2\xed\xf4\xff"]
+    pieces += [text.encode() for text in "é€😀\u202e\ufeff\x85"]
+    start().bytes_round_trip([
+        base64.b64encode(b"".join(random.choices(pieces, k=random.randrange(9)))).decode()
+        for _ in range(2000)])
+    start().percentiles()
+
+
+@case("every view shows the cluster, passes axe, and fits a phone")
+def views():
+    browser = start()
+    browser.look(text="3/3 nodes.*May still fail1 node")
+    browser.every_node_answers(3)
+    browser.look(text="Access: the cluster is open")
+    browser.look(text="Slow log.*XADD")
+    browser.audit(LONG)
+    browser.look(view="topology", text="slots 0–1023")
+    browser.cells(kind="leader", count=16)
+    equal(browser.locate("user:42")[0], str(ask("CLUSTER", "KEYSLOT", "user:42")))
+    browser.audit(LONG)
+    browser.look(view="raft", text="won term")
+    browser.audit(LONG)
+    browser.look(view="keys?key=zset", text="60 members.*3 of 3 agree")
+    browser.audit(LONG)
+    browser.set_up_lab()
+    browser.audit(LONG)
+    equal(browser.hosts_requested(), ["127.0.0.1"])
+
+
+@case("a search finds all keys, and every type is read to its end in pages", long_only=True)
+def paging():
+    browser = start()
+    equal(sorted(browser.find_all("user:*")), sorted(f"user:{i}" for i in range(60)))
+    for key in ("list", "set", "hash", "zset"):
+        equal(sorted(map(int, browser.read_elements(key))), list(range(60)), key)
+    equal(browser.read_elements("stream"), [f"{i + 1}-0" for i in range(60)])
+    equal(browser.read_string("long").encode(), ask("GET", "long"))
+
+
+@case("keys are created, edited and deleted, and an edit changes no other byte", long_only=True)
+def editing():
+    change = start().change
+    change(key="binary", opens="Edit value", action="Save")
+    equal(ask("GET", "binary"), b"\xff\x00a\\b\r\n")
+    change(key="binary", opens="Set TTL", action="Save", fields={"Seconds": "-1"}, error="positive")
+    change(key="binary", opens="Set TTL", action="Save", fields={"Seconds": "5000"})
+    expect(4000 < ask("TTL", "binary") <= 5000)
+    change(key="list", opens="Edit 1", action="Save", fields={"Element": "other"})
+    change(key="list", opens="Remove 2", action="Remove")
+    equal((ask("LRANGE", "list", 0, 2), ask("LLEN", "list")), ([b"same", b"other", b"same"], 59))
+    change(key="zset", opens="Edit 3", action="Save", fields={"Score": "x"}, error="float")
+    change(key="set", opens="Delete key", action="Delete")
+    start().look(text="This key does not exist")
+    equal(ask("EXISTS", "set"), 0)
+    start().create(type="zset", fields={"Key": "scores", "Member": "ann", "Score": "7"})
+    equal(ask("ZSCORE", "scores", "ann"), b"7")
+    change(key="probe", keyspace="lab-leaderless", opens="Set TTL", action="Save",
+           fields={"Seconds": "5000"})
+    start().look(text="TTL1 h 23 min")
+
+
+@case("a key that contains markup stays text")
+def markup():
+    start().markup_stays_text(markup=MARKUP, hash="markup")
+    equal(start().step("policyRefusesMarkup", None)["result"], "TypeError")
+
+
+@case("a value is found and edited by keyboard alone, and keeps its TTL")
+def keyboard():
+    start().open(url(1))
+    start().edit_by_keyboard(key="greeting", value="typed")
+    equal(ask("GET", "greeting"), b"typed")
+    expect(ask("TTL", "greeting") > 0)
+
+
+@case("the leader that served the page is killed: the next one shows, and no write is lost")
+def failover():
+    browser = start()
+    browser.look(view="lab", text="Start writing")
+    old = browser.leader(None)
+    browser.open(url(old) + "#/lab")
+    browser.faults = True
+    browser.press("Start writing")
+    browser.counters(Acknowledged=3)
+    browser.see_from(old)
+    browser.fault(action="Kill", node=old, state="killed")
+    new = browser.leader(old)
+    browser.look(text=f"Node {old} stopped answering")
+    before = browser.counters(Unknown=1)
+    after = browser.counters(Checked=before["Acknowledged"] + 3)
+    equal(after["Lost"], 0)
+    browser.look(view="overview", text="Degraded.*May still fail0 nodes")
+    browser.look(view="topology", text="Nodes by shards")
+    browser.cells(kind="down", count=16)
+    browser.fault(action="Start", node=old, state="running")
+    browser.press("Stop writing")
+    wait_for_all_nodes(browser)
+    browser.look(view=f"raft?shard={shard_of('lab-raft')}", text=f"Node {new} won term")
+
+
+@case("the workload counts an acknowledged write that disappears")
+def lost_write():
+    keys = json.loads(http_get(dev.http(1), "/v1/lab-raft?prefix=run:&limit=1000")[2])["keys"]
+    for key in keys:
+        http_get(dev.http(1), f"/v1/lab-raft/{key}", method="DELETE")
+    expect(start().counters(Lost=1)["Lost"] <= len(keys))
+
+
+@case("partition, diverge, heal, converge")
+def partition():
+    browser = start()
+    browser.fault(action="Cut off", node=3, state="cut off")
+    browser.see_from(3)
+    browser.look(where="[role=alert]", text="No quorum")
+    browser.write_probe(engine="raft", node=1, value="majority")
+    browser.reads(node=1, answers=["majority"] * 3)
+    browser.reads(node=3, answers=["refused", "refused", "apple stale"])
+    browser.write_probe(engine="raft", node=3, value="minority", fails=True)
+    browser.write_probe(engine="leaderless", node=1, value="left")
+    browser.write_probe(engine="leaderless", node=3, value="right")
+    browser.reads(node=1, answers=["refused", "left", "refused", "left"])
+    browser.reads(node=3, answers=["refused", "refused", "right", "right"])
+    browser.look(view="keys?keyspace=lab-leaderless&key=probe",
+                 text="copies differ.*left.*left.*right")
+    shard = f"raft?shard={shard_of('lab-leaderless')}"
+    browser.look(view=shard, text="Backlog for node 31 write")
+    browser.look(view="lab", text="Partition: 1, 2 \\| 3")
+    browser.press("Heal")
+    browser.reads(node=3, answers=["majority"] * 3)
+    browser.look(view="keys?keyspace=lab-leaderless&key=probe",
+                 text="3 of 3 agree.*right.*right.*right")
+    browser.look(view=shard, text="probeNode 3Node 1left")
+    wait_for_all_nodes(browser)
+
+
+@case("when no node answers the page is stale, and the lab can still resume them", long_only=True)
+def stale():
+    browser = start()
+    for node in dev.all_nodes():
+        browser.fault(action="Pause", node=node, state="paused")
+    browser.look(text="This page is stale")
+    for node in dev.all_nodes():
+        browser.fault(action="Resume", node=node, state="running")
+    wait_for_all_nodes(browser)
+
+
+@case("users log in, and a read-only user cannot write")
+def users():
+    browser = start()
+    with Resp(dev.resp(1)) as client:
+        client.ok("ACL", "SETUSER", "root", "on", ">secret", "~*", "+@all")
+        client.ok("ACL", "SETUSER", "reader", "on", ">pässword", "~user:*", "+@read")
+        client.command("ACL", "SETUSER", "default", "off")
+    browser.look(text="Log in to Quorate")
+    browser.open(url(1))
+    browser.log_in(user="reader", password="wrong", error="username-password")
+    browser.audit(False)
+    browser.log_in(user="reader", password="pässword")
+    browser.look(where=".keys", text="user:")
+    browser.look(view="keys?key=user:7", text="Typestring")
+    expect(browser.cannot_write("user:7")["results"][0]["error"].startswith("NOPERM"))
+    browser.look(view="keys?key=greeting", text="NOPERM")
+    browser.look(view="overview", text="No permission")
+    browser.press("Log out reader")
+    browser.log_in(user="root", password="secret")
+    browser.every_node_answers(3)
+    browser.look(view="keys?key=user:7", where=".value-box", text="^7$")
+
+
+if __name__ == "__main__":
+    main()
