@@ -1,5 +1,6 @@
 #include "cli/shell/shell.h"
 
+#include "base/check.h"
 #include "base/err.h"
 #include "base/glob.h"
 #include "base/limits.h"
@@ -247,6 +248,7 @@ static struct bytes ask_keyspaces(struct talk *talk)
     if (talk->is_in_multi || (talk->connection == NULL && !connect_again(talk))) {
         return bytes_of(NULL, 0);
     }
+    Q_CHECK(talk->connection != NULL);
     if (resp_connection_ask(talk->connection, words, 2, talk->shell->timeout_ms) != Q_OK) {
         hang_up(talk);
         return bytes_of(NULL, 0);
