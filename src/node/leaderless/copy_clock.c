@@ -141,9 +141,10 @@ static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
     add_clock(&clocks, copies->time_ahead_ms);
     add_peers(node, true, &clocks);
     int64_t change_ms = median(&clocks) - copies->time_ahead_ms;
-    if (clocks.count > copies->stable.count / 2 &&
+    if (clocks.count >= copies->stable.count &&
         clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS) {
-        node->copies->copy_time.is_stepping = false; /* All that are heard have followed. */
+        /* A majority is not enough: some of it may restart before they have stored the step. */
+        node->copies->copy_time.is_stepping = false;
     }
     if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS) {
         /* Whoever hears nobody must not go away from the others. */

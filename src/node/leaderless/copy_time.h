@@ -20,7 +20,7 @@ struct copy_time {
     uint64_t saved_lead_ms; /* As the log has it. */
     uint64_t off_since_ms;  /* A step or another lead seems due since then; 0 = none does. */
     bool is_recovered;      /* The lead is from the log. */
-    /* This node has stepped, and tells the others to follow until most have: the clocks may be set
+    /* This node has stepped, and tells the others to follow until all have: the clocks may be set
      * back before they see for themselves, and they would refuse its writes for as long. */
     bool is_stepping;
     bool saved_is_stepping;

@@ -135,7 +135,39 @@ TEST(nodes_follow_one_that_has_stepped)
     loose_close();
 }
 
+TEST(a_step_is_announced_until_all_nodes_have_followed)
+{
+    loose_open(5, 5, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    loose_cut_off(4, true);
+    loose_cut_off(5, true);
+    root_run_for(&world, 6000);
+    world.places[2].disk_holds = true;
+    world.places[3].disk_holds = true;
+    copy_time_step(loose_node(1), loose_node(1)->copies->time_ahead_ms + HOUR_MS);
+    root_run_for(&world, 1000);
+    /* Nodes 2 and 3 have followed, and lose that in a power cut. */
+    for (node_id id = 2; id <= 3; id++) {
+        REQUIRE(loose_node(id)->copies->time_ahead_ms >
+                loose_node(4)->copies->time_ahead_ms + 1000);
+        world_crash(&world, id, 0);
+        world.places[id].disk_holds = false;
+    }
+    EXPECT(loose_node(1)->copies->copy_time.is_stepping);
+    root_start(&world, 2);
+    root_start(&world, 3);
+    loose_cut_off(4, false);
+    loose_cut_off(5, false);
+    root_run_for(&world, 5000);
+    expect_time(0, &version);
+    EXPECT(hlc_to_ms((hlc_time)version) > WORLD_WALL_MS + HOUR_MS);
+    EXPECT(!loose_node(1)->copies->copy_time.is_stepping);
+    loose_close();
+}
+
 TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
           CASE(a_key_that_has_expired_stays_gone_when_the_clocks_are_set_back),
           CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
-          CASE(nodes_follow_one_that_has_stepped))
+          CASE(nodes_follow_one_that_has_stepped),
+          CASE(a_step_is_announced_until_all_nodes_have_followed))
