@@ -114,14 +114,12 @@ struct world {
     struct actors actors;
     struct model_client model_clients[MODEL_CLIENTS_MAX];
     struct pubsub pubsub;
-    bool has_loaded_script; /* A teller's SCRIPT LOAD was acknowledged. */
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */
     struct uncommitted uncommitted[SIM_GROUPS_MAX];
     uint32_t closing_next; /* Key whose closing read comes next. */
     uint32_t closing_done;
-    bool is_closed; /* All workloads have made their closing reads: the tally may begin. */
     struct tally tally;
     struct history *history;
     struct timekeeping timekeeping;
@@ -137,6 +135,8 @@ struct world {
     bool selftest_done;
     bool has_handed_over;   /* Leaders from outside the core were asked to, ... */
     bool has_turned_off;    /* ... and were turned off when that did not help. */
+    bool has_loaded_script; /* A teller's SCRIPT LOAD was acknowledged. */
+    bool is_closed;         /* All workloads have made their closing reads: the tally may begin. */
     uint64_t calm_until_us; /* No fault begins before: sim/fault/damage. */
     struct partition_watch partition_watch;
     struct progress progress;
