@@ -528,13 +528,15 @@ TEST(subcommands_for_the_node_are_not_queued)
 {
     struct bench *bench = cluster_bench();
     EXPECT(bench_says(bench, "multi\r\n", "+OK\r\n"));
-    const char *commands[] = {"cluster countkeysinslot 1\r\n", "cluster slots\r\n", "readonly\r\n"};
+    const char *commands[] = {"cluster countkeysinslot 1\r\n", "cluster getkeysinslot 1 1\r\n",
+                              "readonly\r\n"};
     for (size_t i = 0; i < 3; i++) {
         bench_send(bench, commands[i]);
         struct buf *out = session_output(bench->session);
         EXPECT(buf_size(out) > 4 && memcmp(buf_bytes(out).data, "-ERR", 4) == 0);
         buf_clear(out);
     }
+    EXPECT(bench_says(bench, "cluster slots\r\n", "+QUEUED\r\n"));
     EXPECT(bench->node.submitted == 0);
     bench_free(bench);
 }
