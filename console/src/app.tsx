@@ -11,7 +11,7 @@ import { href, route } from "./state/route";
 import { useStore } from "./state/store";
 import { theme, toggleTheme } from "./state/theme";
 import { duration, plural } from "./ui/format";
-import { Badge, Button, Empty, Failure, Notice, Select } from "./ui/widgets";
+import { Badge, Button, Empty, Failure, Notice, type Option, Select } from "./ui/widgets";
 import { Keys } from "./views/keys/keys";
 import { Lab } from "./views/lab/lab";
 import { Overview } from "./views/overview/overview";
@@ -41,17 +41,16 @@ function Tools({ state }: { state: Cluster }) {
   const { session, status, members, error } = state;
   const { isDark } = useStore(theme);
   const health = status && healthOf(status);
+  const sources = members.flatMap((m): Option[] =>
+    m.base === null ? [] : [[m.base, `Node ${m.number}`]],
+  );
+  if (!members.some(({ base }) => base === state.base)) sources.push([state.base, location.host]);
   return (
     <div class="tools">
       {session && error !== undefined && <Badge tone="warn">Stale</Badge>}
       {health && error === undefined && <Badge tone={health.tone}>{health.title}</Badge>}
       {status && (
-        <Select
-          label="Seen from"
-          value={state.base}
-          options={members.flatMap((m) => (m.base === null ? [] : [[m.base, `Node ${m.number}`]]))}
-          onChange={connect}
-        />
+        <Select label="Seen from" value={state.base} options={sources} onChange={connect} />
       )}
       <Button
         kind="quiet"

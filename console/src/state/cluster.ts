@@ -34,7 +34,8 @@ export const cluster = new Store<Cluster>({
   policyIsOld: false,
 });
 
-let homeNode: number | undefined;
+/** The node behind HOME; null once several have answered there, as behind a load balancer. */
+let homeNode: number | null | undefined;
 let sessionAt = 0;
 let leftAt = 0;
 let stop = () => {};
@@ -70,7 +71,9 @@ async function ask(base: string): Promise<Partial<Cluster>> {
   }
   if (!session.info) return { base, session, status: undefined, members: [] };
   const status = await requestJson<Status>(base, "/status", options);
-  if (base === HOME) homeNode = status.self;
+  if (base === HOME && homeNode !== status.self && status.map_version > 0) {
+    homeNode = homeNode === undefined ? status.self : null;
+  }
   const members = status.nodes.map((node) => ({ ...node, base: baseOf(node) }));
   return { base, session, status, members };
 }
