@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/text.h"
 
-/* With more digits, a number times its unit might not fit into 128 bits. */
-#define FRACTION_DIGITS_MAX 12
+/* With more digits, the square of a term's scale would not fit into 64 bits. */
+#define FRACTION_DIGITS_MAX 9
 
 __extension__ typedef unsigned __int128 wide;
 
@@ -86,7 +86,8 @@ static bool take_term(struct bytes *rest, struct term *out_term)
 /* Rounded down. */
 static uint64_t fraction_times(const struct term *term, uint64_t factor)
 {
-    return (uint64_t)((wide)term->fraction * factor / term->scale);
+    return factor / term->scale * term->fraction +
+           factor % term->scale * term->fraction / term->scale;
 }
 
 static wide term_times(const struct term *term, uint64_t factor)
@@ -159,7 +160,7 @@ bool quantity_parse_duration(struct bytes text, uint64_t unit, uint64_t *out_cou
         const uint64_t factor = is_bare ? unit : duration_factor(term.unit);
         /* Units must descend, which also bounds the sum. */
         if (factor == 0 || factor >= last_factor ||
-            (wide)fraction_times(&term, factor) * term.scale != (wide)term.fraction * factor) {
+            factor % term.scale * term.fraction % term.scale != 0) {
             return false;
         }
         us += term_times(&term, factor);
