@@ -1,12 +1,13 @@
 #include "front/http/http_origin.h"
 
+#include "base/address.h"
 #include "front/http/http_answer.h"
 #include "node/health/routing.h"
 
 #include <stdio.h>
 
-/* "scheme://host:port" without scheme and port; `null`, of a page without a home, stays as it is.
- */
+/* "scheme://host:port" without scheme, brackets and port; `null`, of a page without a home, stays
+ * as it is. */
 static struct bytes host_of(struct bytes origin)
 {
     const uint8_t *end = origin.data + origin.size;
@@ -18,11 +19,12 @@ static struct bytes host_of(struct bytes origin)
         }
     }
     const char closer = host < end && *host == '[' ? ']' : ':';
+    host += closer == ']' ? 1 : 0;
     const uint8_t *last = host < end ? memchr(host, closer, (size_t)(end - host)) : NULL;
     return bytes_of(host, (size_t)((last != NULL ? last : end) - host));
 }
 
-/* [v6], or what browsers take for v4: no name has a last part of digits. */
+/* v6, or what browsers take for v4: no name has a last part of digits. */
 static bool is_number(struct bytes host)
 {
     size_t digits = 0;
@@ -30,7 +32,14 @@ static bool is_number(struct bytes host)
            ((host.data[digits] >= '0' && host.data[digits] <= '9') || host.data[digits] == '.')) {
         digits++;
     }
-    return host.size > 0 && (host.data[0] == '[' || digits == host.size);
+    return host.size > 0 && (memchr(host.data, ':', host.size) != NULL || digits == host.size);
+}
+
+static bool is_loopback(struct bytes host)
+{
+    char text[ADDRESS_HOST_SIZE_MAX];
+    const int size = snprintf(text, sizeof text, "%.*s", (int)host.size, (const char *)host.data);
+    return (size_t)size == host.size && host.size < sizeof text && address_names_loopback(text);
 }
 
 static uint8_t lower(uint8_t c)
@@ -119,6 +128,12 @@ static bool is_member(const struct node *node, struct bytes origin)
     return false;
 }
 
+/* A number cannot be rebound: the page is from where the request goes. */
+static bool is_same_number(const struct http_request *request, struct bytes host)
+{
+    return is_number(host) && request->host.size > 0 && is_same_host(host, host_of(request->host));
+}
+
 /* A rebound name gets no further than the certificate. */
 static bool is_same_secure_origin(const struct http_request *request, struct bytes origin)
 {
@@ -164,7 +179,7 @@ bool http_origin_may_change(struct http_session *http)
         return true;
     }
     const struct bytes host = host_of(origin);
-    if (is_number(host) || bytes_equal_word(host, "LOCALHOST") ||
+    if (is_loopback(host) || is_same_number(&http->request, host) ||
         is_own(http->session->front->node, host) || is_member(http->session->front->node, origin) ||
         is_same_secure_origin(&http->request, origin)) {
         return true;

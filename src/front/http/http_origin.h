@@ -12,9 +12,9 @@
 
 #include "front/http/http_session.h"
 
-/* The request may change something: it has no Origin, or one at a numeric address, at localhost, at
- * a host that this node tells clients as its own, at a member's HTTP address, or it is the https://
- * origin that the request is sent to. False: answered. */
+/* The request may change something: it has no Origin, or one at loopback, at the numeric address
+ * that the request is sent to, at a host that this node tells clients as its own, at a member's
+ * HTTP address, or it is the https:// origin that the request is sent to. False: answered. */
 bool http_origin_may_change(struct http_session *http);
 
 /* First, for every request: lets a page of a member read the answer. False: it was a preflight

@@ -197,6 +197,9 @@ TEST(a_page_of_another_host_changes_nothing)
         {"", false},
         {"http://", false},
         {"http://db1.example.evil.example", false},
+        {"http://203.0.113.5", false},
+        {"http://[2001:db8::5]:7481", false},
+        {"http://a", false}, /* The request's Host, but a name can be rebound. */
         {"http://127.0.0.1:7481", true},
         {"http://[::1]:7481", true},
         {"http://localhost:3000", true},
@@ -219,6 +222,18 @@ TEST(a_page_of_another_host_changes_nothing)
         }
         EXPECT(answered(bench, ROWS[i].may_change ? 200 : 403,
                         ROWS[i].may_change ? "done" : "\"error\":\"foreign_origin\""));
+    }
+    static const char *const hosts[] = {"203.0.113.5:7481", "[2001:db8::5]:7481"};
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        const size_t before = node->submitted;
+        (void)snprintf(more, sizeof more,
+                       "PUT /v1/default/a HTTP/1.1\r\nHost: %s\r\nOrigin: http://%s\r\n"
+                       "Content-Length: 0\r\n\r\n",
+                       hosts[i], hosts[i]);
+        bench_send(bench, more);
+        REQUIRE(node->submitted == before + 1);
+        answer_version(bench, "OK", 7);
+        EXPECT(answered(bench, 200, "done"));
     }
     /* It may ask: what it is told is its browser's to judge. */
     EXPECT(asks(bench, "GET /version", "Origin: http://evil.example\r\n\r\n", 200, "version"));
