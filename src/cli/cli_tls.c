@@ -98,6 +98,13 @@ bool cli_tls_is_on(void)
     return state.is_on;
 }
 
+bool cli_tls_is_file_variable(struct bytes name)
+{
+    return bytes_equal(name, bytes_of_text("QUORATE_TLS_CA")) ||
+           bytes_equal(name, bytes_of_text("QUORATE_TLS_CERT")) ||
+           bytes_equal(name, bytes_of_text("QUORATE_TLS_KEY"));
+}
+
 bool cli_tls_transport(const struct transport_tls **out_tls, char *error, size_t error_size)
 {
     if (cli_tls_is_on() && state.tls == NULL) {

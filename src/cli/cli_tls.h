@@ -6,6 +6,7 @@
 #ifndef Q_CLI_CLI_TLS_H
 #define Q_CLI_CLI_TLS_H
 
+#include "base/bytes.h"
 #include "client/transport.h"
 
 /* Ends a sentence about a server that requires TLS. */
@@ -32,6 +33,8 @@ bool cli_tls_configure(const struct cli_tls *settings, char *error, size_t error
  * cluster. */
 void cli_tls_turn_off(void);
 bool cli_tls_is_on(void);
+/* QUORATE_TLS_CA, QUORATE_TLS_CERT or QUORATE_TLS_KEY: `serve` reads the same names. */
+bool cli_tls_is_file_variable(struct bytes name);
 
 /* For connections: *out_tls is NULL without TLS, else borrowed. False as cli_tls_configure. */
 bool cli_tls_transport(const struct transport_tls **out_tls, char *error, size_t error_size);

@@ -84,6 +84,24 @@ def misread_paths():
         contains(err, f"warning: data-dir: '{literal}' exists as it is written")
 
 
+@case("a token is read literally, as in 0.1.0, with a warning if it looks quoted or commented")
+def literal_token():
+    for token, warns in (("abc #1", True), ('"abc"', True), ("'abc", True), ("#abc", False)):
+        code, out, err = serve(config=f"token = {token} ; comment\n".encode())
+        equal(code, 0, err)
+        contains(out, f"\ntoken = {token}  ; ")
+        equal("part of the token" in err, warns, err)
+        expect("abc" not in err, err)
+
+
+@case("a TLS variable of the other commands that overrides the file gets a warning")
+def tls_variables():
+    config = b"tls-ca = file.crt\n"
+    contains(serve(config=config, env={"QUORATE_TLS_CA": "client.crt"})[2],
+             "QUORATE_TLS_CA overrides tls-ca")
+    expect("overrides" not in serve(config=config, env={"QUORATE_TLS_CA": "file.crt"})[2])
+
+
 @case("the configuration may have any encoding, line ends, indentation and case")
 def config_files():
     text = ("# node one\ndata-dir = data\n  zone = a\ntable-memory = 512mb\nlease-reads = True\n"

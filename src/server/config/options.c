@@ -129,6 +129,11 @@ void options_keep_literal_path(struct options *options,
     (void)snprintf(value->text, sizeof value->text, "%s", path);
 }
 
+bool options_is_literal(const struct option_spec *spec)
+{
+    return strcmp(spec->name, "token") == 0;
+}
+
 bool options_append(struct options *options,
                     const struct option_spec *spec,
                     const char *text,
@@ -474,7 +479,8 @@ void options_print(const struct options *options, FILE *out)
             char unused[OPTION_VALUE_SIZE_MAX];
             const bool is_unset = !options_read_value(options, spec, value->text, unused,
                                                       (struct option_error){NULL, 0});
-            const char *quote = setting_quote_for(bytes_of_text(value->text));
+            const char *quote =
+                options_is_literal(spec) ? "" : setting_quote_for(bytes_of_text(value->text));
             (void)fprintf(out, "%s%s = %s%s%s  ; %s\n", is_unset ? "; " : "", spec->name, quote,
                           value->text, quote, value->origin);
         }

@@ -2,6 +2,7 @@
 #include "base/setting_line.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "cli/cli_tls.h"
 #include "cli/text_file.h"
 #include "server/config/options_private.h"
 
@@ -53,6 +54,12 @@ static bool store(struct reading *reading,
         /* A flag or the environment has set it; the value must be sound all the same. */
         const struct option_value kept = options->values[spec - options->table->specs];
         const bool is_sound = options_set(options, spec, value, reading->origin, reading->error);
+        if (is_sound && cli_tls_is_file_variable(bytes_of_text(kept.origin)) &&
+            strcmp(kept.text, options_text(options, spec->name)) != 0) {
+            options_warn(options,
+                         "%s overrides %s of %s; unset it if it is meant for the other commands",
+                         kept.origin, spec->name, reading->origin);
+        }
         options->values[spec - options->table->specs] = kept;
         return is_sound;
     }
@@ -95,6 +102,24 @@ static void explain(const struct reading *reading, const struct setting_line *li
     }
 }
 
+/* The warning does not show the value, which is a secret. */
+static void take_literally(const struct reading *reading,
+                           const struct option_spec *spec,
+                           struct setting_line *line)
+{
+    if (line->kind != SETTING_LINE_VALUE && line->kind != SETTING_LINE_BAD_QUOTE) {
+        return;
+    }
+    if (line->kind == SETTING_LINE_BAD_QUOTE || !bytes_equal(line->value, line->literal)) {
+        options_warn(reading->options,
+                     "%s: quotes, no-break spaces and what follows # are part of the %s; only "
+                     "` ;` begins a comment there",
+                     reading->origin, spec->name);
+    }
+    line->kind = SETTING_LINE_VALUE;
+    line->value = line->literal;
+}
+
 static bool read_line(struct reading *reading, struct bytes text)
 {
     if (text.size > LINE_SIZE_MAX) {
@@ -118,6 +143,9 @@ static bool read_line(struct reading *reading, struct bytes text)
         (spec == NULL || memmem(text.data, text.size, ",name=", strlen(",name=")) != NULL)) {
         line.value = setting_strip_comment(text);
         return store(reading, reading->last, &line);
+    }
+    if (spec != NULL && options_is_literal(spec)) {
+        take_literally(reading, spec, &line);
     }
     if (line.kind != SETTING_LINE_VALUE || spec == NULL || reading->section[0] != '\0') {
         explain(reading, &line, spec != NULL);

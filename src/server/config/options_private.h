@@ -30,6 +30,10 @@ void options_keep_literal_path(struct options *options,
                                const struct option_spec *spec,
                                struct bytes literal);
 
+/* A file gives its value as in release 0.1.0, with quotes and # in it, because clients send the
+ * same bytes. The other texts of that release were refused if they had such characters. */
+bool options_is_literal(const struct option_spec *spec);
+
 /* For an operand too many. True, with the error, if it may be the value of a switch. */
 bool options_refuse_switch_value(const struct options *options, struct option_error error);
 

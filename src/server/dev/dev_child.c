@@ -2,6 +2,8 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/cli_tls.h"
 #include "cli/http_client.h"
 #include "compat/ring/cli/ring_client.h"
 
@@ -57,9 +59,28 @@ static bool write_pid(const struct dev_child *child)
     return fclose(file) == 0 && is_written && rename(fresh, path) == 0;
 }
 
+/* Without the TLS files that a client has for some cluster: `serve` would take them for its own.
+ * The caller frees the array, which borrows its entries. */
+static char **child_environment(void)
+{
+    size_t count = 0;
+    while (environ[count] != NULL) {
+        count++;
+    }
+    char **kept = (char **)heap_alloc((count + 1) * sizeof *kept);
+    size_t kept_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!cli_tls_is_file_variable(bytes_of(environ[i], strcspn(environ[i], "=")))) {
+            kept[kept_count++] = environ[i];
+        }
+    }
+    return kept;
+}
+
 /* In the child, between fork and exec: only async-signal-safe calls. `fds`: input, and where the
  * log goes. */
-static _Noreturn void become(const char *path, char *const *words, const int fds[2], pid_t parent)
+static _Noreturn void become(
+    const char *path, char *const *words, char *const *environment, const int fds[2], pid_t parent)
 {
     /* Ctrl-C goes to the supervisor alone, which then stops us in its own way. */
     (void)setpgid(0, 0);
@@ -71,8 +92,9 @@ static _Noreturn void become(const char *path, char *const *words, const int fds
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     if (dup2(fds[0], 0) >= 0 && dup2(fds[1], 1) >= 0 && dup2(fds[1], 2) >= 0) {
-        (void)execv(path, words);
-        (void)execv("/proc/self/exe", words); /* The file was replaced or removed meanwhile. */
+        (void)execve(path, words, environment);
+        /* The file was replaced or removed meanwhile. */
+        (void)execve("/proc/self/exe", words, environment);
     }
     _exit(1);
 }
@@ -91,11 +113,13 @@ static bool spawn(struct dev_child *child,
     }
     const int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     const pid_t parent = getpid();
+    char **environment = child_environment();
     const pid_t pid = null_fd >= 0 ? fork() : -1;
     if (pid == 0) {
-        become(program, words, (const int[]){null_fd, log_fd}, parent);
+        become(program, words, environment, (const int[]){null_fd, log_fd}, parent);
     }
     const int reason = errno;
+    heap_free((void *)environment);
     (void)close(log_fd);
     if (null_fd >= 0) {
         (void)close(null_fd);
