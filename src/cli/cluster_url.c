@@ -10,8 +10,7 @@ static bool has_login(const struct url *url)
     return url->user[0] != '\0' || url->has_password;
 }
 
-/* NULL, or the contradiction. */
-static const char *merge(struct url *shared, const struct url *entry)
+const char *cluster_url_merge(struct url *shared, const struct url *entry)
 {
     if (entry->protocol != URL_UNSPECIFIED) {
         if (shared->protocol != URL_UNSPECIFIED && shared->is_tls != entry->is_tls) {
@@ -46,7 +45,7 @@ static const char *add(struct cluster_url *url, struct bytes text, enum url_prot
     if (problem == NULL && url->count == CLUSTER_NODES_MAX) {
         problem = "the list is longer than a cluster can be";
     }
-    problem = problem != NULL ? problem : merge(&url->shared, &entry);
+    problem = problem != NULL ? problem : cluster_url_merge(&url->shared, &entry);
     if (problem == NULL) {
         url->nodes[url->count++] = (struct cluster_url_node){
             .protocol = entry.protocol != URL_UNSPECIFIED ? entry.protocol : inherited,

@@ -30,4 +30,7 @@ bool cluster_url_read(const char *text,
                       char *error,
                       size_t error_size);
 
+/* Adds the scheme, login and keyspace of `entry` to `shared`. NULL, or the contradiction. */
+const char *cluster_url_merge(struct url *shared, const struct url *entry);
+
 #endif

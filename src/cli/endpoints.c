@@ -2,6 +2,7 @@
 
 #include "base/address.h"
 #include "base/err.h"
+#include "cli/cli_tls.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
 #include "cli/resp_connection.h"
@@ -10,9 +11,12 @@
 #define NO_CLUSTER     "0000000000000000"
 #define CANDIDATES_MAX 12
 
+enum source { SOURCE_GUESSED, SOURCE_KNOWN };
+
 /* Addresses to try, the most likely one first. */
 struct candidates {
     char addresses[CANDIDATES_MAX][ENDPOINT_SIZE];
+    bool is_known[CANDIDATES_MAX];
     size_t count;
 };
 
@@ -33,20 +37,68 @@ static struct address split(const char *text)
     return address;
 }
 
-/* Unless the port is none, or the address is there already. */
-static void add_candidate(struct candidates *candidates, const char *host, int64_t port)
+/* Unless the port is none. An address is listed once. */
+static void add_candidate(struct candidates *candidates,
+                          const char *host,
+                          int64_t port,
+                          enum source source)
 {
     if (port <= 0 || port > UINT16_MAX || candidates->count == CANDIDATES_MAX) {
         return;
     }
     char *address = candidates->addresses[candidates->count];
     join(address, host, (uint16_t)port);
-    for (size_t i = 0; i < candidates->count; i++) {
-        if (strcmp(candidates->addresses[i], address) == 0) {
-            return;
-        }
+    size_t place = 0;
+    while (strcmp(candidates->addresses[place], address) != 0) {
+        place++;
     }
-    candidates->count++;
+    candidates->is_known[place] = candidates->is_known[place] || source == SOURCE_KNOWN;
+    candidates->count += place == candidates->count ? 1 : 0;
+}
+
+/* A loopback address means the node's machine. That is this one only if the node was reached at
+ * loopback, and at a port of its own instead of through a tunnel. */
+static enum source source_of_advertised(const struct address *advertised,
+                                        const struct address *given,
+                                        bool is_own_port)
+{
+    const bool is_local = address_names_loopback(given->host) && is_own_port;
+    return is_local || !address_names_loopback(advertised->host) ? SOURCE_KNOWN : SOURCE_GUESSED;
+}
+
+static bool has_unprotected_login(void)
+{
+    struct bytes words[3];
+    return credentials_command(words) && !cli_tls_is_on();
+}
+
+/* True: the login is suspended until end_visit. */
+static bool begin_visit(const struct candidates *candidates, size_t place)
+{
+    const bool withholds = !candidates->is_known[place] && has_unprotected_login();
+    if (withholds) {
+        credentials_suspend(true);
+    }
+    return withholds;
+}
+
+/* `failure` is NULL, or why the candidate gave no id. If it wants the login that was withheld,
+ * `out_reason` says so. */
+static void end_visit(bool withheld,
+                      const char *address,
+                      const char *failure,
+                      char out_reason[ENDPOINT_ERROR_SIZE])
+{
+    if (!withheld) {
+        return;
+    }
+    credentials_suspend(false);
+    if (failure != NULL && strstr(failure, CREDENTIALS_HINT) != NULL) {
+        (void)snprintf(out_reason, ENDPOINT_ERROR_SIZE,
+                       "%.280s wants a login, which was not sent: the address is a guess, and "
+                       "there is no TLS",
+                       address);
+    }
 }
 
 static bool is_zero(struct bytes info, const char *field)
@@ -130,18 +182,24 @@ static void list_resp_candidates(const json_t *status,
     const char *host = flags->host != NULL ? flags->host : given.host;
     const json_t *listeners = json_object_get(status, "listeners");
     const json_t *node = cluster_node(status, cluster_number(status, "self"));
-    add_candidate(out, host, flags->port);
+    const json_t *addresses = json_object_get(node, "addresses");
+    const struct address own = split(json_string_value(json_object_get(addresses, "http")));
+    add_candidate(out, host, flags->port, SOURCE_KNOWN);
     for (size_t i = 0; i < json_array_size(listeners) && flags->port == 0; i++) {
         char name[24];
         const json_t *listener = json_array_get(listeners, i);
-        const struct address advertised = split(json_string_value(json_object_get(
-            json_object_get(node, "addresses"), cluster_field(listener, "name", name))));
-        add_candidate(out, host, cluster_number(listener, "port"));
-        add_candidate(out, flags->host != NULL ? host : advertised.host, advertised.port);
+        const struct address advertised = split(
+            json_string_value(json_object_get(addresses, cluster_field(listener, "name", name))));
+        const bool is_elsewhere = flags->host != NULL && strcmp(host, advertised.host) != 0;
+        add_candidate(out, host, cluster_number(listener, "port"), SOURCE_GUESSED);
+        add_candidate(out, is_elsewhere ? host : advertised.host, advertised.port,
+                      is_elsewhere
+                          ? SOURCE_GUESSED
+                          : source_of_advertised(&advertised, &given, own.port == given.port));
     }
     if (flags->tries_local) { /* As in 0.1.0, which is right behind a tunnel. */
         add_candidate(out, flags->host != NULL ? host : LOCAL_HOST,
-                      flags->port != 0 ? flags->port : PORT_RESP);
+                      flags->port != 0 ? flags->port : PORT_RESP, SOURCE_KNOWN);
     }
 }
 
@@ -163,8 +221,11 @@ bool endpoints_from_http(const char *http,
     char first_reason[ENDPOINT_ERROR_SIZE] = "it does not serve Redis clients";
     for (size_t i = 0; i < candidates.count; i++) {
         char *reason = i == 0 ? first_reason : error;
-        if (endpoints_identify(candidates.addresses[i], timeout_ms, out_endpoints, reason) !=
-            Q_OK) {
+        const bool withheld = begin_visit(&candidates, i);
+        const int result =
+            endpoints_identify(candidates.addresses[i], timeout_ms, out_endpoints, reason);
+        end_visit(withheld, candidates.addresses[i], result != Q_OK ? reason : NULL, first_reason);
+        if (result != Q_OK) {
             continue;
         }
         if (strcmp(out_endpoints->cluster_id, id) == 0) {
@@ -183,6 +244,46 @@ bool endpoints_from_http(const char *http,
 
 /* ---- from RESP to HTTP ---- */
 
+/* Whether the node at `resp` itself listens at the port of that address. */
+static bool is_own_resp_port(const char *resp, int timeout_ms)
+{
+    char error[ENDPOINT_ERROR_SIZE];
+    struct resp_connection *connection = NULL;
+    if (resp_connection_open(resp, "0", timeout_ms, &connection, error, sizeof error) != Q_OK) {
+        return false;
+    }
+    char own[24];
+    char shared[24];
+    (void)snprintf(own, sizeof own, ",port=%u,", (unsigned)split(resp).port);
+    (void)snprintf(shared, sizeof shared, ",shared_port=%u\r", (unsigned)split(resp).port);
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("listeners")};
+    const bool is_answered = resp_connection_ask(connection, words, 2, timeout_ms) == Q_OK;
+    const struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
+    const bool is_own =
+        info.size > 0 && (memmem(info.data, info.size, own, strlen(own)) != NULL ||
+                          memmem(info.data, info.size, shared, strlen(shared)) != NULL);
+    resp_connection_free(connection);
+    return is_own;
+}
+
+static void list_http_candidates(const struct endpoints *endpoints,
+                                 bool tries_local,
+                                 int timeout_ms,
+                                 struct candidates *out)
+{
+    const struct address given = split(endpoints->resp);
+    const struct address advertised = split(endpoints->http);
+    const bool is_own_port = has_unprotected_login() && address_names_loopback(advertised.host) &&
+                             is_own_resp_port(endpoints->resp, timeout_ms);
+    add_candidate(out, given.host, advertised.port, SOURCE_GUESSED);
+    add_candidate(out, advertised.host, advertised.port,
+                  source_of_advertised(&advertised, &given, is_own_port));
+    /* Behind port mappings, and for 0.1.0: by default the HTTP port follows the RESP port. */
+    add_candidate(out, given.host, given.port + 1, SOURCE_GUESSED);
+    add_candidate(out, given.host, PORT_HTTP, SOURCE_GUESSED);
+    add_candidate(out, LOCAL_HOST, tries_local ? PORT_HTTP : 0, SOURCE_KNOWN);
+}
+
 static bool find_http(const char *resp,
                       bool tries_local,
                       int timeout_ms,
@@ -192,19 +293,14 @@ static bool find_http(const char *resp,
     if (endpoints_identify(resp, timeout_ms, endpoints, error) != Q_OK) {
         return false;
     }
-    const struct address given = split(resp);
-    const struct address advertised = split(endpoints->http);
     struct candidates candidates = {0};
-    add_candidate(&candidates, given.host, advertised.port);
-    add_candidate(&candidates, advertised.host, advertised.port);
-    /* Behind port mappings, and for 0.1.0: by default the HTTP port follows the RESP port. */
-    add_candidate(&candidates, given.host, given.port + 1);
-    add_candidate(&candidates, given.host, PORT_HTTP);
-    add_candidate(&candidates, LOCAL_HOST, tries_local ? PORT_HTTP : 0);
+    list_http_candidates(endpoints, tries_local, timeout_ms, &candidates);
     char first_reason[ENDPOINT_ERROR_SIZE] = "";
     for (size_t i = 0; i < candidates.count; i++) {
         char *reason = i == 0 ? first_reason : error;
+        const bool withheld = begin_visit(&candidates, i);
         json_t *status = endpoints_status(candidates.addresses[i], timeout_ms, reason);
+        end_visit(withheld, candidates.addresses[i], status == NULL ? reason : NULL, first_reason);
         if (status == NULL) {
             continue;
         }

@@ -2,6 +2,9 @@
  *
  * An address that the user did not give is derived from the other one, never taken from a default
  * alone. Both are then asked for their cluster id, and nothing else is sent until the ids agree.
+ *
+ * Without TLS anybody may listen at an address that is only guessed, so it is asked without the
+ * login. No guesses are: what the user gave, what the node advertises, and the defaults of 0.1.0.
  */
 #ifndef Q_CLI_ENDPOINTS_H
 #define Q_CLI_ENDPOINTS_H

@@ -50,6 +50,7 @@ const char *moved_rule_text(enum moved_rule rule);
 struct front_listener {
     char name[LISTENER_NAME_SIZE];
     uint16_t port;
+    uint16_t shared_port; /* Of a process with cells, which deals connections out; else 0. */
     enum moved_rule moved;
     bool ignores_trailing;  /* trailing-options=off. */
     bool is_standalone;     /* mode=standalone. */

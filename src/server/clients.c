@@ -326,6 +326,9 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         door->front->shows_two_masters = server->config.has_default_shards;
         door->front->ignores_trailing = config->ignores_trailing;
         (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
+        if (server->endpoint != NULL) {
+            door->front->shared_port = server->place.process->listeners[i].listen.port;
+        }
         int result = open_shared(server, i, error, error_size);
         if (result == Q_OK) {
             result = open_door(server, door, &config->listen, error, error_size);

@@ -106,6 +106,38 @@ def slow_subcommands():
     equal((code, out), (0, "PONG\n"), err)
 
 
+@case("an address without a scheme has the TLS of QUORATE_URL, or of restore's other address")
+def inherited_tls():
+    resp_at, http_at = f"127.0.0.1:{cluster().resp(1)}", f"127.0.0.1:{dev.http(1)}"
+    # It leaves the scheme as the only reason for TLS.
+    off = {"QUORATE_TLS": "false"}
+    for words in (["status", "--http", http_at], ["status", "--url", http_at],
+                  ["put", "k", "v", "--host", resp_at]):
+        code, _, err = quorate(*words, **off)
+        equal(code, 0, err)
+    for words in (["--http", f"http://{http_at}"], ["--http", http_at, "--tls=false"]):
+        contains(quorate("status", *words)[2], "requires TLS")
+    backup = new_directory() / "backup"
+    succeeds("backup", backup, "--keyspace", "default")
+    restore = ["restore", backup, "--host", f"rediss://{resp_at}", "--http"]
+    contains(quorate(*restore, http_at, QUORATE_URL="", **off)[2], "into a new cluster")
+    contains(quorate(*restore, f"http://{http_at}")[2], "use TLS or none")
+
+
+@case("the nodes of quorate dev do not take the TLS files of a client from the environment")
+def dev_ignores_client_files():
+    plain = Dev(1)
+    cert, key = other.pair("client")
+    plain.process = Process([QUORATE, "dev", "--nodes", 1, "--dir", plain.directory / "data",
+                             "--base-port", plain.base, "--", "--shards", 1],
+                            plain.directory, "dev",
+                            env={"QUORATE_TLS_CA": str(other.ca), "QUORATE_TLS_CERT": str(cert),
+                                 "QUORATE_TLS_KEY": str(key)})
+    plain.wait_ready()
+    equal(http_get(plain.http(1), "/livez")[0], 200)
+    plain.process.stop()
+
+
 @case("a subcommand says why it has no TLS connection")
 def subcommand_errors():
     resp_port, http_port = cluster().resp(1), dev.http(1)

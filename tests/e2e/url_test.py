@@ -2,9 +2,12 @@
 # takes: 10 s
 """`--url` and QUORATE_URL: one way to name a cluster, and keyspaces by name or number."""
 import json
+import select
 import signal
 import socket
+import socketserver
 import subprocess
+import threading
 
 from harness import (QUORATE, Process, Resp, Serve, answers_ping, case, contains, equal, expect,
                      free_base_port, main, need, new_directory, resp, run, wait_until)
@@ -27,6 +30,27 @@ def cli(*words, code=0, url=None, stdin=b"", **env):
     got, out, err = run([QUORATE, *words], env=env, stdin=stdin)
     equal(got, code, f"{words}: {out}{err}")
     return out if code == 0 else err
+
+
+class Tunnel(socketserver.ThreadingTCPServer):
+    """Forwards a port, as `ssh -L` does, and keeps what clients send."""
+    allow_reuse_address = daemon_threads = True
+
+    def __init__(self, port, target):
+        super().__init__(("127.0.0.1", port), None)
+        self.target = target
+        self.sent = b""
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def finish_request(self, request, client_address):
+        with socket.create_connection(("127.0.0.1", self.target)) as node:
+            while data := (side := select.select([request, node], [], [])[0][0]).recv(65536):
+                self.sent += data if side is request else b""
+                (node if side is request else request).sendall(data)
+
+    def __exit__(self, *ignored):
+        self.shutdown()
+        self.server_close()
 
 
 def asked_node(*words, **env):
@@ -181,6 +205,21 @@ def login():
     contains(cli("get", "k", url=url, code=1), "QUORATE_PASSWORD")
     contains(cli("get", "k", url=f"redis://app:x@127.0.0.1:{cluster.resp(1)},{redis(2)}", code=1),
              "WRONGPASS")
+
+
+@case("behind a tunnel, the password goes to no port that was only guessed")
+def guessed_ports():
+    login = {"QUORATE_USER": "app", "QUORATE_PASSWORD": "p@ss,w"}
+    base = free_base_port(1)
+    with Tunnel(base, cluster.resp(1)) as to_resp, Tunnel(base + 1, cluster.http(1)) as to_http:
+        contains(cli("status", url=f"redis://127.0.0.1:{base}", code=1, **login), "was not sent")
+        expect(b"p@ss,w" in to_resp.sent)
+        expect(b"GET /status" in to_http.sent and b"Authorization" not in to_http.sent)
+        contains(cli("get", "k", url=f"http://127.0.0.1:{base + 1}", code=1, **login),
+                 "was not sent")
+        # A guess is still good when it shows its cluster without a login.
+        cli("user", "set", "default", "on nopass +info", url=http(1), **login)
+        equal(asked_node(url=f"redis://127.0.0.1:{base}", **login), 1)
 
 
 if __name__ == "__main__":

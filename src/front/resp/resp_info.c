@@ -217,11 +217,15 @@ static void info_listeners(struct buf *out, const struct report *report)
         const struct front_listener *listener = &report->front->listeners[i];
         buf_append_format(out,
                           "listener%zu:name=%s,port=%u,moved=%s,requests=%llu,forwarded=%llu,"
-                          "moved_answers=%llu\r\n",
+                          "moved_answers=%llu",
                           i, listener->name, (unsigned)listener->port,
                           moved_rule_text(listener->moved), (unsigned long long)listener->requests,
                           (unsigned long long)listener->forwarded,
                           (unsigned long long)listener->moved_answers);
+        if (listener->shared_port != 0) {
+            buf_append_format(out, ",shared_port=%u", (unsigned)listener->shared_port);
+        }
+        buf_append_text(out, "\r\n");
     }
 }
 

@@ -9,9 +9,9 @@
 #include "server/config/options_private.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-#define URL_VARIABLE "QUORATE_URL"
-#define ERROR_SIZE   600
+#define ERROR_SIZE 600
 
 /* Where the addresses come from. */
 struct source {
@@ -126,6 +126,25 @@ static bool use_keyspace(struct options *options, const struct url *url, char er
     return false;
 }
 
+/* By its text, so that a mistake elsewhere in the variable does not turn TLS off. */
+static bool variable_has_tls(const struct options *options)
+{
+    const char *text = options_variable(options, URL_VARIABLE);
+    return text != NULL &&
+           (strcasestr(text, "https://") != NULL || strcasestr(text, "rediss://") != NULL);
+}
+
+/* `restore` takes --host beside --http: one cluster, with one login and one use of TLS. */
+static const char *merge_host(const struct options *options, struct url *shared)
+{
+    struct url host;
+    if (!cluster_options_has(options, "http") || !cluster_options_has(options, "host") ||
+        url_read(bytes_of_text(options_text(options, "host")), &host) != NULL) {
+        return NULL;
+    }
+    return cluster_url_merge(shared, &host);
+}
+
 /* A scheme wins over the variables; a flag must agree with it. */
 static bool use_tls(const struct options *options, const struct url *url, char error[ERROR_SIZE])
 {
@@ -147,6 +166,8 @@ static bool use_tls(const struct options *options, const struct url *url, char e
             return false;
         }
         tls.use = by_scheme;
+    } else if (tls.use == CLI_TLS_AUTO && variable_has_tls(options)) {
+        tls.use = CLI_TLS_ON;
     }
     return cli_tls_configure(&tls, error, ERROR_SIZE);
 }
@@ -174,6 +195,11 @@ static bool read_all(struct options *options, const char *operand, struct cluste
     if (source.is_host ? !read_host(options, source.text, url, error)
                        : !cluster_url_read(source.text, source.protocol, url, error, ERROR_SIZE)) {
         complain(options, source.name, error);
+        return false;
+    }
+    const char *contradiction = merge_host(options, &url->shared);
+    if (contradiction != NULL) {
+        complain(options, "--host contradicts --http", contradiction);
         return false;
     }
     if (!use_keyspace(options, &url->shared, error)) {
