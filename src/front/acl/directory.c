@@ -82,11 +82,10 @@ static void follow(struct directory *directory, const struct cluster_map *map)
         review(s, was_anonymous);
     }
     heap_free(before);
-    const struct user *anonymous = directory->anonymous;
-    if (directory->initial != NULL && anonymous != NULL && anonymous->is_admin) {
+    if (directory->initial != NULL && directory->anonymous != NULL) {
         log_event(LOG_WARN, "cluster_open", "reason=\"%s\"",
-                  "the user default may do everything without a password; --admin-password-file "
-                  "counts only while a cluster has no users: run quorate user set default off");
+                  "the user default was set to need no password, so clients that do not log in "
+                  "have its permissions; quorate user set default off closes the cluster");
     }
 }
 

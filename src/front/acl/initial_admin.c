@@ -9,7 +9,8 @@
 #include "node/map/map_change.h"
 
 /* Before a proposal is repeated for the same version of the users. */
-#define RETRY_MS 250
+#define RETRY_MS         250
+#define RETRY_REFUSED_MS 10000
 
 struct initial_admin {
     struct directory *directory;
@@ -35,10 +36,37 @@ static void on_proposed(struct map_change *proposal)
 {
     struct initial_admin *initial = proposal->owner;
     initial->is_proposing = false;
-    initial->retry_at_ms = directory_now_ms(initial->directory) + RETRY_MS;
+    const bool is_refused = proposal->result == Q_EINVAL;
+    initial->retry_at_ms =
+        directory_now_ms(initial->directory) + (is_refused ? RETRY_REFUSED_MS : RETRY_MS);
+    if (is_refused) {
+        log_event(LOG_WARN, "admin_refused", "reason=\"%s\"", proposal->text);
+    }
     if (proposal->result == Q_OK && initial->proposes_admin) {
         log_event(LOG_INFO, "admin_created", "user=%s", USER_ADMIN);
     }
+}
+
+static bool has_user(const struct cluster_map *map, const char *name)
+{
+    for (size_t i = 0; i < map->user_count; i++) {
+        if (strcmp(map->users[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An `admin` that exists is replaced only if nobody could change users once `default` is off. */
+static bool lacks_admin(const struct cluster_map *map)
+{
+    bool has_able_user = false;
+    for (size_t i = 0; i < map->user_count; i++) {
+        struct user user;
+        user_init(&user, &map->users[i]);
+        has_able_user = has_able_user || user_can_change_users(&user);
+    }
+    return !has_able_user || !has_user(map, USER_ADMIN);
 }
 
 static void propose(struct initial_admin *initial, const struct cluster_map *map)
@@ -47,7 +75,7 @@ static void propose(struct initial_admin *initial, const struct cluster_map *map
     struct cluster_command command = {.kind = CLUSTER_COMMAND_SET_USER,
                                       .made_for = map->users_changed,
                                       .user = initial->admin.record};
-    initial->proposes_admin = map->user_count > 0;
+    initial->proposes_admin = map->user_count > 0 && lacks_admin(map);
     if (!initial->proposes_admin) {
         command.user = rules_new_user(bytes_of_text(USER_DEFAULT));
         command.user.salt = hasher->new_salt(hasher->context);
@@ -85,9 +113,8 @@ void initial_admin_free(struct initial_admin *initial)
 
 bool initial_admin_is_needed(const struct cluster_map *map)
 {
-    return map == NULL || map->user_count == 0 ||
-           (map->user_count == 1 && !map->users[0].is_enabled &&
-            strcmp(map->users[0].name, USER_DEFAULT) == 0);
+    return map == NULL || !has_user(map, USER_DEFAULT) ||
+           (map->user_count == 1 && !map->users[0].is_enabled);
 }
 
 void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map)

@@ -8,6 +8,9 @@
  * overwrite a later change. In this order the map is never open with a user in it, and the state
  * between the two steps cannot be reached otherwise: the front refuses a change that leaves no
  * administrator.
+ *
+ * A map that has users, but has never stored `default`, is as open as one without users, and is
+ * treated alike. There `admin` comes first, because storing `default` ends the waiting.
  */
 #ifndef Q_FRONT_ACL_INITIAL_ADMIN_H
 #define Q_FRONT_ACL_INITIAL_ADMIN_H
@@ -24,7 +27,7 @@ struct initial_admin *initial_admin_new(struct directory *directory, struct byte
 /* When the node has stopped and no job of the hasher is left. NULL is fine. */
 void initial_admin_free(struct initial_admin *initial);
 
-/* True when the map, which may be NULL, does not have its first users yet. */
+/* True when the map, which may be NULL, lacks `default` or has only `default off`. */
 bool initial_admin_is_needed(const struct cluster_map *map);
 /* Once in a turn, while it is needed. */
 void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map);

@@ -179,3 +179,9 @@ bool user_includes(const struct user *user, const struct user *other)
     return includes_channels(user, other) && includes_keyspaces(user, other) &&
            command_set_includes(&user->commands, &other->commands);
 }
+
+bool user_can_change_users(const struct user *user)
+{
+    return user->record.is_enabled && user_may_run(user, "acl|setuser") &&
+           (user->record.takes_any_password || user->record.password_count > 0);
+}

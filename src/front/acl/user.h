@@ -36,4 +36,7 @@ bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *k
 /* May surely do all that `other` may. */
 bool user_includes(const struct user *user, const struct user *other);
 
+/* It can log in and run ACL SETUSER. */
+bool user_can_change_users(const struct user *user);
+
 #endif

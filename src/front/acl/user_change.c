@@ -126,21 +126,16 @@ static void on_proposed(struct map_change *proposal)
     change->until_ms = directory_now_ms(change->directory) + MAP_CHANGE_MS_MAX;
 }
 
-static bool can_change_users(const struct user *user)
-{
-    return user->record.is_enabled && user_may_run(user, "acl|setuser") &&
-           (user->record.takes_any_password || user->record.password_count > 0);
-}
-
 /* Users outlive every restart: without one who can change them they would stay so. */
 static bool locks_out(const struct directory *directory, const struct cluster_user *record)
 {
     struct user changed;
     user_init(&changed, record);
-    bool is_any_left = can_change_users(&changed);
+    bool is_any_left = user_can_change_users(&changed);
     for (size_t i = 0; i < directory->user_count; i++) {
         const struct user *other = &directory->users[i];
-        is_any_left |= strcmp(other->record.name, record->name) != 0 && can_change_users(other);
+        is_any_left |=
+            strcmp(other->record.name, record->name) != 0 && user_can_change_users(other);
     }
     return !is_any_left;
 }

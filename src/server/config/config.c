@@ -102,7 +102,8 @@ static const struct option_spec specs[] = {
      "empty: any node certificate of the CAs",
      0, 0, NULL},
     {"admin-password-file", OPTION_PATH, false, "",
-     "file with the first password of the user admin: a cluster without users gets that user, and "
+     "file with the first password of the user admin: a cluster that has never set the user "
+     "default gets that user, and "
      "serves nobody who does not log in; the same on each node",
      0, 0, NULL},
     {"skip-auth", OPTION_SWITCH, false, "false",

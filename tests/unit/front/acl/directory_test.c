@@ -440,6 +440,22 @@ TEST(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone
     end();
 }
 
+TEST(an_existing_admin_keeps_its_password_unless_nobody_could_change_users)
+{
+    for (int is_able = 0; is_able < 2; is_able++) {
+        begin(SESSION_RESP);
+        as_root(is_able ? "ACL SETUSER admin on >old +@all" : "ACL SETUSER admin on >old +get");
+        struct cluster_map *map = bench->node.map;
+        REQUIRE(strcmp(map->users[0].name, "admin") == 0);
+        map->user_count = 1;
+        restart_with_password("file");
+        EXPECT(says("GET k", "-NOAUTH"));
+        EXPECT(says("AUTH admin old", is_able ? "+OK" : "-WRONGPASS"));
+        EXPECT(says("AUTH admin file", is_able ? "-WRONGPASS" : "+OK"));
+        end();
+    }
+}
+
 TEST(channel_rules_limit_publishing_and_subscribing)
 {
     begin(SESSION_RESP);
@@ -467,7 +483,8 @@ TEST(channel_rules_limit_publishing_and_subscribing)
     end();
 }
 
-TEST_MAIN(CASE(channel_rules_limit_publishing_and_subscribing),
+TEST_MAIN(CASE(an_existing_admin_keeps_its_password_unless_nobody_could_change_users),
+          CASE(channel_rules_limit_publishing_and_subscribing),
           CASE(keyspace_rules_need_version_2_and_never_take_the_last_administrator),
           CASE(the_port_of_a_dialect_is_open_until_default_has_keyspace_rules),
           CASE(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone),
