@@ -484,7 +484,8 @@ def restore_one():
         root.ok("SET", "balance", 250)
     contains(restore(code=1), "--keyspace")
     contains(restore("--keyspace", "shop", code=1), "keyspace shop exists")
-    contains(restore("--keyspace", "default", code=1), "holds 2 keys")
+    contains(restore("--keyspace", "default", "--in-place", code=1), "holds 2 keys")
+    contains(restore("--in-place", code=2), "--in-place needs --keyspace")
     contains(restore("--keyspace", "nope", code=1), "default, shop, carts")
     contains(restore("--as", "copy", code=1), "--as needs --keyspace")
     contains(restore("--keyspace", "shop", "--as", "a/b", code=2), "the name of a keyspace")
@@ -505,10 +506,46 @@ def restore_one():
         contains(quorate(ROOT, "restore", files / "shop", "--keyspace", "shop"), "(number 1)")
     with login("root") as root:
         root.ok("FLUSHDB")
-    restore("--keyspace", "default")
+    for words in (["--keyspace", "default"], ["--keyspace", "shop", "--as", "default"]):
+        said = restore(*words, code=1)
+        expect("--as" in said and "--in-place" in said, said)
+    equal(contents(0), (None, []))
+    restore("--keyspace", "default", "--in-place")
     equal([contents(0), contents(1)], [(b"100", [b"a", b"b"]), (b"101", [b"a", b"b"])])
     names = [each["name"] for each in json.loads(ask("root", "GET", "/v1/cluster")[2])["keyspaces"]]
     equal(sorted(names), ["carts", "default", "monday", "old-carts", "shop"])
+
+
+@case("a restore in place that broke off needs the flag again, and says how to get out")
+def restore_in_place_again():
+    words = ["restore", files / "all", "--keyspace", "default"]
+    marker = re.findall(r"restoring-\w+", "\n".join(logged("admin_request")))[-1]
+    quorate(ROOT, "keyspace", "alter", "default", "--rename", marker)
+    with login("root") as root:
+        root.ok("MSET", "balance", 7, "{balance}new", 1)
+        contains(quorate(ROOT, *words, code=1), "--in-place")
+        equal(root.ok("GET", "balance"), b"7")
+        said = quorate(ROOT, *words, "--in-place", code=1)
+        contains(said, "FLUSHDB")
+        contains(said, f"keyspace alter {marker} --rename default")
+        root.ok("FLUSHDB")
+    quorate(ROOT, *words, "--in-place")
+    equal(contents(0), (b"100", [b"a", b"b"]))
+
+
+@case("a copy takes no number that the backup uses, not even while it is filled")
+def copy_number():
+    for name in ("monday", "old-carts"):
+        quorate(ROOT, "keyspace", "drop", name, "--force")
+    numbers = {"low": 16, "high": 9999}
+    for name, number in numbers.items():
+        quorate(ROOT, "keyspace", "create", name, "--number", number, "--shards", 1)
+    quorate(ROOT, "backup", files / "numbered")
+    for name in numbers:
+        quorate(ROOT, "keyspace", "drop", name, "--force")
+    contains(quorate(ROOT, "restore", files / "numbered", "--keyspace", "low", "--as", "copy"),
+             "(number 17)")
+    contains([line for line in logged("admin_request") if "POST" in line][-1], "9998")
 
 
 @case("the file does not bring back a password that was changed")
@@ -519,6 +556,25 @@ def only_initial():
     cluster.wait_ready([1])
     equal(ask("admin", "GET", "/status")[0], 401)
     equal(ask("root", "GET", "/status")[0], 200)
+
+
+@case("the file closes a cluster that has users but has never set default")
+def existing_users():
+    with Serve(1, options=["--shards", "1"]) as old:
+        old.start_all()
+        quorate({}, "user", "set", "app", "on nopass ~* +@all -@admin", at=old)
+        old.processes[1].stop()
+        old.start(1, admin_password_file=password_file)
+        old.wait_ready()
+        equal(refusal(resp(old.resp(1), "SET", "k", 1)), "NOAUTH")
+        with Resp(old.resp(1), WAIT_S) as connection:
+            connection.ok("AUTH", "app", "")
+            connection.ok("SET", "k", 1)
+            connection.ok("AUTH", "admin", PASSWORD)
+            expect("cluster_open" not in old.processes[1].stderr())
+            connection.ok("ACL", "SETUSER", "default", "on", "nopass", "~*", "+get")
+        equal(resp(old.resp(1), "GET", "k"), b"1")
+        wait_until(lambda: "cluster_open" in old.processes[1].stderr(), WAIT_S, "a warning")
 
 
 @case("quorate dev and cells start closed too", long_only=True)
@@ -532,6 +588,10 @@ def dev_and_cells():
             with Resp(port, WAIT_S) as admin:
                 admin.ok("AUTH", "admin", PASSWORD)
                 admin.ok("SET", "k", 1)
+        for words in (["get", "k", "--url", f"http://127.0.0.1:{cells.http(1)}"],
+                      ["status", "--url", f"redis://127.0.0.1:{cells.resp(1)}"]) * 4:
+            code, _, err = run([QUORATE, *words], env=ADMIN)
+            equal(code, 0, err)
 
 
 if __name__ == "__main__":

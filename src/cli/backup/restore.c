@@ -242,6 +242,7 @@ enum cli_exit restore_run(const struct restore_request *request)
         cluster_complain(client, "%s", error);
         return CLI_ERROR;
     }
+    restore.backup_keyspaces = json_incref(json_object_get(restore.manifest, "keyspaces"));
     progress_begin(&restore.progress, client->errors, "restore");
     bool is_done = read_backup(&restore);
     if (is_done && !request->verify_only) {
@@ -252,6 +253,7 @@ enum cli_exit restore_run(const struct restore_request *request)
     if (is_done) {
         print_result(&restore, !request->verify_only);
     }
+    json_decref(restore.backup_keyspaces);
     json_decref(restore.manifest);
     (void)close(restore.directory_fd);
     return is_done ? CLI_OK : CLI_ERROR;

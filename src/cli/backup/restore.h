@@ -26,6 +26,7 @@ struct restore_request {
     const char *rf;       /* Replicas, a number or "all"; empty = as they were. */
     const char *keyspace; /* Name or number in the backup; NULL = all, unless there is `name`. */
     const char *name;     /* That it gets; NULL = its own. */
+    bool is_in_place;     /* A single keyspace may be restored into keyspace 0. */
     bool skips_users;
     bool only_users;
     bool verify_only; /* Looks at the files and at no cluster. */
@@ -51,8 +52,9 @@ struct restore {
     uint64_t total_bytes;
     uint16_t *numbers; /* Owned: of the keyspaces in the manifest, while they are filled. */
     /* Of a single keyspace. */
-    char name[64];  /* That it gets; empty = the whole backup is restored. */
-    int64_t number; /* That it had, then that it got; -1 = none. */
+    char name[64];            /* That it gets; empty = the whole backup is restored. */
+    int64_t number;           /* That it had, then that it got; -1 = none. */
+    json_t *backup_keyspaces; /* Owned: those of the manifest before it was narrowed. */
     struct restored_users users;
     bool is_open; /* The cluster, in the end. */
 };
@@ -61,10 +63,13 @@ struct restore {
 
 /* Narrows the manifest to the keyspace that is asked for. */
 bool restore_single_choose(struct restore *restore);
-/* Instead of restore_may_begin: its name is free, or that of an empty keyspace 0. */
+/* Instead of restore_may_begin: its name is free, or that of an empty keyspace 0 that may be
+ * filled in place. */
 bool restore_single_may_begin(struct restore *restore);
 /* Instead of restore_name_keyspaces. */
 bool restore_single_name(struct restore *restore);
+/* Says how to go on when the keyspace differs from the backup. */
+void restore_single_advise(const struct restore *restore);
 
 /* restore_keyspaces.c. Each says why when it returns false. */
 
@@ -83,6 +88,8 @@ const json_t *restore_find_keyspace(const json_t *keyspaces,
                                     const json_t *value);
 /* That of number 0, likewise. */
 const json_t *restore_find_first(const json_t *keyspaces);
+/* Whether the cluster's `keyspaces`, or any keyspace of the backup, have that number. */
+bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number);
 /* The settings that a keyspace other than the first gets when it is filled. The caller owns it. */
 json_t *restore_final_settings(const json_t *keyspace);
 /* Takes over `body`. */

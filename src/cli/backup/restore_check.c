@@ -196,12 +196,17 @@ static bool check_keyspace(struct restore *restore, struct cut_client *cuts, con
     if (here.keys == there.keys && here.digest == there.digest) {
         return true;
     }
+    const bool is_single = restore->name[0] != '\0';
     cluster_complain(
         &cuts->client,
         "keyspace %s is NOT what the backup holds: %llu keys there, %llu here, or other "
-        "contents. If clients have written meanwhile keep them away; then repeat the "
-        "command",
-        name, (unsigned long long)there.keys, (unsigned long long)here.keys);
+        "contents%s",
+        name, (unsigned long long)there.keys, (unsigned long long)here.keys,
+        is_single ? ""
+                  : ". If clients have written meanwhile keep them away; then repeat the command");
+    if (is_single) {
+        restore_single_advise(restore);
+    }
     return false;
 }
 

@@ -199,17 +199,20 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
            (wanted == NULL || restore->request->shards == 0 || reshard_first(restore));
 }
 
+bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number)
+{
+    json_t *json = json_integer(number);
+    const bool is_used = restore_find_keyspace(keyspaces, "number", json) != NULL ||
+                         restore_find_keyspace(restore->backup_keyspaces, "number", json) != NULL;
+    json_decref(json);
+    return is_used;
+}
+
 /* A number for SELECT that neither the cluster nor the backup uses. */
 static uint16_t free_number(const struct restore *restore, const json_t *cluster)
 {
     for (int64_t number = NUMBER_MAX; number > 0; number--) {
-        json_t *json = json_integer(number);
-        const bool is_used =
-            restore_find_keyspace(json_object_get(cluster, "keyspaces"), "number", json) != NULL ||
-            restore_find_keyspace(json_object_get(restore->manifest, "keyspaces"), "number",
-                                  json) != NULL;
-        json_decref(json);
-        if (!is_used) {
+        if (!restore_number_is_used(restore, json_object_get(cluster, "keyspaces"), number)) {
             return (uint16_t)number;
         }
     }

@@ -2,7 +2,7 @@
  *
  * It is created under a temporary name and number, and gets the real ones when it is verified, so
  * clients never see a part of it. Keyspace 0 cannot be dropped or created: that one is filled in
- * place, if it is empty.
+ * place, if it is empty. Redis clients reach it under any name, so that takes --in-place.
  */
 #include "base/hash.h"
 #include "cli/backup/restore.h"
@@ -96,6 +96,14 @@ static bool may_fill_first(struct restore *restore)
                          restore->name);
         return false;
     }
+    if (!restore->request->is_in_place) {
+        cluster_complain(&restore->request->client,
+                         "%s is keyspace 0, which Redis clients use while it is filled: the backup "
+                         "would overwrite what they write. Nothing was changed: restore a copy "
+                         "with --as NAME, or stop all its clients and add --in-place",
+                         restore->is_repeated ? restore->marker : restore->name);
+        return false;
+    }
     (void)json_object_set_new(keyspace, "name", json_string(restore->name));
     (void)json_object_set_new(keyspace, "number", json_integer(0));
     return restore->is_repeated || restore_first_is_empty(restore, restore->name);
@@ -116,15 +124,36 @@ bool restore_single_may_begin(struct restore *restore)
                          restore->name);
         return false;
     }
+    if (first == NULL || (holder != first && begun != first)) {
+        (void)json_object_set_new(chosen_keyspace(restore), "name", json_string(restore->marker));
+        (void)json_object_set_new(chosen_keyspace(restore), "number", json_null());
+    } else if (!may_fill_first(restore)) {
+        return false;
+    }
     if (restore->is_repeated) {
         cluster_complain(client, "this restore has broken off here: it is done again");
     }
-    if (first != NULL && (holder == first || begun == first)) {
-        return may_fill_first(restore);
-    }
-    (void)json_object_set_new(chosen_keyspace(restore), "name", json_string(restore->marker));
-    (void)json_object_set_new(chosen_keyspace(restore), "number", json_null());
     return true;
+}
+
+static bool fills_first(const struct restore *restore)
+{
+    return restore_find_first(json_object_get(restore->manifest, "keyspaces")) != NULL;
+}
+
+void restore_single_advise(const struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    if (!fills_first(restore)) {
+        cluster_complain(client, "run `quorate keyspace drop %s --force`, then repeat the command",
+                         restore->marker);
+        return;
+    }
+    cluster_complain(client,
+                     "clients may have written to keyspace 0. To start again, stop them, save what "
+                     "they wrote, run FLUSHDB in database 0 and repeat the command. To keep it as "
+                     "it is, run `quorate keyspace alter %s --rename %s`",
+                     restore->marker, restore->name);
 }
 
 static json_t *final_settings(const struct restore *restore)
@@ -152,7 +181,7 @@ static bool try_own_number(const struct restore *restore)
 
 bool restore_single_name(struct restore *restore)
 {
-    if (restore_find_first(json_object_get(restore->manifest, "keyspaces")) != NULL) {
+    if (fills_first(restore)) {
         restore->number = 0;
         return restore_name_keyspaces(restore);
     }
@@ -163,7 +192,7 @@ bool restore_single_name(struct restore *restore)
     const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
     if (restore->number >= 0) {
         restore->number = FREE_NUMBER_MIN;
-        while (find_numbered(keyspaces, restore->number) != NULL) {
+        while (restore_number_is_used(restore, keyspaces, restore->number)) {
             restore->number++;
         }
     }

@@ -30,6 +30,9 @@ static const struct option_spec restore_specs[] = {
      "restore only this keyspace, by name or number, into a cluster that may be in use", 0, 0,
      NULL},
     {"as", OPTION_TEXT, false, "", "the name that it gets; its own if not said", 0, 0, NULL},
+    {"in-place", OPTION_SWITCH, false, "false",
+     "let --keyspace fill keyspace 0, which cannot be hidden: its clients must be stopped", 0, 0,
+     NULL},
     {"no-users", OPTION_SWITCH, false, "false", "do not add the users of the backup", 0, 0, NULL},
     {"users-only", OPTION_SWITCH, false, "false",
      "add the users of the backup that the cluster lacks, and no keys", 0, 0, NULL},
@@ -112,9 +115,11 @@ static bool locate_both(const struct options *options,
     const bool has_resp =
         cluster_options_has(options, "host") || cluster_options_has(options, "port");
     const bool has_http = cluster_options_has(options, "http");
+    const bool has_url =
+        cluster_options_has(options, "url") || options_variable(options, URL_VARIABLE) != NULL;
     *out_flags =
         (struct endpoint_flags){.has_http = has_http || !has_resp || locator->url.count > 1,
-                                .tries_local = has_http || has_resp};
+                                .tries_local = has_http || has_resp || !has_url};
     if (out_flags->has_http && !locate_without_login(locator) &&
         !cluster_options_locate(options, locator)) {
         return false;
@@ -151,6 +156,9 @@ static const char *check_restore(const struct restore_request *request)
                                 request->skips_users || request->verify_only)) {
         return "--users-only does not go with --keyspace, --as, --no-users or --verify-only";
     }
+    if (request->is_in_place && request->keyspace == NULL && request->name == NULL) {
+        return "--in-place needs --keyspace";
+    }
     return NULL;
 }
 
@@ -171,6 +179,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         .rf = options_text(options, "rf"),
         .keyspace = text_or_null(options, "keyspace"),
         .name = text_or_null(options, "as"),
+        .is_in_place = options_switch(options, "in-place"),
         .skips_users = options_switch(options, "no-users"),
         .only_users = options_switch(options, "users-only"),
         .verify_only = options_switch(options, "verify-only")};
