@@ -17,13 +17,13 @@
 #include <poll.h>
 #include <unistd.h>
 
-#define HEAD_SIZE           9
-#define FRAME_SIZE_MAX      16384
-#define FIRST_WINDOW        65535
-#define OUR_WINDOW          (1u << 30) /* So that it never holds the server back. */
-#define INITIAL_WINDOW_SIZE 4          /* A setting. */
-#define STATIC_HEADERS      61
-#define GRPC_PREFIX_SIZE    5
+#define HEAD_SIZE            9
+#define HTTP2_FRAME_SIZE_MAX 16384
+#define FIRST_WINDOW         65535
+#define OUR_WINDOW           (1u << 30) /* So that it never holds the server back. */
+#define INITIAL_WINDOW_SIZE  4          /* A setting. */
+#define STATIC_HEADERS       61
+#define GRPC_PREFIX_SIZE     5
 
 enum frame_type { DATA, HEADERS, RST_STREAM = 3, SETTINGS, PING = 6, GOAWAY, WINDOW_UPDATE };
 enum frame_flag { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
@@ -145,7 +145,7 @@ static void append_data(struct session *session, struct stream *stream, struct b
     for (;;) {
         const struct bytes unsent = buf_bytes(&stream->unsent);
         const int64_t window = smaller(session->window, session->initial_window + stream->credit);
-        const int64_t size = smaller(smaller(window, FRAME_SIZE_MAX), (int64_t)unsent.size);
+        const int64_t size = smaller(smaller(window, HTTP2_FRAME_SIZE_MAX), (int64_t)unsent.size);
         if (size <= 0) {
             return;
         }
