@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`make bench-churn`: whether the cost of collections follows their live data.
 
-usage: tests/bench/churn.py [--pairs N] [--members N] [--nodes N]
+usage: tests/bench/churn.py [--pairs N] [--members N] [--nodes N] [--only churn|reads|removals]
 
 Beside redis-server without persistence, it measures the servers' CPU time for N and 10 N
 additions and removals on each type, and for reads of a collection that has lost --members members
@@ -9,6 +9,7 @@ against a fresh one. Then it deletes a set of 10 times --members members, lets 6
 once, and counts elections. Prints Markdown.
 """
 import argparse
+import ctypes
 import pathlib
 import sys
 import time
@@ -59,8 +60,12 @@ class Target:
         batch.clear()
 
     def fill_set(self, key, count):
+        """In the order in which sets are stored, which is several times faster than any other."""
+        xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+        xxh3.argtypes, xxh3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
+        members = sorted((b"%d" % i for i in range(count)), key=lambda name: xxh3(name, len(name)))
         for first in range(0, count, 10_000):
-            self.connection.ok("SADD", key, *range(first, min(count, first + 10_000)))
+            self.connection.ok("SADD", key, *members[first:first + 10_000])
 
 
 def churn(targets, pairs):
@@ -124,6 +129,7 @@ def main():
     parser.add_argument("--pairs", type=int, default=20_000)
     parser.add_argument("--members", type=int, default=1_000_000)
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--only", choices=("churn", "reads", "removals"))
     options = parser.parse_args()
     port, directory = free_base_port(1), new_directory()
     redis = Process([need("redis-server"), "--port", port, "--save", "", "--bind", "127.0.0.1",
@@ -134,9 +140,12 @@ def main():
         quorate = Target("Quorate", cluster.resp(cluster.leader()),
                          [process.pid for process in cluster.processes.values()])
         targets = [quorate, Target("Redis", port, [redis.pid])]
-        churn(targets, options.pairs)
-        shrunken(targets, options.members, options.pairs)
-        removals(cluster, quorate, 10 * options.members)
+        if options.only in (None, "churn"):
+            churn(targets, options.pairs)
+        if options.only in (None, "reads"):
+            shrunken(targets, options.members, options.pairs)
+        if options.only in (None, "removals"):
+            removals(cluster, quorate, 10 * options.members)
     redis.stop()
 
 
