@@ -42,7 +42,7 @@ class Page:
 
     def here(self, line):
         """The line for this test's cluster."""
-        line = re.sub(r"quorate status(?! --http)",
+        line = re.sub(r"quorate status(?! --http| --url)",
                       f"quorate status --http 127.0.0.1:{FIRST_PORT + 1}", line)
         line = re.sub(r"quorate ((?:member|keyspace|reshard|inspect|user|upgrade) \w+)",
                       rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
