@@ -141,6 +141,11 @@ static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
     add_clock(&clocks, copies->time_ahead_ms);
     add_peers(node, true, &clocks);
     int64_t change_ms = median(&clocks) - copies->time_ahead_ms;
+    /* Of an even number, those that are behind may hear other nodes, and so never come forward. */
+    const int64_t lower_ms = clocks.ahead_ms[(clocks.count - 1) / 2] - copies->time_ahead_ms;
+    if (change_ms < TOLERANCE_MS && lower_ms < -ORIGIN_CLOCK_DRIFT_MS / 2) {
+        change_ms = lower_ms;
+    }
     if (clocks.count >= copies->stable.count &&
         clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS) {
         /* A majority is not enough: some of it may restart before they have stored the step. */

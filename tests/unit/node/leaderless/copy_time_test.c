@@ -166,8 +166,30 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     loose_close();
 }
 
+TEST(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    world_cut(&world, 2, 3, true);
+    for (int second = 0; second <= 12; second++) {
+        loose_set(3, LEVEL_ONE, "other", "node 1 keeps hearing the time of node 3");
+        root_run_for(&world, 1000);
+        if (second == 6) {
+            loose_node(2)->copies->time_ahead_ms += 3000;
+        }
+        if (second >= 6) {
+            loose_set(2, LEVEL_ONE, "k", second == 12 ? "ahead" : "earlier");
+        }
+    }
+    root_run_for(&world, 1000);
+    EXPECT(loose_holds(1, LEVEL_LOCAL, "k", "ahead"));
+    loose_close();
+}
+
 TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
           CASE(a_key_that_has_expired_stays_gone_when_the_clocks_are_set_back),
           CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
           CASE(nodes_follow_one_that_has_stepped),
-          CASE(a_step_is_announced_until_all_nodes_have_followed))
+          CASE(a_step_is_announced_until_all_nodes_have_followed),
+          CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))
