@@ -49,7 +49,8 @@ allowed+='|luaL_(argerror|buffinit|error|getmetafield|pushresult|register)'
 allowed+='|luaopen_(base|bit|cjson|math|string|table)|_setjmp|__longjmp_chk'
 allowed+='|SHA1Data|__ctype_(b|tolower)_loc'
 # The end of a process, and what the compiler needs.
-allowed+='|check_failed|abort|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__udivti3|__divti3|__popcountdi2'
+allowed+='|check_failed|abort|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_'
+allowed+='|__udivti3|__divti3|__popcountdi2'
 
 # Of llhttp only what is undefined counts: a debug function that nothing calls prints addresses.
 instructions='rdtscp?|rdrand|rdseed|rdpid|cpuid|syscall|sysenter|int +\$0x80|mrs'
