@@ -225,9 +225,10 @@ def watchdog():
         with Serve(1) as alone, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
             listener.bind(str(alone.directory / "notify"))
             listener.settimeout(1)
-            process = alone.start(1, data_dir=disk, env={"NOTIFY_SOCKET": listener.getsockname()})
-            wait_until(lambda: listener.recv(4096) == b"WATCHDOG=1", 20, "a sign of life")
+            process = alone.start(1, data_dir=disk, env={"NOTIFY_SOCKET": listener.getsockname(),
+                                                         "WATCHDOG_USEC": "1000000"})
             wait_until(lambda: "waiting_for_space" in process.stderr(), 20, "it waits for space")
+            wait_until(lambda: listener.recv(4096) == b"WATCHDOG=1", 20, "a sign of life")
     finally:
         run(["umount", "-l", disk])
 
