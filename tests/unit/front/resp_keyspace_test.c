@@ -96,7 +96,7 @@ TEST(select_of_what_is_not_there_says_so_and_changes_nothing)
         EXPECT(bench_says(bench, command, wanted));
     }
     EXPECT(
-        bench_says(bench, "select carts\r\n", "-ERR value is not an integer or out of range\r\n"));
+        bench_says(bench, "select nope\r\n", "-ERR value is not an integer or out of range\r\n"));
     EXPECT(says_part(bench, "client info\r\n", " db=1 "));
     bench_send(bench, "get a\r\n");
     EXPECT(last_request(bench)->keyspace == 2);
