@@ -68,13 +68,16 @@ def measure_views(browser, keys):
 
 def measure_cost(dev, browser, url, options):
     """An idle node's CPU time shows the page's cost exactly; throughput also has the browser's."""
-    browser.open("about:blank")
-    closed = busy_share(dev, options.idle_seconds)
-    browser.open(url)
-    browser.every_node_answers(3)
-    opened = busy_share(dev, options.idle_seconds)
+    costs = []
+    for _ in range(3):  # The flush that follows the fill can fall into one round.
+        browser.open("about:blank")
+        closed = busy_share(dev, options.idle_seconds)
+        browser.open(url)
+        browser.every_node_answers(3)
+        opened = busy_share(dev, options.idle_seconds)
+        costs.append(max(b - a for a, b in zip(closed, opened)))
     row("CPU time for an open overview, busiest node",
-        f"{100 * max(b - a for a, b in zip(closed, opened)):.2f} % of a core")
+        f"{100 * statistics.median(costs):.2f} % of a core")
     rates = {"about:blank": [], url: []}
     throughput(dev, 1)
     for _ in range(options.rounds):
@@ -99,7 +102,7 @@ def measure_failover(dev, browser):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for name, default in (("shards", 1000), ("keys", 1_000_000), ("idle-seconds", 10),
-                          ("load-seconds", 4), ("rounds", 3)):
+                          ("load-seconds", 4), ("rounds", 7)):
         parser.add_argument(f"--{name}", type=int, default=default)
     options = parser.parse_args()
     browser = Browser()
