@@ -27,6 +27,7 @@ def parse():
     add = parser.add_argument
     add("--section", default=",".join(SECTIONS), help="some of %(default)s")
     add("--only", default="*", metavar="ROW,...", help="names of rows, or patterns: 'set,get-c*'")
+    add("--systems", default="", metavar="WORD,...", help="only those whose label has a word")
     add("--list", action="store_true", help="name the rows, and stop")
     add("--rounds", type=int, default=5, help="turns of each system in a row (%(default)s)")
     add("--seconds", type=float, default=0.7, help="measured in each turn (%(default)s)")

@@ -7,9 +7,9 @@ import shutil
 import signal
 import tempfile
 
-from harness import ROOT, Process, expect
+from harness import QUORATE, Process, expect
 
-TOOLS = ROOT / "build/release/tools"
+TOOLS = pathlib.Path(QUORATE).parent / "tools"
 LOADGEN = TOOLS / "loadgen"
 
 

@@ -52,7 +52,10 @@ def median(cell, figure="ops_per_s"):
 
 def summary(cells):
     def tell(cell):
-        return problem(cell) or (f"{median(cell):,.0f}/s" if "runs" in cell else "done")
+        if problem(cell) or "runs" not in cell:
+            return problem(cell) or "done"
+        cpu_us = 1e6 * sum(map(sum, values(cell, "cpu_s"))) / sum(values(cell, "all_operations"))
+        return f"{median(cell):,.0f}/s, {cpu_us:.1f} µs of CPU each"
     return "; ".join(f"{label} {tell(cell)}" for label, cell in cells.items())
 
 

@@ -134,4 +134,8 @@ def measure_rows(rows, names, options, rounds):
         for place, name in enumerate(names):
             pool.keep_only((entry.kind, rows[later].value_size)
                            for later in names[place:] for entry in rows[later].entries)
-            yield name, rows[name].measure(pool, rounds, options.seconds)
+            entries = [entry for entry in rows[name].entries
+                       if any(word in entry.label for word in options.systems.split(","))]
+            if entries:
+                row = dataclasses.replace(rows[name], entries=entries)
+                yield name, row.measure(pool, rounds, options.seconds)
