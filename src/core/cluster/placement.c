@@ -55,13 +55,19 @@ static size_t points_max(const struct cluster_keyspace *keyspace)
                                                                       : keyspace->shard_count;
 }
 
+/* Consecutive slots of one shard. Runs are indexed by their first slot; other places are unset. */
+struct slot_run {
+    uint16_t owner;
+    uint16_t length;
+};
+
 /* The parts of the lent memory, those with the strictest alignment first. */
 struct layout {
     size_t lengths; /* Ring: of each token's arc. */
     size_t shares;  /* Ring: of each shard. */
     size_t groups;
-    size_t counts; /* Ring: a heap of shards; slots: what each has to give. */
-    size_t owners; /* Slots. */
+    size_t counts; /* Ring: a heap of shards; slots: what each may still keep. */
+    size_t runs;   /* Slots. */
     size_t splits;
     size_t end;
 };
@@ -78,8 +84,8 @@ static struct layout layout_of(const struct cluster_keyspace *keyspace)
     layout.shares = layout.lengths + (is_ring ? points * sizeof(uint64_t) : 0);
     layout.groups = layout.shares + (is_ring ? shards * sizeof(uint64_t) : 0);
     layout.counts = layout.groups + shards * sizeof(group_id);
-    layout.owners = layout.counts + most * sizeof(uint16_t);
-    layout.splits = layout.owners + (is_slots ? SLOT_COUNT * sizeof(uint16_t) : 0);
+    layout.runs = layout.counts + most * sizeof(uint16_t);
+    layout.splits = layout.runs + (is_slots ? SLOT_COUNT * sizeof(struct slot_run) : 0);
     layout.end = layout.splits + (has_splits(keyspace) ? shards * sizeof(struct cluster_split) : 0);
     return layout;
 }
@@ -98,7 +104,7 @@ struct build {
     uint64_t *shares;
     group_id *groups;
     uint16_t *counts;
-    uint16_t *owners;
+    struct slot_run *runs;
 };
 
 /* Appends a stretch, or lengthens the last one when it is of the same shard. */
@@ -126,24 +132,36 @@ static void slots_begin(struct build *build)
     const size_t shards = build->keyspace->first_count;
     size_t slot = 0;
     for (size_t i = 0; i < shards; i++) {
-        for (size_t left = slots_of(shards, i); left > 0; left--) {
-            build->owners[slot++] = (uint16_t)i;
-        }
+        build->runs[slot] = (struct slot_run){.owner = (uint16_t)i, .length = slots_of(shards, i)};
+        slot += build->runs[slot].length;
     }
     Q_CHECK(slot == SLOT_COUNT);
+}
+
+/* Splits the run that begins at `slot` if it is longer than `length`, and returns its length. */
+static uint16_t limit_run(struct build *build, size_t slot, uint16_t length)
+{
+    struct slot_run *run = &build->runs[slot];
+    if (run->length > length) {
+        build->runs[slot + length] =
+            (struct slot_run){.owner = run->owner, .length = (uint16_t)(run->length - length)};
+        run->length = length;
+    }
+    return run->length;
 }
 
 /* Shard number `shards` comes: each gives the last ones of what it has too many. */
 static void slots_grow(struct build *build, size_t shards)
 {
     for (size_t i = 0; i < shards; i++) {
-        build->counts[i] = (uint16_t)(slots_of(shards, i) - slots_of(shards + 1, i));
+        build->counts[i] = slots_of(shards + 1, i);
     }
-    for (size_t slot = SLOT_COUNT; slot > 0; slot--) {
-        const uint16_t owner = build->owners[slot - 1];
-        if (build->counts[owner] > 0) {
-            build->counts[owner]--;
-            build->owners[slot - 1] = (uint16_t)shards;
+    for (size_t slot = 0; slot < SLOT_COUNT; slot += build->runs[slot].length) {
+        uint16_t *keeps = &build->counts[build->runs[slot].owner];
+        if (*keeps > 0) {
+            *keeps = (uint16_t)(*keeps - limit_run(build, slot, *keeps));
+        } else {
+            build->runs[slot].owner = (uint16_t)shards;
         }
     }
 }
@@ -153,8 +171,8 @@ static void slots_shrink(struct build *build, size_t shards)
 {
     size_t taker = 0;
     uint16_t lacks = 0;
-    for (size_t slot = 0; slot < SLOT_COUNT; slot++) {
-        if (build->owners[slot] != shards - 1) {
+    for (size_t slot = 0; slot < SLOT_COUNT; slot += build->runs[slot].length) {
+        if (build->runs[slot].owner != shards - 1) {
             continue;
         }
         while (lacks == 0) {
@@ -162,8 +180,8 @@ static void slots_shrink(struct build *build, size_t shards)
             lacks = (uint16_t)(slots_of(shards - 1, taker) - slots_of(shards, taker));
             taker++;
         }
-        build->owners[slot] = (uint16_t)(taker - 1);
-        lacks--;
+        lacks = (uint16_t)(lacks - limit_run(build, slot, lacks));
+        build->runs[slot].owner = (uint16_t)(taker - 1);
     }
 }
 
@@ -177,8 +195,8 @@ static void build_slots(struct build *build)
     for (size_t shards = build->keyspace->first_count; shards > wanted; shards--) {
         slots_shrink(build, shards);
     }
-    for (size_t slot = 0; slot < SLOT_COUNT; slot++) {
-        add_point(build, slot, build->owners[slot]);
+    for (size_t slot = 0; slot < SLOT_COUNT; slot += build->runs[slot].length) {
+        add_point(build, slot, build->runs[slot].owner);
     }
 }
 
@@ -380,7 +398,7 @@ static struct build begin(struct placement *placement,
                                 .shares = (void *)(parts + layout.shares),
                                 .groups = (void *)(parts + layout.groups),
                                 .counts = (void *)(parts + layout.counts),
-                                .owners = (void *)(parts + layout.owners)};
+                                .runs = (void *)(parts + layout.runs)};
     memset(build.groups, 0, keyspace->shard_count * sizeof build.groups[0]);
     return build;
 }
@@ -430,6 +448,26 @@ void placement_build_alone(struct placement *placement,
     build_table(&build);
 }
 
+/* The number of points of the whole table. */
+static uint64_t point_count(const struct placement *placement)
+{
+    switch (placement->kind) {
+    case CLUSTER_PLACEMENT_SLOTS: return SLOT_COUNT;
+    case CLUSTER_PLACEMENT_RING: return PLACEMENT_RING_SIZE;
+    case CLUSTER_PLACEMENT_MOD:
+    case CLUSTER_PLACEMENT_RANGES:
+    case CLUSTER_PLACEMENT_RENDEZVOUS:
+    case CLUSTER_PLACEMENT_FULL: return placement->shard_count;
+    }
+    Q_CHECK(false);
+    return 0;
+}
+
+static uint64_t end_of(const struct placement *placement, size_t at)
+{
+    return at + 1 < placement->count ? placement->points[at + 1].start : point_count(placement);
+}
+
 void placement_blend(struct placement *placement,
                      const struct placement *before,
                      const struct placement *after,
@@ -442,11 +480,18 @@ void placement_blend(struct placement *placement,
                                                        ? before->shard_count
                                                        : after->shard_count,
                                     .points = memory};
-    for (uint64_t slot = 0; slot < SLOT_COUNT; slot++) {
-        const struct placement_point *old = &before->points[placement_place_of(before, slot)];
-        const bool has_gone = slot < passed[old->index];
-        const struct placement_point *point =
-            has_gone ? &after->points[placement_place_of(after, slot)] : old;
+    uint64_t end = 0;
+    for (uint64_t slot = 0; slot < SLOT_COUNT; slot = end) {
+        const size_t old_place = placement_place_of(before, slot);
+        const struct placement_point *point = &before->points[old_place];
+        const uint64_t passed_end = passed[point->index];
+        end = end_of(before, old_place);
+        if (slot < passed_end) {
+            const size_t new_place = placement_place_of(after, slot);
+            point = &after->points[new_place];
+            end = passed_end < end ? passed_end : end;
+            end = end_of(after, new_place) < end ? end_of(after, new_place) : end;
+        }
         if (placement->count == 0 ||
             placement->points[placement->count - 1].index != point->index) {
             placement->points[placement->count] = *point;
@@ -543,26 +588,6 @@ group_id placement_of_key(const struct placement *placement, struct bytes key)
         return placement->points[0].group;
     }
     return placement_of_point(placement, placement_point_of_key(placement, key));
-}
-
-/* The number of points of the whole table. */
-static uint64_t point_count(const struct placement *placement)
-{
-    switch (placement->kind) {
-    case CLUSTER_PLACEMENT_SLOTS: return SLOT_COUNT;
-    case CLUSTER_PLACEMENT_RING: return PLACEMENT_RING_SIZE;
-    case CLUSTER_PLACEMENT_MOD:
-    case CLUSTER_PLACEMENT_RANGES:
-    case CLUSTER_PLACEMENT_RENDEZVOUS:
-    case CLUSTER_PLACEMENT_FULL: return placement->shard_count;
-    }
-    Q_CHECK(false);
-    return 0;
-}
-
-static uint64_t end_of(const struct placement *placement, size_t at)
-{
-    return at + 1 < placement->count ? placement->points[at + 1].start : point_count(placement);
 }
 
 struct placement_range placement_range(const struct placement *placement, size_t at)

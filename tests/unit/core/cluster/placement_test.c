@@ -112,6 +112,78 @@ TEST(slots_stay_even_and_move_the_least_whatever_the_number_of_shards)
     EXPECT(moved_between(keyspace, 32, 16) == 500000);
 }
 
+static uint16_t even_share(size_t shards, size_t index)
+{
+    return (uint16_t)(SLOT_COUNT / shards + (index < SLOT_COUNT % shards));
+}
+
+/* The definition, slot by slot. Stored keys lie where it says, so it can never change. */
+static void define_owners(size_t shards, size_t wanted, uint16_t owners[SLOT_COUNT])
+{
+    for (size_t i = 0, slot = 0; i < shards; i++) {
+        for (size_t left = even_share(shards, i); left > 0; left--) {
+            owners[slot++] = (uint16_t)i;
+        }
+    }
+    for (; shards < wanted; shards++) {
+        uint16_t seen[CLUSTER_SHARDS_MAX] = {0};
+        for (size_t slot = 0; slot < SLOT_COUNT; slot++) {
+            if (++seen[owners[slot]] > even_share(shards + 1, owners[slot])) {
+                owners[slot] = (uint16_t)shards;
+            }
+        }
+    }
+    for (; shards > wanted; shards--) {
+        size_t slot = 0;
+        for (size_t i = 0; i < shards - 1; i++) {
+            for (int lacks = even_share(shards - 1, i) - even_share(shards, i); lacks > 0; slot++) {
+                if (owners[slot] == shards - 1) {
+                    owners[slot] = (uint16_t)i;
+                    lacks--;
+                }
+            }
+        }
+    }
+}
+
+static uint32_t index_of_slot(const struct placement *placement, size_t slot)
+{
+    return placement->points[placement_place_of(placement, slot)].index;
+}
+
+TEST(tables_of_slots_and_their_blends_agree_with_the_definition)
+{
+    static const uint16_t shapes[][3] = {{1, 1, 2},   {1, 7, 16}, {3, 2, 5},      {16, 16, 3},
+                                         {16, 17, 1}, {7, 40, 9}, {100, 31, 200}, {300, 299, 310}};
+    static uint16_t owners[2][SLOT_COUNT];
+    static struct placement_point memory[SLOT_COUNT];
+    maps_init(&map, 1, 0, 4, 1);
+    struct cluster_keyspace keyspace = map.keyspaces[0];
+    for (size_t i = 0; i < sizeof shapes / sizeof shapes[0]; i++) {
+        struct placement tables[2];
+        keyspace.first_count = shapes[i][0];
+        for (size_t side = 0; side < 2; side++) {
+            keyspace.shard_count = shapes[i][1 + side];
+            tables[side] = maps_placement(&map, &keyspace);
+            define_owners(keyspace.first_count, keyspace.shard_count, owners[side]);
+        }
+        uint16_t passed[CLUSTER_SHARDS_MAX];
+        for (size_t shard = 0; shard < CLUSTER_SHARDS_MAX; shard++) {
+            passed[shard] = (uint16_t)((i + shard) * 5003 % (SLOT_COUNT + 1));
+        }
+        EXPECT(tables[0].count >= shapes[i][1] && tables[1].count >= shapes[i][2]);
+        struct placement blend;
+        placement_blend(&blend, &tables[0], &tables[1], passed, memory);
+        for (size_t slot = 0; slot < SLOT_COUNT; slot++) {
+            REQUIRE(index_of_slot(&tables[0], slot) == owners[0][slot]);
+            REQUIRE(index_of_slot(&tables[1], slot) == owners[1][slot]);
+            REQUIRE(index_of_slot(&blend, slot) == owners[slot < passed[owners[0][slot]]][slot]);
+        }
+        maps_placement_free(&tables[0]);
+        maps_placement_free(&tables[1]);
+    }
+}
+
 TEST(all_4096_shards_have_slots)
 {
     maps_init(&map, 3, 0, CLUSTER_SHARDS_MAX, 1);
@@ -366,6 +438,7 @@ TEST(descriptions_that_do_not_fit_their_kind_are_refused)
 TEST_MAIN(CASE(the_first_slots_are_contiguous_and_equal),
           CASE(slots_that_do_not_divide_differ_by_one),
           CASE(slots_stay_even_and_move_the_least_whatever_the_number_of_shards),
+          CASE(tables_of_slots_and_their_blends_agree_with_the_definition),
           CASE(all_4096_shards_have_slots),
           CASE(a_ring_is_even_and_a_new_shard_takes_its_share_and_nothing_else_moves),
           CASE(the_largest_rings_are_even),
