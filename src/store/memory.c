@@ -1,4 +1,4 @@
-/* The in-memory engine: a persistent (never changed in place) treap.
+/* The in-memory engine: a persistent treap (shared nodes are copied before a change).
  *
  * Every batch makes a new root that shares almost all nodes with the one before, so a snapshot, an
  * iterator and each step of the undo journal are one counted reference. A node's priority is the
@@ -42,12 +42,13 @@ struct engine_snapshot {
 
 struct engine_iterator {
     struct tree *root;
-    struct pair *at; /* NULL before the first key. */
-    bool is_done;
-    uint8_t *from; /* Owned. */
-    size_t from_size;
-    uint8_t *to; /* Owned. */
+    const struct tree *at; /* NULL before the first key and after the last. */
+    /* Owned. A stack of the nodes to visit, each followed by its right subtree. */
+    const struct tree **pending;
+    size_t pending_count;
+    size_t pending_capacity;
     size_t to_size;
+    uint8_t to[];
 };
 
 static struct bytes key_of(const struct pair *pair)
@@ -109,14 +110,19 @@ static void tree_unref(struct tree *tree)
     }
 }
 
+/* A node with one reference and no children. Takes over a reference to `pair`. */
+static struct tree *tree_new(struct pair *pair)
+{
+    struct tree *tree = heap_alloc_raw(sizeof *tree);
+    *tree = (struct tree){.references = 1, .pair = pair};
+    return tree;
+}
+
 /* A node like `tree` with one reference and no children yet. */
 static struct tree *tree_copy(const struct tree *tree)
 {
-    struct tree *copy = heap_alloc(sizeof *copy);
-    copy->references = 1;
-    copy->pair = tree->pair;
-    copy->pair->references++;
-    return copy;
+    tree->pair->references++;
+    return tree_new(tree->pair);
 }
 
 /* Two new trees of the keys below `key` and of the others. `tree` stays as it is. */
@@ -147,12 +153,12 @@ static void tree_split(struct tree *tree,
 
 /* Is `a` above `b` in the heap order? Keys break ties, so that the shape depends on nothing else.
  */
-static bool is_above(const struct tree *a, const struct tree *b)
+static bool is_above(const struct pair *a, const struct pair *b)
 {
-    if (a->pair->priority != b->pair->priority) {
-        return a->pair->priority > b->pair->priority;
+    if (a->priority != b->priority) {
+        return a->priority > b->priority;
     }
-    return bytes_compare(key_of(a->pair), key_of(b->pair)) < 0;
+    return bytes_compare(key_of(a), key_of(b)) < 0;
 }
 
 /* A new tree of both, every key of `a` being below every key of `b`. They stay as they are. */
@@ -161,7 +167,7 @@ static struct tree *tree_join(struct tree *a, struct tree *b)
     struct tree *root = NULL;
     struct tree **hook = &root;
     while (a != NULL && b != NULL) {
-        if (is_above(a, b)) {
+        if (is_above(a->pair, b->pair)) {
             struct tree *copy = tree_copy(a);
             copy->left = tree_ref(a->left);
             *hook = copy;
@@ -179,69 +185,82 @@ static struct tree *tree_join(struct tree *a, struct tree *b)
     return root;
 }
 
-/* The smallest key >= `key`, or > when `is_strict`; NULL when there is none. */
-static struct pair *tree_seek(const struct tree *tree, struct bytes key, bool is_strict)
+/* NULL when the key is not there. */
+static struct pair *tree_find(const struct tree *tree, struct bytes key)
 {
-    struct pair *best = NULL;
     while (tree != NULL) {
-        const int order = bytes_compare(key_of(tree->pair), key);
-        if (order > 0 || (order == 0 && !is_strict)) {
-            best = tree->pair;
-            tree = tree->left;
-        } else {
-            tree = tree->right;
+        const int order = bytes_compare(key, key_of(tree->pair));
+        if (order == 0) {
+            return tree->pair;
         }
+        tree = order < 0 ? tree->left : tree->right;
     }
-    return best;
+    return NULL;
 }
 
-/* A new tree without [from, to) and with `pair` (may be NULL; taken over) in its place.  Gives up
- * the reference to `tree`. */
-static struct tree *tree_replace(struct tree *tree,
-                                 struct bytes from,
-                                 struct bytes to,
-                                 struct pair *pair)
+/* Makes `*link` the only reference to its node, which may then be changed in place. */
+static struct tree *tree_unshare(struct tree **link)
+{
+    struct tree *tree = *link;
+    if (tree->references > 1) {
+        *link = tree_copy(tree);
+        (*link)->left = tree_ref(tree->left);
+        (*link)->right = tree_ref(tree->right);
+        tree->references--;
+    }
+    return *link;
+}
+
+/* Takes over `pair`. */
+static void tree_put(struct tree **root, struct pair *pair)
+{
+    struct tree **link = root;
+    while (*link != NULL && !is_above(pair, (*link)->pair)) {
+        struct tree *tree = tree_unshare(link);
+        const int order = bytes_compare(key_of(pair), key_of(tree->pair));
+        if (order == 0) {
+            pair_unref(tree->pair);
+            tree->pair = pair;
+            return;
+        }
+        link = order < 0 ? &tree->left : &tree->right;
+    }
+    struct tree *added = tree_new(pair);
+    tree_split(*link, key_of(pair), &added->left, &added->right);
+    tree_unref(*link);
+    *link = added;
+}
+
+static void tree_delete(struct tree **root, struct bytes key)
+{
+    const struct pair *pair = tree_find(*root, key);
+    if (pair == NULL) {
+        return;
+    }
+    struct tree **link = root;
+    while ((*link)->pair != pair) {
+        struct tree *tree = tree_unshare(link);
+        link = bytes_compare(key, key_of(tree->pair)) < 0 ? &tree->left : &tree->right;
+    }
+    struct tree *gone = *link;
+    *link = tree_join(gone->left, gone->right);
+    tree_unref(gone);
+}
+
+static void tree_delete_range(struct tree **root, struct bytes from, struct bytes to)
 {
     struct tree *below = NULL;
     struct tree *others = NULL;
     struct tree *inside = NULL;
     struct tree *above = NULL;
-    tree_split(tree, from, &below, &others);
+    tree_split(*root, from, &below, &others);
     tree_split(others, to, &inside, &above);
-    struct tree *root = NULL;
-    if (pair != NULL) {
-        struct tree node = {.references = 1, .pair = pair};
-        struct tree *middle = tree_copy(&node);
-        pair_unref(pair);
-        struct tree *lower = tree_join(below, middle);
-        root = tree_join(lower, above);
-        tree_unref(lower);
-        tree_unref(middle);
-    } else {
-        root = tree_join(below, above);
-    }
-    tree_unref(tree);
+    tree_unref(*root);
+    *root = tree_join(below, above);
     tree_unref(below);
     tree_unref(others);
     tree_unref(inside);
     tree_unref(above);
-    return root;
-}
-
-/* Replaces one key. Its successor is the key with a zero byte behind it. */
-static struct tree *tree_replace_one(struct tree *tree, struct bytes key, struct pair *pair)
-{
-    uint8_t small[128];
-    uint8_t *after = key.size < sizeof small ? small : heap_alloc_raw(key.size + 1);
-    if (key.size > 0) {
-        memcpy(after, key.data, key.size);
-    }
-    after[key.size] = 0;
-    struct tree *root = tree_replace(tree, key, bytes_of(after, key.size + 1), pair);
-    if (after != small) {
-        heap_free(after);
-    }
-    return root;
 }
 
 static struct memory *memory_of(struct engine *engine)
@@ -251,8 +270,8 @@ static struct memory *memory_of(struct engine *engine)
 
 static int get_from(const struct tree *root, struct bytes key, struct engine_value *out_value)
 {
-    struct pair *pair = tree_seek(root, key, false);
-    if (pair == NULL || !bytes_equal(key_of(pair), key)) {
+    struct pair *pair = tree_find(root, key);
+    if (pair == NULL) {
         return Q_ENOTFOUND;
     }
     pair->references++;
@@ -288,11 +307,11 @@ static int memory_write(struct engine *engine,
     for (size_t i = 0; i < count; i++) {
         const struct engine_operation *o = &operations[i];
         switch (o->kind) {
-        case ENGINE_PUT: root = tree_replace_one(root, o->key, pair_new(o->key, o->value)); break;
-        case ENGINE_DELETE: root = tree_replace_one(root, o->key, NULL); break;
+        case ENGINE_PUT: tree_put(&root, pair_new(o->key, o->value)); break;
+        case ENGINE_DELETE: tree_delete(&root, o->key); break;
         case ENGINE_DELETE_RANGE:
             if (bytes_compare(o->key, o->value) < 0) {
-                root = tree_replace(root, o->key, o->value, NULL);
+                tree_delete_range(&root, o->key, o->value);
             }
             break;
         }
@@ -342,13 +361,15 @@ static void memory_snapshot_free(struct engine *engine, struct engine_snapshot *
     }
 }
 
-static uint8_t *copy_of(struct bytes bytes)
+static void iterator_push(struct engine_iterator *iterator, const struct tree *tree)
 {
-    uint8_t *copy = heap_alloc_raw(bytes.size);
-    if (bytes.size > 0) {
-        memcpy(copy, bytes.data, bytes.size);
+    if (iterator->pending_count == iterator->pending_capacity) {
+        iterator->pending_capacity =
+            iterator->pending_capacity == 0 ? 16 : iterator->pending_capacity * 2;
+        iterator->pending =
+            heap_realloc(iterator->pending, iterator->pending_capacity * sizeof(struct tree *));
     }
-    return copy;
+    iterator->pending[iterator->pending_count++] = tree;
 }
 
 static struct engine_iterator *memory_iterator_new(struct engine *engine,
@@ -356,40 +377,54 @@ static struct engine_iterator *memory_iterator_new(struct engine *engine,
                                                    struct bytes from,
                                                    struct bytes to)
 {
-    struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
+    struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size);
     iterator->root = tree_ref(snapshot != NULL ? snapshot->root : memory_of(engine)->now);
-    iterator->from = copy_of(from);
-    iterator->from_size = from.size;
-    iterator->to = copy_of(to);
     iterator->to_size = to.size;
+    if (to.size > 0) {
+        memcpy(iterator->to, to.data, to.size);
+    }
+    const struct tree *tree = iterator->root;
+    while (tree != NULL) {
+        if (bytes_compare(key_of(tree->pair), from) >= 0) {
+            iterator_push(iterator, tree);
+            tree = tree->left;
+        } else {
+            tree = tree->right;
+        }
+    }
     return iterator;
 }
 
 static bool memory_iterator_next(struct engine_iterator *iterator)
 {
-    if (iterator->is_done) {
+    const struct tree *tree = iterator->at != NULL ? iterator->at->right : NULL;
+    for (; tree != NULL; tree = tree->left) {
+        iterator_push(iterator, tree);
+    }
+    iterator->at = NULL;
+    if (iterator->pending_count == 0) {
         return false;
     }
-    const bool is_first = iterator->at == NULL;
-    const struct bytes after =
-        is_first ? bytes_of(iterator->from, iterator->from_size) : key_of(iterator->at);
-    iterator->at = tree_seek(iterator->root, after, !is_first);
+    const struct tree *next = iterator->pending[iterator->pending_count - 1];
     const struct bytes to = bytes_of(iterator->to, iterator->to_size);
-    iterator->is_done =
-        iterator->at == NULL || (to.size > 0 && bytes_compare(key_of(iterator->at), to) >= 0);
-    return !iterator->is_done;
+    if (to.size > 0 && bytes_compare(key_of(next->pair), to) >= 0) {
+        return false;
+    }
+    iterator->pending_count--;
+    iterator->at = next;
+    return true;
 }
 
 static struct bytes memory_iterator_key(const struct engine_iterator *iterator)
 {
-    Q_CHECK(iterator->at != NULL && !iterator->is_done);
-    return key_of(iterator->at);
+    Q_CHECK(iterator->at != NULL);
+    return key_of(iterator->at->pair);
 }
 
 static struct bytes memory_iterator_value(const struct engine_iterator *iterator)
 {
-    Q_CHECK(iterator->at != NULL && !iterator->is_done);
-    const struct pair *pair = iterator->at;
+    Q_CHECK(iterator->at != NULL);
+    const struct pair *pair = iterator->at->pair;
     return bytes_of(pair->data + pair->key_size, pair->value_size);
 }
 
@@ -403,8 +438,7 @@ static void memory_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
         tree_unref(iterator->root);
-        heap_free(iterator->from);
-        heap_free(iterator->to);
+        heap_free(iterator->pending);
         heap_free(iterator);
     }
 }
