@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/pages.h"
 #include "core/cluster/change/change.h"
+#include "db/map_buf.h"
 #include "db/request.h"
 
 #include <string.h>
@@ -14,8 +15,8 @@
 void map_book_init(struct map_book *book, struct violation *violation)
 {
     *book = (struct map_book){.violation = violation,
-                              .map = heap_alloc(sizeof *book->map),
-                              .scratch = heap_alloc(sizeof *book->scratch),
+                              .map = map_new(),
+                              .scratch = map_new(),
                               .args = pages_new(REQUEST_ARGS_MAX * sizeof *book->args)};
 }
 
@@ -168,7 +169,7 @@ void map_book_follow(struct map_book *book,
                      const struct cluster_map *alone)
 {
     if (alone != NULL && book->applied < raft->log.start_index) {
-        *book->map = *alone;
+        cluster_map_copy(book->map, alone);
         book->applied = raft->applied_index;
         note_committed(book);
     }

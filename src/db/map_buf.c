@@ -1,6 +1,22 @@
 #include "db/map_buf.h"
 
 #include "base/check.h"
+#include "base/os/heap.h"
+
+struct cluster_map *map_new(void)
+{
+    struct cluster_map *map = heap_alloc_raw(sizeof *map);
+    memset(map, 0, offsetof(struct cluster_map, keyspaces));
+    return map;
+}
+
+int map_merge(struct cluster_map *map, struct bytes delta)
+{
+    struct cluster_map *scratch = map_new();
+    const int err = cluster_map_merge(map, delta, scratch);
+    heap_free(scratch);
+    return err;
+}
 
 void map_append(struct buf *out, const struct cluster_map *map, uint64_t since)
 {

@@ -8,15 +8,13 @@
 
 int map_load(struct machine *machine)
 {
-    struct cluster_map *map = heap_alloc(sizeof *map);
+    struct cluster_map *map = map_new();
     struct storage_key key;
     storage_key_map(&key, machine->group);
     struct engine_value value;
     int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
     if (err == Q_OK) {
-        struct cluster_map *scratch = heap_alloc(sizeof *scratch);
-        err = cluster_map_merge(map, value.bytes, scratch) == Q_OK ? Q_OK : Q_ECORRUPT;
-        heap_free(scratch);
+        err = map_merge(map, value.bytes) == Q_OK ? Q_OK : Q_ECORRUPT;
         engine_value_release(machine->engine, &value);
     }
     if (err != Q_OK && err != Q_ENOTFOUND) {
@@ -42,9 +40,9 @@ bool map_can_apply(const struct machine *machine, const struct request *request)
         return true;
     }
     if (request->op == OP_MAP_FOUND && machine->map->version == 0) {
-        struct cluster_map *maps = heap_alloc(2 * sizeof *maps);
-        const int err = cluster_map_merge(&maps[0], request->args[0], &maps[1]);
-        heap_free(maps);
+        struct cluster_map *map = map_new();
+        const int err = map_merge(map, request->args[0]);
+        heap_free(map);
         return err == Q_OK;
     }
     struct cluster_command command;
@@ -63,9 +61,7 @@ int map_found(struct machine *machine, const struct request *request, struct buf
         return Q_OK;
     }
     if (machine->map->version == 0) {
-        struct cluster_map *scratch = heap_alloc(sizeof *scratch);
-        const int err = cluster_map_merge(machine->map, request->args[0], scratch);
-        heap_free(scratch);
+        const int err = map_merge(machine->map, request->args[0]);
         Q_CHECK(err == Q_OK); /* map_can_apply has decoded it. */
         store(machine);
     }

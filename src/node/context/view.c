@@ -8,7 +8,7 @@
 
 void view_init(struct view *view)
 {
-    *view = (struct view){.map = heap_alloc(sizeof *view->map)};
+    *view = (struct view){.map = map_new()};
 }
 
 /* Both tables, and how far each shard that there was has got. */
@@ -132,9 +132,7 @@ void view_start(struct view *view, const struct cluster_genesis *genesis)
 bool view_merge(struct view *view, struct bytes delta)
 {
     const uint64_t before = view->map->version;
-    struct cluster_map *scratch = heap_alloc(sizeof *scratch);
-    const int err = cluster_map_merge(view->map, delta, scratch);
-    heap_free(scratch);
+    const int err = map_merge(view->map, delta);
     const bool is_newer = err == Q_OK && view->map->version > before;
     if (is_newer) {
         compile(view);
@@ -179,10 +177,7 @@ int view_load(struct view *view, struct files *files)
     uint16_t version = 0;
     int err = whole_file_load(&kind, files, &body, &version);
     if (err == Q_OK) {
-        struct cluster_map *scratch = heap_alloc(sizeof *scratch);
-        err = cluster_map_merge(view->map, buf_bytes(&body), scratch);
-        heap_free(scratch);
-        err = err == Q_OK ? Q_OK : Q_ECORRUPT;
+        err = map_merge(view->map, buf_bytes(&body)) == Q_OK ? Q_OK : Q_ECORRUPT;
     }
     buf_deinit(&body);
     if (err == Q_OK) {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/map/private.h"
 
@@ -167,7 +168,7 @@ void events_follow_map(struct node *node)
     struct events *events = node->metadata->events;
     if (events == NULL) {
         events = heap_alloc(sizeof *events);
-        events->seen = heap_alloc(sizeof *events->seen);
+        events->seen = map_new();
         node->metadata->events = events;
     } else {
         if (node->view.map->cluster_version != events->seen->cluster_version) {

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/boot/boot.h"
+#include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/lifecycle/lifecycle.h"
 #include "node/membership/founding_file.h"
@@ -241,10 +242,8 @@ static struct cluster_map *read_map(const struct node *node,
                                     uint64_t cluster_id,
                                     const struct join_invitation *invitation)
 {
-    struct cluster_map *map = heap_alloc(sizeof *map);
-    struct cluster_map *scratch = heap_alloc(sizeof *scratch);
-    const int err = cluster_map_merge(map, invitation->map, scratch);
-    heap_free(scratch);
+    struct cluster_map *map = map_new();
+    const int err = map_merge(map, invitation->map);
     const struct cluster_node *self =
         err == Q_OK ? cluster_map_node_by_nonce(map, node->identity.nonce) : NULL;
     if (self == NULL || self->id != invitation->id || map->cluster_id != cluster_id) {

@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/text.h"
+#include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/lifecycle/lifecycle.h"
@@ -396,7 +397,7 @@ const char *map_rebuild_text(const struct node *node)
 static void decide(struct node *node, const struct census *census)
 {
     const uint64_t base = node->view.map->version;
-    struct cluster_map *map = heap_alloc(sizeof *map);
+    struct cluster_map *map = map_new();
     cluster_map_copy(map, node->view.map);
     cluster_map_rebuild(map, &census->lost, census->with_data);
     view_take(&node->view, map);

@@ -40,20 +40,18 @@ static const struct cluster_map *newest_logged(const struct rescue_survey *surve
  * gives the other. */
 static bool leads_to(const struct cluster_map *map, const struct cluster_map *later)
 {
-    struct cluster_map *merged = heap_alloc(sizeof *merged);
-    struct cluster_map *scratch = heap_alloc(sizeof *scratch);
+    struct cluster_map *merged = map_new();
     struct buf delta = {0};
     struct buf expected = {0};
     cluster_map_copy(merged, map);
     map_append(&delta, later, map->version);
-    const int err = cluster_map_merge(merged, buf_bytes(&delta), scratch);
+    const int err = map_merge(merged, buf_bytes(&delta));
     buf_clear(&delta);
     map_append(&delta, merged, 0);
     map_append(&expected, later, 0);
     const bool is_same = err == Q_OK && bytes_equal(buf_bytes(&delta), buf_bytes(&expected));
     buf_deinit(&delta);
     buf_deinit(&expected);
-    heap_free(scratch);
     heap_free(merged);
     return is_same;
 }
@@ -64,7 +62,7 @@ struct cluster_map *rescue_last_map(const struct rescue_survey *surveys, size_t 
     const struct cluster_map *logged = newest_logged(surveys, count);
     const bool is_further = logged != NULL && logged->cluster_id == seen->cluster_id &&
                             logged->version > seen->version && leads_to(seen, logged);
-    struct cluster_map *map = heap_alloc(sizeof *map);
+    struct cluster_map *map = map_new();
     cluster_map_copy(map, is_further ? logged : seen);
     return map;
 }
@@ -219,7 +217,7 @@ static void call_reshards_off(struct cluster_map *map)
 
 struct cluster_map *rescue_new_map(const struct rescue_plan *plan, uint64_t cluster_id)
 {
-    struct cluster_map *map = heap_alloc(sizeof *map);
+    struct cluster_map *map = map_new();
     cluster_map_copy(map, plan->old_map);
     map->cluster_id = cluster_id;
     map->version++;

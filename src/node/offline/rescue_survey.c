@@ -24,7 +24,7 @@
 
 static struct cluster_map *copy_map(const struct cluster_map *map)
 {
-    struct cluster_map *copy = heap_alloc(sizeof *copy);
+    struct cluster_map *copy = map_new();
     cluster_map_copy(copy, map);
     return copy;
 }
@@ -230,12 +230,10 @@ static struct cluster_map *read_map(struct reader *r)
     if (in.size == 0) {
         return NULL;
     }
-    struct cluster_map *map = heap_alloc(sizeof *map);
-    struct cluster_map *scratch = heap_alloc(sizeof *scratch);
-    if (cluster_map_merge(map, in, scratch) != Q_OK) {
+    struct cluster_map *map = map_new();
+    if (map_merge(map, in) != Q_OK) {
         r->failed = true;
     }
-    heap_free(scratch);
     return map;
 }
 
