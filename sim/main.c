@@ -12,6 +12,10 @@
 #define ERROR_SIZE      512
 #define SHRINK_LIMIT_MS 120000
 
+/* Read by jemalloc. Each start of a node and each seed allocates what the one before has freed, so
+ * pages are kept and are huge: returning and faulting them in again took a sixth of a run. */
+const char *malloc_conf = "dirty_decay_ms:-1,muzzy_decay_ms:-1,oversize_threshold:0,thp:always";
+
 struct replay {
     const struct campaign_options *campaign;
     struct campaign_result *result;

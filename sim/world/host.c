@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "node/peer/peer_message.h"
+#include "node/replica/groups.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -27,12 +28,8 @@ bool host_has_version_2(const struct host *host)
 
 const struct raft *host_raft(const struct host *host, group_id group)
 {
-    for (size_t i = 0; i < host_group_count(host); i++) {
-        if (node_group_at(host->node, i) == group) {
-            return node_raft(host->node, group);
-        }
-    }
-    return NULL;
+    const struct replica *replica = host->node != NULL ? node_replica(host->node, group) : NULL;
+    return replica != NULL ? &replica->raft : NULL;
 }
 
 bool host_copy(const struct host *host, group_id group, struct copy_status *out_status)

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "node/rebalance/resharding.h"
+#include "node/replica/groups.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 
@@ -195,7 +196,17 @@ static void check_leases(struct world *world, group_id group)
     }
 }
 
-static void check_group(struct host *host, group_id group, const struct raft *raft, bool is_healthy)
+/* What is the same for all groups of a node after a turn. */
+struct turn_end {
+    bool is_healthy;
+    uint32_t heard;  /* Peers heard within the longest election timeout. */
+    uint64_t now_ms; /* By its monotonic clock. */
+};
+
+static void check_group(struct host *host,
+                        group_id group,
+                        const struct raft *raft,
+                        const struct turn_end *turn)
 {
     struct world *world = host->world;
     struct oracle *oracle = &world->oracles[group];
@@ -223,8 +234,7 @@ static void check_group(struct host *host, group_id group, const struct raft *ra
         check_copies_apart(world);
     }
     check_leader_completeness(oracle, mirror);
-    check_quiet(oracle, mirror, raft, heard_by(host, 1),
-                sim_clock_monotonic_ms(&host->clock, world->now_us));
+    check_quiet(oracle, mirror, raft, turn->heard, turn->now_ms);
     check_leader_quorum(oracle, mirror, raft);
     check_match(oracle, mirror, raft);
     check_handover(oracle, mirror, raft);
@@ -238,15 +248,13 @@ static void check_group(struct host *host, group_id group, const struct raft *ra
     check_reads(oracle, mirror, raft->read_round_context,
                 node_reads_waiting(host->node, group, mirror->round_sent),
                 node_reads_waiting(host->node, group, raft->read_round_context));
-    if (is_healthy) { /* One that stops itself owes nobody anything any more. */
+    if (turn->is_healthy) { /* One that stops itself owes nobody anything any more. */
         check_signs_of_life(host, group, raft);
         check_device(host, group);
     }
-    if (!raft->forced_election) {
-        if (host->stop.stage == STOP_NONE) {
-            /* One that stops begins no new round, and still counts the answers to its last one. */
-            check_candidate_contact(oracle, mirror, heard_by(host, 3));
-        }
+    /* One that stops begins no new round, and still counts the answers to its last one. */
+    if (raft->role == RAFT_CANDIDATE && !raft->forced_election && host->stop.stage == STOP_NONE) {
+        check_candidate_contact(oracle, mirror, heard_by(host, 3));
     }
     check_bounds(oracle, mirror, raft);
     silent_check_fence(host, group);
@@ -276,9 +284,10 @@ static void check_node(struct host *host, bool is_healthy)
     struct node_load load;
     node_load(host->node, &load);
     for (size_t i = 0; i < limits.groups; i++) {
-        const group_id group = node_group_at(host->node, i);
+        const struct replica *replica = node_replica_at(host->node, i);
+        const group_id group = replica->group;
         const struct mirror *mirror = mirror_of(host, group);
-        const struct raft_log *log = &host_raft(host, group)->log;
+        const struct raft_log *log = &replica->raft.log;
         limits.entries += log->last_index - log->start_index;
         /* One that fails may have stopped between two entries of a batch. */
         if (!damage_is_judged_here(host, group) && !load.is_installing && is_healthy &&
@@ -382,15 +391,20 @@ void host_check_turn(struct host *host)
     }
     look_who_left(host);
     look_at_copies(host);
+    const struct turn_end turn = {.is_healthy = is_healthy,
+                                  .heard = heard_by(host, 1),
+                                  .now_ms =
+                                      sim_clock_monotonic_ms(&host->clock, host->world->now_us)};
     for (size_t i = 0; i < count; i++) {
-        const group_id group = node_group_at(host->node, i);
+        const struct replica *replica = node_replica_at(host->node, i);
+        const group_id group = replica->group;
         if (group >= host->world->group_end) {
             violation_report(&host->world->violation, "runaway", "node %u has group %u", host->id,
                              group);
             return;
         }
         if (!damage_is_judged_here(host, group)) {
-            check_group(host, group, node_raft(host->node, group), is_healthy);
+            check_group(host, group, &replica->raft, &turn);
         }
     }
     if (is_healthy) {

@@ -4,6 +4,11 @@ void check_leader_quorum(struct oracle *oracle, struct mirror *mirror, const str
 {
     const uint64_t passed_ms = raft->now_ms - mirror->looked_at_ms;
     mirror->looked_at_ms = raft->now_ms;
+    if (raft->quiet || mirror->role != RAFT_LEADER || mirror->role_before != RAFT_LEADER ||
+        mirror->term != mirror->term_before) {
+        mirror->alone_ms = 0;
+        return;
+    }
     uint32_t heard = node_bit(mirror->id);
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
@@ -11,8 +16,7 @@ void check_leader_quorum(struct oracle *oracle, struct mirror *mirror, const str
             heard |= node_bit(progress->id);
         }
     }
-    if (raft->quiet || mirror->role != RAFT_LEADER || mirror->role_before != RAFT_LEADER ||
-        mirror->term != mirror->term_before || set_is_quorum(&raft->configuration, heard)) {
+    if (set_is_quorum(&raft->configuration, heard)) {
         mirror->alone_ms = 0;
         return;
     }

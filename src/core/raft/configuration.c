@@ -43,10 +43,8 @@ static bool lists_equal(const node_id *a, size_t a_count, const node_id *b, size
 
 static size_t union_of(const struct raft_configuration *c, node_id out[NAMES_MAX])
 {
-    size_t count = 0;
-    for (size_t i = 0; i < c->voter_count; i++) {
-        count = insert(out, count, c->voters[i]);
-    }
+    size_t count = c->voter_count;
+    memcpy(out, c->voters, sizeof c->voters); /* Sorted and distinct already. */
     for (size_t i = 0; i < c->old_voter_count; i++) {
         count = insert(out, count, c->old_voters[i]);
     }
@@ -139,7 +137,8 @@ bool raft_configuration_is_valid(const struct raft_configuration *configuration)
         }
     }
     node_id all[NAMES_MAX];
-    return union_of(c, all) <= REPLICAS_MAX && c->lease_ms <= RAFT_LEASE_MS_MAX;
+    const bool is_small = c->voter_count + c->old_voter_count + c->learner_count <= REPLICAS_MAX;
+    return (is_small || union_of(c, all) <= REPLICAS_MAX) && c->lease_ms <= RAFT_LEASE_MS_MAX;
 }
 
 void raft_configuration_first(struct raft_configuration *out, size_t count)
