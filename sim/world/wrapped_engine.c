@@ -32,6 +32,11 @@ static struct engine_iterator *wrapped_iterator_new(struct engine *engine,
     return inner->ops->iterator_new(inner, snapshot, from, to);
 }
 
+static void wrapped_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+{
+    engine_prefetch(inner_of(engine), keys, count);
+}
+
 void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
 {
     wrapped->inner = inner;
@@ -40,5 +45,6 @@ void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
     wrapped->ops.snapshot_new = wrapped_snapshot_new;
     wrapped->ops.snapshot_free = wrapped_snapshot_free;
     wrapped->ops.iterator_new = wrapped_iterator_new;
+    wrapped->ops.prefetch = wrapped_prefetch;
     wrapped->base.ops = &wrapped->ops;
 }

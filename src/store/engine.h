@@ -66,6 +66,8 @@ struct engine_ops {
     const char *(*error_text)(const struct engine *engine);
     /* Values, iterators and snapshots are given back before. May make everything persistent. */
     void (*close)(struct engine *engine);
+    /* May be NULL: use engine_prefetch. */
+    void (*prefetch)(struct engine *engine, const struct bytes *keys, size_t count);
 };
 
 /* Every implementation begins with this. */
@@ -109,6 +111,17 @@ static inline int engine_get(struct engine *engine,
                              struct engine_value *out_value)
 {
     return engine->ops->get(engine, key, out_value);
+}
+
+#define ENGINE_PREFETCH_MAX 32
+
+/* A hint that these keys, at most ENGINE_PREFETCH_MAX, are about to be read: their misses of the
+ * processor's cache then overlap. It does no I/O and changes nothing. */
+static inline void engine_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+{
+    if (engine->ops->prefetch != NULL) {
+        engine->ops->prefetch(engine, keys, count);
+    }
 }
 
 static inline void engine_value_release(struct engine *engine, struct engine_value *value)

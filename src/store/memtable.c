@@ -10,8 +10,13 @@
 #define BLOCK_SIZE_MIN   ((size_t)1024)
 #define BLOCK_SIZE_MAX   ((size_t)256 * 1024)
 #define SLOTS_MIN        16
+/* Outgrown rows are kept for reuse in lists by their size, in steps of this. */
+#define SIZE_STEP  ((size_t)128)
+#define SIZE_STEPS (GROWING_SIZE_MAX / SIZE_STEP)
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
-#define PREFETCH_COUNT 16
+#define PREFETCH_COUNT    16
+#define ROW_PREFETCH_SIZE 256
+#define CACHE_LINE_SIZE   64
 /* Rows of a range whose sizes are looked at. */
 #define SAMPLES_MAX 1024
 
@@ -37,9 +42,13 @@ struct memtable {
     uint8_t *room;        /* What is left of the newest shared block. */
     size_t room_size;
     size_t blocks_size;
+    struct row *unused[SIZE_STEPS]; /* Linked by `older`; at least index * SIZE_STEP bytes each. */
     size_t written_size;
+    size_t absorbed_size;
     uint64_t epoch;
-    size_t hold_count; /* With that of its maker. */
+    uint64_t held_epoch; /* That the last hold began. */
+    size_t hold_count;   /* With that of its maker. */
+    size_t pin_count;
 };
 
 /* ---- rows ---- */
@@ -82,6 +91,30 @@ static void set_value(struct row *row, enum row_kind kind, struct bytes value, u
     }
 }
 
+/* With at least `size` bytes for its key and value, which value_room says. */
+static struct row *allocate_row(struct memtable *memtable, size_t size)
+{
+    const size_t step = (size + SIZE_STEP - 1) / SIZE_STEP;
+    struct row *row = step < SIZE_STEPS ? memtable->unused[step] : NULL;
+    if (row != NULL) {
+        memtable->unused[step] = row->older;
+        *row = (struct row){.value_room = row->key_size + row->value_room};
+        return row;
+    }
+    row = allocate(memtable, sizeof *row + size);
+    *row = (struct row){.value_room = (uint32_t)size};
+    return row;
+}
+
+static void reuse_row(struct memtable *memtable, struct row *row)
+{
+    const size_t step = ((size_t)row->key_size + row->value_room) / SIZE_STEP;
+    if (step > 0 && step < SIZE_STEPS) {
+        row->older = memtable->unused[step];
+        memtable->unused[step] = row;
+    }
+}
+
 static struct row *new_row(struct memtable *memtable,
                            enum row_kind kind,
                            struct bytes key,
@@ -91,8 +124,9 @@ static struct row *new_row(struct memtable *memtable,
     Q_CHECK(key.size + value.size + spare <= INT32_MAX);
     const size_t size =
         (key.size + value.size + spare + alignof(struct row) - 1) & -alignof(struct row);
-    struct row *row = allocate(memtable, sizeof *row + size);
-    *row = (struct row){.key_size = (uint32_t)key.size, .value_room = (uint32_t)(size - key.size)};
+    struct row *row = allocate_row(memtable, size);
+    row->key_size = (uint32_t)key.size;
+    row->value_room -= row->key_size;
     if (key.size > 0) {
         memcpy(row->data, key.data, key.size);
     }
@@ -102,7 +136,7 @@ static struct row *new_row(struct memtable *memtable,
 
 /* ---- the hash ---- */
 
-static uint64_t hash_of(const struct memtable *memtable, struct bytes key)
+uint64_t memtable_hash(const struct memtable *memtable, struct bytes key)
 {
     return hash_bytes_seeded(key, memtable->hash_seed);
 }
@@ -147,7 +181,18 @@ static void make_room_for_keys(struct memtable *memtable, size_t more)
 
 static bool may_be_read(const struct memtable *memtable, const struct row *row)
 {
-    return memtable->hold_count > 1 && row->epoch < memtable->epoch;
+    return (memtable->hold_count > 1 && row->epoch < memtable->held_epoch) ||
+           (memtable->pin_count > 0 && row->epoch < memtable->epoch);
+}
+
+/* What has grown, such as a page of a collection, is likely to grow again. */
+static size_t spare_for(const struct row *old, struct bytes value)
+{
+    if (old == NULL || old->value_size == 0 || value.size <= old->value_room ||
+        value.size > GROWING_SIZE_MAX) {
+        return 0;
+    }
+    return value.size < 2 * SIZE_STEP ? value.size / 2 : SIZE_STEP;
 }
 
 /* The hash has room for the key. */
@@ -161,20 +206,25 @@ static const struct row *put(struct memtable *memtable,
     struct row *old = slot->row;
     const bool was_written = old != NULL && old->kind != ROW_CACHED;
     memtable->written_size += kind != ROW_CACHED ? key.size + value.size : 0;
-    memtable->written_size -= was_written ? old->key_size + old->value_size : 0;
-    if (old != NULL && value.size <= old->value_room && !may_be_read(memtable, old)) {
+    const size_t absorbed = was_written ? old->key_size + old->value_size : 0;
+    memtable->written_size -= absorbed;
+    memtable->absorbed_size += absorbed;
+    const bool is_free = old != NULL && !may_be_read(memtable, old);
+    if (is_free && value.size <= old->value_room) {
         set_value(old, kind, value, memtable->epoch);
     } else {
-        /* What has grown, such as a page of a collection, is likely to grow again. */
-        const bool grows = was_written && old->value_size > 0 && value.size > old->value_room &&
-                           value.size <= GROWING_SIZE_MAX;
-        struct row *row = new_row(memtable, kind, key, value, grows ? value.size / 2 : 0);
-        row->older = was_written ? old : NULL;
+        struct row *row = new_row(memtable, kind, key, value, spare_for(old, value));
+        if (was_written) {
+            row->older = is_free ? old->older : old;
+        }
         *slot = (struct slot){.hash = hash, .row = row};
         memtable->key_count += old == NULL;
     }
     if (kind != ROW_CACHED && (slot->row != old || !was_written)) {
         row_order_put(&memtable->written, slot->row);
+    }
+    if (is_free && slot->row != old) {
+        reuse_row(memtable, old);
     }
     return slot->row;
 }
@@ -210,7 +260,8 @@ static void delete_range(struct memtable *memtable, struct bytes from, struct by
     while (cursor.row != NULL && bytes_compare(row_key(cursor.row), to) < 0) {
         const struct bytes key = row_key(cursor.row);
         if (cursor.row->kind == ROW_VALUE) {
-            (void)put(memtable, hash_of(memtable, key), ROW_TOMBSTONE, key, (struct bytes){0});
+            (void)put(memtable, memtable_hash(memtable, key), ROW_TOMBSTONE, key,
+                      (struct bytes){0});
         }
         memtable_next(&cursor);
     }
@@ -225,7 +276,7 @@ static void write_few(struct memtable *memtable,
     const size_t mask = memtable->slot_count - 1;
     uint64_t hashes[PREFETCH_COUNT];
     for (size_t i = 0; i < count; i++) {
-        hashes[i] = hash_of(memtable, operations[i].key);
+        hashes[i] = memtable_hash(memtable, operations[i].key);
         __builtin_prefetch(&memtable->slots[hashes[i] & mask]);
     }
     for (size_t i = 0; i < count; i++) {
@@ -274,13 +325,13 @@ struct memtable *memtable_new(size_t key_count, uint64_t hash_seed)
 uint64_t memtable_hold(struct memtable *memtable)
 {
     memtable->hold_count++;
+    memtable->held_epoch = memtable->epoch + 1;
     return memtable->epoch++;
 }
 
-void memtable_release(struct memtable *memtable)
+static void free_if_unused(struct memtable *memtable)
 {
-    Q_CHECK(memtable->hold_count > 0);
-    if (--memtable->hold_count > 0) {
+    if (memtable->hold_count + memtable->pin_count > 0) {
         return;
     }
     while (memtable->blocks != NULL) {
@@ -292,6 +343,26 @@ void memtable_release(struct memtable *memtable)
     row_order_deinit(&memtable->ranges);
     heap_free(memtable->slots);
     heap_free(memtable);
+}
+
+void memtable_release(struct memtable *memtable)
+{
+    Q_CHECK(memtable->hold_count > 0);
+    memtable->hold_count--;
+    free_if_unused(memtable);
+}
+
+void memtable_pin(struct memtable *memtable)
+{
+    memtable->pin_count++;
+    memtable->epoch++;
+}
+
+void memtable_unpin(struct memtable *memtable)
+{
+    Q_CHECK(memtable->pin_count > 0);
+    memtable->pin_count--;
+    free_if_unused(memtable);
 }
 
 void memtable_write(struct memtable *memtable,
@@ -307,14 +378,38 @@ void memtable_write(struct memtable *memtable,
 const struct row *memtable_cache(struct memtable *memtable, struct bytes key, struct bytes value)
 {
     make_room_for_keys(memtable, 1);
-    const uint64_t hash = hash_of(memtable, key);
+    const uint64_t hash = memtable_hash(memtable, key);
     Q_CHECK(find_slot(memtable, hash, key)->row == NULL);
     return put(memtable, hash, ROW_CACHED, key, value);
 }
 
-bool memtable_get(const struct memtable *memtable, struct bytes key, const struct row **out_row)
+void memtable_prefetch(const struct memtable *memtable, uint64_t hash)
 {
-    const struct row *row = find_slot(memtable, hash_of(memtable, key), key)->row;
+    __builtin_prefetch(&memtable->slots[hash & (memtable->slot_count - 1)]);
+}
+
+bool memtable_prefetch_row(const struct memtable *memtable, uint64_t hash)
+{
+    for (uint64_t at = hash;; at++) {
+        const struct slot *slot = &memtable->slots[at & (memtable->slot_count - 1)];
+        if (slot->row == NULL) {
+            return false;
+        }
+        if (slot->hash == hash) {
+            for (size_t offset = 0; offset < ROW_PREFETCH_SIZE; offset += CACHE_LINE_SIZE) {
+                __builtin_prefetch((const char *)slot->row + offset);
+            }
+            return true;
+        }
+    }
+}
+
+bool memtable_get(const struct memtable *memtable,
+                  uint64_t hash,
+                  struct bytes key,
+                  const struct row **out_row)
+{
+    const struct row *row = find_slot(memtable, hash, key)->row;
     const bool is_of_below = row == NULL || row->kind == ROW_CACHED;
     const bool is_deleted = is_of_below ? memtable_hides_until(memtable, key, MEMTABLE_NOW).size > 0
                                         : row->kind == ROW_TOMBSTONE;
@@ -383,7 +478,7 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine)
 
 bool memtable_is_shared(const struct memtable *memtable)
 {
-    return memtable->hold_count > 1;
+    return memtable->hold_count + memtable->pin_count > 1;
 }
 
 bool memtable_is_dirty(const struct memtable *memtable)
@@ -399,6 +494,11 @@ size_t memtable_key_count(const struct memtable *memtable)
 size_t memtable_written_size(const struct memtable *memtable)
 {
     return memtable->written_size;
+}
+
+size_t memtable_absorbed_size(const struct memtable *memtable)
+{
+    return memtable->absorbed_size;
 }
 
 size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to)

@@ -18,6 +18,10 @@
 /* The clock is read once for so many bytes. */
 #define LOOK_SIZE 4096
 
+#define PREFETCH_AHEAD  4
+#define PREFETCH_SIZE   256
+#define CACHE_LINE_SIZE 64
+
 /* Compactions are behind when so many files wait in level 0 (they begin at 4), or so many bytes. */
 #define BEHIND_FILES 7
 #define BEHIND_SIZE  ((uint64_t)1 << 30)
@@ -114,6 +118,15 @@ static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
 
 /* ---- batches ---- */
 
+/* Rows lie in the order in which they came, so each is a miss of the processor's cache. */
+static void prefetch(const struct engine_operation *operation)
+{
+    __builtin_prefetch(operation->key.data);
+    for (size_t at = 0; at < operation->value.size && at < PREFETCH_SIZE; at += CACHE_LINE_SIZE) {
+        __builtin_prefetch(operation->value.data + at);
+    }
+}
+
 /* Within one file a range deletion leaves the keys alone, as if it came first. */
 static char *write_file(struct rocks_loader *loader,
                         const struct engine_operation *operations,
@@ -125,6 +138,9 @@ static char *write_file(struct rocks_loader *loader,
     rocksdb_sstfilewriter_open(file, loader->path, &error);
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
+        if (i + PREFETCH_AHEAD < count) {
+            prefetch(&o[PREFETCH_AHEAD]);
+        }
         const char *key = (const char *)o->key.data;
         const char *value = (const char *)o->value.data;
         switch (o->kind) {

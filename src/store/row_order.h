@@ -16,8 +16,8 @@ enum row_kind {
 
 /* One version of a key in a memtable. */
 struct row {
-    const struct row *older; /* The version before, if a reader may want it. */
-    uint64_t epoch;          /* Of its memtable when it was written. */
+    struct row *older; /* The version before, if a reader may want it. */
+    uint64_t epoch;    /* Of its memtable when it was written. */
     uint32_t key_size;
     uint32_t value_size;
     uint32_t value_room; /* Invariant: value_size <= value_room. */

@@ -7,6 +7,10 @@
 
 /* A layer is sealed when it has this part of the memory. */
 #define SHARES 4
+/* One whose rows are written again and again saves that much flushing, and may have so many halves
+ * of a share, if it has absorbed this part of what it would flush. */
+#define HOT_HALF_SHARES 5
+#define HOT_PART        8
 /* With less a layer would be full before its first row. */
 #define SHARE_MIN 4096
 /* Of a layer's share, for each key that its hash is prepared for: the hash takes a third at most.
@@ -88,17 +92,20 @@ static void sweep_pinned(struct table *table)
     }
 }
 
-/* A full layer is a little over its share, which is not worth a whole one. */
-static size_t kept_max(const struct table *table)
+static size_t unflushed_memory(const struct table *table)
 {
-    return (SHARES - 1) * share_of(table) + share_of(table) / 8;
+    size_t size = 0;
+    for (size_t i = 0; i <= table->sealed_count; i++) {
+        size += memtable_size(table->layers[i]);
+    }
+    return size;
 }
 
-/* Drops flushed layers until another one has room. */
-static void evict(struct table *table)
+/* Drops flushed layers until the memory is within its bound, and at most `count_max` are left. */
+static void evict(struct table *table, size_t count_max)
 {
     while (table->layer_count > 1 + table->sealed_count &&
-           (table->layer_count == TABLE_LAYERS_MAX || memory_of(table) > kept_max(table))) {
+           (table->layer_count > count_max || memory_of(table) > SHARES * share_of(table))) {
         drop_layer(table, table->layers[--table->layer_count]);
     }
 }
@@ -111,7 +118,7 @@ static bool may_seal(const struct table *table)
 static void seal(struct table *table)
 {
     Q_CHECK(may_seal(table));
-    evict(table);
+    evict(table, TABLE_LAYERS_MAX - 1);
     /* The next stretch of time is likely to be like the last: its hash need not grow in steps. */
     const size_t last = memtable_key_count(table->layers[0]);
     const size_t most = share_of(table) / KEY_SHARE_SIZE;
@@ -120,13 +127,28 @@ static void seal(struct table *table)
     table->layer_count++;
     table->sealed_count++;
     table->wants_flush = false;
-    table->is_stalled = false;
     table->stats.freed = 0;
 }
 
+static bool is_due(const struct table *table)
+{
+    const struct memtable *active = table->layers[0];
+    const size_t size = memtable_size(active);
+    const bool is_hot = memtable_absorbed_size(active) > memtable_written_size(active) / HOT_PART;
+    return size >= (is_hot ? share_of(table) / 2 * HOT_HALF_SHARES : share_of(table));
+}
+
+/* After `advance`: the active layer takes no more until a flush has ended. */
 static bool is_full(const struct table *table)
 {
-    return memtable_size(table->layers[0]) >= share_of(table);
+    return table->sealed_count > 0 &&
+           (is_due(table) || unflushed_memory(table) >= SHARES * share_of(table));
+}
+
+static enum flusher_need need_of(const struct table *table)
+{
+    const bool is_short = unflushed_memory(table) > (SHARES - 1) * share_of(table);
+    return table->sealed_count > 1 || is_short ? FLUSHER_SOON : FLUSHER_ANY_TIME;
 }
 
 /* ---- flushing ---- */
@@ -147,18 +169,19 @@ static int flush_layer(void *argument)
 static int advance(struct table *table, bool wait)
 {
     const struct flusher *flusher = &table->options.flusher;
-    const enum flusher_need need = table->sealed_count > 1 ? FLUSHER_SOON : FLUSHER_ANY_TIME;
     if (table->flushing != NULL &&
-        flusher->finish(flusher->context, wait ? FLUSHER_NOW : need, &table->failure)) {
+        flusher->finish(flusher->context, wait ? FLUSHER_NOW : need_of(table), &table->failure)) {
         table->flushing = NULL;
         table->sealed_count -= table->failure == Q_OK;
         table->stats.flushes++;
+        table->is_stalled = false;
     }
     if (table->failure != Q_OK) {
         return table->failure;
     }
     sweep_pinned(table);
-    if ((is_full(table) && may_seal(table)) || (table->wants_flush && table->sealed_count == 0)) {
+    evict(table, TABLE_LAYERS_MAX);
+    if ((is_due(table) && may_seal(table)) || (table->wants_flush && table->sealed_count == 0)) {
         seal(table);
     }
     if (table->flushing == NULL && table->sealed_count > 0) {
@@ -179,6 +202,17 @@ static int table_flush(struct engine *engine, bool wait)
     return err;
 }
 
+/* The index of the newest layer that knows of the key, as memtable_get has it; else layer_count. */
+static size_t look_up(const struct table *table, struct bytes key, const struct row **out_row)
+{
+    const uint64_t hash = memtable_hash(table->layers[0], key);
+    size_t i = 0;
+    while (i < table->layer_count && !memtable_get(table->layers[i], hash, key, out_row)) {
+        i++;
+    }
+    return i;
+}
+
 static size_t freed_by(const struct table *table, const struct engine_operation *operation)
 {
     if (operation->kind == ENGINE_DELETE_RANGE) {
@@ -189,15 +223,14 @@ static size_t freed_by(const struct table *table, const struct engine_operation 
         return 0;
     }
     const struct row *old = NULL;
-    for (size_t i = 0; i < table->layer_count; i++) {
-        if (memtable_get(table->layers[i], operation->key, &old)) {
-            const bool is_below = old != NULL && (i > 0 || old->kind == ROW_CACHED);
-            return is_below && (!is_put || old->value_size >= LARGE_SIZE)
-                       ? (size_t)old->key_size + old->value_size
-                       : 0;
-        }
+    const size_t depth = look_up(table, operation->key, &old);
+    if (depth == table->layer_count) {
+        return is_put ? 0 : UNKNOWN_ROW_SIZE;
     }
-    return is_put ? 0 : UNKNOWN_ROW_SIZE;
+    const bool is_below = old != NULL && (depth > 0 || old->kind == ROW_CACHED);
+    return is_below && (!is_put || old->value_size >= LARGE_SIZE)
+               ? (size_t)old->key_size + old->value_size
+               : 0;
 }
 
 static void note_stall(struct table *table)
@@ -212,7 +245,7 @@ static int table_write(struct engine *engine,
 {
     struct table *table = table_of(engine);
     int err = advance(table, false);
-    if (err == Q_OK && is_full(table)) {
+    while (err == Q_OK && is_full(table)) {
         note_stall(table);
         err = advance(table, true);
     }
@@ -230,7 +263,7 @@ static int table_write(struct engine *engine,
 
 static struct engine_value pin(struct memtable *layer, const struct row *row)
 {
-    (void)memtable_hold(layer);
+    memtable_pin(layer);
     return (struct engine_value){.bytes = row_value(row), .pin = layer};
 }
 
@@ -249,17 +282,15 @@ static void take_over(struct table *table, struct bytes key, struct engine_value
 static int table_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
     struct table *table = table_of(engine);
-    for (size_t i = 0; i < table->layer_count; i++) {
-        const struct row *row = NULL;
-        if (!memtable_get(table->layers[i], key, &row)) {
-            continue;
-        }
+    const struct row *row = NULL;
+    const size_t depth = look_up(table, key, &row);
+    if (depth < table->layer_count) {
         table->stats.hits++;
         if (row == NULL) {
             return Q_ENOTFOUND;
         }
         table->has_read_large |= row->value_size >= LARGE_SIZE;
-        *out_value = pin(table->layers[i], row);
+        *out_value = pin(table->layers[depth], row);
         return Q_OK;
     }
     table->stats.misses++;
@@ -270,6 +301,30 @@ static int table_get(struct engine *engine, struct bytes key, struct engine_valu
         take_over(table, key, out_value, !is_full(table));
     }
     return err;
+}
+
+/* Layer by layer: the slots of all keys that are not found yet, then their rows. */
+static void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+{
+    const struct table *table = table_of(engine);
+    Q_CHECK(count <= ENGINE_PREFETCH_MAX);
+    uint64_t hashes[ENGINE_PREFETCH_MAX];
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = memtable_hash(table->layers[0], keys[i]);
+    }
+    for (size_t depth = 0; depth < table->layer_count && count > 0; depth++) {
+        const struct memtable *layer = table->layers[depth];
+        for (size_t i = 0; i < count; i++) {
+            memtable_prefetch(layer, hashes[i]);
+        }
+        size_t left = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (!memtable_prefetch_row(layer, hashes[i])) {
+                hashes[left++] = hashes[i];
+            }
+        }
+        count = left;
+    }
 }
 
 static int table_get_persisted(struct engine *engine,
@@ -290,7 +345,7 @@ static int table_get_persisted(struct engine *engine,
 static void table_value_release(struct engine_value *value)
 {
     if (value->pin != NULL) {
-        memtable_release(value->pin);
+        memtable_unpin(value->pin);
     }
     *value = (struct engine_value){.pin = NULL};
 }
@@ -361,6 +416,7 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
         .iterator_free = table_iterator_free,
         .error_text = table_error_text,
         .close = table_close,
+        .prefetch = table_prefetch,
     };
     struct table *table = heap_alloc(sizeof *table);
     table->engine.ops = &ops;

@@ -5,7 +5,8 @@
  *     active | sealed, oldest being flushed | flushed, kept for reads | the engine below
  *     <- newer                  layers (store/memtable.h)
  *
- * Writes go to the active layer. When that has a quarter of the memory, or a flush is asked for, it
+ * Writes go to the active layer. When that has a quarter of the memory (five eighths if its rows
+ * keep being overwritten), or a flush is asked for, it
  * is sealed between two batches, and the flusher writes it below as one sorted batch: so what is
  * persistent is still a prefix of the batches, and a key that was written a thousand times is
  * written below once. A read asks the layers from the newest on; what it finds only below is cached
@@ -34,7 +35,7 @@ struct flusher {
 };
 
 struct table_options {
-    /* Bytes of all layers. Each may exceed its quarter by one batch. An open snapshot or
+    /* Bytes of all layers. They may exceed it by one batch. An open snapshot or
      * iterator keeps those alive that were not flushed when it was made; up to three quarters of
      * the memory, the other layers shrink by as much. */
     size_t memory_max;

@@ -12,7 +12,8 @@ TEST(a_row_that_grows_step_by_step_takes_memory_by_its_size)
         memtable_write(memtable, &put, 1);
     }
     const struct row *row = NULL;
-    EXPECT(memtable_get(memtable, put.key, &row) && row->value_size == sizeof value);
+    EXPECT(memtable_get(memtable, memtable_hash(memtable, put.key), put.key, &row) &&
+           row->value_size == sizeof value);
     EXPECT(memtable_size(memtable) < 16 * sizeof value); /* All its versions have 50 kB. */
     memtable_release(memtable);
 }

@@ -91,7 +91,7 @@ static void write_random(struct prng *prng, struct engine *const pair[2])
 {
     struct engine_operation operations[BATCH_MAX];
     char keys[BATCH_MAX][2][KEY_SIZE];
-    uint64_t values[BATCH_MAX][6] = {{0}};
+    uint64_t values[BATCH_MAX][40] = {{0}};
     const size_t count = (size_t)prng_between(prng, 1, BATCH_MAX);
     for (size_t i = 0; i < count; i++) {
         const uint64_t number = prng_below(prng, prng_chance(prng, 1, 3) ? 40 : KEYS);
@@ -99,7 +99,8 @@ static void write_random(struct prng *prng, struct engine *const pair[2])
         values[i][0] = prng_next(prng);
         operations[i] = (struct engine_operation){
             dice < 85 ? ENGINE_PUT : ENGINE_DELETE, key_of(number, keys[i][0]),
-            bytes_of(values[i], (size_t)prng_between(prng, 8, sizeof values[i]))};
+            bytes_of(values[i],
+                     (size_t)prng_between(prng, 8, number < 40 ? sizeof values[i] : 48))};
         if (dice >= 97) {
             operations[i].kind = ENGINE_DELETE_RANGE;
             operations[i].value = key_of(number + prng_below(prng, 30), keys[i][1]);
@@ -142,6 +143,8 @@ static void scan_while_writing(struct prng *prng, struct engine *const pair[2])
     }
     while (step_alike(pair, at)) {
         const uint64_t number = prng_below(prng, KEYS);
+        const struct bytes soon[] = {key_of(number, from), key_of(first, to)};
+        engine_prefetch(pair[0], soon, 2);
         REQUIRE(get(pair[0], number) == get(pair[1], number));
         if (prng_chance(prng, 1, 5)) {
             write_random(prng, pair);
@@ -291,6 +294,39 @@ TEST(a_key_that_is_written_again_takes_no_more_memory)
     bench_close(&bench);
 }
 
+TEST(rows_that_are_written_again_and_again_are_not_flushed_while_they_fit)
+{
+    struct bench bench;
+    bench_open(&bench);
+    bench.may_flush = true;
+    for (uint64_t i = 0; i < 20000; i++) {
+        REQUIRE(put(bench.table, i % 2 == 0 ? 0 : i / 2 % 500, i) == Q_OK);
+    }
+    EXPECT(table_stats(bench.table).memory > MEMORY / 4 && table_stats(bench.table).flushes == 0);
+    bench.may_flush = false;
+    for (uint64_t i = 0; i < 20000; i++) {
+        REQUIRE(put(bench.table, i % 2 == 0 ? 0 : i, i) == Q_OK);
+        REQUIRE(table_stats(bench.table).memory < MEMORY + MEMORY / 4);
+    }
+    EXPECT(table_stats(bench.table).stalls > 0);
+    bench_close(&bench);
+}
+
+TEST(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written)
+{
+    struct bench bench;
+    bench_open(&bench);
+    EXPECT(put(bench.table, 7, 1) == Q_OK);
+    const size_t memory = table_stats(bench.table).memory;
+    struct engine_snapshot *snapshot = bench.table->ops->snapshot_new(bench.table);
+    for (uint64_t i = 1; i < 100; i++) {
+        REQUIRE(put(bench.table, 7, get(bench.table, 7) + 1) == Q_OK);
+    }
+    EXPECT(get(bench.table, 7) == 100 && table_stats(bench.table).memory == memory);
+    bench.table->ops->snapshot_free(bench.table, snapshot);
+    bench_close(&bench);
+}
+
 TEST(what_was_read_from_below_is_cached_until_its_range_is_deleted)
 {
     struct bench bench;
@@ -327,5 +363,7 @@ TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flus
           CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
           CASE(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller),
           CASE(a_key_that_is_written_again_takes_no_more_memory),
+          CASE(rows_that_are_written_again_and_again_are_not_flushed_while_they_fit),
+          CASE(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written),
           CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),
           CASE(a_failed_flush_is_final_and_loses_nothing_that_can_be_read))
