@@ -300,7 +300,7 @@ if(QUORATE_TESTS)
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)
-    if(name MATCHES "^(loadgen|floor)$")
+    if(name MATCHES "^(loadgen|template_load|floor|delay_relay)$")
       # They measure, so they go without the simulator's counting heap.
       target_link_libraries(${name} PRIVATE q_server)
     else()

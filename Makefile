@@ -103,7 +103,7 @@ chaos: ## real processes under kill -9, power cuts and disk errors, at full leng
 .PHONY: bench
 bench: ## the report beside etcd, redis-server and the floor, into build/bench (ARGS=--help)
 	@scripts/install_deps.sh bench
-	@scripts/build.sh release quorate loadgen floor scale
+	@scripts/build.sh release quorate quorate-sim loadgen template_load floor delay_relay
 	@$(PYTHON) tests/bench/bench.py $(ARGS)
 
 .PHONY: bench-idle
@@ -155,12 +155,6 @@ bench-churn: ## CPU time of collections under churn, mass expiry and large delet
 	@scripts/install_deps.sh test
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/churn.py
-
-.PHONY: bench-tls
-bench-tls: ## plain and TLS rates of three nodes, beside those of Redis (ARGS=--help)
-	@scripts/install_deps.sh test
-	@scripts/build.sh release quorate
-	@$(PYTHON) tests/bench/tls.py $(ARGS)
 
 .PHONY: bench-overload
 bench-overload: ## 1 MiB writes, a million arguments and long pipelines: errors, elections, memory

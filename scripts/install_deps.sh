@@ -47,7 +47,7 @@ test_long_packages=(
     "${deb_packages[@]}" lintian systemd-container
 )
 bench_packages=(
-    redis-server redis-tools etcd-server etcd-client python3 python3-matplotlib procps libcmocka-dev
+    redis-server redis-tools etcd-server etcd-client python3 procps ruby-sidekiq libcmocka-dev
 )
 cover_packages=(libcmocka-dev gcovr python3)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench`: Quorate beside etcd, redis-server and the floor, in one report.
+"""`make bench`: Quorate beside redis-server, etcd and the floor, in one report.
 
 Each row is saved as it ends, and replaces an earlier result of that row alone; the report is made
 of all that is saved. Exit code 1: something failed to run. A missed target is no failure.
@@ -13,71 +13,96 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
-from generator import LOADGEN, TOOLS  # noqa: E402
+from generator import LOADGEN  # noqa: E402
 from harness import QUORATE, ROOT  # noqa: E402
-from report import background, failover, growth, page, results, rows, tail  # noqa: E402
-
-# Each has ROWS, by name, and measure(names, options), which yields (name, cells).
-SECTIONS = {"rows": rows, "tail": tail, "background": background, "failover": failover,
-            "growth": growth}
+from report import page, results, tables, targets, turns  # noqa: E402
+from report.rows import ROWS, SECTIONS  # noqa: E402
 
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("--section", default=",".join(SECTIONS), help="some of %(default)s")
-    add("--only", default="*", metavar="ROW,...", help="names of rows, or patterns: 'set,get-c*'")
-    add("--systems", default="", metavar="WORD,...", help="only those whose label has a word")
-    add("--list", action="store_true", help="name the rows, and stop")
-    add("--rounds", type=int, default=5, help="turns of each system in a row (%(default)s)")
-    add("--seconds", type=float, default=0.7, help="measured in each turn (%(default)s)")
-    add("--keys", type=int, default=100000, help="of the base row (%(default)s)")
-    add("--kills", type=int, default=30, help="of each system's leader (%(default)s)")
-    add("--etcd-keys-max", type=int, default=1000000, help="in growth (%(default)s)")
+    add("--section", metavar="NAME,...",
+        help=f"`all`, or some of {','.join(SECTIONS)} (main; with --only or --list, all)")
+    add("--only", metavar="ROW,...", help="names of rows, or patterns: 'set,get-c*'")
+    add("--systems", metavar="NAME,...", help="only these entries of the rows: 'quorate,redis'")
+    add("--list", action="store_true", help="name the rows and their entries, and stop")
+    add("--resume", action="store_true", help="skip rows that are saved whole and did not fail")
+    add("--rounds", type=int, default=5, help="turns of each entry of a row (%(default)s)")
+    add("--seconds", type=float, default=10, help="measured in each turn (%(default)s)")
+    add("--keys", type=int, default=400000, help="strings in the keyspace (%(default)s)")
     add("--out", type=pathlib.Path, default=ROOT / "build/bench", help="results (build/bench)")
     add("--data", type=pathlib.Path, default=ROOT / "build/bench-data",
         help="a directory on the disk to be measured (build/bench-data)")
     add("--render", action="store_true", help="measure nothing: report what is saved")
     add("--publish", action="store_true", help="as --render, and into docs/reference")
     options = parser.parse_args()
-    if min(options.rounds, options.keys, options.kills) < 1 or options.seconds < 0.01:
-        parser.error("--rounds, --keys and --kills begin at 1, --seconds at 0.01")
-    sections, patterns = options.section.split(","), options.only.split(",")
+    if min(options.rounds, options.keys) < 1 or options.seconds < 0.01:
+        parser.error("--rounds and --keys begin at 1, --seconds at 0.01")
+    return options, choose(parser, options)
+
+
+def choose(parser, options):
+    """The rows to measure, by name, with the entries that were asked for."""
+    section = options.section or ("all" if options.only or options.list else "main")
+    sections = list(SECTIONS) if section == "all" else section.split(",")
     if not set(sections) <= set(SECTIONS):
-        parser.error(f"--section takes some of {','.join(SECTIONS)}")
-    for pattern in patterns:
-        if not any(fnmatch.filter(SECTIONS[section].ROWS, pattern) for section in sections):
-            parser.error(f"no row is called {pattern}; --list names them")
-    return options, {section: [name for name in SECTIONS[section].ROWS
-                               if any(fnmatch.fnmatch(name, pattern) for pattern in patterns)]
-                     for section in sections}
+        parser.error(f"--section takes `all` or some of {','.join(SECTIONS)}")
+    rows = {name: row for each in sections for name, row in SECTIONS[each].items()}
+    if options.only:
+        patterns = options.only.split(",")
+        for pattern in patterns:
+            if not fnmatch.filter(rows, pattern):
+                parser.error(f"no row is called {pattern}; --list names them")
+        rows = {name: row for name, row in rows.items()
+                if any(fnmatch.fnmatch(name, pattern) for pattern in patterns)}
+    if options.systems:
+        names = options.systems.lower().split(",")
+        for name in set(names) - {entry.name for row in rows.values() for entry in row.entries}:
+            parser.error(f"these rows have no entry called {name}; --list names them")
+        rows = {name: row.only(names) for name, row in rows.items() if row.only(names).entries}
+    return rows
 
 
-def measure(chosen, options):
+def is_complete(row, saved_row):
+    return all("runs" in saved_row["cells"].get(entry.name, {}) for entry in row.entries)
+
+
+def measure(rows, options):
     """Returns whether anything failed."""
-    for program in (pathlib.Path(QUORATE), LOADGEN, TOOLS / "floor"):
+    for program in (pathlib.Path(QUORATE), LOADGEN):
         if not program.exists():
             sys.exit(f"bench: {program} is missing; `make bench` builds it")
+    if options.resume:
+        saved = results.load(options.out, rows)
+        rows = {name: row for name, row in rows.items()
+                if name not in saved or not is_complete(row, saved[name])}
     options.data.mkdir(parents=True, exist_ok=True)
     tempfile.tempdir = str(options.data.resolve())
     setting = results.setting(options)
     began, has_failed = time.monotonic(), False
-    for section, names in chosen.items():
-        for name, cells in SECTIONS[section].measure(names, options):
-            results.save(options.out, section, name, {"setting": setting, "cells": cells})
-            has_failed |= any("failed" in cell for cell in cells.values())
-            print(f"{time.monotonic() - began:5.0f} s  {name}: {results.summary(cells)}",
-                  file=sys.stderr)
+    for name, cells in turns.measure_rows(rows, options):
+        row = {"title": rows[name].title, "setting": setting, "cells": cells}
+        results.save(options.out, name, row)
+        has_failed |= any("failed" in cell for cell in cells.values())
+        verdicts = [each for each in targets.judge({name: row}) if "value" in each]
+        lines = [*tables.of_cells({name: row}).splitlines()[2:],
+                 *tables.of_verdicts(verdicts).splitlines()[2:]]
+        lines += [f"{cell['title']}: {results.values(cell, 'gap_s')} s" for cell in cells.values()
+                  if "gap_s" in cell.get("runs", [{}])[0]]
+        print(f"{name}, after {time.monotonic() - began:.0f} s:", *lines, sep="\n", file=sys.stderr)
     return has_failed
 
 
 def main():
-    options, chosen = parse()
+    options, rows = parse()
     if options.list:
-        print("\n".join(f"{section}: {' '.join(names)}" for section, names in chosen.items()))
+        for section, of_section in SECTIONS.items():
+            for name in filter(rows.get, of_section):
+                print(f"{section:8} {name:16}", *(entry.name for entry in rows[name].entries))
         return 0
-    has_failed = not (options.render or options.publish) and measure(chosen, options)
-    saved = results.load(options.out, SECTIONS)
+    has_failed = not (options.render or options.publish) and measure(rows, options)
+    saved = results.load(options.out, ROWS)
     if not saved:
         sys.exit(f"bench: {options.out} has no results; measure first")
     print(page.write(saved, options.out))

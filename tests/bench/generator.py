@@ -14,15 +14,16 @@ LOADGEN = TOOLS / "loadgen"
 
 
 class Load:
-    """A load under way, as a context; `flags` are those of `quorate bench`."""
+    """A load under way, as a context. `flags` are those of `quorate bench`; with `commands`, a
+    request is that template of template_load.c."""
 
-    def __init__(self, ports, protocol="resp", **flags):
-        words = [f"--{name.replace('_', '-')}={str(value).lower()}"
+    def __init__(self, ports, protocol="resp", commands=None, **flags):
+        words = [f"--{name.replace('_', '-')}={'true' if value is True else value}"
                  for name, value in flags.items()]
+        program = [TOOLS / "template_load", commands] if commands else [LOADGEN, protocol]
         nodes = ",".join(f"127.0.0.1:{port}" for port in ports)
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-load-"))
-        self.process = Process([LOADGEN, protocol, "--nodes", nodes, "-o", "json", *words],
-                               self.directory)
+        self.process = Process([*program, "--nodes", nodes, "-o", "json", *words], self.directory)
         self.intervals = []
 
     def __enter__(self):
@@ -40,7 +41,7 @@ class Load:
         self.process.child.returncode = os.waitstatus_to_exitcode(status)
         *self.intervals, figures = map(json.loads, self.process.stdout().splitlines() or ["{}"])
         said = self.process.stderr().strip()
-        expect(figures.get("operations"), said or "no request was answered in time")
+        expect(figures.get("all_operations"), said or "no request was answered")
         bad = figures["errors"] + figures["misses"] + figures["unsent"]
         expect(bad <= tolerance * figures["all_operations"], said or f"{bad} reads found no key")
         del figures["histogram"]

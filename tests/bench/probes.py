@@ -4,6 +4,7 @@ import os
 import pathlib
 import platform
 import re
+import resource
 import statistics
 import subprocess
 import tempfile
@@ -31,6 +32,12 @@ def cpu_seconds(pid):
     fields = _proc(f"{pid}/stat").rpartition(")")[2].split()
     clock = ~pid << 3 | 2  # As clock_getcpuclockid(3): nanoseconds, where /proc has ticks.
     return time.clock_gettime(clock) + (int(fields[13]) + int(fields[14])) / TICKS
+
+
+def children_cpu_seconds():
+    """Of this process's children that have ended and were waited for."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 def _threads(pid):
@@ -66,13 +73,6 @@ def available_bytes():
 def write_calls(pid):
     """Of the main thread: not of children, such as the one that rewrites a log."""
     return _field(f"{pid}/task/{pid}/io", "syscw")
-
-
-def device_written_bytes(directory):
-    """By anybody, journal included; 0 when the file system has no block device of its own."""
-    device = os.stat(directory).st_dev
-    path = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-    return int(path.read_text().split()[6]) * 512 if path.exists() else 0
 
 
 def disk_bytes(directory):

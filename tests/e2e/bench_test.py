@@ -9,14 +9,14 @@ import socket
 import sys
 import threading
 import time
-from unittest import mock
+import types
 
 from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, encode, equal, expect,
                      free_base_port, main, need, new_directory, resp, run, wait_until)
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
-from generator import run_load  # noqa: E402
-from report import background, page, results, systems, targets, turns  # noqa: E402
+from generator import TOOLS, run_load  # noqa: E402
+from report import background, page, results, rows, systems, targets, turns  # noqa: E402
 
 STALL_US = 400000
 ONE_READER = ("--clients", 1, "--reads", 100)
@@ -140,45 +140,97 @@ def etcd():
         equal(len(node.call(1, "kv/range", 10, key="bench:0000000019")["kvs"][0]["value"]), 133336)
 
 
+@case("a template sends whole pipelines with new keys and ids, and reports errors and misses")
+def template():
+    with systems.Quorate(1, 0) as node:
+        def load(commands, tolerance=0):
+            return run_load([node.resp(1)], commands=commands, tolerance=tolerance, clients=2,
+                            pipeline=2, keys=10**9, rate=200, warm_up_ms=0, duration_ms=100)
+        equal(load("SET {key} {value};GET {same};INCR n REQID {id}")["all_operations"], 20)
+        equal((resp(node.resp(1), "DBSIZE"), resp(node.resp(1), "GET", "n")), (21, b"20"))
+        equal(load("GET {key};PING", tolerance=1)["misses"], 20)
+        code, _, err = run([TOOLS / "template_load", "LPOP n;PING", "--nodes",
+                            f"127.0.0.1:{node.resp(1)}", "--warm-up-ms", 0, "--duration-ms", 10])
+        equal(code, 1)
+        contains(err, "WRONGTYPE")
+
+
+@case("the relay delays both directions, and passes on the end of a connection")
+def relay():
+    port = free_base_port(1)
+    process = Process([TOOLS / "delay_relay", 20000, port, fake_server(), port + 1, port + 2],
+                      new_directory())
+    wait_until(process.stdout, 10, "the relay listens")
+    expect(bench(port, *ONE_READER, "--duration-ms", 100)["histogram"][0][0] >= 39000)
+    with socket.create_server(("127.0.0.1", port + 2)) as listener, Resp(port + 1) as client:
+        with listener.accept()[0] as accepted:
+            accepted.sendall(b"+last\r\n")
+        equal(client.read(), "last")
+        expect(client.is_closed_by_peer())
+    process.kill()
+
+
 @case("the floor syncs each lone write on a majority, and a system that fails costs only its cell")
 def row():
-    entries = [turns.Entry("Quorate", turns.QUORATE_1, flags={"level": "nonsense"}),
-               turns.Entry("floor", turns.FLOOR_3)]
-    with turns.Pool(10) as pool, contextlib.redirect_stderr(io.StringIO()):
-        cells = turns.Row("", entries, {"reads": 0, "clients": 1}).measure(pool, 1, 0.7)
-    contains(cells["Quorate"]["failed"], "requests failed")
+    entries = [*rows.closed_loop("", "floor", reads=0, clients=1).entries,
+               *rows.closed_loop("", "single", level="nonsense").entries]
+    options = types.SimpleNamespace(keys=10, rounds=1, seconds=0.7)
+    with contextlib.redirect_stderr(io.StringIO()):
+        ((_, cells),) = turns.measure_rows({"set": turns.Row("", entries)}, options)
+    contains(cells["single"]["failed"], "requests failed")
     (floor,) = cells["floor"]["runs"]
     expect(2 <= floor["syncs"] / floor["all_operations"] <= 3, floor)
 
     directory = new_directory()
     for name in ("set", "set-c1"):
-        results.save(directory, "rows", name, {"setting": "here", "cells": cells})
+        results.save(directory, name, {"title": "SET", "setting": "here", "cells": cells})
     path = directory / "page.md"
     path.write_text(f"by hand\n{page.BEGIN}stale\n{page.END}by hand too\n")
-    with mock.patch.object(page, "draw"):
-        text = page.publish(results.load(directory, ["rows"]), path).read_text()
-    expect(text.startswith("by hand\n") and text.endswith("too\n") and "stale" not in text, text)
-    for part in ("(`set`) | Quorate | failed", "(`set-c1`)", "| floor | **", "0 met, 0 missed"):
+    text = page.publish(results.load(directory, rows.ROWS), path).read_text()
+    expect(text.startswith(f"by hand\n{page.BEGIN}\n| work |") and text.endswith("too\n"), text)
+    expect("stale" not in text, text)
+    for part in ("(`set`) | floor | ", "(`set-c1`)", "one node | failed", "0 met, 0 missed"):
         contains(text, part)
 
 
 @case("verdicts follow from the figures, and neither quiet time nor a backlog hides short work")
 def verdicts():
-    def rates(*each):
-        return {"runs": [{"ops_per_s": rate} for rate in each]}
+    def runs(figure, *each):
+        return {"runs": [{figure: value} for value in each]}
     took_us = [100] * 200 + [200, 9000, 8000, 7000, 6000, 5000, 100, 100]
     intervals = [{"from_us": second * 10**6, "to_us": (second + 1) * 10**6, "histogram": [[us, 50]]}
                  for second, us in enumerate(took_us)]
-    join = background.compare(intervals, [(200.2, 200.4)], [], rate=100000)
-    cells = {"set": {"Quorate": rates(1, 75, 75, 80, 900), "floor": rates(*[100] * 5),
-                     "etcd, 64 clients": rates(*[17] * 5)},
-             "tail-set": {"Quorate": {"runs": [{"p50_us": 4, "p99_us": 9, "fdatasync_us": 1}]}},
-             "join": {"Quorate": {"seen": "", **join}},
-             "failover": {"Quorate": {"gaps_s": [0.4] * 29 + [1.6]}}}
+    seen = intervals, [(200.2, 200.4)], 100000
+    busy, quiet = background.busy_intervals(*seen), background.quiet_intervals(*seen)
+    work = background.compare(busy, quiet, 1)
+    cells = {"set": {"quorate": runs("ops_per_s", 1, 80, 80, 85, 900),
+                     "floor": runs("ops_per_s", *[100] * 5), "redis": runs("ops_per_s", *[81] * 5),
+                     "tls": runs("ops_per_s", *[40] * 5)},
+             "compaction": {"quorate": {"runs": [work] * 4 + [{**work, "compaction_cpu_s": 1}]}},
+             "failover": {"quorate": runs("gap_s", 0.1), "etcd": runs("gap_s", 1)},
+             "memory": {"quorate": runs("resident_bytes", 348 << 20)}}
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
-          [(4.41, "missed"), (0.75, "met"), (1, "met (only 1 of 5 rounds)"), (2, "missed"),
-           (0.4, "met"), (1.6, "missed")])
+          [(0.8, "met"), (0.99, "missed"), (0.5, ""),
+           (90, "missed (a compaction in only 1 of 5 turns)"), (0.1, "met (only 1 of 5 rounds)"),
+           (348, "missed")])
+
+
+@case("every main row but the one that waits for a compaction runs, and is not run again",
+      long_only=True)
+def main_rows():
+    out, names = new_directory(), set(rows.SECTIONS["main"]) - {"compaction"}
+    line = [ROOT / "tests/bench/bench.py", "--only", ",".join(names), "--rounds", 1, "--seconds",
+            0.5, "--keys", 2000, "--out", out, "--data", new_directory(), "--resume"]
+    code, _, err = run(line, limit_s=240, env={"QUORATE_BIN": QUORATE})
+    equal(code, 0, err)
+    saved = results.load(out, names)
+    equal(set(saved), names)
+    absent = {name for name, each in saved.items() for cell in each["cells"].values()
+              if "absent" in cell}
+    contains((out / "report.md").read_text(), "| SET / floor |")
+    err = run(line, limit_s=240, env={"QUORATE_BIN": QUORATE})[2]
+    equal({name for name in names if f"\n{name}, after" in f"\n{err}"}, absent)
 
 
 main()

@@ -1,7 +1,9 @@
 """The parts of `make bench`.
 
-systems, turns                             what is measured, and how they take turns
-rows, tail, background, failover, growth   the sections
-results, targets                           what is saved, and what follows from it
-tables, plots, page                        how it is shown
+systems, loads, turns              what is measured, under which load, and how they take turns
+rows                               every row, by section
+background, failover, slow_disk,   rows that are more than a closed loop
+tail, growth, simulator
+results, targets                   what is saved, and what follows from it
+tables, page                       how it is shown
 """

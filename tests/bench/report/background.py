@@ -1,26 +1,29 @@
-"""p99 of SET while nodes do other work, beside p99 while they do none, in one open loop.
+"""p99 of SET during background work, and p99 without it, in an open loop at half of the peak.
 
-The generator prints a histogram for each interval, and the nodes are watched meanwhile. Requests of
-the intervals in which the work was seen are pooled, and so are those of the quiet ones: an average
-over the whole run would hide short work. Work that was never seen is "not measured".
+The generator prints a histogram for each interval while the nodes are watched. A turn pools the
+requests of the intervals in which the work was seen: an average over all of it would hide short
+work. Each row has one kind of work only, and each turn yields both percentiles.
 """
-import contextlib
+import functools
 import itertools
 import time
 
 import probes
 from generator import Load, quantile_us
 from grow import is_spread
-from harness import Skip, expect
+from harness import expect
 
-from .results import attempt
-from .systems import Quorate
-from .tail import CLIENTS
-from .turns import TOLERANCE, turn
+from .loads import TOLERANCE, generator
+from .systems import Quorate, metric
+from .turns import Entry, Row, steady_load
 
+CLIENTS = 256
 INTERVAL_S = 0.1
-WARM_UP_S = 0.5
-KEYS_FACTOR = 4  # Times the keys of the base row, so that there is something to move.
+WARM_UP_S = 0.3
+HOT_KEYS = 1000  # Writes to so few keys fill no layer of the table, so they cause no compaction.
+COMPACTION_CPU_S = 0.05  # Less than this, on a node, is housekeeping.
+COMPACTION_LIMIT = 8  # Times --seconds.
+STEADY = ["--prefer-leader-ms", 0]
 NO_CHECKSUMS = ["--checksum-every-ms", 0]
 
 
@@ -32,24 +35,15 @@ class Watch:
         self.engine_spans = []
         self.last = self.sample()
 
-    def engine_seconds(self, prefix=("rocksdb", "flush")):
-        return sum(probes.thread_seconds(self.system.pids()[node], prefix)
-                   for node in self.system.all_nodes())
-
     def sample(self):
-        files = {}
-        for path in self.system.directory.glob("node*/db/**/*.sst"):
-            with contextlib.suppress(FileNotFoundError):
-                files[path] = path.stat().st_size
-        return probes.now(), self.engine_seconds(), files
+        return probes.now(), self.system.thread_seconds(("rocksdb", "flush"))
 
     def step(self):
         """Waits for an interval; returns whether the engine worked in it."""
         time.sleep(INTERVAL_S)
-        began, spent, files = self.last
-        self.last = ended, spent_now, files_now = self.sample()
-        # The sum falls when a thread of a flush ends.
-        has_worked = abs(spent_now - spent) > 0.001 or files_now != files
+        began, spent = self.last
+        self.last = ended, spent_now = self.sample()
+        has_worked = abs(spent_now - spent) > 0.001  # The sum falls when a thread ends.
         if has_worked:
             self.engine_spans.append((began, ended))
         return has_worked
@@ -60,49 +54,28 @@ class Watch:
             yield self.step()
 
 
-# Each kind of work returns the spans of time in which it ran, and a few words on what was seen.
+def half_of_peak(system, at, options):
+    """Measured once for a system, so that all its turns have the same rate."""
+    if not hasattr(system, "half_of_peak"):
+        load = generator(reads=0, clients=CLIENTS)
+        peak = steady_load(system, load, at, options.seconds / 2)["ops_per_s"]
+        system.half_of_peak = peak // 2 + 1
+    return system.half_of_peak
 
 
-def compaction(watch, options):
-    """With default settings, flushes come by themselves, and after some of them a compaction."""
-    before = watch.engine_seconds("rocksdb:low")
-    began = probes.now()
-    for has_worked in watch.steps(20 * options.rounds * options.seconds):
-        spent = watch.engine_seconds("rocksdb:low") - before
-        if spent > 0.05 and not has_worked and probes.now() - began > 3 * options.rounds:
-            break
-    seen = f"flushes, and {spent:.1f} s of CPU in compactions"
-    return watch.engine_spans, seen if spent > 0.05 else "flushes only, no compaction"
-
-
-def checksum(watch, options):
-    """Intervals in which a step began, or at either end of which one was being hashed."""
-    def look():
-        return (probes.now(), watch.system.total("quorate_checksums_total"),
-                watch.system.total("quorate_checksums_pending"))
-
-    looks = [look()] + [look() for _ in watch.steps(3 * options.rounds + 1)]
-    spans = [(began, ended) for (began, before, was_busy), (ended, count, is_busy)
-             in itertools.pairwise(looks) if count > before or was_busy or is_busy]
-    return spans, f"{looks[-1][1] - looks[0][1]:.0f} steps"
-
-
-def join(watch, options):
-    system = watch.system
-    list(watch.steps(1 + options.rounds * options.seconds))
-    began = probes.now()
-    process = system.start(4, cluster=None, join=system.cluster())
-    expect(any(is_spread(system) for _ in watch.steps(120)), "no even spread within 120 s")
-    snapshots = process.stderr().count("event=snapshot_installed")
-    ended = probes.now()
-    list(watch.steps(1 + options.rounds * options.seconds))
-    return [(began, ended)], f"one join, {snapshots} snapshots"
-
-
-# Title, work, shards, settings.
-ROWS = {"compaction": ("flush and compaction", compaction, 1, NO_CHECKSUMS),
-        "checksum": ("checksum", checksum, 1, ["--checksum-every-ms", 3000]),
-        "join": ("snapshots and rebalance", join, 16, NO_CHECKSUMS)}
+def watched_load(system, at, work, **flags):
+    """Runs an open loop until work(watch) returns the spans of time in which the work ran.
+    Returns the load's intervals, those spans, and the spans of the storage engine."""
+    with Load(system.ports(at), **{**system.flags(), **flags}, reads=0, clients=CLIENTS,
+              warm_up_ms=0, duration_ms=86400000, every_ms=round(INTERVAL_S * 1000)) as load:
+        time.sleep(WARM_UP_S)
+        began, watch = probes.now(), Watch(system)
+        spans = work(watch)
+        load.interrupt()
+        load.figures(TOLERANCE)
+    system.settle()
+    intervals = [each for each in load.intervals if each["from_us"] / 1e6 >= began]
+    return intervals, spans, watch.engine_spans
 
 
 def overlaps(interval, spans, after_s=0):
@@ -110,62 +83,121 @@ def overlaps(interval, spans, after_s=0):
                for begin, end in spans)
 
 
-def pooled(intervals):
-    return {"seconds": sum(each["to_us"] - each["from_us"] for each in intervals) / 1e6,
-            "p50_us": quantile_us(intervals, 0.5), "p99_us": quantile_us(intervals, 0.99)}
-
-
-def quiet_intervals(intervals, spans, rate):
-    """Those after work are left out until its backlog is gone, or they would flatter the ratio.
-    While requests wait for a client, even the fastest takes CLIENTS / rate (Little's law)."""
-    is_behind = True
+def busy_intervals(intervals, spans, rate):
+    """Those with work, and those after them until its backlog is gone. While requests wait for a
+    client, even the fastest takes CLIENTS / rate (Little's law)."""
+    busy, is_behind = [], False
     for each in intervals:
+        has_caught_up = each["histogram"] and quantile_us([each], 0) / 1e6 < CLIENTS / rate
         if overlaps(each, spans, after_s=INTERVAL_S):
             is_behind = True
         elif not is_behind:
-            yield each
-        elif each["histogram"] and quantile_us([each], 0) / 1e6 < CLIENTS / rate:
+            continue
+        elif has_caught_up:
             is_behind = False
+        busy.append(each)
+    return busy
 
 
-def compare(intervals, spans, engine_spans, rate):
-    during = pooled([each for each in intervals if overlaps(each, spans)])
-    quiet = pooled(list(quiet_intervals(intervals, spans + engine_spans, rate)))
-    if during["p99_us"] is None:
-        raise Skip("the work was never seen; raise `--seconds`")
-    expect(quiet["p99_us"], f"at {rate} SET/s the nodes were never without work or its backlog")
-    timeline = [[round((each["to_us"] - intervals[0]["from_us"]) / 1e6, 2),
-                 quantile_us([each], 0.99), overlaps(each, spans)] for each in intervals]
-    return {"during": during, "quiet": quiet, "timeline": timeline}
+def quiet_intervals(intervals, spans, rate):
+    busy = {each["from_us"] for each in busy_intervals(intervals, spans, rate)}
+    return [each for each in intervals if each["from_us"] not in busy]
 
 
-def measure_row(name, options):
-    _, work, shards, settings = ROWS[name]
-    at, flags = "leader" if shards == 1 else "all", {"reads": 0, "clients": CLIENTS}
-    # A single shard keeps the leader that clients are connected to.
-    settings = settings + (["--prefer-leader-ms", 0] if shards == 1 else [])
-
-    def cluster(nodes):
-        return Quorate(nodes, KEYS_FACTOR * options.keys, shards=shards, options=settings)
-
-    # A fourth node brings no processor along: half of what three can do would be all it can.
-    with cluster(4 if work is join else 3) as system:
-        system.fill()
-        rate = turn(system, at, 2 * options.seconds, **flags)["ops_per_s"] // 2 + 1
-    with cluster(3) as system:
-        system.fill()
-        with Load(system.ports(at), **system.flags(), **flags, rate=rate, warm_up_ms=0,
-                  duration_ms=86400000, every_ms=round(INTERVAL_S * 1000)) as load:
-            time.sleep(WARM_UP_S)
-            began, watch = probes.now(), Watch(system)
-            spans, seen = work(watch, options)
-            load.interrupt()
-            errors = load.figures(TOLERANCE)["errors"]
-    intervals = [each for each in load.intervals if each["from_us"] / 1e6 >= began]
-    return {"rate": rate, "seen": seen, "errors": errors,
-            **compare(intervals, spans, watch.engine_spans, rate)}
+def compare(busy, quiet, rate):
+    p99_us, quiet_p99_us = quantile_us(busy, 0.99), quantile_us(quiet, 0.99)
+    expect(p99_us, "the work was never seen; raise `--seconds` or `--keys`")
+    expect(quiet_p99_us, f"at {rate} SET/s the nodes were never without work or its backlog")
+    return {"ops_per_s": rate, "p50_us": quantile_us(busy, 0.5), "p99_us": p99_us,
+            "quiet_p99_us": quiet_p99_us,
+            "more": {"seconds at work": len(busy) * INTERVAL_S,
+                     "quiet seconds": len(quiet) * INTERVAL_S}}
 
 
-def measure(names, options):
-    for name in names:
-        yield name, {"Quorate": attempt(measure_row, name, options)}
+def until_compacted(seconds, watch):
+    """Ends after a compaction, once the engine has been idle for three intervals."""
+    def compaction_cpu_s():
+        return watch.system.thread_seconds("rocksdb:low") / watch.system.nodes
+
+    before, idle_count = compaction_cpu_s(), 0
+    for has_worked in watch.steps(COMPACTION_LIMIT * seconds):
+        idle_count = 0 if has_worked else idle_count + 1
+        if idle_count >= 3 and compaction_cpu_s() - before > COMPACTION_CPU_S:
+            break
+    return watch.engine_spans
+
+
+def nothing(seconds, watch):
+    list(watch.steps(seconds))
+    return []
+
+
+def compaction(system, options):
+    """Writes to all keys hardly leave a quiet interval, so a load on few keys gives those."""
+    rate = half_of_peak(system, "leader", options)
+    intervals, _, spans = watched_load(
+        system, "leader", functools.partial(nothing, max(1, 0.3 * options.seconds)), rate=rate,
+        keys=min(HOT_KEYS, system.keys))
+    quiet = quiet_intervals(intervals, spans, rate) or intervals
+    before = system.counters()
+    intervals, spans, _ = watched_load(
+        system, "leader", functools.partial(until_compacted, options.seconds), rate=rate)
+    grown = {name: total - before[name] for name, total in system.counters().items()}
+    return {**compare(busy_intervals(intervals, spans, rate), quiet, rate), **grown}
+
+
+def checksum_steps(seconds, watch):
+    """Intervals in which the leader began a step, or was hashing at either end."""
+    leader = watch.system.leader()
+
+    def look():
+        page = watch.system.get(leader, "/metrics")[1]
+        return (probes.now(), metric(page, "quorate_checksums_total"),
+                metric(page, "quorate_checksums_pending"))
+
+    looks = [look()] + [look() for _ in watch.steps(seconds)]
+    return [(began, ended) for (began, before, was_busy), (ended, count, is_busy)
+            in itertools.pairwise(looks) if count > before or was_busy or is_busy]
+
+
+def checksum(system, options):
+    """The load is on few keys, so that no compaction is counted; checksums cover all keys."""
+    rate = half_of_peak(system, "leader", options)
+    intervals, spans, engine_spans = watched_load(
+        system, "leader", functools.partial(checksum_steps, max(4, 0.6 * options.seconds)),
+        rate=rate, keys=min(HOT_KEYS, system.keys))
+    intervals = quiet_intervals(intervals, engine_spans, rate)
+    return compare(busy_intervals(intervals, spans, rate), quiet_intervals(intervals, spans, rate),
+                   rate)
+
+
+def fourth_node_joins(seconds, watch):
+    nothing(seconds, watch)
+    began = probes.now()
+    watch.system.start(4, cluster=None, join=watch.system.cluster())
+    expect(any(is_spread(watch.system) for _ in watch.steps(120)), "no even spread within 120 s")
+    return [(began, probes.now())]
+
+
+def join(_system, options):
+    """The rate is half of the peak of four nodes: on the same cores, three reach more."""
+    with Quorate(4, options.keys, shards=16, options=NO_CHECKSUMS) as system:
+        system.prepare()
+        rate = half_of_peak(system, "all", options)
+    with Quorate(3, options.keys, shards=16, options=NO_CHECKSUMS) as system:
+        system.prepare()
+        intervals, spans, engine_spans = watched_load(
+            system, "all", functools.partial(fourth_node_joins, max(1, options.seconds / 2)),
+            rate=rate)
+    return compare(busy_intervals(intervals, spans, rate),
+                   quiet_intervals(intervals, spans + engine_spans, rate), rate)
+
+
+def row(title, turn, settings=None):
+    kind = settings and functools.partial(Quorate, 3, options=STEADY + settings)
+    return Row(f"SET during {title}", [Entry("quorate", "Quorate", kind, turn)])
+
+
+COMPACTION = row("flushes and a compaction", compaction, NO_CHECKSUMS)
+CHECKSUM = row("checksums", checksum, ["--checksum-every-ms", 3000])
+JOIN = row("the join of a node", join)

@@ -8,18 +8,15 @@ import contextlib
 import http.client
 import itertools
 import random
-import signal
 import time
 
 import probes
 from generator import Load
 from harness import expect, wait_until
 
-from .results import problem, values
-from .rows import etcd, quorate
-from .turns import TRIES, Pool, alternate
+from .turns import ETCD_3, QUORATE_3, TRIES, Entry, Row
 
-ROWS = ["failover"]
+KILLS_PER_ROUND = 3
 RATE = 2000
 TRY_S = 0.05
 GAP_LIMIT_S = 30
@@ -36,7 +33,7 @@ def next_write(system, nodes):
         time.sleep(0.002)
 
 
-def kill_leader(system, _entry):
+def kill_leader(system, _options):
     for _ in range(TRIES):
         leader = system.leader()
         survivors = [node for node in system.all_nodes() if node != leader]
@@ -47,7 +44,8 @@ def kill_leader(system, _entry):
             if system.leaders() != [leader]:
                 continue
             last = next_write(system, survivors)
-            system.processes[leader].stop(signal.SIGKILL)
+            system.processes[leader].child.kill()
+            system.processes[leader].child.wait()  # Without a limit it does not poll.
             gap = next_write(system, survivors) - last
         system.restart(leader)
         wait_until(lambda: system.is_ready(leader), GAP_LIMIT_S, "the node is ready again")
@@ -56,9 +54,6 @@ def kill_leader(system, _entry):
     raise AssertionError(f"the leader moved by itself in each of {TRIES} tries")
 
 
-def measure(names, options):
-    for name in names:
-        with Pool(keys=1000) as pool:
-            cells = alternate(pool, [quorate, etcd], options.kills, kill_leader)
-        yield name, {label: cell if problem(cell) else {"gaps_s": values(cell, "gap_s")}
-                     for label, cell in cells.items()}
+ROW = Row("kill -9 of the leader",
+          [Entry("quorate", "Quorate", QUORATE_3, kill_leader),
+           Entry("etcd", "etcd", ETCD_3, kill_leader)], keys=1000, turns_per_round=KILLS_PER_ROUND)

@@ -1,7 +1,7 @@
-"""Results on disk: a JSON file for each section, {row: {"setting": ..., "cells": {label: cell}}}.
+"""Results on disk: a JSON file for each row, {"title", "setting", "cells": {name: cell}}.
 
-A cell is one system in one row: its figures, most often as {"runs": [one for each round]}, or
-{"failed": why}, or {"absent": why}.
+A cell is one entry of a row. It has a "title", and "runs" with the figures of each turn, or the
+reason why there are none under "failed" or "absent".
 """
 import contextlib
 import json
@@ -33,30 +33,12 @@ def problem(cell):
     return f"not measured: {cell['absent']}" if "absent" in cell else None
 
 
-def cell_of(saved, row, label):
-    return saved.get(row, {}).get("cells", {}).get(label, {"absent": "not run"})
-
-
-def sound_cells(saved, row):
-    cells = saved.get(row, {}).get("cells", {})
-    return {label: cell for label, cell in cells.items() if not problem(cell)}
-
-
 def values(cell, figure="ops_per_s"):
     return [each[figure] for each in cell["runs"]]
 
 
 def median(cell, figure="ops_per_s"):
     return statistics.median(values(cell, figure))
-
-
-def summary(cells):
-    def tell(cell):
-        if problem(cell) or "runs" not in cell:
-            return problem(cell) or "done"
-        cpu_us = 1e6 * sum(map(sum, values(cell, "cpu_s"))) / sum(values(cell, "all_operations"))
-        return f"{median(cell):,.0f}/s, {cpu_us:.1f} µs of CPU each"
-    return "; ".join(f"{label} {tell(cell)}" for label, cell in cells.items())
 
 
 def setting(options):
@@ -72,24 +54,20 @@ def setting(options):
             f"`--rounds {options.rounds} --seconds {options.seconds:g} --keys {options.keys}`")
 
 
-def _read(path):
-    return json.loads(path.read_text()) if path.exists() else {}
-
-
 def to_json(rows):
     """A line for each row."""
     return "{\n" + ",\n".join(f'"{name}":{json.dumps(row, separators=(",", ":"))}'
                               for name, row in rows.items()) + "\n}\n"
 
 
-def save(directory, section, name, row):
-    directory.mkdir(parents=True, exist_ok=True)
-    path, new = directory / f"{section}.json", directory / f"{section}.new"
-    new.write_text(to_json({**_read(path), name: row}))
-    new.replace(path)
+def save(directory, name, row):
+    path = directory / "rows" / f"{name}.json"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.with_suffix(".new").write_text(json.dumps(row))
+    path.with_suffix(".new").replace(path)
 
 
-def load(directory, sections):
-    """The rows of all sections; their names differ."""
-    return {name: row for section in sections
-            for name, row in _read(directory / f"{section}.json").items()}
+def load(directory, names):
+    """Those of the rows that are saved, in the order of `names`."""
+    paths = {name: directory / "rows" / f"{name}.json" for name in names}
+    return {name: json.loads(path.read_text()) for name, path in paths.items() if path.exists()}

@@ -1,65 +1,125 @@
-"""The base row, and one factor changed at a time. What a target compares is in the same row."""
+"""Every row, by section. What a target compares is in one row, so that it takes turns."""
 import functools
 
-from .systems import Cells, Quorate
-from .turns import (ECHO, ETCD_3, FLOOR_1, FLOOR_3, QUORATE_1, QUORATE_3, REDIS, Entry, Row,
-                    measure_rows)
+from . import background, failover, growth, loads, simulator, slow_disk, tail
+from .systems import Cells, DelayedQuorate, Echo, Floor, Quorate, TlsQuorate, TlsRedis
+from .turns import ETCD_3, QUORATE_1, QUORATE_3, REDIS, Entry, Row, under
 
-LEASE = functools.partial(Quorate, 3, options=["--lease-reads"])
 LEADERLESS = functools.partial(Quorate, 3, leaderless=True)
 SHARDED = functools.partial(Quorate, 3, shards=16)
-CELLS = {"1 cell": functools.partial(Cells, 1), "2 cells": functools.partial(Cells, 2)}
+AWARE = {"cluster_aware": True}
 SET, GET = {"reads": 0}, {"reads": 100}
 
-quorate, etcd, redis = Entry("Quorate", QUORATE_3), Entry("etcd", ETCD_3), Entry("redis", REDIS)
-floor, echo = Entry("floor", FLOOR_3), Entry("floor", ECHO)
-alone = Entry("Quorate", QUORATE_1)
-etcd_64 = Entry("etcd, 64 clients", ETCD_3, flags={"clients": 64})
-stores = [quorate, etcd, redis]
-lease = Entry("Quorate, lease", LEASE)
-followers = [Entry(f"Quorate, {level} at a follower", QUORATE_3, "follower", {"level": level})
-             for level in ("causal", "local")]
-levels = [Entry(f"Quorate, leaderless {level}", LEADERLESS, flags={"level": level})
-          for level in ("one", "causal", "quorum", "all")]
-sharded = [Entry("Quorate, cluster-aware client", SHARDED, flags={"cluster_aware": True}),
-           Entry("Quorate, plain client", SHARDED, "all")]
-cells = [Entry(f"Quorate, {name}, {client} client", kind, flags=flags)
-         for client, flags in (("cluster-aware", {"cluster_aware": True}), ("plain", {}))
-         for name, kind in CELLS.items()]
-
-ROWS = {
-    "set": Row("SET, base", [quorate, etcd_64, redis, floor], SET),
-    "set-c1": Row("SET, 1 client", [*stores, floor], {**SET, "clients": 1}),
-    "set-c16": Row("SET, 16 clients", [*stores, floor], {**SET, "clients": 16}),
-    "set-c256": Row("SET, 256 clients", [*stores, floor], {**SET, "clients": 256}),
-    "set-p16": Row("SET, pipeline 16", [*stores, floor], {**SET, "pipeline": 16}),
-    "set-zipf": Row("SET, Zipf", stores, {**SET, "distribution": "zipf"}),
-    "get": Row("GET, base", [quorate, lease, *followers, etcd, redis, echo], GET),
-    "get-c1": Row("GET, 1 client", [*stores, echo], {**GET, "clients": 1}),
-    "get-c16": Row("GET, 16 clients", stores, {**GET, "clients": 16}),
-    "get-c256": Row("GET, 256 clients", [quorate, lease, *followers, etcd, redis, echo],
-                    {**GET, "clients": 256}),
-    "get-p16": Row("GET, pipeline 16", [*stores, echo], {**GET, "pipeline": 16}),
-    "get-zipf": Row("GET, Zipf", stores, {**GET, "distribution": "zipf"}),
-    "mix-50": Row("SET:GET 50:50", stores, {"reads": 50}),
-    "mix-95": Row("SET:GET 5:95", stores, {"reads": 95}),
-    "set-1node": Row("SET, 1 node", [alone, redis, Entry("floor", FLOOR_1)], SET),
-    "get-1node": Row("GET, 1 node", [alone, redis], GET),
-    "get-1node-p16": Row("GET, 1 node, pipeline 16", [alone, redis], {**GET, "pipeline": 16}),
-    "set-levels": Row("SET, levels", [quorate, *levels], SET),
-    "get-levels": Row("GET, levels", [quorate, *levels], GET),
-    "set-16shards": Row("SET, 16 shards", sharded, SET),
-    "get-16shards": Row("GET, 16 shards", sharded, GET),
-    "set-cells": Row("SET, 1 process, 16 shards", cells, SET),
-    "set-cells-p16": Row("SET, 1 process, 16 shards, pipeline 16", cells, {**SET, "pipeline": 16}),
-    "get-cells": Row("GET, 1 process, 16 shards", cells, GET),
-    "get-cells-p16": Row("GET, 1 process, 16 shards, pipeline 16", cells, {**GET, "pipeline": 16}),
-    "set-4k": Row("SET, 4 KiB", [*stores, floor], SET, 4096),
-    "get-4k": Row("GET, 4 KiB", stores, GET, 4096),
-    "set-64k": Row("SET, 64 KiB", [*stores, floor], SET, 65536),
-    "get-64k": Row("GET, 64 KiB", stores, GET, 65536),
+# By name: the title, the kind of system, where clients connect, and flags of the generator.
+SYSTEMS = {
+    "quorate": ("Quorate", QUORATE_3, "leader", {}),
+    "redis": ("Redis", REDIS, "leader", {}),
+    "etcd": ("etcd", ETCD_3, "leader", {}),
+    "floor": ("floor", functools.partial(Floor, 3), "leader", {}),
+    "echo": ("floor", functools.partial(Echo, 1), "leader", {}),
+    "follower": ("Quorate, at a follower", QUORATE_3, "follower", {}),
+    "shards": ("Quorate, 16 shards", SHARDED, "all", {}),
+    "aware": ("Quorate, 16 shards, cluster-aware client", SHARDED, "leader", AWARE),
+    "tls": ("Quorate, TLS", functools.partial(TlsQuorate, 3), "leader", {}),
+    "redis-tls": ("Redis, TLS", functools.partial(TlsRedis, 1), "leader", {}),
+    "delay": ("Quorate, 1 ms between nodes", functools.partial(DelayedQuorate, 3), "leader", {}),
+    # A cluster of its own, because evicting old ids would burden the plain writes.
+    "reqid": ("Quorate, REQID", functools.partial(Quorate, 3), "leader",
+              {"commands": "SET {key} {value} REQID {id}"}),
+    "lease": ("Quorate, lease reads", functools.partial(Quorate, 3, options=["--lease-reads"]),
+              "leader", {}),
+    "single": ("Quorate, one node", QUORATE_1, "leader", {}),
+    "single-floor": ("floor, one node", functools.partial(Floor, 1), "leader", {}),
+    **{f"follower-{level}": (f"Quorate, {level} at a follower", QUORATE_3, "follower",
+                             {"level": level}) for level in ("causal", "local")},
+    **{level: (f"Quorate, leaderless {level}", LEADERLESS, "leader", {"level": level})
+       for level in ("one", "causal", "quorum", "all")},
+    **{f"cells-{count}": (f"Quorate, {count} cell{'s' * (count > 1)}",
+                          functools.partial(Cells, count), "leader", AWARE) for count in (1, 2)},
+    **{f"shards-{count}": (f"Quorate, {count:,} shards",
+                           functools.partial(Quorate, 3, shards=count), "leader", AWARE)
+       for count in (10, 100, 1000)},
+    **{f"nodes-{count}": (f"Quorate, 16 shards on {count} nodes",
+                          functools.partial(Quorate, count, shards=16), "leader", AWARE)
+       for count in (5, 7)},
 }
 
 
-def measure(names, options):
-    return measure_rows(ROWS, names, options, options.rounds)
+def closed_loop(title, names, value_size=128, **flags):
+    """A row in which the generator drives these of SYSTEMS."""
+    return Row(title, [Entry(name, label, kind, under(loads.generator(**flags, **own_flags), at))
+                       for name in names.split() for label, kind, at, own_flags in [SYSTEMS[name]]],
+               value_size)
+
+
+def set_and_get(suffix, title, names, value_size=128, **flags):
+    return {f"{command.lower()}-{suffix}":
+            closed_loop(f"{command}, {title}", names, value_size, **share, **flags)
+            for command, share in (("SET", SET), ("GET", GET))}
+
+
+def same_turn(title, turn, names="quorate redis"):
+    return Row(title, [Entry(name, *SYSTEMS[name][:2], turn) for name in names.split()])
+
+
+def pipeline(name, title, commands):
+    return Entry(name, f"Quorate, {title}", QUORATE_3,
+                 under(loads.long_pipeline(commands), length=0.25))
+
+
+WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
+
+SECTIONS = {
+    "main": {
+        "set": closed_loop("SET", "quorate redis floor follower shards quorum tls delay", **SET),
+        "set-p16": closed_loop("SET, pipeline 16", "quorate redis reqid", **SET, pipeline=16),
+        "get": closed_loop("GET", "quorate redis follower", **GET),
+        "redis-benchmark": same_turn("redis-benchmark GET, pipeline 16",
+                                     under(loads.redis_benchmark_get)),
+        "pipelines": Row("1,000 SETs and 1,000 GETs in one pipeline", [
+            pipeline("grouped", "grouped", [WRITE] * PAIRS + [READ] * PAIRS),
+            pipeline("alternating", "alternating", [WRITE, READ] * PAIRS),
+            pipeline("same-key", "each GET of the key just set", [WRITE, "GET {same}"] * PAIRS)]),
+        "script": same_turn("EVALSHA with a GET and a SET", under(loads.script, length=0.5)),
+        "bullmq": same_turn("BullMQ jobs", under(loads.bullmq)),
+        "sidekiq": same_turn("Sidekiq jobs", under(loads.sidekiq)),
+        "compaction": background.COMPACTION,
+        "checksum": background.CHECKSUM,
+        "slow-disk": slow_disk.ROW,
+        "failover": failover.ROW,
+        "memory": growth.row(50, "quorate"),
+        "simulator": simulator.ROW},
+    "etcd": set_and_get("etcd", "beside etcd", "quorate etcd"),
+    "clients": {
+        **set_and_get("c1", "1 client", "quorate redis etcd", clients=1),
+        **set_and_get("c256", "256 clients", "quorate redis etcd", clients=256),
+        **set_and_get("zipf", "Zipf", "quorate redis", distribution="zipf"),
+        "get-p16": closed_loop("GET, pipeline 16", "quorate redis echo", **GET, pipeline=16),
+        "mix-50": closed_loop("SET:GET 50:50", "quorate redis", reads=50),
+        "mix-95": closed_loop("SET:GET 5:95", "quorate redis", reads=95)},
+    "levels": {
+        "set-levels": closed_loop("SET, levels", "quorate one causal quorum all", **SET),
+        "get-levels": closed_loop("GET, levels", "quorate lease follower-causal follower-local "
+                                  "one causal quorum all redis", **GET)},
+    "network": {
+        **set_and_get("tls", "TLS", "quorate tls redis redis-tls"),
+        **set_and_get("tls-p16", "TLS, pipeline 16", "quorate tls redis redis-tls", pipeline=16),
+        **set_and_get("tls-16k", "TLS, 16 KiB", "quorate tls redis redis-tls", 16384),
+        "get-delay": closed_loop("GET, delay", "quorate delay", **GET)},
+    "sizes": {**set_and_get("4k", "4 KiB", "quorate redis etcd", 4096),
+              **set_and_get("64k", "64 KiB", "quorate redis etcd", 65536)},
+    "single": {
+        "set-1node": closed_loop("SET, one node", "single redis single-floor", **SET),
+        "get-1node": closed_loop("GET, one node", "single redis", **GET),
+        **set_and_get("cells", "one process, 16 shards", "cells-1 cells-2")},
+    "latency": {
+        "tail-set": same_turn("SET at half of peak", tail.at_half_peak(0), "quorate etcd floor"),
+        "tail-get": same_turn("GET at half of peak", tail.at_half_peak(100), "quorate echo"),
+        "join": background.JOIN},
+    "growth": {
+        **set_and_get("shards", "more shards", "quorate shards-10 shards-100 shards-1000"),
+        **set_and_get("nodes", "more nodes", "aware nodes-5 nodes-7"),
+        "keys-1m": growth.row(2.5, "quorate", "redis", "etcd"),
+        "keys-20m": growth.row(50, "redis")},
+}
+ROWS = {name: row for section in SECTIONS.values() for name, row in section.items()}

@@ -7,16 +7,19 @@ import time
 
 import probes
 from generator import TOOLS, run_load
-from harness import (QUORATE, Process, Resp, Serve, Skip, expect, http_get, need, resp, run,
-                     wait_until)
+from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, encode, expect, http_get,
+                     need, resp, run, wait_until)
+from tls_harness import Authority, TlsServe, context
 
 START_LIMIT_S = 300
 IDLE_SHARE = 0.15  # Of one processor, for all nodes.
 PROBE_KEY = "bench:0000000000"
+ELEMENTS = 20  # Of each collection.
+DAY_S = 86400
 
 
-def metric(port, name):
-    return float(re.search(rf"^{name} (\S+)$", http_get(port, "/metrics")[2].decode(), re.M)[1])
+def metric(page, name):
+    return float(re.search(rf"^{name} (\S+)$", page, re.M)[1])
 
 
 class System(Serve):
@@ -72,6 +75,38 @@ class System(Serve):
         self.settle(window_s=0.2)
         return figures
 
+    def client(self, node):
+        return Resp(self.resp(node), 60)
+
+    def other_data(self, number):
+        """Commands that write one collection of each type, and ten strings with a TTL."""
+        members = [f"member{each}" for each in range(ELEMENTS)]
+        pairs = [word for pair in enumerate(members) for word in pair]
+        return [("HSET", f"hash:{number}", *pairs), ("SADD", f"set:{number}", *members),
+                ("RPUSH", f"list:{number}", *members), ("ZADD", f"zset:{number}", *pairs),
+                *(("SET", f"session:{number}:{each}", "x", "EX", DAY_S) for each in range(10))]
+
+    def prepare(self):
+        """Fills the keyspace as applications do: with collections and TTLs beside the strings."""
+        self.fill()
+        with self.client(self.leader()) as client:
+            client.ok("SELECT", self.keyspace)
+            for first in range(0, self.keys // 400 + 1, 50):
+                commands = [command for number in range(first, first + 50)
+                            for command in self.other_data(number)]
+                client.send(b"".join(encode(*command) for command in commands))
+                for reply in [client.read() for _ in commands]:
+                    expect(not isinstance(reply, Error), reply)
+        self.settle()
+
+    def counters(self):
+        """Running totals that a turn reports the growth of."""
+        return {"syncs": self.syncs()}
+
+    def helper_cpu_seconds(self):
+        """Of processes that belong to the measurement, not to the system."""
+        return 0
+
     def has_hidden_work(self):
         """Work that the CPU time of its processes does not show."""
         return False
@@ -110,21 +145,19 @@ class System(Serve):
 
 
 class Quorate(System):
-    def __init__(self, nodes, *data, shards=1, options=(), leaderless=False):
+    """With default settings, unless `shards` or `options` say otherwise."""
+
+    def __init__(self, nodes, *data, shards=None, options=(), leaderless=False):
         super().__init__(nodes + 1, *data)  # Ports for one that joins.
-        self.nodes, self.shards, self.keyspace = nodes, shards, int(leaderless)
-        self.options = ["--shards", shards, *options]
-        # Leaders of many shards are spread out before the first turn, instead of 5 s into them.
-        self.spreads = shards > 1 and "--prefer-leader-ms" not in options
-        self.options += ["--prefer-leader-ms", 100] * self.spreads
+        self.nodes, self.shards, self.keyspace = nodes, shards or 1, int(leaderless)
+        self.options = [*(["--shards", shards] if shards else [DEFAULT_SHARDS]), *options]
+
+    def get(self, node, path):
+        status, _, body = http_get(self.http(node), path)
+        return status, body.decode()
 
     def start_all(self):
-        if "--lease-reads" in self.options:
-            if "--lease-reads" not in run([QUORATE, "serve", "--help"])[1]:
-                raise Skip("this build has no `--lease-reads`")
         super().start_all()
-        if self.spreads:
-            wait_until(self.has_preferred_leaders, 120, "leaders are where the map wants them")
         if self.keyspace:
             code, _, err = run([QUORATE, "keyspace", "create", "loose", "--engine", "leaderless",
                                 "--rf", 3, "--shards", self.shards, "--number", self.keyspace,
@@ -132,9 +165,20 @@ class Quorate(System):
             expect(code == 0, err)
             wait_until(self.has_all_copies, 30, "the leaderless keyspace is on every node")
 
+    def other_data(self, number):
+        return [command for command in super().other_data(number)
+                if not self.keyspace or command[0] in ("HSET", "SADD", "SET")]
+
+    def prepare(self):
+        """Leaders move to their preferred nodes after 5 s, which must not fall into a turn."""
+        if "--prefer-leader-ms" not in self.options:
+            wait_until(self.has_preferred_leaders, 120, "leaders are on their preferred nodes")
+        super().prepare()
+
     def has_preferred_leaders(self):
-        shards = json.loads(http_get(self.http(1), "/v1/cluster")[2])["shards"]
-        return self.leaders() == [shard["replicas"][0] for shard in shards]
+        shards = json.loads(self.get(1, "/v1/cluster")[1])["shards"]
+        return self.leaders() == [shard["replicas"][0] for shard in shards
+                                  if shard["keyspace"] == "default"]
 
     def has_all_copies(self):
         with Resp(self.resp(1)) as connection:
@@ -147,11 +191,64 @@ class Quorate(System):
                      if shard["keyspace"] == "default" and shard["leader"] == status["self"])
         return [node for _, node in led] if len(led) == len(dict(led)) == self.shards else None
 
-    def total(self, name):
-        return sum(metric(self.http(node), name) for node in self.processes)
+    def metrics_pages(self):
+        return [self.get(node, "/metrics")[1] for node in self.processes]
 
-    def syncs(self):
-        return self.total("quorate_log_syncs_total")
+    def total(self, name):
+        return sum(metric(page, name) for page in self.metrics_pages())
+
+    def thread_seconds(self, prefix):
+        return sum(probes.thread_seconds(pid, prefix) for pid in self.pids().values())
+
+    def counters(self):
+        return {"syncs": self.total("quorate_log_syncs_total"),
+                "elections": self.total("quorate_elections_total"),
+                "flushes": self.total("quorate_table_flushes_total") / self.nodes,
+                "compaction_cpu_s": self.thread_seconds("rocksdb:low") / self.nodes}
+
+
+class TlsQuorate(Quorate):
+    """TLS for clients and between the nodes."""
+    get, client = TlsServe.get, TlsServe.client
+    is_ready, status = TlsServe.is_ready, TlsServe.status
+
+    def __init__(self, nodes, *data):
+        self.authority = Authority()
+        self.settings = context(self.authority.ca)
+        super().__init__(nodes, *data, options=self.authority.flags())
+
+    def flags(self):
+        return {**super().flags(), "tls_ca": self.authority.ca}
+
+
+class DelayedQuorate(Quorate):
+    """Nodes reach each other through delay_relay.c; clients reach them directly."""
+    DELAY_US = 1000
+    relay = None
+
+    def relay_port(self, node):
+        return self.peer(node) + 10000
+
+    def cluster(self):
+        return ",".join(f"127.0.0.1:{self.relay_port(node)}" for node in self.all_nodes())
+
+    def command(self, node):
+        return super().command(node, advertise=f"127.0.0.1:{self.relay_port(node)}")
+
+    def start_all(self):
+        ports = [port for node in self.all_nodes()
+                 for port in (self.relay_port(node), self.peer(node))]
+        self.relay = Process([TOOLS / "delay_relay", self.DELAY_US, *ports], self.directory)
+        wait_until(self.relay.stdout, 10, "the relay listens")
+        super().start_all()
+
+    def helper_cpu_seconds(self):
+        return probes.cpu_seconds(self.relay.pid)
+
+    def close(self):
+        if self.relay is not None:
+            self.relay.kill()
+        super().close()
 
 
 class Cells(Quorate):
@@ -171,8 +268,8 @@ class Cells(Quorate):
     def leaders(self):
         return [1] * self.shards
 
-    def total(self, name):
-        return sum(metric(self.http(place), name) for place in self.places)
+    def metrics_pages(self):
+        return [self.get(place, "/metrics")[1] for place in self.places]
 
 
 class Etcd(System):
@@ -196,6 +293,9 @@ class Etcd(System):
     def is_ready(self, node):
         return bool(self.call(node, "kv/range", key=PROBE_KEY))
 
+    def prepare(self):
+        self.fill()
+
     def has_keys(self, node):
         return "kvs" in self.call(node, "kv/range", key=PROBE_KEY)
 
@@ -208,8 +308,8 @@ class Etcd(System):
                 if status and status.get("leader") == status["header"]["member_id"]]
 
     def syncs(self):
-        return sum(metric(self.resp(node), "etcd_disk_wal_fsync_duration_seconds_count")
-                   for node in self.processes)
+        return sum(metric(http_get(self.resp(node), "/metrics")[2].decode(),
+                          "etcd_disk_wal_fsync_duration_seconds_count") for node in self.processes)
 
 
 class Redis(System):
@@ -233,6 +333,29 @@ class Redis(System):
         pid = self.processes[1].pid
         return probes.write_calls(pid) - self.info("total_writes_processed")
 
+    def counters(self):
+        return {**super().counters(), "rewrites": self.info("aof_rewrites")}
+
+
+class TlsRedis(Redis):
+    """The load goes to a second port, with TLS."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.authority = Authority()
+
+    def command(self, node):
+        cert, key = self.authority.pair("node")
+        return [*super().command(node), "--tls-port", self.http(node), "--tls-cert-file", cert,
+                "--tls-key-file", key, "--tls-ca-cert-file", self.authority.ca,
+                "--tls-auth-clients", "no"]
+
+    def ports(self, at):
+        return [self.http(1)]
+
+    def flags(self):
+        return {**super().flags(), "tls_ca": self.authority.ca}
+
 
 class Floor(System):
     """floor.c with a log; its first process starts the others."""
@@ -250,7 +373,7 @@ class Floor(System):
     def pids(self):
         return dict(enumerate(map(int, self.processes[1].stdout().split()[1:]), 1))
 
-    def fill(self):
+    def prepare(self):
         """It keeps nothing."""
 
     def syncs(self):

@@ -1,26 +1,22 @@
 """Latency in an open loop at half of each system's own peak, beside the time of one fdatasync."""
-import functools
-
 import probes
 
-from .rows import GET, SET, echo, etcd, floor, quorate
-from .turns import Pool, Row, alternate, turn
+from .loads import generator
+from .turns import steady_load
 
 CLIENTS = 256
-ROWS = {"tail-set": Row("SET", [quorate, etcd, floor], {**SET, "clients": CLIENTS}),
-        "tail-get": Row("GET", [quorate, echo], {**GET, "clients": CLIENTS})}
 
 
-def at_half_peak(flags, seconds, system, entry):
-    peak = turn(system, entry.at, seconds, **flags)["ops_per_s"]
-    with probes.Standstill() as standstill:
-        run = turn(system, entry.at, 2 * seconds, **flags, rate=peak // 2 + 1)
-    return {**run, "peak_per_s": peak, "standstill": standstill.share,
-            "fdatasync_us": round(probes.fdatasync_us(system.directory))}
-
-
-def measure(names, options):
-    with Pool(options.keys) as pool:
-        for name in names:
-            run = functools.partial(at_half_peak, ROWS[name].flags, options.seconds)
-            yield name, alternate(pool, ROWS[name].entries, options.rounds, run)
+def at_half_peak(reads):
+    def turn(system, options):
+        peak = steady_load(system, generator(reads=reads, clients=CLIENTS), "leader",
+                           options.seconds / 2)["ops_per_s"]
+        with probes.Standstill() as standstill:
+            run = steady_load(system, generator(reads=reads, clients=CLIENTS, rate=peak // 2 + 1),
+                              "leader", options.seconds)
+        more = {"fdatasync in µs": probes.fdatasync_us(system.directory),
+                "generator's p99 lag in µs": run["lag_p99_us"]}
+        if standstill.share is not None:
+            more["% of time that the machine stood still"] = 100 * standstill.share
+        return {**run, "more": more}
+    return turn

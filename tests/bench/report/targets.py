@@ -1,93 +1,117 @@
-"""What Quorate is meant to reach, and whether the saved results reach it."""
+"""The lines of the report's first table: what is compared, its target, and the verdict."""
 import dataclasses
 import operator
-import statistics
 
-from . import background, rows, tail
-from .results import cell_of, median, problem, values
+from . import rows
+from .results import median, problem, values
 
 ROUNDS_MIN = 5
-KILLS_MIN = 30
+MEMORY_KEYS = 20000000
 HOLDS = {"≥": operator.ge, "≤": operator.le, "<": operator.lt}
 
 
 @dataclasses.dataclass
-class Target:
-    """figure(*cells) is the value, its samples, and what limits its worth, if anything does."""
+class Comparison:
+    """The median of a figure in cell `ours` of a row, divided by that in cell `theirs` if there is
+    one. `goal` is a relation and a bound, such as "≥ 0.8"."""
     title: str
     row: str
-    labels: list
-    figure: object
-    relation: str
-    bound: float
+    ours: str
+    theirs: str = ""
+    goal: str = ""
+    figure: str = "ops_per_s"
+    their_figure: str = ""  # If it is not the same.
+    scale: float = 1
+
+    def __post_init__(self):
+        names = {entry.name for entry in rows.ROWS[self.row].entries}
+        assert {self.ours, self.theirs} <= {"", *names}
+
+    def caveat(self, cell):
+        """What limits the worth of the figure, if anything does."""
+        count, keys = len(cell["runs"]), cell["runs"][0].get("more", {}).get("keys", MEMORY_KEYS)
+        if count < min(ROUNDS_MIN, rows.ROWS[self.row].rounds_max):
+            return f"only {count} of {ROUNDS_MIN} rounds"
+        if keys != MEMORY_KEYS:
+            return f"with {keys:,} keys"
+        if self.row == "compaction" and compaction_count(cell) < count:
+            return f"a compaction in only {compaction_count(cell)} of {count} turns"
+        return ""
 
     def judge(self, saved):
-        cells = [cell_of(saved, self.row, label) for label in self.labels]
-        said = {"target": self.title, "row": self.row, "relation": self.relation,
-                "bound": self.bound}
-        problems = [problem(cell) for cell in cells if problem(cell)]
-        if problems:
-            return {**said, "verdict": problems[0]}
-        value, samples, caveat = self.figure(*cells)
-        is_met = HOLDS[self.relation](value, self.bound)
-        return {**said, "value": value, "samples": samples, "is_met": is_met,
-                "verdict": ("met" if is_met else "missed") + (f" ({caveat})" if caveat else "")}
+        said = {"title": self.title, "row": self.row, "goal": self.goal, "figure": self.figure}
+        cells = [saved.get(self.row, {}).get("cells", {}).get(name, {"absent": "not run"})
+                 for name in filter(None, (self.ours, self.theirs))]
+        for cell in filter(problem, cells):
+            return {**said, "verdict": problem(cell)}
+        said["ours"] = median(cells[0], self.figure)
+        value, samples = said["ours"] * self.scale, []
+        if self.theirs:
+            their_figure = self.their_figure or self.figure
+            if not all(values(cells[1], their_figure)):
+                return {**said, "verdict": "not measured: a turn completed nothing"}
+            said["theirs"] = median(cells[1], their_figure)
+            value /= said["theirs"]
+            samples = [a / b for a, b in zip(values(cells[0], self.figure),
+                                             values(cells[1], their_figure))]
+        verdict, caveat = "", self.caveat(cells[0])
+        if self.goal:
+            relation, bound = self.goal.split()
+            said["is_met"] = HOLDS[relation](value, float(bound))
+            verdict = "met" if said["is_met"] else "missed"
+        return {**said, "value": value, "samples": samples,
+                "verdict": f"{verdict} ({caveat})".strip() if caveat else verdict}
 
 
-def too_few(samples, wanted, what):
-    return f"only {len(samples)} of {wanted} {what}" if len(samples) < wanted else ""
+def compaction_count(cell):
+    """Of the turns in which a node compacted."""
+    return sum(run.get("compaction_cpu_s", 0) > rows.background.COMPACTION_CPU_S
+               for run in cell["runs"])
 
 
-def throughput(ours, theirs):
-    ratios = [a / b for a, b in zip(values(ours), values(theirs))]
-    return median(ours) / median(theirs), ratios, too_few(ratios, ROUNDS_MIN, "rounds")
+def during(work, row, goal="< 2"):
+    return Comparison(f"p99 of SET during {work} / quiet", row, "quorate", "quorate", goal,
+                      "p99_us", "quiet_p99_us")
 
 
-def tail_ratio(cell):
-    ratios = [run["p99_us"] / (2 * run["p50_us"] + run["fdatasync_us"]) for run in cell["runs"]]
-    return statistics.median(ratios), ratios, too_few(ratios, ROUNDS_MIN, "rounds")
-
-
-def slowdown(cell):
-    return cell["during"]["p99_us"] / cell["quiet"]["p99_us"], [], cell["seen"]
-
-
-def gap(title, pick, bound):
-    def figure(cell):
-        return pick(cell["gaps_s"]), cell["gaps_s"], too_few(cell["gaps_s"], KILLS_MIN, "kills")
-    return Target(f"Failover: {title} write gap, seconds", "failover", ["Quorate"], figure, "≤",
-                  bound)
-
-
-def at_least(bound, row, theirs, ours="Quorate"):
-    assert {ours, theirs} <= {entry.label for entry in rows.ROWS[row].entries}
-    other = "linearizable" if theirs == "Quorate" else theirs
-    return Target(f"{rows.ROWS[row].title}: {ours.removeprefix('Quorate, ')} / {other}", row,
-                  [ours, theirs], throughput, "≥", bound)
-
-
-TARGETS = [
-    at_least(4.5, "set", "etcd, 64 clients"),
-    at_least(0.75, "set", "floor"),
-    at_least(0.75, "set-c256", "floor"),
-    at_least(0.5, "set-p16", "floor"),
-    at_least(0.85, "set-c1", "floor"),
-    at_least(5, "get-c256", "etcd"),
-    *(at_least(0.9, row, "redis", entry.label)
-      for entry in (rows.lease, *rows.followers) for row in ("get", "get-c256")),
-    at_least(1, "set-1node", "redis"),
-    at_least(0.95, "get-1node", "redis"),
-    at_least(0.6, "get-1node-p16", "redis"),
-    at_least(1.3, "set-levels", "Quorate", "Quorate, leaderless causal"),
-    at_least(1, "set-levels", "Quorate", "Quorate, leaderless quorum"),
-    *(Target(f"{row.title} at half of peak: p99 / (2 p50 + fdatasync)", name, ["Quorate"],
-             tail_ratio, "≤", 1) for name, row in tail.ROWS.items()),
-    *(Target(f"p99 during {title} / quiet", name, ["Quorate"], slowdown, "<", 2)
-      for name, (title, *_) in background.ROWS.items()),
-    gap("median", statistics.median, 0.5),
-    gap("longest", max, 1.5),
+COMPARISONS = [
+    Comparison("SET / floor", "set", "quorate", "floor", "≥ 0.8"),
+    Comparison("SET / Redis", "set", "quorate", "redis", "≥ 1"),
+    Comparison("SET / etcd", "set-etcd", "quorate", "etcd"),
+    Comparison("SET, pipeline 16 / Redis", "set-p16", "quorate", "redis", "≥ 1"),
+    Comparison("linearizable GET / Redis", "get", "quorate", "redis", "≥ 0.9"),
+    Comparison("linearizable GET / etcd", "get-etcd", "quorate", "etcd"),
+    Comparison("redis-benchmark GET, pipeline 16 / Redis", "redis-benchmark", "quorate", "redis",
+               "≥ 0.8"),
+    Comparison("SET at a follower / at the leader", "set", "follower", "quorate", "≥ 0.8"),
+    Comparison("GET at a follower / at the leader", "get", "follower", "quorate", "≥ 0.8"),
+    Comparison("SET, 16 shards, plain client / one shard", "set", "shards", "quorate", "≥ 0.75"),
+    Comparison("CPU of a pipeline that alternates SET and GET / grouped", "pipelines",
+               "alternating", "grouped", "≤ 2", "cpu_us"),
+    Comparison("the same, each GET of the key just set", "pipelines", "same-key", "grouped",
+               figure="cpu_us"),
+    Comparison("SET with REQID / plain, pipeline 16", "set-p16", "reqid", "quorate", "≥ 0.7"),
+    Comparison("leaderless `quorum` SET / linearizable", "set", "quorum", "quorate", "≥ 0.9"),
+    Comparison("BullMQ jobs / Redis", "bullmq", "quorate", "redis", "≥ 0.7"),
+    Comparison("Sidekiq jobs / Redis", "sidekiq", "quorate", "redis", "≥ 0.7"),
+    Comparison("a script with a GET and a SET / Redis", "script", "quorate", "redis"),
+    Comparison("SET with TLS / without", "set", "tls", "quorate"),
+    Comparison("SET with 1 ms of delay between nodes / without", "set", "delay", "quorate"),
+    during("compaction", "compaction"),
+    during("checksums", "checksum"),
+    during("the join of a node", "join", goal=""),
+    Comparison("p99 of cached keys while other reads wait for a 5 ms disk / without", "slow-disk",
+               "quorate", "alone", "< 2", "p99_us"),
+    Comparison("write gap after kill -9 of the leader / etcd", "failover", "quorate", "etcd",
+               "≤ 0.15", "gap_s"),
+    Comparison("resident MiB of a node with 20 million keys", "memory", "quorate", goal="≤ 347",
+               figure="resident_bytes", scale=2**-20),
+    Comparison("simulated cluster-hours per CPU-minute", "simulator", "quorate", goal="≥ 10",
+               figure="hours_per_cpu_minute"),
 ]
 
 
 def judge(saved):
-    return [target.judge(saved) for target in TARGETS]
+    """Comparisons of optional rows appear only when they were measured."""
+    return [each.judge(saved) for each in COMPARISONS
+            if each.row in saved or each.row in rows.SECTIONS["main"]]
