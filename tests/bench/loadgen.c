@@ -284,7 +284,7 @@ static bool open_link(struct load_link *link,
                       const struct load_plan *plan,
                       char error[LOAD_ERROR_SIZE])
 {
-    if (plan->keyspace != 0 || plan->level[0] != '\0') {
+    if (strcmp(plan->keyspace, "0") != 0 || plan->level[0] != '\0') {
         (void)snprintf(error, LOAD_ERROR_SIZE, "etcd takes neither --keyspace nor --level");
         return false;
     }
