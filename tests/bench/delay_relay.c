@@ -2,6 +2,8 @@
  *
  * usage: delay_relay MICROSECONDS PORT TARGET_PORT [PORT TARGET_PORT ...]
  *
+ * All numbers are from 1 to 65535.
+ *
  * It needs neither root nor netem, and costs one read and one write for whatever arrives together.
  * The delay is constant, so one queue holds all data in the order in which it is due. Writes block:
  * the relay is for peers that keep reading. Prints "ready" when it listens.
@@ -47,6 +49,14 @@ static void must(bool holds, const char *what)
     }
 }
 
+static uint16_t number_of(const char *text)
+{
+    int64_t number = 0;
+    errno = EINVAL;
+    must(bytes_to_int64(bytes_of_text(text), &number) && number > 0 && number <= UINT16_MAX, text);
+    return (uint16_t)number;
+}
+
 static struct sockaddr_in loopback(uint16_t port)
 {
     return (struct sockaddr_in){
@@ -75,11 +85,11 @@ static void watch(struct relay *relay, int fd)
 static void listen_on(struct relay *relay, const char *port, const char *target_port)
 {
     const int fd = new_socket();
-    const struct sockaddr_in address = loopback((uint16_t)strtoul(port, NULL, 10));
+    const struct sockaddr_in address = loopback(number_of(port));
     must(bind(fd, (const struct sockaddr *)&address, sizeof address) == 0 && listen(fd, 16) == 0,
          port);
     watch(relay, fd);
-    relay->target_ports[fd] = (uint16_t)strtoul(target_port, NULL, 10);
+    relay->target_ports[fd] = number_of(target_port);
 }
 
 static void accept_one(struct relay *relay, int listener)
@@ -162,7 +172,7 @@ int main(int argc, char **argv)
         (void)fputs("usage: delay_relay MICROSECONDS PORT TARGET_PORT...\n", stderr);
         return 2;
     }
-    relay.delay_us = strtoull(argv[1], NULL, 10);
+    relay.delay_us = number_of(argv[1]);
     must(prctl(PR_SET_TIMERSLACK, 1UL) == 0, "timer slack");
     for (size_t i = 0; i < FDS_MAX; i++) {
         relay.watched[i].fd = -1;
