@@ -120,6 +120,7 @@ struct host {
     struct buf outgoing;
     uint64_t said_at_us[SIM_NODES_MAX + 1]; /* Last message to it, or its connection. */
     uint64_t heard_at_us[SIM_NODES_MAX + 1];
+    uint64_t exit_told_ms[SIM_NODES_MAX + 1]; /* Last node_peer_exited, by its clock; 0 = none. */
     uint64_t said_incarnation; /* In its messages, and the highest of earlier processes. */
     uint64_t said_before;
     uint64_t incarnation_of[SIM_NODES_MAX + 1]; /* Newest process it has a Raft message of. */

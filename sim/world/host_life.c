@@ -342,6 +342,7 @@ void host_start(struct host *host)
     }
     for (node_id peer = 1; peer <= world->options.node_count; peer++) {
         host->heard_at_us[peer] = HEARD_NEVER;
+        host->exit_told_ms[peer] = 0;
         host->incarnation_of[peer] = 0;
         if (peer != host->id && !world->hosts[peer].is_absent) {
             dial(world, host->id, peer);

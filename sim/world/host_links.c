@@ -69,6 +69,16 @@ static void tell(struct host *host, node_id id, bool connected)
     node_peer_changed(host->node, id, connected);
 }
 
+/* A partition that resets connections stands for a firewall that rejects them. To the other side,
+ * that looks like an exit, while the process goes on. */
+static bool seems_to_have_exited(const struct host *host, node_id place)
+{
+    const struct world *world = host->world;
+    return world->hosts[place].node == NULL ||
+           (!network_is_open(&world->network, host->id, place) &&
+            !network_is_connected(&world->network, place, host->id));
+}
+
 void host_tell_links(struct host *host, node_id place, bool connected)
 {
     node_id ids[HOST_LINKS_MAX];
@@ -83,6 +93,10 @@ void host_tell_links(struct host *host, node_id place, bool connected)
         tell(host, ids[i], connected);
         if (!connected) {
             (void)tell_if_refused(host, ids[i], place);
+        }
+        if (!connected && seems_to_have_exited(host, place)) {
+            host->exit_told_ms[place] = sim_clock_monotonic_ms(&host->clock, host->world->now_us);
+            node_peer_exited(host->node, ids[i]);
         }
     }
 }

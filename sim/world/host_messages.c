@@ -107,8 +107,23 @@ struct before {
     bool is_loyal; /* It hears its leader, and nothing in the frame allows it to help another. */
 };
 
+/* A follower may give up its leader early if it was told of an exit after it last heard it, or if
+ * it has met a new process there, which no longer leads. */
+static bool is_excused(const struct host *host,
+                       group_id group,
+                       const struct raft *raft,
+                       node_id asker)
+{
+    const struct mirror *leader = &host->world->oracles[group].mirrors[raft->leader];
+    const bool leads =
+        leader->is_up && leader->role == RAFT_LEADER && leader->term == raft->hard.term;
+    return host->exit_told_ms[raft->leader] >= raft->leader_heard_at_ms ||
+           (!leads && (raft->exited_term == raft->hard.term || asker == raft->leader));
+}
+
 /* Is this a request for a vote of a later term, not forced, that meets a node with a leader? */
 static bool hears_leader(const struct host *host,
+                         group_id group,
                          const struct raft *raft,
                          const struct raft_message *message)
 {
@@ -119,7 +134,8 @@ static bool hears_leader(const struct host *host,
     const uint64_t now_ms = sim_clock_monotonic_ms(&host->clock, host->world->now_us);
     return raft->role == RAFT_LEADER ||
            (raft->leader != NODE_NONE &&
-            now_ms < raft->leader_heard_at_ms + raft->config.election_min_ms);
+            now_ms < raft->leader_heard_at_ms + raft->config.election_min_ms &&
+            !is_excused(host, group, raft, message->from));
 }
 
 static void look_before(const struct host *host,
@@ -139,10 +155,10 @@ static void look_before(const struct host *host,
         const bool is_first = !is_known[part.group];
         is_known[part.group] = true;
         /* What another message of the same frame makes of it is not told apart. */
-        *of =
-            (struct before){.term = raft->hard.term,
-                            .outbox_count = raft->outbox_count,
-                            .is_loyal = is_first && is_short && hears_leader(host, raft, &message)};
+        *of = (struct before){.term = raft->hard.term,
+                              .outbox_count = raft->outbox_count,
+                              .is_loyal = is_first && is_short &&
+                                          hears_leader(host, part.group, raft, &message)};
     }
 }
 

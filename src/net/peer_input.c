@@ -234,6 +234,16 @@ void peer_input_send_back(struct peer_input *input, const struct frame *frame)
     }
 }
 
+bool peer_input_is_connected(const struct peer_input *input, node_id peer)
+{
+    for (struct list *at = input->sources.next; at != &input->sources; at = at->next) {
+        if (LIST_ITEM(at, struct source, link)->from == peer) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint16_t peer_input_port(const struct peer_input *input)
 {
     return listener_port(input->listener);

@@ -51,6 +51,9 @@ void peer_input_free(struct peer_input *input);
  * dialled. It is dropped when there is none, or when the last ones have not left. */
 void peer_input_send_back(struct peer_input *input, const struct frame *frame);
 
+/* Whether a connection on which `peer` has sent a frame is still open. */
+bool peer_input_is_connected(const struct peer_input *input, node_id peer);
+
 uint16_t peer_input_port(const struct peer_input *input);
 struct peer_input_stats peer_input_stats(const struct peer_input *input);
 struct listener_stats peer_input_listener_stats(const struct peer_input *input);

@@ -47,6 +47,7 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
         if (known_before) {
             Q_MARK(NODE_PEER_RESTARTED);
             forward_peer_lost(node, from);
+            node_peer_exited(node, from);
         }
         liveness_renewed(node, peer);
         about_tell(node, peer, true);

@@ -279,6 +279,8 @@ void node_link_at(const struct node *node, size_t place, struct node_link *out_l
 void node_peer_changed(struct node *node, node_id id, bool connected);
 /* A dial of that link was refused: no process listens at its address. */
 void node_peer_refused(struct node *node, node_id id);
+/* Its own connections to this node have closed, too: the groups that it led elect at once. */
+void node_peer_exited(struct node *node, node_id id);
 /* The log job ended; `result` of wal_job_write, else wal_job_sync. */
 void node_log_done(struct node *node, int result);
 struct wal *node_wal(struct node *node);

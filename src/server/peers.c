@@ -34,6 +34,10 @@ static void refused(void *context, node_id peer)
 {
     struct server *server = context;
     node_peer_refused(server->node, peer);
+    /* A proxy or firewall in front of a running peer refuses too, but leaves its own link open. */
+    if (!peer_input_is_connected(server->peer_input, peer)) {
+        node_peer_exited(server->node, peer);
+    }
 }
 
 /* It may be a peer that has restarted, and that is answered only over a link of our own. */

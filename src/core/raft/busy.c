@@ -4,7 +4,8 @@
 
 static void keep_following(struct raft *raft, uint64_t now_ms)
 {
-    if (raft->role == RAFT_FOLLOWER && raft->leader != NODE_NONE && !raft->quiet) {
+    if (raft->role == RAFT_FOLLOWER && raft->leader != NODE_NONE && !raft->quiet &&
+        !raft_leader_has_exited(raft)) {
         raft_observe_time(raft, now_ms);
         raft_restart_election_timer(raft);
     }
@@ -16,6 +17,7 @@ void raft_peer_is_busy(struct raft *raft, uint64_t now_ms, node_id peer)
     if (raft->role == RAFT_LEADER && progress != NULL) {
         progress->recently_active = true;
     } else if (raft->leader == peer) {
+        raft->exited_term = 0;
         keep_following(raft, now_ms);
     }
 }

@@ -2,9 +2,6 @@
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
-/* Of the random share of a timeout. Enough is left to keep candidates apart. */
-#define SUSPECT_PART 3
-
 bool raft_leader_is_alive(const struct raft *raft)
 {
     if (raft->role == RAFT_LEADER) {
@@ -13,22 +10,8 @@ bool raft_leader_is_alive(const struct raft *raft)
     if (raft->quiet) {
         return true; /* The caller watches its node, and would have woken us. */
     }
-    return raft->leader != NODE_NONE &&
+    return raft->leader != NODE_NONE && !raft_leader_has_exited(raft) &&
            raft->now_ms < raft->leader_heard_at_ms + raft->config.election_min_ms;
-}
-
-void raft_suspect(struct raft *raft, uint64_t now_ms, node_id peer)
-{
-    if (raft->role != RAFT_FOLLOWER || raft->leader != peer || raft->quiet) {
-        return;
-    }
-    const uint64_t least_ms = raft->config.election_min_ms;
-    const uint64_t at_ms =
-        raft->leader_heard_at_ms + least_ms + (raft->election_timeout_ms - least_ms) / SUSPECT_PART;
-    /* A time that has passed would be the same for all: now. */
-    if (at_ms > now_ms && at_ms < raft->election_deadline_ms) {
-        raft->election_deadline_ms = at_ms;
-    }
 }
 
 bool raft_keeps_promise(const struct raft *raft, raft_term term, raft_index index)
@@ -233,6 +216,9 @@ void raft_on_vote_request(struct raft *raft, const struct raft_message *message)
         raft_restart_election_timer(raft);
     }
     raft_send(raft, reply, !pre);
+    if (pre && message->term > raft->hard.term && raft_leader_has_exited(raft) && keeps_promise) {
+        raft_answered_early_pre_vote(raft, message, granted);
+    }
 }
 
 void raft_on_vote_reply(struct raft *raft, const struct raft_message *message)

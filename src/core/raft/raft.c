@@ -305,6 +305,7 @@ static bool follow_sender(struct raft *raft, const struct raft_message *message)
         raft_become_follower(raft, raft->hard.term, message->from);
     }
     raft->leader_heard_at_ms = raft->now_ms;
+    raft->exited_term = 0;
     raft_restart_election_timer(raft);
     return true;
 }

@@ -119,6 +119,7 @@ struct raft {
     uint64_t committed_at_ms; /* When the leader's commit index moved last. */
     uint64_t check_quorum_deadline_ms;
     uint64_t leader_heard_at_ms;
+    raft_term exited_term;  /* The leader of that term has exited (suspect.h); 0 = none. */
     uint64_t elected_at_ms; /* When it last became leader. For status. */
     uint64_t busy_at_ms;    /* Last time there was something to do; for quiet_after_ms. */
     struct raft_progress progress[REPLICAS_MAX]; /* Of all members, sorted by id. */
@@ -276,9 +277,6 @@ void raft_snapshot_done(struct raft *raft, node_id to, bool ok, raft_index index
 
 /* The connection to a peer was lost or made: a replicating follower goes back to probing. */
 void raft_peer_unreachable(struct raft *raft, node_id peer);
-/* The connection was lost. If to the leader, its process has probably ended: the follower waits for
- * election_min_ms as ever, but less beyond it. Any message of the leader undoes that. */
-void raft_suspect(struct raft *raft, uint64_t now_ms, node_id peer);
 
 /* ---- effects ---- */
 

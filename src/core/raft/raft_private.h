@@ -43,6 +43,14 @@ void raft_own_vote_durable(struct raft *raft);
 /* True when a live leader is known, so that nobody may take its place (section 4.2.3). */
 bool raft_leader_is_alive(const struct raft *raft);
 
+/* ---- suspect.c ---- */
+
+bool raft_leader_has_exited(const struct raft *raft);
+/* It has answered a pre-vote for a later term, and knows that the leader has exited. */
+void raft_answered_early_pre_vote(struct raft *raft,
+                                  const struct raft_message *request,
+                                  bool granted);
+
 /* ---- collect.c ---- */
 
 /* Until when an append for the follower waits at most; 0: none does. */

@@ -2,9 +2,11 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "core/raft/suspect.h"
 #include "node/context/context.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
+#include "node/replica/groups.h"
 #include "node/replica/private.h"
 #include "node/replica/replica.h"
 
@@ -204,6 +206,18 @@ void node_peer_refused(struct node *node, node_id id)
     if (peer != NULL) {
         peer->life.refused_at_ms = node->now_ms;
         node->groups->resume_at_ms = node->now_ms;
+    }
+}
+
+void node_peer_exited(struct node *node, node_id id)
+{
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    for (size_t i = 0; i < node_replica_count(node); i++) {
+        struct replica *replica = node_replica_at(node, i);
+        if (replica->raft.leader == id) {
+            raft_peer_exited(&replica->raft, node->now_ms, id);
+            replica_touch(replica);
+        }
     }
 }
 

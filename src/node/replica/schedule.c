@@ -1,4 +1,5 @@
 /* Which replicas have work in a turn: those that were touched, are due, or waited for the log. */
+#include "core/raft/suspect.h"
 #include "node/context/context.h"
 #include "node/replica/agenda.h"
 #include "node/replica/private.h"
