@@ -22,7 +22,7 @@ INTERVAL_S = 0.1
 WARM_UP_S = 0.3
 HOT_KEYS = 1000  # Writes to so few keys fill no layer of the table, so they cause no compaction.
 COMPACTION_CPU_S = 0.05  # Less than this, on a node, is housekeeping.
-COMPACTION_LIMIT = 8  # Times --seconds.
+COMPACTION_LIMIT = 6  # Times --seconds.
 STEADY = ["--prefer-leader-ms", 0]
 NO_CHECKSUMS = ["--checksum-every-ms", 0]
 
@@ -106,7 +106,7 @@ def quiet_intervals(intervals, spans, rate):
 
 def compare(busy, quiet, rate):
     p99_us, quiet_p99_us = quantile_us(busy, 0.99), quantile_us(quiet, 0.99)
-    expect(p99_us, "the work was never seen; raise `--seconds` or `--keys`")
+    expect(p99_us, "the work was never seen; raise `--seconds`")
     expect(quiet_p99_us, f"at {rate} SET/s the nodes were never without work or its backlog")
     return {"ops_per_s": rate, "p50_us": quantile_us(busy, 0.5), "p99_us": p99_us,
             "quiet_p99_us": quiet_p99_us,
@@ -135,10 +135,9 @@ def nothing(seconds, watch):
 def compaction(system, options):
     """Writes to all keys hardly leave a quiet interval, so a load on few keys gives those."""
     rate = half_of_peak(system, "leader", options)
-    intervals, _, spans = watched_load(
+    quiet, _, _ = watched_load(
         system, "leader", functools.partial(nothing, max(1, 0.3 * options.seconds)), rate=rate,
-        keys=min(HOT_KEYS, system.keys))
-    quiet = quiet_intervals(intervals, spans, rate) or intervals
+        keys=HOT_KEYS)
     before = system.counters()
     intervals, spans, _ = watched_load(
         system, "leader", functools.partial(until_compacted, options.seconds), rate=rate)
@@ -163,10 +162,9 @@ def checksum_steps(seconds, watch):
 def checksum(system, options):
     """The load is on few keys, so that no compaction is counted; checksums cover all keys."""
     rate = half_of_peak(system, "leader", options)
-    intervals, spans, engine_spans = watched_load(
+    intervals, spans, _ = watched_load(
         system, "leader", functools.partial(checksum_steps, max(4, 0.6 * options.seconds)),
         rate=rate, keys=min(HOT_KEYS, system.keys))
-    intervals = quiet_intervals(intervals, engine_spans, rate)
     return compare(busy_intervals(intervals, spans, rate), quiet_intervals(intervals, spans, rate),
                    rate)
 
@@ -193,11 +191,20 @@ def join(_system, options):
                    quiet_intervals(intervals, spans + engine_spans, rate), rate)
 
 
-def row(title, turn, settings=None):
-    kind = settings and functools.partial(Quorate, 3, options=STEADY + settings)
-    return Row(f"SET during {title}", [Entry("quorate", "Quorate", kind, turn)])
+class StringsOnly(Quorate):
+    """Without collections a SET reads nothing, so cache misses do not blur the comparison."""
+
+    def other_data(self, number):
+        return []
 
 
-COMPACTION = row("flushes and a compaction", compaction, NO_CHECKSUMS)
-CHECKSUM = row("checksums", checksum, ["--checksum-every-ms", 3000])
-JOIN = row("the join of a node", join)
+def row(title, turn, kind, **more):
+    return Row(f"SET during {title}", [Entry("quorate", "Quorate", kind, turn)], **more)
+
+
+# With so many keys few writes overwrite each other, so compactions come soonest.
+COMPACTION = row("flushes and a compaction", compaction,
+                 functools.partial(StringsOnly, 3, options=STEADY + NO_CHECKSUMS), keys=1000000)
+CHECKSUM = row("checksums", checksum,
+               functools.partial(Quorate, 3, options=[*STEADY, "--checksum-every-ms", 3000]))
+JOIN = row("the join of a node", join, None)
