@@ -1,21 +1,39 @@
 /* Fuzz: a page of a collection, and the contents of its key's row. No input may be read past its
- * end, and a page that is read is written as the bytes it came from. */
+ * end, and the cells of a page that is read make up the bytes it came from. */
 #include "base/check.h"
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static void copy_cell(struct page *copy, const struct page *page, size_t index)
+{
+    if (page->level == 0) {
+        page_insert(copy, index, page_key(page, index), page_value(page, index));
+        return;
+    }
+    struct page below = {.number = page_child_number(page, index)};
+    (void)page_insert_child(copy, index, page_key(page, index),
+                            (struct child){&below, page->children[index].count});
+    page_update_child(copy, index);
+    copy->children[index].page = NULL;
+}
+
 static void check_page(struct bytes in)
 {
-    struct page page = {0};
-    if (page_decode(&page, in)) {
-        struct buf again = {0};
-        page_encode(&page, &again);
-        Q_CHECK(bytes_equal(buf_bytes(&again), in));
-        buf_deinit(&again);
+    uint64_t entries = 0;
+    struct page *page = page_read(in, &entries);
+    if (page == NULL) {
+        return;
     }
-    page_deinit(&page);
+    struct page *copy = page_new(page->level);
+    for (size_t i = 0; i < page->count; i++) {
+        copy_cell(copy, page, i);
+        Q_CHECK(page_search(page, page_key(page, i)) <= page->count);
+    }
+    Q_CHECK(bytes_equal(copy->bytes, in) && page_entries(copy) == entries);
+    page_free(copy);
+    page_free(page);
 }
 
 /* The first byte is the size of the key's row; the rest stands in for the first pages. */

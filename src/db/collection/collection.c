@@ -4,14 +4,6 @@
 #include "base/os/heap.h"
 #include "db/collection/private.h"
 
-#define COPIES_BLOCK_SIZE 1000
-
-struct copies {
-    struct copies *next;
-    size_t left; /* The first so many bytes are free. */
-    uint8_t data[];
-};
-
 static void fail(struct collection *collection, int err)
 {
     collection->err = collection->err == Q_OK ? err : collection->err;
@@ -19,48 +11,38 @@ static void fail(struct collection *collection, int err)
 
 /* ---- memory ---- */
 
-uint8_t *collection_copy(struct collection *collection, struct bytes bytes)
+static struct page *adopt(struct collection *collection, struct page *page)
 {
-    struct copies *block = collection->copies;
-    if (block == NULL || block->left < bytes.size) {
-        const size_t size = bytes.size > COPIES_BLOCK_SIZE ? bytes.size : COPIES_BLOCK_SIZE;
-        block = heap_alloc_raw(sizeof *block + size);
-        block->next = collection->copies;
-        block->left = size;
-        collection->copies = block;
-    }
-    block->left -= bytes.size;
-    if (bytes.size > 0) {
-        memcpy(block->data + block->left, bytes.data, bytes.size);
-    }
-    return block->data + block->left;
-}
-
-struct page *collection_new_page(struct collection *collection, uint8_t level)
-{
-    struct page *page = heap_alloc(sizeof *page);
-    page->level = level;
     list_init(&page->link);
     list_append(&collection->pages, &page->link);
     return page;
 }
 
+struct page *collection_new_page(struct collection *collection, uint8_t level)
+{
+    return adopt(collection, page_new(level));
+}
+
+static void release_row(struct collection *collection, struct engine_value *row, bool is_pinned)
+{
+    if (is_pinned) {
+        engine_value_release(collection->engine, row);
+    } else if (collection->snapshot != NULL) {
+        heap_free(row->pin);
+    }
+}
+
 void collection_drop_page(struct collection *collection, struct page *page)
 {
-    if (page->is_pinned) {
-        engine_value_release(collection->engine, &page->row);
-    } else if (collection->snapshot != NULL) {
-        heap_free(page->row.pin);
-    }
+    release_row(collection, &page->row, page->is_pinned);
     list_remove(&page->link);
-    page_deinit(page);
-    heap_free(page);
+    page_free(page);
 }
 
 /* ---- loading ---- */
 
-/* A snapshot is only read through iterators. The page gets a copy, which it owns as its pin. */
-static int read_from_snapshot(struct collection *collection, uint64_t number, struct page *page)
+/* A snapshot is only read through iterators. The row is a copy, which is also its pin. */
+static int read_from_snapshot(struct collection *collection, uint64_t number, struct value *out_row)
 {
     struct storage_key from;
     struct storage_key to;
@@ -71,48 +53,53 @@ static int read_from_snapshot(struct collection *collection, uint64_t number, st
         collection->engine, collection->snapshot, storage_key_bytes(&from), storage_key_bytes(&to));
     if (ops->iterator_next(iterator) && ops->iterator_value(iterator).size > 0) {
         const struct bytes row = ops->iterator_value(iterator);
-        page->row.pin = memcpy(heap_alloc_raw(row.size), row.data, row.size);
-        page->row.bytes = bytes_of(page->row.pin, row.size);
+        out_row->pinned.pin = memcpy(heap_alloc_raw(row.size), row.data, row.size);
+        out_row->contents = bytes_of(out_row->pinned.pin, row.size);
     }
     const int err = ops->iterator_error(iterator);
     ops->iterator_free(iterator);
     return err;
 }
 
-/* A missing row leaves page->row empty. */
-static int read_row(struct collection *collection, uint64_t number, struct page *page)
+/* A missing row leaves the contents empty. */
+static int read_row(struct collection *collection, uint64_t number, struct value *out_row)
 {
+    *out_row = (struct value){0};
     if (collection->snapshot != NULL) {
-        return read_from_snapshot(collection, number, page);
+        return read_from_snapshot(collection, number, out_row);
     }
     struct storage_key key;
     storage_key_page(&key, collection->group, collection->id, number);
-    if (collection->machine == NULL) {
-        const int err = engine_get(collection->engine, storage_key_bytes(&key), &page->row);
-        page->is_pinned = err == Q_OK;
-        return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
+    if (collection->machine != NULL) {
+        return row_read(collection->machine, storage_key_bytes(&key), out_row);
     }
-    struct value value;
-    const int err = row_read(collection->machine, storage_key_bytes(&key), &value);
-    page->row = (struct engine_value){.bytes = value.contents, .pin = value.pinned.pin};
-    page->is_pinned = value.is_pinned;
-    return err;
+    const int err = engine_get(collection->engine, storage_key_bytes(&key), &out_row->pinned);
+    out_row->is_pinned = err == Q_OK;
+    out_row->contents = out_row->pinned.bytes;
+    return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
 }
 
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index)
 {
-    struct cell *cell = &parent->cells[index];
-    if (cell->child != NULL) {
-        return cell->child;
+    struct child *child = &parent->children[index];
+    if (child->page != NULL) {
+        return child->page;
     }
-    struct page *page = collection_new_page(collection, 0);
-    fail(collection, read_row(collection, cell->number, page));
-    if (collection->err != Q_OK || !page_decode(page, page->row.bytes) ||
-        page->level + 1 != parent->level || page_entries(page) != cell->count) {
+    const uint64_t number = page_child_number(parent, index);
+    struct value row;
+    uint64_t entries = 0;
+    fail(collection, read_row(collection, number, &row));
+    struct page *page = collection->err == Q_OK ? page_read(row.contents, &entries) : NULL;
+    if (page == NULL || page->level + 1 != parent->level || entries != child->count) {
+        page_free(page);
+        release_row(collection, &row.pinned, row.is_pinned);
         fail(collection, Q_ECORRUPT);
         return NULL;
     }
-    cell->child = page;
+    page->row = (struct engine_value){.bytes = row.contents, .pin = row.pinned.pin};
+    page->is_pinned = row.is_pinned;
+    page->number = number;
+    child->page = adopt(collection, page);
     return page;
 }
 
@@ -130,10 +117,9 @@ static void load(struct collection *collection, struct bytes contents)
         struct tree *tree = &collection->trees[i];
         const struct bytes root = read_bytes(&r, varint_read(&r));
         if (root.size > 0) {
-            tree->root = collection_new_page(collection, 0);
-            r.failed = !page_decode(tree->root, root);
-            tree->count = page_entries(tree->root);
-            r.failed = r.failed || tree->count >> PAGE_NUMBER_BITS != 0;
+            struct page *page = page_read(root, &tree->count);
+            tree->root = page != NULL ? adopt(collection, page) : NULL;
+            r.failed = page == NULL || tree->count >> PAGE_NUMBER_BITS != 0;
         }
     }
     fail(collection, reader_is_done(&r) ? Q_OK : Q_ECORRUPT);
@@ -226,11 +212,6 @@ int collection_close(struct collection *collection)
          link = list_first(&collection->pages)) {
         collection_drop_page(collection, LIST_ITEM(link, struct page, link));
     }
-    while (collection->copies != NULL) {
-        struct copies *block = collection->copies;
-        collection->copies = block->next;
-        heap_free(block);
-    }
     buf_deinit(&collection->freed);
     if (collection->machine != NULL) {
         value_release(collection->machine, &collection->row);
@@ -241,51 +222,55 @@ int collection_close(struct collection *collection)
 
 /* ---- saving ---- */
 
-static void write_child(struct collection *collection, struct cell *cell, struct buf *scratch)
+static void write_page(struct collection *collection, struct page *page)
 {
     struct machine *machine = collection->machine;
     if (collection->id == 0) {
         collection->id = ++machine->meta.layout.last_id;
     }
-    if (cell->number == 0) {
-        cell->number = ++collection->last_page;
+    if (page->number == 0) {
+        page->number = ++collection->last_page;
     }
     struct storage_key key;
-    storage_key_page(&key, collection->group, collection->id, cell->number);
-    buf_clear(scratch);
-    page_encode(cell->child, scratch);
-    overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(scratch));
-    cell->child->is_dirty = false;
+    storage_key_page(&key, collection->group, collection->id, page->number);
+    Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
+    overlay_put(&machine->overlay, storage_key_bytes(&key), page->bytes);
+    page->is_dirty = false;
 }
 
-/* The first child from `index` on that is to be written; the count if there is none. */
-static size_t next_unwritten(const struct page *page, size_t index)
+/* The first loaded child from `index` on; the count if there is none. */
+static size_t next_loaded(const struct page *page, size_t index)
 {
-    for (; page->level > 0 && index < page->count; index++) {
-        const struct cell *cell = &page->cells[index];
-        if (cell->child != NULL && (cell->child->is_dirty || cell->number == 0)) {
-            return index;
-        }
+    if (page->level == 0) {
+        return page->count;
     }
-    return page->count;
+    while (index < page->count && page->children[index].page == NULL) {
+        index++;
+    }
+    return index;
 }
 
-/* Children first: a new page gets its number when it is written. */
-static void write_below(struct collection *collection, struct page *root, struct buf *scratch)
+/* Children first: a new page gets its number when it is written. A parent is written only if that
+ * number or a count has changed. */
+static void write_below(struct collection *collection, struct page *root)
 {
     struct step steps[PAGE_LEVELS_MAX];
     steps[0] = (struct step){root, 0};
     for (size_t depth = 1;;) {
         struct step *step = &steps[depth - 1];
-        step->index = next_unwritten(step->page, step->index);
-        if (step->index < step->page->count) {
-            steps[depth++] = (struct step){step->page->cells[step->index].child, 0};
-        } else if (--depth > 0) {
-            step = &steps[depth - 1];
-            write_child(collection, &step->page->cells[step->index++], scratch);
-        } else {
+        struct page *page = step->page;
+        step->index = next_loaded(page, step->index);
+        if (step->index < page->count) {
+            steps[depth++] = (struct step){page->children[step->index].page, 0};
+            continue;
+        }
+        if (--depth == 0) {
             return;
         }
+        if (page->is_dirty || page->number == 0) {
+            write_page(collection, page);
+        }
+        page_update_child(steps[depth - 1].page, steps[depth - 1].index++);
     }
 }
 
@@ -302,18 +287,22 @@ static size_t trees_in_use(const struct collection *collection)
 void collection_write_pages(struct collection *collection, struct buf *out_contents)
 {
     struct machine *machine = collection->machine;
-    struct buf *scratch = &machine->value;
     const size_t trees = trees_in_use(collection);
     Q_CHECK(collection->err == Q_OK);
     machine->meta.layout.is_on = true;
     for (size_t i = 0; i < trees; i++) {
         if (collection->trees[i].root != NULL) {
-            write_below(collection, collection->trees[i].root, scratch);
+            write_below(collection, collection->trees[i].root);
         }
     }
     garbage_add(machine, collection->id, buf_bytes(&collection->freed));
     buf_clear(&collection->freed);
+    static const uint8_t zeros[8] = {0};
     size_t header_size = COLLECTION_HEADER_SIZE;
+    while (header_size > 0 &&
+           memcmp(collection->header + header_size - sizeof zeros, zeros, sizeof zeros) == 0) {
+        header_size -= sizeof zeros;
+    }
     while (header_size > 0 && collection->header[header_size - 1] == 0) {
         header_size--;
     }
@@ -322,12 +311,10 @@ void collection_write_pages(struct collection *collection, struct buf *out_conte
     buf_append_uint(out_contents, header_size, 1);
     buf_append(out_contents, bytes_of(collection->header, header_size));
     for (size_t i = 0; i < trees; i++) {
-        buf_clear(scratch);
-        if (collection->trees[i].root != NULL) {
-            page_encode(collection->trees[i].root, scratch);
-        }
-        varint_append(out_contents, buf_size(scratch));
-        buf_append(out_contents, buf_bytes(scratch));
+        const struct page *root = collection->trees[i].root;
+        const struct bytes bytes = root != NULL ? root->bytes : bytes_of(NULL, 0);
+        varint_append(out_contents, bytes.size);
+        buf_append(out_contents, bytes);
     }
 }
 

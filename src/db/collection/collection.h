@@ -29,7 +29,7 @@ struct tree {
     uint64_t count;
     struct page *leaf; /* That was read last; NULL after a change. */
     uint64_t leaf_rank;
-    struct cell *passing; /* Its child was loaded for a read, and goes when the next one is. */
+    struct child *passing; /* It was loaded for a read, and goes when the next one is. */
 };
 
 /* Must not be copied or moved while it is open. */
@@ -49,11 +49,10 @@ struct collection {
     struct engine_snapshot *snapshot;
     struct bytes key;
     struct value row;
-    uint64_t id;           /* 0 = it never had a page outside the key's row. */
-    uint64_t last_page;    /* Page numbers are not reused. */
-    struct list pages;     /* Owned: those that are loaded. */
-    struct copies *copies; /* Owned: keys and values that were put. */
-    struct buf freed;      /* Owned: page references, to be deleted once it is saved. */
+    uint64_t id;        /* 0 = it never had a page outside the key's row. */
+    uint64_t last_page; /* Page numbers are not reused. */
+    struct list pages;  /* Owned: those that are loaded. */
+    struct buf freed;   /* Owned: page references, to be deleted once it is saved. */
     group_id group;
 };
 

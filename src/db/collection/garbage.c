@@ -37,13 +37,14 @@ static int append_children(struct machine *machine,
     if (err != Q_OK || !row.exists) {
         return err;
     }
-    struct page page = {0};
-    const bool is_sound = page_decode(&page, row.contents) && page.level == level;
-    for (size_t i = 0; is_sound && i < page.count; i++) {
-        buf_append_uint(out, page_reference((uint8_t)(level - 1), page.cells[i].number),
+    uint64_t entries = 0;
+    struct page *page = page_read(row.contents, &entries);
+    const bool is_sound = page != NULL && page->level == level;
+    for (size_t i = 0; is_sound && i < page->count; i++) {
+        buf_append_uint(out, page_reference((uint8_t)(level - 1), page_child_number(page, i)),
                         REFERENCE_SIZE);
     }
-    page_deinit(&page);
+    page_free(page);
     value_release(machine, &row);
     return is_sound ? Q_OK : Q_ECORRUPT;
 }

@@ -3,17 +3,26 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 
+#define HEADER_SIZE       2 /* The level and the number of cells. */
 #define VARINT_SIZE_MAX   (PAGE_NUMBER_BITS / 7)
 #define LEAF_CELL_WEIGHT  2
 #define INNER_CELL_WEIGHT 8
+#define ROOM_SPARE        128
+#define CACHE_LINE_SIZE   64
 
-/* Decoding is the largest cost of most commands, so these work on plain pointers. Each returns
- * where the next field begins, or NULL if this one is malformed. */
+/* ---- fields ---- */
+
+/* These work on plain pointers, for speed. Each returns where the next field begins, or NULL if
+ * this one is malformed. */
 static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, uint64_t *out_value)
 {
     if (__builtin_expect(at < end && *at < 0x80, 1)) {
         *out_value = *at;
         return at + 1;
+    }
+    if (end - at >= 2 && at[1] < 0x80) {
+        *out_value = (at[0] & 0x7fU) | (uint64_t)at[1] << 7;
+        return at[1] != 0 ? at + 2 : NULL;
     }
     uint64_t value = 0;
     for (unsigned shift = 0; shift < PAGE_NUMBER_BITS && at < end; shift += 7) {
@@ -27,47 +36,32 @@ static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, 
     return NULL;
 }
 
-static inline const uint8_t *take_sized(const uint8_t *at, const uint8_t *end, struct bytes *out)
+static inline const uint8_t *skip_sized(const uint8_t *at, const uint8_t *end)
 {
     uint64_t size = 0;
     at = take_varint(at, end, &size);
-    if (at == NULL || size > (size_t)(end - at)) {
-        return NULL;
-    }
-    *out = bytes_of(at, size);
-    return at + size;
+    return at != NULL && size <= (size_t)(end - at) ? at + size : NULL;
 }
 
-static const uint8_t *take_entries(const uint8_t *at, const uint8_t *end, struct page *page)
+/* For bytes that were checked. */
+static inline uint64_t get_varint(const uint8_t **at)
 {
-    const struct cell *last = page->cells + page->count;
-    for (struct cell *cell = page->cells; cell < last && at != NULL; cell++) {
-        at = take_sized(at, end, &cell->key);
-        at = at != NULL ? take_sized(at, end, &cell->value) : NULL;
-        cell->child = NULL;
-        cell->stored_end = at;
+    uint64_t value = *(*at)++;
+    for (unsigned shift = 7; __builtin_expect(value >> shift != 0, 0); shift += 7) {
+        value = (value ^ UINT64_C(1) << shift) | (uint64_t) * (*at)++ << shift;
     }
-    return at;
+    return value;
 }
 
-static const uint8_t *take_children(const uint8_t *at, const uint8_t *end, struct page *page)
+static inline struct bytes get_sized(const uint8_t *at)
 {
-    const struct cell *last = page->cells + page->count;
-    for (struct cell *cell = page->cells; cell < last; cell++) {
-        uint64_t number = 0;
-        uint64_t count = 0;
-        at = take_sized(at, end, &cell->key);
-        at = at != NULL ? take_varint(at, end, &number) : NULL;
-        at = at != NULL ? take_varint(at, end, &count) : NULL;
-        if (at == NULL || number == 0 || count == 0) {
-            return NULL;
-        }
-        cell->number = number;
-        cell->count = count;
-        cell->child = NULL;
-        cell->stored_end = at;
-    }
-    return page->cells[0].key.size == 0 ? at : NULL;
+    const size_t size = get_varint(&at);
+    return bytes_of(at, size);
+}
+
+static inline size_t varint_size(uint64_t value)
+{
+    return (size_t)(70 - __builtin_clzll(value | 1)) / 7;
 }
 
 static inline uint8_t *put_varint(uint8_t *at, uint64_t value)
@@ -89,106 +83,359 @@ static inline uint8_t *put_sized(uint8_t *at, struct bytes bytes)
     return at + bytes.size;
 }
 
-static void reserve(struct page *page, size_t count)
+static inline size_t sized_size(struct bytes bytes)
 {
-    if (count > page->capacity) {
-        page->capacity = count + count / 4 + 2;
-        page->cells = heap_realloc(page->cells, page->capacity * sizeof *page->cells);
-    }
+    return varint_size(bytes.size) + bytes.size;
 }
 
-bool page_decode(struct page *page, struct bytes in)
+/* ---- reading ---- */
+
+static struct page *allocate(uint8_t level, size_t count, struct bytes bytes)
 {
-    struct reader r = reader_of(in);
-    page->level = read_u8(&r);
-    const size_t count = read_u8(&r);
-    if (page->level >= PAGE_LEVELS_MAX || count == 0 || count > PAGE_CELLS_MAX) {
-        return false;
-    }
-    reserve(page, count);
+    const size_t children = level > 0 ? PAGE_CELLS_ROOM : 0;
+    struct page *page = heap_alloc_raw(sizeof *page + children * sizeof(struct child));
+    memset(page, 0, offsetof(struct page, starts));
+    page->level = level;
     page->count = count;
-    if ((page->level == 0 ? take_entries : take_children)(r.at, r.end, page) != r.end) {
-        page->count = 0;
-        return false;
-    }
-    return true;
+    page->bytes = bytes;
+    page->starts[count] = (uint32_t)bytes.size;
+    return page;
 }
 
-static void append_cell(struct buf *out, const struct cell *cell, uint8_t level)
+static bool find_entries(struct page *page)
 {
-    uint8_t *start = buf_reserve(out, cell_weight(cell, level) + (size_t)3 * VARINT_SIZE_MAX);
-    uint8_t *at = put_sized(start, cell->key);
-    at = level == 0 ? put_sized(at, cell->value)
-                    : put_varint(put_varint(at, cell->number), cell->count);
-    buf_added(out, (size_t)(at - start));
-}
-
-/* Whether the cell is unchanged, and was stored at `at` with a key size of one byte. */
-static bool is_stored_at(const struct cell *cell, const uint8_t *at)
-{
-    return cell->key.data == at + 1 && cell->child == NULL && cell->stored_end != NULL;
-}
-
-void page_encode(const struct page *page, struct buf *out)
-{
-    Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
-    buf_append_uint(out, page->level | page->count << 8, 2);
-    const struct cell *last = page->cells + page->count;
-    for (const struct cell *cell = page->cells; cell < last;) {
-        append_cell(out, cell, page->level);
-        /* Most cells are as they were stored, and are copied in one piece. */
-        const uint8_t *from = cell++->stored_end;
-        const uint8_t *to = from;
-        if (from != NULL) {
-            while (cell < last && is_stored_at(cell, to)) {
-                to = cell++->stored_end;
-            }
-            buf_append(out, bytes_of(from, (size_t)(to - from)));
+    const uint8_t *data = page->bytes.data;
+    const uint8_t *end = data + page->bytes.size;
+    const uint8_t *at = data + HEADER_SIZE;
+    const uint32_t *last = page->starts + page->count;
+    for (uint32_t *start = page->starts; start < last;) {
+        const uint8_t *value = skip_sized(at, end);
+        const uint8_t *next = value != NULL ? skip_sized(value, end) : NULL;
+        if (next == NULL) {
+            return false;
         }
+        /* Neighbours often have the same sizes. Guessing so saves waiting for each load. */
+        const uint8_t key_size = *at;
+        const uint8_t value_size = *value;
+        const ptrdiff_t value_at = value - at;
+        const ptrdiff_t size = next - at;
+        const uint8_t *last_like = (key_size | value_size) < 0x80 ? end - size : at;
+        do {
+            *start++ = (uint32_t)(at - data);
+            at += size;
+        } while (at <= last_like && start < last && *at == key_size && at[value_at] == value_size);
     }
+    return at == end;
 }
 
-void page_deinit(struct page *page)
+/* Returns the entries below them; 0 if they are malformed. */
+static uint64_t find_children(struct page *page)
 {
-    heap_free(page->cells);
-    *page = (struct page){0};
+    const uint8_t *data = page->bytes.data;
+    const uint8_t *end = data + page->bytes.size;
+    const uint8_t *at = data + HEADER_SIZE;
+    const size_t cells = page->count;
+    uint64_t entries = 0;
+    for (size_t i = 0; i < cells; i++) {
+        uint64_t number = 0;
+        uint64_t count = 0;
+        page->starts[i] = (uint32_t)(at - data);
+        at = skip_sized(at, end);
+        at = at != NULL ? take_varint(at, end, &number) : NULL;
+        at = at != NULL ? take_varint(at, end, &count) : NULL;
+        if (at == NULL || number == 0 || count == 0) {
+            return 0;
+        }
+        page->children[i] = (struct child){.count = count};
+        entries += count;
+    }
+    return at == end && data[HEADER_SIZE] == 0 ? entries : 0;
 }
 
-void page_insert(struct page *page, size_t index, const struct cell *cells, size_t count)
+struct page *page_new(uint8_t level)
 {
-    Q_CHECK(index <= page->count && count > 0);
-    reserve(page, page->count + count);
-    struct cell *at = page->cells + index;
-    memmove(at + count, at, (page->count - index) * sizeof *at);
-    memcpy(at, cells, count * sizeof *at);
-    page->count += count;
+    static const uint8_t header[HEADER_SIZE] = {0}; /* The first change fills in a copy. */
+    return allocate(level, 0, bytes_of(header, sizeof header));
+}
+
+struct page *page_read(struct bytes in, uint64_t *out_entries)
+{
+    for (size_t at = 0; at < in.size && at <= PAGE_WEIGHT_MAX; at += CACHE_LINE_SIZE) {
+        __builtin_prefetch(in.data + at);
+    }
+    struct reader r = reader_of(in);
+    const uint8_t level = read_u8(&r);
+    const size_t count = read_u8(&r);
+    if (level >= PAGE_LEVELS_MAX || count == 0 || count > PAGE_CELLS_MAX || in.size > INT32_MAX) {
+        return NULL;
+    }
+    struct page *page = allocate(level, count, in);
+    const uint64_t entries = level > 0 ? find_children(page) : find_entries(page) ? count : 0;
+    if (entries == 0) {
+        page_free(page);
+        return NULL;
+    }
+    *out_entries = entries;
+    return page;
+}
+
+void page_free(struct page *page)
+{
+    if (page != NULL && page->room != NULL) {
+        heap_free(page->room);
+    }
+    if (page != NULL && page->old_room != NULL) {
+        heap_free(page->old_room);
+    }
+    heap_free(page);
+}
+
+static inline struct bytes key_at(const struct page *page, size_t index)
+{
+    return get_sized(page->bytes.data + page->starts[index]);
+}
+
+static inline const uint8_t *behind_key(const struct page *page, size_t index)
+{
+    const struct bytes key = key_at(page, index);
+    return key.data + key.size;
+}
+
+struct bytes page_key(const struct page *page, size_t index)
+{
+    return key_at(page, index);
+}
+
+struct bytes page_value(const struct page *page, size_t index)
+{
+    return get_sized(behind_key(page, index));
+}
+
+struct tree_entry page_lend(struct page *page, size_t index)
+{
+    const struct bytes key = key_at(page, index);
+    page->is_lent = page->room != NULL;
+    return (struct tree_entry){key, get_sized(key.data + key.size)};
+}
+
+uint64_t page_child_number(const struct page *page, size_t index)
+{
+    const struct page *child = page->children[index].page;
+    const uint8_t *at = behind_key(page, index);
+    return child != NULL ? child->number : get_varint(&at);
+}
+
+/* The first eight bytes as a big-endian number, padded with zeros. Keys whose prefixes differ are
+ * ordered as those. So many bytes may be read from the key's start. */
+static inline uint64_t prefix_of(struct bytes key, size_t readable)
+{
+    uint64_t word = 0;
+    if (__builtin_expect(readable < sizeof word, 0)) {
+        for (size_t i = 0; i < key.size; i++) {
+            word |= (uint64_t)key.data[i] << (56 - 8 * i);
+        }
+        return word;
+    }
+    memcpy(&word, key.data, sizeof word);
+    const size_t half = 4 * (key.size < sizeof word ? key.size : sizeof word);
+    return __builtin_bswap64(word) & ~(UINT64_MAX >> half >> half);
+}
+
+size_t page_search(const struct page *page, struct bytes key)
+{
+    const bool is_leaf = page->level == 0;
+    const uint8_t *end = page->bytes.data + page->bytes.size;
+    const uint64_t wanted = prefix_of(key, key.size);
+    size_t low = is_leaf ? 0 : 1;
+    for (size_t left = page->count - low; left > 0;) {
+        const size_t half = left / 2;
+        const struct bytes middle = key_at(page, low + half);
+        const uint64_t prefix = prefix_of(middle, (size_t)(end - middle.data));
+        size_t is_before = prefix < wanted;
+        if (prefix == wanted) {
+            is_before = bytes_compare(middle, key) < (is_leaf ? 0 : 1);
+        }
+        /* Without a branch, which would be mispredicted every other time. */
+        low += (left - half) & -is_before;
+        left = half;
+    }
+    return is_leaf ? low : low - 1;
+}
+
+/* ---- changing ---- */
+
+static void move_to_new_room(struct page *page, size_t at, size_t removed, size_t added)
+{
+    const struct bytes old = page->bytes;
+    const size_t size = old.size - removed + added;
+    /* A page that is changed again is likely to be filled. */
+    page->room_size = size + (page->room != NULL && size < PAGE_WEIGHT_MAX ? size : ROOM_SPARE);
+    uint8_t *room = heap_alloc_raw(page->room_size);
+    memcpy(room, old.data, at);
+    memcpy(room + at + added, old.data + at + removed, old.size - at - removed);
+    if (page->is_lent) {
+        heap_free(page->old_room);
+        page->old_room = page->room;
+    } else if (page->room != NULL) {
+        heap_free(page->room);
+    }
+    page->room = room;
+    page->is_lent = false;
+}
+
+/* Replaces bytes by a gap, which it returns. The cells from `next` on are behind them. */
+static uint8_t *splice(struct page *page, size_t at, size_t removed, size_t added, size_t next)
+{
+    const size_t size = page->bytes.size - removed + added;
+    Q_CHECK(at + removed <= page->bytes.size && size <= INT32_MAX);
+    if (page->room == NULL || size > page->room_size || page->is_lent) {
+        move_to_new_room(page, at, removed, added);
+    } else if (added != removed) {
+        memmove(page->room + at + added, page->room + at + removed, size - at - added);
+    }
+    page->bytes = bytes_of(page->room, size);
     page->is_dirty = true;
+    if (added != removed) {
+        /* Two at a time: no start becomes negative, so nothing carries over. */
+        const uint64_t shift = (added - removed) * (UINT64_C(1) << 32 | 1);
+        const size_t count = page->count;
+        for (uint64_t two = 0; next < count; next += 2) {
+            memcpy(&two, &page->starts[next], sizeof two);
+            two += shift;
+            memcpy(&page->starts[next], &two, sizeof two);
+        }
+        page->starts[count] = (uint32_t)size;
+    }
+    return page->room + at;
+}
+
+/* After a splice: the cells from `from` on become those from `to` on. */
+static void renumber(struct page *page, size_t from, size_t to)
+{
+    const size_t moved = page->count - from;
+    Q_CHECK(from <= page->count && to + moved <= PAGE_CELLS_ROOM);
+    memmove(&page->starts[to], &page->starts[from], (moved + 1) * sizeof *page->starts);
+    if (page->level > 0) {
+        memmove(&page->children[to], &page->children[from], moved * sizeof *page->children);
+    }
+    page->count = to + moved;
+    page->room[0] = page->level;
+    page->room[1] = (uint8_t)page->count;
+}
+
+static uint8_t *insert_cell(struct page *page, size_t index, size_t size)
+{
+    Q_CHECK(index <= page->count);
+    const uint32_t at = page->starts[index];
+    uint8_t *cell = splice(page, at, 0, size, index);
+    renumber(page, index, index + 1);
+    page->starts[index] = at;
+    return cell;
+}
+
+/* Replaces what follows the key of a cell by a gap. */
+static uint8_t *replace_rest(struct page *page, size_t index, size_t size)
+{
+    const size_t at = (size_t)(behind_key(page, index) - page->bytes.data);
+    return splice(page, at, page->starts[index + 1] - at, size, index + 1);
+}
+
+static void set_key(struct page *page, size_t index, struct bytes key)
+{
+    const size_t old_size = sized_size(key_at(page, index));
+    (void)put_sized(splice(page, page->starts[index], old_size, sized_size(key), index + 1), key);
+}
+
+void page_insert(struct page *leaf, size_t index, struct bytes key, struct bytes value)
+{
+    uint8_t *cell = insert_cell(leaf, index, sized_size(key) + sized_size(value));
+    (void)put_sized(put_sized(cell, key), value);
+}
+
+void page_set_value(struct page *leaf, size_t index, struct bytes value)
+{
+    (void)put_sized(replace_rest(leaf, index, sized_size(value)), value);
+}
+
+uint8_t *page_insert_child(struct page *page, size_t index, struct bytes key, struct child child)
+{
+    /* The number and the count are left to page_update_child. */
+    uint8_t *key_end = put_sized(insert_cell(page, index, sized_size(key)), key);
+    page->children[index] = child;
+    return key_end - key.size;
+}
+
+void page_append(struct page *page, const struct page *other, size_t index, struct bytes key)
+{
+    Q_CHECK(page != other && page->level == other->level && index < other->count);
+    const size_t first = page->count;
+    const size_t count = other->count - index;
+    const uint32_t at = page->starts[first];
+    const uint32_t from = other->starts[index];
+    const size_t size = other->bytes.size - from;
+    memcpy(splice(page, at, 0, size, first), other->bytes.data + from, size);
+    renumber(page, first, first + count);
+    for (size_t i = 0; i < count; i++) {
+        page->starts[first + i] = other->starts[index + i] - from + at;
+    }
+    if (page->level > 0) {
+        memcpy(&page->children[first], &other->children[index], count * sizeof *page->children);
+        set_key(page, first, key);
+    }
 }
 
 void page_remove(struct page *page, size_t index, size_t count)
 {
-    Q_CHECK(index + count <= page->count);
-    struct cell *at = page->cells + index;
-    page->count -= count;
-    memmove(at, at + count, (page->count - index) * sizeof *at);
-    if (page->level > 0 && page->count > 0) {
-        page->cells[0].key.size = 0;
+    const size_t end = index + count;
+    Q_CHECK(end <= page->count);
+    (void)splice(page, page->starts[index], page->starts[end] - page->starts[index], 0, end);
+    renumber(page, end, index);
+    if (page->level > 0 && index == 0 && page->count > 0) {
+        set_key(page, 0, bytes_of(NULL, 0));
     }
-    page->is_dirty = true;
 }
 
-size_t cell_weight(const struct cell *cell, uint8_t level)
+void page_update_child(struct page *page, size_t index)
 {
-    return cell->key.size + (level == 0 ? cell->value.size + LEAF_CELL_WEIGHT : INNER_CELL_WEIGHT);
+    const struct child *child = &page->children[index];
+    Q_CHECK(child->page->number != 0 && child->count != 0);
+    const uint8_t *at = behind_key(page, index);
+    const bool is_blank = at == page->bytes.data + page->starts[index + 1];
+    if (is_blank || get_varint(&at) != child->page->number || get_varint(&at) != child->count) {
+        const size_t size = varint_size(child->page->number) + varint_size(child->count);
+        uint8_t *rest = replace_rest(page, index, size);
+        (void)put_varint(put_varint(rest, child->page->number), child->count);
+    }
+}
+
+/* ---- sizes ---- */
+
+size_t entry_weight(struct bytes key, struct bytes value)
+{
+    return key.size + value.size + LEAF_CELL_WEIGHT;
+}
+
+size_t cell_weight(const struct page *page, size_t index)
+{
+    const struct bytes key = key_at(page, index);
+    return page->level > 0 ? key.size + INNER_CELL_WEIGHT
+                           : entry_weight(key, get_sized(key.data + key.size));
 }
 
 size_t page_weight(const struct page *page)
 {
     size_t weight = 0;
     for (size_t i = 0; i < page->count; i++) {
-        weight += cell_weight(&page->cells[i], page->level);
+        weight += cell_weight(page, i);
     }
     return weight;
+}
+
+bool page_has_room(const struct page *page, size_t weight)
+{
+    /* An entry weighs no more than its bytes. */
+    return (page->level == 0 && page->bytes.size - HEADER_SIZE + weight <= PAGE_WEIGHT_MAX) ||
+           page_weight(page) + weight <= PAGE_WEIGHT_MAX;
 }
 
 uint64_t page_entries(const struct page *page)
@@ -198,7 +445,7 @@ uint64_t page_entries(const struct page *page)
     }
     uint64_t entries = 0;
     for (size_t i = 0; i < page->count; i++) {
-        entries += page->cells[i].count;
+        entries += page->children[i].count;
     }
     return entries;
 }

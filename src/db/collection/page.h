@@ -1,45 +1,48 @@
-/* A page of a counted B+tree, decoded, and its stored form (docs/formats/storage.md). */
+/* A page of a counted B+tree (docs/formats/storage.md).
+ *
+ * It stays in its stored form. Reading it only finds where its cells start, and the first change
+ * copies the bytes, which are then edited in place. So writing it takes no encoding.
+ */
 #ifndef Q_DB_COLLECTION_PAGE_H
 #define Q_DB_COLLECTION_PAGE_H
 
 #include "base/cursor.h"
 #include "base/list.h"
 #include "base/os/buf.h"
-#include "store/engine.h"
+#include "db/collection/collection.h"
 
-/* Every change rewrites one page on each level, so pages are small. A page is heavier only when it
- * cannot be split: a leaf with one entry, or an inner page with at most three children. */
+/* Every change rewrites a leaf, so pages are small. A page is heavier only when it cannot be split:
+ * a leaf with one entry, or an inner page with at most three children. */
 #define PAGE_WEIGHT_MAX 1024
 #define PAGE_CELLS_MAX  64
+/* Until it is split: a full page, one of whose children was split into single cells. */
+#define PAGE_CELLS_ROOM (2 * PAGE_CELLS_MAX + 1)
 /* An inner page splits into halves of at least two children, so no tree reaches this height. */
 #define PAGE_LEVELS_MAX 64
 /* Page numbers and counts are below 2^56. */
 #define PAGE_NUMBER_BITS 56
 
-struct cell {
-    /* In an inner page: a lower bound of the child's keys; empty for the first child. */
-    struct bytes key;
-    union {
-        struct bytes value; /* In a leaf. */
-        struct {
-            uint64_t number; /* Of the child's row; 0 = it has none yet. */
-            uint64_t count;  /* Entries below the child. */
-        };
-    };
-    struct page *child; /* NULL = not loaded; then `number` and `count` are as stored. */
-    /* In the bytes that it was decoded from. NULL = it is new, or has a new key or value. */
-    const uint8_t *stored_end;
+/* While a child is loaded, the number and count in its parent's bytes may be out of date. */
+struct child {
+    struct page *page; /* NULL = not loaded. */
+    uint64_t count;    /* Entries below it. */
 };
 
 struct page {
     struct list link;   /* Among the loaded pages of its collection. */
-    struct cell *cells; /* Owned; their bytes are borrowed. */
-    size_t count;
-    size_t capacity;
-    struct engine_value row; /* What it was decoded from, unless it is a root or new. */
+    struct bytes bytes; /* Borrowed, or in `room`. */
+    uint8_t *room;      /* Owned; NULL until it is changed. */
+    size_t room_size;
+    uint8_t *old_room;       /* Owned: an entry that page_lend returned may still be in it. */
+    struct engine_value row; /* What it was read from, unless it is a root or new. */
+    uint64_t number;         /* Of its row; 0 = it has none. */
+    size_t count;            /* Of cells. */
     uint8_t level;           /* 0 = a leaf. */
     bool is_pinned;          /* `row` is to be released. */
     bool is_dirty;
+    bool is_lent;
+    uint32_t starts[PAGE_CELLS_ROOM + 1]; /* Of each cell in `bytes`, and then their size. */
+    struct child children[];              /* Of an inner page. */
 };
 
 /* A page and all below it, as a u64: its level, then its number. */
@@ -48,18 +51,42 @@ static inline uint64_t page_reference(uint8_t level, uint64_t number)
     return (uint64_t)level << PAGE_NUMBER_BITS | number;
 }
 
-/* Fills a zeroed page. False: `in` is malformed. In either case the caller calls page_deinit. */
-bool page_decode(struct page *page, struct bytes in);
-void page_encode(const struct page *page, struct buf *out);
-void page_deinit(struct page *page);
+/* An empty one. The caller owns it. */
+struct page *page_new(uint8_t level);
+/* The caller owns the result, which borrows `in`. NULL: that is malformed. */
+struct page *page_read(struct bytes in, uint64_t *out_entries);
+/* Not its children. NULL is fine. */
+void page_free(struct page *page);
 
-/* Copies `count` cells, which are not the page's own, to `index`. */
-void page_insert(struct page *page, size_t index, const struct cell *cells, size_t count);
+/* In an inner page: a lower bound of the child's keys, and empty for the first child. Borrowed
+ * until the page is changed. */
+struct bytes page_key(const struct page *page, size_t index);
+struct bytes page_value(const struct page *page, size_t index);
+/* Of a leaf. It stays valid through changes, until the page lends another one. */
+struct tree_entry page_lend(struct page *page, size_t index);
+/* 0 = the child has no row yet. */
+uint64_t page_child_number(const struct page *page, size_t index);
+/* In a leaf, the first cell that is not below the key; else the last one that is not above it. */
+size_t page_search(const struct page *page, struct bytes key);
+
+/* Changes copy their arguments, which are not in the same page unless it has lent them. */
+
+void page_insert(struct page *leaf, size_t index, struct bytes key, struct bytes value);
+void page_set_value(struct page *leaf, size_t index, struct bytes value);
+/* The child is loaded. Returns the copy of the key. */
+uint8_t *page_insert_child(struct page *page, size_t index, struct bytes key, struct child child);
+/* Appends the cells of another page from `index` on. If they are children, the first gets `key`. */
+void page_append(struct page *page, const struct page *other, size_t index, struct bytes key);
 void page_remove(struct page *page, size_t index, size_t count);
+/* Brings the bytes up to date with the number and count of a loaded child. */
+void page_update_child(struct page *page, size_t index);
 
 /* About the stored size. Splits go by it, so it is part of what a log entry does. */
-size_t cell_weight(const struct cell *cell, uint8_t level);
+size_t entry_weight(struct bytes key, struct bytes value);
+size_t cell_weight(const struct page *page, size_t index);
 size_t page_weight(const struct page *page);
+/* Whether it would be within PAGE_WEIGHT_MAX with so much more. */
+bool page_has_room(const struct page *page, size_t weight);
 /* In it or below it. */
 uint64_t page_entries(const struct page *page);
 

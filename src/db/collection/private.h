@@ -22,8 +22,6 @@ struct page *collection_new_page(struct collection *collection, uint8_t level);
 void collection_drop_page(struct collection *collection, struct page *page);
 /* Loads it if need be. NULL after an error. */
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index);
-/* Valid until the collection is closed. */
-uint8_t *collection_copy(struct collection *collection, struct bytes bytes);
 
 /* Each needs a tree with a root, and returns false after an error. */
 
@@ -32,7 +30,7 @@ uint8_t *collection_copy(struct collection *collection, struct bytes bytes);
 bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t whole);
 /* To the place in a leaf where the key is, or would be. */
 bool path_to_key(struct path *path, struct tree *tree, struct bytes key);
-/* The cell at which it ends, if that has the key; else NULL. */
-struct cell *path_match(const struct path *path, struct bytes key);
+/* Whether it ends at a cell with that key. */
+bool path_has_key(const struct path *path, struct bytes key);
 
 #endif

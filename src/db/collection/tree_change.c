@@ -1,7 +1,7 @@
 /* Changing a tree in memory: insertions with splits, removals with merges.
  *
- * No page is empty, and every ancestor of a dirty page is dirty. A page below a quarter of the
- * limits is merged with a neighbour if both fit in one; cells are not redistributed.
+ * No page is empty. A page below a quarter of the limits is merged with a neighbour if both fit in
+ * one; cells are not redistributed.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -13,11 +13,6 @@
 static size_t cells_max(const struct tree *tree)
 {
     return tree->collection->machine->purge_max > 0 ? TEST_CELLS_MAX : PAGE_CELLS_MAX;
-}
-
-static struct bytes keep(struct tree *tree, struct bytes bytes)
-{
-    return bytes_of(collection_copy(tree->collection, bytes), bytes.size);
 }
 
 /* False after an error. From here on the leaf that was read last stays loaded. */
@@ -32,37 +27,34 @@ static bool begin_change(struct tree *tree)
 static void note_change(struct tree *tree, const struct path *path, int64_t gained)
 {
     tree->count += (uint64_t)gained;
-    for (size_t i = 0; i < path->depth; i++) {
-        const struct step *step = &path->steps[i];
-        step->page->is_dirty = true;
-        if (i + 1 < path->depth) {
-            step->page->cells[step->index].count += (uint64_t)gained;
-        }
+    for (size_t i = 0; i + 1 < path->depth; i++) {
+        path->steps[i].page->children[path->steps[i].index].count += (uint64_t)gained;
     }
 }
 
 /* ---- growing ---- */
 
-/* A shortest key above `left` and not above `right`: the lowest such one, or the highest. */
-static struct bytes separator(struct tree *tree, struct bytes left, struct bytes right, bool lowest)
+/* Inserts a child behind the one at `step`, under a shortest key above `left` and not above
+ * `right`: the lowest such one, or the highest. In a tree that is ordered by position all are
+ * empty. */
+static void insert_between(
+    struct step step, struct child child, struct bytes left, struct bytes right, bool lowest)
 {
     size_t same = 0;
     while (same < left.size && same < right.size && left.data[same] == right.data[same]) {
         same++;
     }
-    if (same == right.size) {
-        return right; /* Ordered by position. */
-    }
-    uint8_t *key = collection_copy(tree->collection, bytes_of(right.data, same + 1));
-    if (lowest) {
+    const bool differs = same < right.size;
+    uint8_t *key = page_insert_child(step.page, step.index + 1,
+                                     bytes_of(right.data, differs ? same + 1 : same), child);
+    if (lowest && differs) {
         key[same] = same < left.size ? (uint8_t)(left.data[same] + 1) : 0;
     }
-    return bytes_of(key, same + 1);
 }
 
 static bool is_overfull(const struct tree *tree, const struct page *page)
 {
-    return page->count > cells_max(tree) || page_weight(page) > PAGE_WEIGHT_MAX;
+    return page->count > cells_max(tree) || !page_has_room(page, 0);
 }
 
 static size_t half_min(const struct page *page)
@@ -76,7 +68,7 @@ static size_t split_point(const struct page *page)
     size_t left = 0;
     size_t at = 0;
     for (; at < page->count - half_min(page); at++) {
-        const size_t weight = cell_weight(&page->cells[at], page->level);
+        const size_t weight = cell_weight(page, at);
         if (at >= half_min(page) && 2 * left + weight >= total) {
             break;
         }
@@ -87,20 +79,19 @@ static size_t split_point(const struct page *page)
 
 static void split_in_two(struct tree *tree, struct page *parent, size_t index)
 {
-    struct page *left = parent->cells[index].child;
+    struct page *left = parent->children[index].page;
     struct page *right = collection_new_page(tree->collection, left->level);
     const size_t at = split_point(left);
-    page_insert(right, 0, left->cells + at, left->count - at);
-    page_remove(left, at, right->count);
-    struct cell cell = {.key = right->cells[0].key, .child = right};
-    cell.count = page_entries(right);
+    page_append(right, left, at, bytes_of(NULL, 0));
+    const struct child child = {right, page_entries(right)};
     if (left->level == 0) {
-        cell.key = separator(tree, left->cells[at - 1].key, cell.key, false);
+        insert_between((struct step){parent, index}, child, page_key(left, at - 1),
+                       page_key(left, at), false);
     } else {
-        right->cells[0].key.size = 0;
+        (void)page_insert_child(parent, index + 1, page_key(left, at), child);
     }
-    parent->cells[index].count -= cell.count;
-    page_insert(parent, index + 1, &cell, 1);
+    page_remove(left, at, right->count);
+    parent->children[index].count -= child.count;
 }
 
 /* Into as many pages as it takes. False: it was left whole. */
@@ -108,7 +99,7 @@ static bool split(struct tree *tree, struct page *parent, size_t index)
 {
     const size_t before = parent->count;
     for (size_t i = index; i <= index + parent->count - before;) {
-        const struct page *page = parent->cells[i].child;
+        const struct page *page = parent->children[i].page;
         if (page->count >= 2 * half_min(page) && is_overfull(tree, page)) {
             split_in_two(tree, parent, i);
         } else {
@@ -129,45 +120,39 @@ static void split_upwards(struct tree *tree, const struct path *path)
     /* Also a root that cannot be split moves down: the key's row stays small. */
     while (is_overfull(tree, tree->root)) {
         Q_CHECK(tree->root->level + 1 < PAGE_LEVELS_MAX);
-        struct cell cell = {.child = tree->root};
-        cell.count = tree->count;
-        tree->root = collection_new_page(tree->collection, (uint8_t)(cell.child->level + 1));
-        page_insert(tree->root, 0, &cell, 1);
+        const struct child child = {tree->root, tree->count};
+        tree->root = collection_new_page(tree->collection, (uint8_t)(child.page->level + 1));
+        (void)page_insert_child(tree->root, 0, bytes_of(NULL, 0), child);
         (void)split(tree, tree->root, 0);
     }
 }
 
 /* An entry at either end of a full leaf begins a new leaf. So sequential insertions fill their
  * pages, and a large neighbour is not written again. The path then ends at the parent. */
-static void begin_leaf(struct tree *tree, struct path *path, const struct cell *entry)
+static void begin_leaf(struct tree *tree, struct path *path, struct bytes key, struct bytes value)
 {
     const struct step full = path->steps[--path->depth];
-    const struct step *parent = &path->steps[path->depth - 1];
-    struct cell cell = {.child = collection_new_page(tree->collection, 0)};
-    cell.count = 1;
-    page_insert(cell.child, 0, entry, 1);
+    const struct step parent = path->steps[path->depth - 1];
+    const struct child child = {collection_new_page(tree->collection, 0), 1};
+    page_insert(child.page, 0, key, value);
     if (full.index > 0) {
-        cell.key = separator(tree, full.page->cells[full.index - 1].key, entry->key, true);
-        page_insert(parent->page, parent->index + 1, &cell, 1);
+        insert_between(parent, child, page_key(full.page, full.index - 1), key, true);
         return;
     }
-    struct cell *next = &parent->page->cells[parent->index];
-    cell.key = next->key;
-    next->key = separator(tree, entry->key, full.page->cells[0].key, false);
-    page_insert(parent->page, parent->index, &cell, 1);
+    /* It takes over the cell of the full one, which gets a new cell behind it. */
+    insert_between(parent, parent.page->children[parent.index], key, page_key(full.page, 0), false);
+    parent.page->children[parent.index] = child;
 }
 
 static void insert(struct tree *tree, struct path *path, struct bytes key, struct bytes value)
 {
-    const struct cell entry = {.key = keep(tree, key), .value = keep(tree, value)};
     const struct step *last = &path->steps[path->depth - 1];
     struct page *leaf = last->page;
     if (path->depth > 1 && (last->index == 0 || last->index == leaf->count) &&
-        (leaf->count >= cells_max(tree) ||
-         page_weight(leaf) + cell_weight(&entry, 0) > PAGE_WEIGHT_MAX)) {
-        begin_leaf(tree, path, &entry);
+        (leaf->count >= cells_max(tree) || !page_has_room(leaf, entry_weight(key, value)))) {
+        begin_leaf(tree, path, key, value);
     } else {
-        page_insert(leaf, last->index, &entry, 1);
+        page_insert(leaf, last->index, key, value);
     }
     note_change(tree, path, 1);
     split_upwards(tree, path);
@@ -202,10 +187,12 @@ static void free_subtree(struct tree *tree, struct page *parent, size_t index)
             depth--;
             continue;
         }
-        const struct cell *cell = &step->page->cells[step->index++];
-        free_page(tree, cell->child != NULL ? 0 : (uint8_t)(step->page->level - 1), cell->number);
-        if (cell->child != NULL && cell->child->level > 0) {
-            steps[depth++] = (struct step){cell->child, 0};
+        struct page *child = step->page->children[step->index].page;
+        free_page(tree, child != NULL ? 0 : (uint8_t)(step->page->level - 1),
+                  page_child_number(step->page, step->index));
+        step->index++;
+        if (child != NULL && child->level > 0) {
+            steps[depth++] = (struct step){child, 0};
         }
     } while (depth > 1);
 }
@@ -222,7 +209,7 @@ static uint64_t remove_cells(struct tree *tree, uint64_t rank, uint64_t most)
     uint64_t removed = 0;
     size_t end = last->index;
     for (; end < page->count; end++) {
-        const uint64_t entries = page->level == 0 ? 1 : page->cells[end].count;
+        const uint64_t entries = page->level == 0 ? 1 : page->children[end].count;
         if (entries > most - removed) {
             break;
         }
@@ -247,35 +234,29 @@ static bool merge(struct tree *tree, struct page *parent, size_t index)
     if (left == NULL || right == NULL) {
         return false;
     }
-    const struct cell *cell = &parent->cells[index + 1];
-    const size_t weight =
-        page_weight(left) + page_weight(right) + (left->level > 0 ? cell->key.size : 0);
-    if (left->count + right->count > cells_max(tree) || weight > PAGE_WEIGHT_MAX) {
+    const struct bytes key = page_key(parent, index + 1);
+    if (left->count + right->count > cells_max(tree) ||
+        !page_has_room(left, page_weight(right) + (left->level > 0 ? key.size : 0))) {
         return false;
     }
-    if (right->level > 0) {
-        right->cells[0].key = cell->key;
-        right->cells[0].stored_end = NULL;
-    }
-    page_insert(left, left->count, right->cells, right->count);
-    parent->cells[index].count += cell->count;
-    free_page(tree, 0, cell->number);
+    page_append(left, right, 0, key);
+    parent->children[index].count += parent->children[index + 1].count;
+    free_page(tree, 0, right->number);
     page_remove(parent, index + 1, 1);
     return true;
 }
 
 /* Merges the lowest underfull page of the path that can be. False: there is none. */
-static bool merge_on_path(struct tree *tree, struct path *path)
+static bool merge_on_path(struct tree *tree, const struct path *path)
 {
-    while (path->depth > 1) {
-        const struct page *page = path->steps[--path->depth].page;
-        const struct step *parent = &path->steps[path->depth - 1];
+    for (size_t i = path->depth - 1; i > 0; i--) {
+        const struct page *page = path->steps[i].page;
+        const struct step *parent = &path->steps[i - 1];
         if (page->count > cells_max(tree) / 4 || page_weight(page) > PAGE_WEIGHT_MAX / 4) {
             continue;
         }
         if ((parent->index > 0 && merge(tree, parent->page, parent->index - 1)) ||
             merge(tree, parent->page, parent->index)) {
-            note_change(tree, path, 0);
             return true;
         }
     }
@@ -293,13 +274,18 @@ static void rebalance(struct tree *tree, uint64_t rank)
     for (uint64_t at = rank > 0 ? rank - 1 : 0; at <= rank && at < tree_count(tree); at++) {
         while (path_to_rank(&path, tree, at, 0) && merge_on_path(tree, &path)) {
         }
+        const struct step *last = &path.steps[path.depth - 1];
+        if (last->index + 1 < last->page->count) {
+            break; /* The next rank has the same path. */
+        }
     }
     while (tree->root->level > 0 && tree->root->count == 1) {
         struct page *child = collection_child(tree->collection, tree->root, 0);
         if (child == NULL || is_overfull(tree, child)) {
             return;
         }
-        free_page(tree, 0, tree->root->cells[0].number);
+        free_page(tree, 0, child->number);
+        child->number = 0;
         tree->root = child;
     }
 }
@@ -307,17 +293,14 @@ static void rebalance(struct tree *tree, uint64_t rank)
 static void replace(struct tree *tree, const struct path *path, struct bytes value)
 {
     const struct step *last = &path->steps[path->depth - 1];
-    struct cell *cell = &last->page->cells[last->index];
-    const size_t size_before = cell->value.size;
-    if (bytes_equal(cell->value, value)) {
+    const struct bytes before = page_value(last->page, last->index);
+    if (bytes_equal(before, value)) {
         return;
     }
-    cell->value = keep(tree, value);
-    cell->stored_end = NULL;
-    note_change(tree, path, 0);
-    if (value.size > size_before) {
+    page_set_value(last->page, last->index, value);
+    if (value.size > before.size) {
         split_upwards(tree, path);
-    } else if (value.size < size_before) {
+    } else if (value.size < before.size) {
         rebalance(tree, path->rank + 1);
     }
 }
@@ -330,7 +313,7 @@ bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
     if (!begin_insertion(tree) || !path_to_key(&path, tree, key)) {
         return false;
     }
-    if (path_match(&path, key) != NULL) {
+    if (path_has_key(&path, key)) {
         replace(tree, &path, value);
         return false;
     }
@@ -341,7 +324,7 @@ bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
 bool tree_remove(struct tree *tree, struct bytes key)
 {
     struct path path;
-    if (!begin_change(tree) || !path_to_key(&path, tree, key) || path_match(&path, key) == NULL) {
+    if (!begin_change(tree) || !path_to_key(&path, tree, key) || !path_has_key(&path, key)) {
         return false;
     }
     tree_remove_range(tree, path.rank, path.rank + 1);

@@ -6,7 +6,8 @@
 static struct page *descend(struct path *path, struct tree *tree)
 {
     const struct step *step = &path->steps[path->depth - 1];
-    path->has_loaded_leaf = step->page->level == 1 && step->page->cells[step->index].child == NULL;
+    path->has_loaded_leaf =
+        step->page->level == 1 && step->page->children[step->index].page == NULL;
     return collection_child(tree->collection, step->page, step->index);
 }
 
@@ -21,33 +22,15 @@ bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t 
             return true;
         }
         size_t index = 0;
-        while (index + 1 < page->count && rank >= page->cells[index].count) {
-            rank -= page->cells[index++].count;
+        while (index + 1 < page->count && rank >= page->children[index].count) {
+            rank -= page->children[index++].count;
         }
         path->steps[path->depth++] = (struct step){page, index};
-        if (rank == 0 && page->cells[index].count <= whole) {
+        if (rank == 0 && page->children[index].count <= whole) {
             return true;
         }
     }
     return false;
-}
-
-/* In a leaf, the first cell that is not below the key; else the last one that is not above it. */
-static size_t search(const struct page *page, struct bytes key)
-{
-    const bool is_leaf = page->level == 0;
-    size_t low = is_leaf ? 0 : 1;
-    size_t high = page->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const int order = bytes_compare(page->cells[middle].key, key);
-        if (order < 0 || (order == 0 && !is_leaf)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return is_leaf ? low : low - 1;
 }
 
 bool path_to_key(struct path *path, struct tree *tree, struct bytes key)
@@ -56,27 +39,23 @@ bool path_to_key(struct path *path, struct tree *tree, struct bytes key)
     path->rank = 0;
     path->has_loaded_leaf = false;
     for (struct page *page = tree->root; page != NULL; page = descend(path, tree)) {
-        const size_t index = search(page, key);
+        const size_t index = page_search(page, key);
         path->steps[path->depth++] = (struct step){page, index};
         if (page->level == 0) {
             path->rank += index;
             return true;
         }
         for (size_t i = 0; i < index; i++) {
-            path->rank += page->cells[i].count;
+            path->rank += page->children[i].count;
         }
     }
     return false;
 }
 
-struct cell *path_match(const struct path *path, struct bytes key)
+bool path_has_key(const struct path *path, struct bytes key)
 {
     const struct step *step = &path->steps[path->depth - 1];
-    if (step->index == step->page->count) {
-        return NULL;
-    }
-    struct cell *cell = &step->page->cells[step->index];
-    return bytes_equal(cell->key, key) ? cell : NULL;
+    return step->index < step->page->count && bytes_equal(page_key(step->page, step->index), key);
 }
 
 /* Reads keep one leaf that nobody has changed, so that a long walk takes little memory. */
@@ -89,11 +68,11 @@ static void note_read(struct tree *tree, const struct path *path)
         return;
     }
     if (tree->passing != NULL) {
-        collection_drop_page(tree->collection, tree->passing->child);
-        tree->passing->child = NULL;
+        collection_drop_page(tree->collection, tree->passing->page);
+        tree->passing->page = NULL;
     }
     const struct step *parent = &path->steps[path->depth - 2];
-    tree->passing = &parent->page->cells[parent->index];
+    tree->passing = &parent->page->children[parent->index];
 }
 
 uint64_t tree_count(const struct tree *tree)
@@ -113,8 +92,7 @@ bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry)
         }
         note_read(tree, &path);
     }
-    const struct cell *cell = &tree->leaf->cells[rank - tree->leaf_rank];
-    *out_entry = (struct tree_entry){cell->key, cell->value};
+    *out_entry = page_lend(tree->leaf, rank - tree->leaf_rank);
     return true;
 }
 
@@ -131,12 +109,12 @@ bool tree_find(struct tree *tree,
     if (!has_path) {
         return false;
     }
-    const struct cell *cell = path_match(&path, key);
+    const bool exists = path_has_key(&path, key);
     note_read(tree, &path); /* Last: the key may be in the leaf that it drops. */
-    if (cell != NULL && out_entry != NULL) {
-        *out_entry = (struct tree_entry){cell->key, cell->value};
+    if (exists && out_entry != NULL) {
+        *out_entry = page_lend(tree->leaf, path.steps[path.depth - 1].index);
     }
-    return cell != NULL;
+    return exists;
 }
 
 bool tree_is_in_key_row(const struct tree *tree)
@@ -155,8 +133,7 @@ uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit,
         first--;
     }
     for (size_t i = first; i < path.depth; i++) {
-        const struct step *parent = &path.steps[i - 1];
-        visit(context, parent->page->cells[parent->index].number, path.steps[i].page->row.bytes);
+        visit(context, path.steps[i].page->number, path.steps[i].page->row.bytes);
     }
     note_read(tree, &path);
     return tree->leaf_rank + tree->leaf->count;

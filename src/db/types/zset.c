@@ -46,19 +46,17 @@ static double decode_score(uint64_t code)
 /* Big endian, so that keys sort by it. 0 if the bytes are too few. */
 static uint64_t prefix_of(struct bytes bytes)
 {
-    uint64_t prefix = 0;
-    for (size_t i = 0; i < PREFIX_SIZE && bytes.size >= PREFIX_SIZE; i++) {
-        prefix = prefix << 8 | bytes.data[i];
+    uint64_t stored = 0;
+    if (bytes.size >= PREFIX_SIZE) {
+        memcpy(&stored, bytes.data, PREFIX_SIZE);
     }
-    return prefix;
+    return __builtin_bswap64(stored);
 }
 
 static struct bytes write_prefix(uint64_t prefix, uint8_t room[PREFIX_SIZE])
 {
-    for (size_t i = 0; i < PREFIX_SIZE; i++) {
-        room[i] = (uint8_t)(prefix >> (8 * (PREFIX_SIZE - 1 - i)));
-    }
-    return bytes_of(room, PREFIX_SIZE);
+    const uint64_t stored = __builtin_bswap64(prefix);
+    return bytes_of(memcpy(room, &stored, PREFIX_SIZE), PREFIX_SIZE);
 }
 
 static struct bytes name_of(struct bytes key)

@@ -221,7 +221,7 @@ TEST(a_small_collection_is_one_row_also_after_it_was_large)
     bench_close(&b);
 }
 
-TEST(an_operation_touches_one_row_on_each_level)
+TEST(an_operation_touches_at_most_one_row_on_each_level)
 {
     struct bench b;
     bench_open(&b);
@@ -232,7 +232,11 @@ TEST(an_operation_touches_one_row_on_each_level)
     open_tree(&b, "k", &c);
     EXPECT(tree_at(&c.trees[0], 12345, &entry) && b.machine.rows_read - before == 3);
     tree_set_at(&c.trees[0], 12345, T("8 bytes!"));
-    EXPECT(b.machine.rows_read - before == 3 && save_tree(&b, &c) == 3);
+    EXPECT(b.machine.rows_read - before == 3);
+    EXPECT(save_tree(&b, &c) == 2); /* No count has changed, so the inner page stays. */
+    open_tree(&b, "k", &c);
+    tree_remove_range(&c.trees[0], 12345, 12346);
+    EXPECT(save_tree(&b, &c) == 3);
     before = b.machine.rows_read;
     open_tree(&b, "k", &c);
     tree_remove_range(&c.trees[0], 1000, 29000);
@@ -309,26 +313,51 @@ TEST(a_missing_page_is_corruption)
 TEST(a_page_has_its_documented_bytes)
 {
     static const uint8_t inner[] = {1, 2, 0, 5, 0x80, 1, 1, 'm', 0x81, 2, 3};
-    struct page page = {0};
-    REQUIRE(page_decode(&page, bytes_of(inner, sizeof inner)));
-    EXPECT(page.level == 1 && page.count == 2 && page_entries(&page) == 131);
-    EXPECT(page.cells[1].number == 257 && bytes_equal(page.cells[1].key, T("m")));
-    struct buf again = {0};
-    page_encode(&page, &again);
-    EXPECT(bytes_equal(buf_bytes(&again), bytes_of(inner, sizeof inner)));
-    buf_deinit(&again);
+    uint64_t entries = 0;
+    struct page *page = page_read(bytes_of(inner, sizeof inner), &entries);
+    REQUIRE(page != NULL);
+    EXPECT(page->level == 1 && page->count == 2 && entries == 131);
+    EXPECT(page_child_number(page, 1) == 257 && bytes_equal(page_key(page, 1), T("m")));
+    page_free(page);
     for (size_t size = 0; size < sizeof inner; size++) {
-        page_deinit(&page);
-        EXPECT(!page_decode(&page, bytes_of(inner, size)));
+        EXPECT(page_read(bytes_of(inner, size), &entries) == NULL);
     }
-    page_deinit(&page);
+    struct page first = {.number = 5};
+    struct page second = {.number = 257};
+    page = page_new(1);
+    (void)page_insert_child(page, 0, T(""), (struct child){&first, 128});
+    (void)page_insert_child(page, 1, T("m"), (struct child){&second, 3});
+    page_update_child(page, 0);
+    page_update_child(page, 1);
+    EXPECT(bytes_equal(page->bytes, bytes_of(inner, sizeof inner)));
+    page_free(page);
+}
+
+TEST(an_entry_that_was_read_outlasts_changes_of_its_page)
+{
+    struct bench b;
+    bench_open(&b);
+    struct collection c;
+    struct tree_entry entry;
+    open_tree(&b, "k", &c);
+    tree_insert_at(&c.trees[0], 0, T("first"));
+    for (size_t i = 0; i < 100; i++) {
+        REQUIRE(tree_at(&c.trees[0], i, &entry));
+        tree_set_at(&c.trees[0], i, T("other"));
+        tree_insert_at(&c.trees[0], 0, T("ahead"));
+        tree_set_at(&c.trees[0], i + 1, entry.value);
+        REQUIRE(bytes_equal(entry.value, T("first")));
+    }
+    EXPECT(collection_close(&c) == Q_OK);
+    bench_close(&b);
 }
 
 TEST_MAIN(CASE(trees_agree_with_a_sorted_array_and_leak_no_page),
           CASE(a_small_collection_is_one_row_also_after_it_was_large),
-          CASE(an_operation_touches_one_row_on_each_level),
+          CASE(an_operation_touches_at_most_one_row_on_each_level),
           CASE(pushing_beside_a_large_value_does_not_write_it_again),
           CASE(pages_that_a_batch_rewrites_do_not_pile_up),
           CASE(closing_without_saving_changes_nothing),
           CASE(a_missing_page_is_corruption),
-          CASE(a_page_has_its_documented_bytes))
+          CASE(a_page_has_its_documented_bytes),
+          CASE(an_entry_that_was_read_outlasts_changes_of_its_page))
