@@ -640,22 +640,17 @@ void damage_sends_raft(struct host *host, group_id group)
     damage->has_taken_part |= damage->done != DAMAGE_NONE;
 }
 
-void damage_heard(struct host *host, group_id group, node_id from, struct bytes body)
+void damage_heard(struct host *host,
+                  group_id group,
+                  node_id from,
+                  const struct raft_message *message)
 {
-    const size_t count = raft_message_entry_count(body);
-    struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
-    struct raft_message message;
-    const int err = raft_message_decode(body, &message, entries, count);
-    heap_free(entries);
-    if (err != Q_OK) {
-        return;
-    }
-    struct heard_promise said = {.term = message.term};
-    switch (message.kind) {
-    case RAFT_MSG_APPEND: said.index = message.index; break;
+    struct heard_promise said = {.term = message->term};
+    switch (message->kind) {
+    case RAFT_MSG_APPEND: said.index = message->index; break;
     case RAFT_MSG_APPEND_REPLY:
-        said.index = message.index;
-        if (message.reject || message.index == 0) {
+        said.index = message->index;
+        if (message->reject || message->index == 0) {
             return; /* Not a promise. */
         }
         break;

@@ -36,6 +36,7 @@
 struct disk;
 struct engine;
 struct host;
+struct raft_message;
 struct world;
 
 enum damage_kind {
@@ -117,7 +118,10 @@ void damage_look(struct host *host);
 /* A message of Raft about that group leaves. */
 void damage_sends_raft(struct host *host, group_id group);
 /* A message of Raft about that group has arrived and counts. */
-void damage_heard(struct host *host, group_id group, node_id from, struct bytes body);
+void damage_heard(struct host *host,
+                  group_id group,
+                  node_id from,
+                  const struct raft_message *message);
 /* The process stops itself. True when its disk had it coming. */
 bool damage_stopped(struct host *host, int err, const char *error);
 /* True when the ordinary checks cannot be asked of its replica of that group. */

@@ -336,15 +336,16 @@ static void probe(struct host *host)
     }
 }
 
-void silent_check_fence(struct host *host, group_id group)
+void silent_check_fence(struct host *host, const struct replica *replica)
 {
+    const group_id group = replica->group;
     struct world *world = host->world;
     struct host_group *of = &host->groups[group];
-    if (!node_is_fenced(host->node, group)) {
+    if (!replica->fence.is_up) {
         of->fenced_since_us = FOREVER;
         return;
     }
-    if (replica_is_filling(node_replica(host->node, group))) {
+    if (replica_is_filling(replica)) {
         of->refuses_since_us = FOREVER;
     } else if (of->fenced_since_us == FOREVER || of->refuses_since_us == FOREVER) {
         of->refuses_since_us = world->now_us;

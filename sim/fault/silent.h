@@ -26,6 +26,7 @@
 
 struct world;
 struct host;
+struct replica;
 
 /* Keys of leaderless keyspaces that no client reads begin with this. */
 #define SILENT_SHELF 'x'
@@ -64,7 +65,7 @@ void silent_compare(struct world *world);
 /* A copy has found something to be set right: rightly so? */
 void silent_check_copies(struct host *host);
 /* A replica is fenced: rightly so? */
-void silent_check_fence(struct host *host, group_id group);
+void silent_check_fence(struct host *host, const struct replica *replica);
 /* Without writes nobody compares. When nothing has been found for a while leaders hand over, and
  * the new ones begin a round. */
 void silent_hurry(struct world *world);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/os/buf.h"
 #include "base/os/heap.h"
 #include "sim/audit/digest.h"
 #include "sim/world/draw.h"
@@ -164,6 +165,25 @@ void sim_engine_free(struct engine *engine)
     heap_free(sim);
 }
 
+/* In one batch: the memory engine keeps a version of its tree for each. */
+static void copy_pairs(struct engine *from, struct engine *to)
+{
+    struct buf puts = {0};
+    struct engine_iterator *iterator =
+        from->ops->iterator_new(from, NULL, (struct bytes){0}, (struct bytes){0});
+    while (from->ops->iterator_next(iterator)) {
+        const struct engine_operation put = {.kind = ENGINE_PUT,
+                                             .key = from->ops->iterator_key(iterator),
+                                             .value = from->ops->iterator_value(iterator)};
+        buf_append(&puts, bytes_of(&put, sizeof put));
+    }
+    /* Neither the memory engine nor the table moves a pair while an iterator is open. */
+    const struct engine_operation *operations = (const void *)puts.data;
+    Q_CHECK(to->ops->write(to, operations, buf_size(&puts) / sizeof *operations) == Q_OK);
+    from->ops->iterator_free(iterator);
+    buf_deinit(&puts);
+}
+
 struct engine *sim_engine_copy(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
@@ -171,16 +191,7 @@ struct engine *sim_engine_copy(struct engine *engine)
     struct engine *copy =
         sim_engine_new(prng_next(&prng), sim->flush_ppm, sim->flush_polls_max, sim->table_memory);
     struct engine *inner = of(copy)->memory;
-    const struct engine_ops *ops = sim->wrapped.inner->ops;
-    struct engine_iterator *iterator =
-        ops->iterator_new(sim->wrapped.inner, NULL, (struct bytes){0}, (struct bytes){0});
-    while (ops->iterator_next(iterator)) {
-        const struct engine_operation put = {.kind = ENGINE_PUT,
-                                             .key = ops->iterator_key(iterator),
-                                             .value = ops->iterator_value(iterator)};
-        Q_CHECK(inner->ops->write(inner, &put, 1) == Q_OK);
-    }
-    ops->iterator_free(iterator);
+    copy_pairs(sim->wrapped.inner, inner);
     Q_CHECK(inner->ops->flush(inner, true) == Q_OK);
     of(copy)->is_off = true;
     return copy;

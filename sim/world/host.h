@@ -58,7 +58,11 @@ struct kept_forwards {
 struct host_group {
     raft_index saving_index; /* Of the log job: the last entry that it takes ... */
     struct raft_hard_state hard;
-    raft_index hashed_at; /* Applied index of the last state hash. */
+    raft_index hashed_at;    /* Applied index of the last state hash. */
+    uint64_t checked_at_us;  /* When its Raft state was last checked, ... */
+    uint32_t members;        /* ... and the members of its configuration then. */
+    raft_index digest_index; /* The applied index and the digest that were last compared. */
+    uint64_t digest;
     uint64_t leader_since_us;
     uint64_t expiring_keys;   /* In its state after the last turn. */
     uint64_t fenced_since_us; /* FOREVER = it is not. */

@@ -62,6 +62,24 @@ void host_look_at_recovery(struct host *host)
 
 /* ---- after a turn ---- */
 
+/* What is the same for all groups of a node after a turn. */
+struct turn_end {
+    bool is_healthy;
+    uint32_t connected; /* Peers that it has a connection to. */
+    uint32_t heard;     /* Peers heard within the longest election timeout. */
+    uint64_t now_ms;    /* By its monotonic clock. */
+};
+
+static uint32_t connected_peers(const struct host *host)
+{
+    const struct world *world = host->world;
+    uint32_t peers = 0;
+    for (node_id peer = 1; peer <= world->options.node_count; peer++) {
+        peers |= world->network.links[host->id][peer].is_connected ? node_bit(peer) : 0;
+    }
+    return peers & ~node_bit(host->id);
+}
+
 /* Peers whose frames have arrived within so many of the longest election timeouts. */
 static uint32_t heard_by(const struct host *host, uint64_t timeouts)
 {
@@ -78,7 +96,10 @@ static uint32_t heard_by(const struct host *host, uint64_t timeouts)
 }
 
 /* The nodes of a quiet group owe each other signs of life, whatever they speak of. */
-static void check_quiet_group(struct host *host, group_id group, const struct raft *raft)
+static void check_quiet_group(struct host *host,
+                              group_id group,
+                              const struct raft *raft,
+                              uint32_t connected)
 {
     struct world *world = host->world;
     struct host_group *of = &host->groups[group];
@@ -87,13 +108,9 @@ static void check_quiet_group(struct host *host, group_id group, const struct ra
         of->quiet_since_us = world->now_us;
         return;
     }
-    for (node_id peer = 1; peer <= world->options.node_count; peer++) {
-        const bool rests = raft->role == RAFT_LEADER
-                               ? raft_configuration_has_member(&raft->configuration, peer)
-                               : peer == raft->leader;
-        if (peer == host->id || !rests || !network_is_connected(&world->network, host->id, peer)) {
-            continue;
-        }
+    const uint32_t owed = raft->role == RAFT_LEADER ? of->members : node_bit(raft->leader);
+    for (uint32_t left = owed & connected; left != 0; left &= left - 1) {
+        const node_id peer = first_node(left);
         uint64_t since_us = host->said_at_us[peer];
         since_us = since_us < of->quiet_since_us ? of->quiet_since_us : since_us;
         since_us = since_us < host->clock.origin_us ? host->clock.origin_us : since_us;
@@ -103,12 +120,15 @@ static void check_quiet_group(struct host *host, group_id group, const struct ra
 }
 
 /* A leader owes its followers signs of life. */
-static void check_signs_of_life(struct host *host, group_id group, const struct raft *raft)
+static void check_signs_of_life(struct host *host,
+                                group_id group,
+                                const struct raft *raft,
+                                uint32_t connected)
 {
     struct world *world = host->world;
     struct host_group *of = &host->groups[group];
     const struct mirror *mirror = mirror_of(host, group);
-    check_quiet_group(host, group, raft);
+    check_quiet_group(host, group, raft, connected);
     if (raft->quiet || mirror->role != RAFT_LEADER || mirror->role_before != RAFT_LEADER) {
         of->leader_since_us = world->now_us;
     }
@@ -116,11 +136,11 @@ static void check_signs_of_life(struct host *host, group_id group, const struct 
         return;
     }
     for (node_id peer = 1; peer <= world->options.node_count; peer++) {
-        if (!raft_configuration_has_member(&mirror->configuration, peer)) {
+        if ((of->members & node_bit(peer)) == 0) {
             of->sent_at_us[peer] = world->now_us; /* From when it becomes one. */
             continue;
         }
-        if (peer == host->id || !network_is_connected(&world->network, host->id, peer)) {
+        if ((connected & node_bit(peer)) == 0) {
             continue;
         }
         uint64_t since_us = of->sent_at_us[peer];
@@ -196,24 +216,39 @@ static void check_leases(struct world *world, group_id group)
     }
 }
 
-/* What is the same for all groups of a node after a turn. */
-struct turn_end {
-    bool is_healthy;
-    uint32_t heard;  /* Peers heard within the longest election timeout. */
-    uint64_t now_ms; /* By its monotonic clock. */
-};
+/* A node ticks each replica that has had work in a turn, so the state of any other should be as
+ * it was. In case that is wrong, it is checked all the same after so long. */
+#define RECHECK_US (250 * MILLISECOND)
 
-static void check_group(struct host *host,
-                        group_id group,
-                        const struct raft *raft,
-                        const struct turn_end *turn)
+static bool may_have_changed(const struct host *host,
+                             const struct replica *replica,
+                             const struct turn_end *turn)
+{
+    const struct raft *raft = &replica->raft;
+    const struct mirror *mirror = mirror_of(host, replica->group);
+    return raft->now_ms >= turn->now_ms || !turn->is_healthy || !mirror->is_up ||
+           raft->now_ms != mirror->looked_at_ms || raft->role != mirror->role ||
+           raft->role != mirror->role_before || raft->hard.term != mirror->term ||
+           raft->hard.term != mirror->term_before || raft->hard.vote != mirror->vote ||
+           raft->leader != mirror->leader || raft->commit_index != mirror->commit_index ||
+           raft->applied_index != mirror->applied_index ||
+           raft->log.start_index != mirror->start_index ||
+           raft->log.last_index != mirror->last_index ||
+           host->world->now_us >= host->groups[replica->group].checked_at_us + RECHECK_US;
+}
+
+/* What only a change of the replica's state can violate. */
+static void check_state(struct host *host, group_id group, const struct raft *raft)
 {
     struct world *world = host->world;
     struct oracle *oracle = &world->oracles[group];
     struct mirror *mirror = mirror_of(host, group);
+    struct host_group *of = &host->groups[group];
     if (!mirror->is_up) {
         look_at_recovery(host, group);
     }
+    of->checked_at_us = world->now_us;
+    of->members = members_of(&raft->configuration);
     mirror_look(oracle, mirror, raft);
     raft_check(raft);
     check_election_safety(oracle, mirror);
@@ -224,51 +259,79 @@ static void check_group(struct host *host,
         check_committed_is_durable(oracle, mirror);
         check_committed(oracle, mirror);
     }
-    if (world->options.lease_ms > 0) {
-        check_leases(world, group);
-    }
     check_configuration(oracle, mirror, raft);
     check_voters_apart(world, group, raft);
-    if (group == CLUSTER_GROUP_ROOT) {
-        map_book_follow(&world->maps, raft, decides_alone(raft) ? node_map(host->node) : NULL);
-        check_copies_apart(world);
-    }
     check_leader_completeness(oracle, mirror);
-    check_quiet(oracle, mirror, raft, turn->heard, turn->now_ms);
     check_leader_quorum(oracle, mirror, raft);
     check_match(oracle, mirror, raft);
     check_handover(oracle, mirror, raft);
     /* A key may get its time to live and be due within one turn. */
-    const uint64_t expiring_before = host->groups[group].expiring_keys;
-    host->groups[group].expiring_keys = node_expiring_keys(host->node, group);
+    const uint64_t expiring_before = of->expiring_keys;
+    of->expiring_keys = node_expiring_keys(host->node, group);
     /* With full order a connection also sends ticks, as barriers behind writes in doubt. */
     if (!world->steward.has_asked_full_order) {
-        check_ticks(oracle, mirror, raft, expiring_before + host->groups[group].expiring_keys);
-    }
-    check_reads(oracle, mirror, raft->read_round_context,
-                node_reads_waiting(host->node, group, mirror->round_sent),
-                node_reads_waiting(host->node, group, raft->read_round_context));
-    if (turn->is_healthy) { /* One that stops itself owes nobody anything any more. */
-        check_signs_of_life(host, group, raft);
-        check_device(host, group);
+        check_ticks(oracle, mirror, raft, expiring_before + of->expiring_keys);
     }
     /* One that stops begins no new round, and still counts the answers to its last one. */
     if (raft->role == RAFT_CANDIDATE && !raft->forced_election && host->stop.stage == STOP_NONE) {
         check_candidate_contact(oracle, mirror, heard_by(host, 3));
     }
     check_bounds(oracle, mirror, raft);
-    silent_check_fence(host, group);
     note_uncommitted(world, group, raft);
     if (mirror->role != mirror->role_before || mirror->term != mirror->term_before) {
         trace_role(host, group);
         world_note(world, mirror->term, (uint64_t)mirror->role);
     }
+}
+
+static void check_group(struct host *host,
+                        const struct replica *replica,
+                        const struct turn_end *turn)
+{
+    struct world *world = host->world;
+    const group_id group = replica->group;
+    const struct raft *raft = &replica->raft;
+    struct oracle *oracle = &world->oracles[group];
+    struct mirror *mirror = mirror_of(host, group);
+    if (may_have_changed(host, replica, turn)) {
+        check_state(host, group, raft);
+    }
+    if (world->options.lease_ms > 0) {
+        check_leases(world, group);
+    }
+    if (group == CLUSTER_GROUP_ROOT) {
+        map_book_follow(&world->maps, raft, decides_alone(raft) ? node_map(host->node) : NULL);
+        check_copies_apart(world);
+    }
+    check_quiet(oracle, mirror, raft, turn->heard, turn->now_ms);
+    if (raft->role == RAFT_LEADER) {
+        check_reads(oracle, mirror, raft->read_round_context,
+                    node_reads_waiting(host->node, group, mirror->round_sent),
+                    node_reads_waiting(host->node, group, raft->read_round_context));
+    }
+    if (turn->is_healthy) { /* One that stops itself owes nobody anything any more. */
+        check_signs_of_life(host, group, raft, turn->connected);
+        check_device(host, group);
+    }
+    silent_check_fence(host, replica);
     world_note(world, mirror->commit_index, mirror->applied_index << 32 | mirror->last_index);
 }
 
 size_t host_waiting_bytes_max(const struct sim_options *options)
 {
     return options->parked_max < 1000 ? (size_t)256 * 1024 : WAITING_BYTES_MAX;
+}
+
+static void compare_digest(struct host *host, group_id group)
+{
+    struct host_group *of = &host->groups[group];
+    const raft_index applied = mirror_of(host, group)->applied_index;
+    const uint64_t digest = sim_engine_digest(host->engine, group);
+    if (applied == 0 || applied != of->digest_index || digest != of->digest) {
+        check_digest(&host->world->oracles[group], host->id, applied, digest);
+        of->digest_index = applied;
+        of->digest = digest;
+    }
 }
 
 static void check_node(struct host *host, bool is_healthy)
@@ -286,14 +349,12 @@ static void check_node(struct host *host, bool is_healthy)
     for (size_t i = 0; i < limits.groups; i++) {
         const struct replica *replica = node_replica_at(host->node, i);
         const group_id group = replica->group;
-        const struct mirror *mirror = mirror_of(host, group);
         const struct raft_log *log = &replica->raft.log;
         limits.entries += log->last_index - log->start_index;
         /* One that fails may have stopped between two entries of a batch. */
         if (!damage_is_judged_here(host, group) && !load.is_installing && is_healthy &&
             !silent_is_on(world, host, group)) {
-            check_digest(&world->oracles[group], host->id, mirror->applied_index,
-                         sim_engine_digest(host->engine, group));
+            compare_digest(host, group);
         }
     }
     timekeeping_check(host);
@@ -346,11 +407,16 @@ static void look_at_map(struct host *host)
 }
 
 /* Replicas that are not there any more. */
-static void look_who_left(struct host *host)
+static void look_who_left(struct host *host, size_t count)
 {
+    uint64_t present = 0;
+    for (size_t i = 0; i < count; i++) {
+        const group_id group = node_replica_at(host->node, i)->group;
+        present |= group < SIM_GROUPS_MAX ? UINT64_C(1) << group : 0;
+    }
     for (group_id group = CLUSTER_GROUP_ROOT; group < host->world->group_end; group++) {
         struct mirror *mirror = mirror_of(host, group);
-        if (mirror->is_up && host_raft(host, group) == NULL) {
+        if ((present >> group & 1) == 0 && mirror->is_up) {
             world_trace(host->world, "node %u%s: its replica has gone", host->id,
                         host->world->group_names[group]);
             mirror_left(mirror);
@@ -389,9 +455,10 @@ void host_check_turn(struct host *host)
     if (is_healthy) { /* What could not be stored is not lived by. */
         look_at_map(host);
     }
-    look_who_left(host);
+    look_who_left(host, count);
     look_at_copies(host);
     const struct turn_end turn = {.is_healthy = is_healthy,
+                                  .connected = connected_peers(host),
                                   .heard = heard_by(host, 1),
                                   .now_ms =
                                       sim_clock_monotonic_ms(&host->clock, host->world->now_us)};
@@ -404,7 +471,7 @@ void host_check_turn(struct host *host)
             return;
         }
         if (!damage_is_judged_here(host, group)) {
-            check_group(host, group, &replica->raft, &turn);
+            check_group(host, replica, &turn);
         }
     }
     if (is_healthy) {

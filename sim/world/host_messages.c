@@ -164,24 +164,31 @@ static void look_before(const struct host *host,
 
 static void check_part_arrived(struct host *host,
                                const struct before *before,
-                               const struct raft *raft,
-                               const struct raft_part *part)
+                               group_id group,
+                               const struct raft_message *message)
 {
-    struct oracle *oracle = &host->world->oracles[part->group];
-    const char *error = NULL;
-    struct raft_message message;
-    if (!node_takes_part(host->node) || node_health(host->node, &error) != Q_OK ||
-        raft_message_decode(part->body, &message, NULL, 0) != Q_OK) {
-        return;
-    }
+    struct oracle *oracle = &host->world->oracles[group];
+    const struct raft *raft = host_raft(host, group);
     const struct cluster_map *map = node_map(host->node);
-    if (map == NULL || cluster_map_node(map, message.from) == NULL) {
+    if (map == NULL || cluster_map_node(map, message->from) == NULL) {
         return; /* Nobody listens to one that has left. */
     }
-    check_follows(oracle, host->id, raft, &message);
-    if (message.term < before->term) {
-        check_told(oracle, raft, &message);
+    check_follows(oracle, host->id, raft, message);
+    if (message->term < before->term) {
+        check_told(oracle, raft, message);
     }
+}
+
+static bool decode_any(struct bytes body, struct raft_message *out_message)
+{
+    int err = raft_message_decode(body, out_message, NULL, 0);
+    if (err == Q_ETOOBIG) {
+        const size_t count = raft_message_entry_count(body);
+        struct raft_entry *entries = heap_alloc_raw(count * sizeof *entries);
+        err = raft_message_decode(body, out_message, entries, count);
+        heap_free(entries);
+    }
+    return err == Q_OK;
 }
 
 /* What has just been received from a leader has made the node its follower. */
@@ -190,12 +197,18 @@ static void check_arrived(struct host *host,
                           struct raft_parts parts,
                           const struct before before[SIM_GROUPS_MAX])
 {
+    const char *error = NULL;
+    const bool listens = node_takes_part(host->node) && node_health(host->node, &error) == Q_OK;
     struct raft_part part;
     while (next_part(&parts, &part)) {
-        const struct raft *raft = part.group < SIM_GROUPS_MAX ? host_raft(host, part.group) : NULL;
-        if (raft != NULL) {
-            damage_heard(host, part.group, from, part.body);
-            check_part_arrived(host, &before[part.group], raft, &part);
+        struct raft_message message;
+        if (part.group >= SIM_GROUPS_MAX || host_raft(host, part.group) == NULL ||
+            !decode_any(part.body, &message)) {
+            continue;
+        }
+        damage_heard(host, part.group, from, &message);
+        if (listens && message.entry_count == 0) {
+            check_part_arrived(host, &before[part.group], part.group, &message);
         }
     }
 }

@@ -370,6 +370,8 @@ static void iterator_push(struct engine_iterator *iterator, const struct tree *t
             heap_realloc(iterator->pending, iterator->pending_capacity * sizeof(struct tree *));
     }
     iterator->pending[iterator->pending_count++] = tree;
+    __builtin_prefetch(tree->pair);
+    __builtin_prefetch(tree->right);
 }
 
 static struct engine_iterator *memory_iterator_new(struct engine *engine,

@@ -39,3 +39,8 @@ uint32_t voters_of(const struct raft_configuration *configuration)
     return set_of(configuration->voters, configuration->voter_count) |
            set_of(configuration->old_voters, configuration->old_voter_count);
 }
+
+uint32_t members_of(const struct raft_configuration *configuration)
+{
+    return voters_of(configuration) | set_of(configuration->learners, configuration->learner_count);
+}

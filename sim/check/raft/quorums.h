@@ -11,6 +11,12 @@ static inline uint32_t node_bit(node_id id)
     return id == NODE_NONE || id > SIM_NODES_MAX ? 0 : UINT32_C(1) << (id - 1);
 }
 
+/* The lowest of a set that is not empty. */
+static inline node_id first_node(uint32_t set)
+{
+    return (node_id)__builtin_ctz(set) + 1;
+}
+
 /* Everybody there may be. */
 #define NODES_ALL ((UINT32_C(1) << SIM_NODES_MAX) - 1)
 
@@ -21,5 +27,7 @@ bool set_is_quorum(const struct raft_configuration *configuration, uint32_t set)
 bool quorums_overlap(const struct raft_configuration *a, const struct raft_configuration *b);
 /* The voters, or of a joint configuration those of both halves. */
 uint32_t voters_of(const struct raft_configuration *configuration);
+/* Voters and learners. */
+uint32_t members_of(const struct raft_configuration *configuration);
 
 #endif
