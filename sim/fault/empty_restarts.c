@@ -9,9 +9,7 @@
 #include "node/map/map_change.h"
 #include "node/membership/map_rebuild.h"
 #include "sim/world/clock.h"
-#include "sim/world/disk.h"
-#include "sim/world/engine.h"
-#include "sim/world/ward.h"
+#include "sim/world/ward_storage.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -26,16 +24,11 @@
 #define AWAY_MS      2500
 #define REBUILDS_MAX 64
 
-struct storage {
-    struct disk *disk; /* Owned, as is the engine; NULL = an empty one is next. */
-    struct engine *engine;
-};
-
 struct machine_state {
-    struct storage storage;
-    struct storage old;   /* What it had before this round's first wipe. */
-    bool is_wiped;        /* In this round. */
-    uint64_t map_version; /* As last seen; 0 = none. */
+    struct ward_storage storage;
+    struct ward_storage old; /* What it had before this round's first wipe. */
+    bool is_wiped;           /* In this round. */
+    uint64_t map_version;    /* As last seen; 0 = none. */
     uint64_t map_hash;
 };
 
@@ -58,11 +51,6 @@ struct scenario {
     struct ward ward;
 };
 
-static struct node *node_at(const struct scenario *scenario, node_id id)
-{
-    return scenario->ward.places[id].node;
-}
-
 static node_id any_place(struct scenario *scenario)
 {
     return (node_id)prng_between(&scenario->prng, 1, scenario->count);
@@ -72,24 +60,10 @@ static node_id any_place(struct scenario *scenario)
 
 static void power_off(struct scenario *scenario, node_id id)
 {
-    const struct storage *storage = &scenario->machines[id].storage;
-    if (node_at(scenario, id) != NULL) {
-        disk_power_loss(storage->disk);
-        sim_engine_power_off(storage->engine);
-        ward_stop(&scenario->ward, id);
-    }
+    ward_power_off(&scenario->ward, id, &scenario->machines[id].storage);
     struct ward_place *place = &scenario->ward.places[id];
     memset(place->delayed_until_ms, 0, sizeof place->delayed_until_ms);
     place->paused_until_ms = 0;
-}
-
-static void discard(struct storage *storage)
-{
-    if (storage->disk != NULL) {
-        disk_free(storage->disk);
-        sim_engine_free(storage->engine);
-    }
-    *storage = (struct storage){0};
 }
 
 static void wipe(struct scenario *scenario, node_id id)
@@ -97,11 +71,11 @@ static void wipe(struct scenario *scenario, node_id id)
     struct machine_state *machine = &scenario->machines[id];
     power_off(scenario, id);
     if (!machine->is_wiped) {
-        discard(&machine->old);
+        ward_storage_deinit(&machine->old);
         machine->old = machine->storage;
-        machine->storage = (struct storage){0};
+        machine->storage = (struct ward_storage){0};
     }
-    discard(&machine->storage);
+    ward_storage_deinit(&machine->storage);
     machine->is_wiped = true;
     machine->map_version = 0;
 }
@@ -109,21 +83,9 @@ static void wipe(struct scenario *scenario, node_id id)
 /* Nothing happens when it runs. */
 static void start(struct scenario *scenario, node_id id)
 {
-    struct storage *storage = &scenario->machines[id].storage;
-    if (node_at(scenario, id) != NULL) {
-        return;
-    }
-    if (storage->disk == NULL) {
-        storage->disk = disk_new(prng_next(&scenario->prng));
-        storage->engine = sim_engine_new(prng_next(&scenario->prng), 0, 1, 0);
-    }
-    disk_boot(storage->disk);
-    sim_engine_power_on(storage->engine);
-    scenario->ward.options.seed = prng_next(&scenario->prng);
-    char error[512] = "";
-    if (ward_start(&scenario->ward, id, disk_files(storage->disk), storage->engine, error,
-                   sizeof error) != Q_OK) {
-        violation_report(scenario->violation, CHECKER, "node %u does not start: %s", id, error);
+    if (ward_node(&scenario->ward, id) == NULL) {
+        ward_power_on(&scenario->ward, id, &scenario->machines[id].storage, &scenario->prng,
+                      scenario->violation, CHECKER);
     }
 }
 
@@ -187,7 +149,7 @@ static void check_map(struct scenario *scenario, node_id id, const struct cluste
 
 static void check_node(struct scenario *scenario, node_id id)
 {
-    const struct node *node = node_at(scenario, id);
+    const struct node *node = ward_node(&scenario->ward, id);
     const char *error = "";
     const int health = node_health(node, &error);
     if (health == Q_EGONE && scenario->machines[id].is_wiped) {
@@ -208,7 +170,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
         ward_step(&scenario->ward);
         for (node_id id = 1; id <= scenario->count; id++) {
-            if (node_at(scenario, id) != NULL) {
+            if (ward_node(&scenario->ward, id) != NULL) {
                 check_node(scenario, id);
             }
         }
@@ -224,16 +186,16 @@ static const struct cluster_keyspace *keyspace_of(const struct cluster_map *map)
 
 static bool has_settled(const struct scenario *scenario)
 {
-    const struct cluster_map *map = node_map(node_at(scenario, 1));
+    const struct cluster_map *map = node_map(ward_node(&scenario->ward, 1));
     for (node_id id = 1; id <= scenario->count; id++) {
-        const struct node *node = node_at(scenario, id);
+        const struct node *node = ward_node(&scenario->ward, id);
         if (map == NULL || !node_takes_part(node) || node_map(node)->version != map->version ||
             map_rebuild_holds_raft(node)) {
             return false;
         }
     }
     struct node_move_status moves;
-    node_move_status(node_at(scenario, 1), &moves);
+    node_move_status(ward_node(&scenario->ward, 1), &moves);
     return keyspace_of(map) != NULL && map->node_count == scenario->count &&
            cluster_map_normal_count(map) == scenario->count &&
            map->root.replicas.count == cluster_voters_wanted(scenario->count) &&
@@ -284,7 +246,7 @@ static enum reply_kind ask(struct scenario *scenario, enum op op, enum level lev
     const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
     struct call call = {.kind = REPLY_ERROR};
     while (call.kind == REPLY_ERROR && !scenario->violation->found) {
-        struct node *node = node_at(scenario, any_place(scenario));
+        struct node *node = ward_node(&scenario->ward, any_place(scenario));
         call = (struct call){.kind = REPLY_ERROR, .request = {.done = answered, .owner = &call}};
         call.request.request = (struct request){.op = op,
                                                 .level = level,
@@ -308,13 +270,13 @@ static enum reply_kind ask(struct scenario *scenario, enum op op, enum level lev
 static uint32_t holders_of(const struct scenario *scenario, size_t number)
 {
     char text[16];
-    const struct node *node = node_at(scenario, 1);
+    const struct node *node = ward_node(&scenario->ward, 1);
     const struct cluster_map *map = node_map(node);
     const group_id group = node_group_of_key(node, keyspace_of(map)->id, key_of(number, text));
     uint32_t places = 0;
     for (node_id id = 1; id <= scenario->count; id++) {
         if (cluster_members_have(&cluster_map_shard(map, group)->replicas,
-                                 node_self(node_at(scenario, id)))) {
+                                 node_self(ward_node(&scenario->ward, id)))) {
             places |= UINT32_C(1) << id;
         }
     }
@@ -354,7 +316,7 @@ static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id a
             scenario->ward.places[from].delayed_until_ms[to] = is_doomed[to] ? 0 : WARD_PARKED;
         }
     }
-    struct node *node = node_at(scenario, at);
+    struct node *node = ward_node(&scenario->ward, at);
     const struct cluster_keyspace *keyspace = keyspace_of(node_map(node));
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
@@ -368,7 +330,8 @@ static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id a
 /* The parked messages reach a survivor just after its promise, and it is not heard for a while. */
 static void haunt(struct scenario *scenario, node_id survivor)
 {
-    for (int i = 0; i < AWAY_MS && map_rebuild_promise(node_at(scenario, survivor))->count == 0;
+    for (int i = 0;
+         i < AWAY_MS && map_rebuild_promise(ward_node(&scenario->ward, survivor))->count == 0;
          i++) {
         run_for(scenario, 1);
     }
@@ -401,7 +364,7 @@ static void bring_old_disk_back(struct scenario *scenario, node_id id)
     if (machine->is_wiped && machine->old.disk != NULL) {
         wipe(scenario, id);
         machine->storage = machine->old;
-        machine->old = (struct storage){0};
+        machine->old = (struct ward_storage){0};
     }
 }
 
@@ -487,25 +450,18 @@ static void play_round(struct scenario *scenario, size_t round)
 static void set_options(struct scenario *scenario, struct node_options *out)
 {
     const bool is_sharded = prng_chance(&scenario->prng, 1, 2);
-    *out = (struct node_options){.address_count = scenario->count,
-                                 .boots_by_majority = true,
-                                 .rejoin = true,
-                                 .joins_formed = true,
-                                 .rebuilds_map = true,
-                                 .invited_only = !is_sharded,
-                                 .gives_up_lost = !is_sharded,
-                                 .watch_ms = is_sharded ? 100 : 0,
-                                 .replication = is_sharded ? 3 : 0,
-                                 .dead_after_ms = 2000,
-                                 .heartbeat_ms = 50,
-                                 .election_min_ms = 300,
-                                 .election_max_ms = 600,
-                                 .request_timeout_ms = 1000,
-                                 .value_size_max = VALUE_SIZE_DEFAULT,
-                                 .log_keep_bytes = UINT64_C(64) * 1024,
-                                 .wal_segment_size = UINT64_C(256) * 1024,
-                                 .parked_max = 1000,
-                                 .seed = prng_next(&scenario->prng)};
+    *out = ward_default_options();
+    out->address_count = scenario->count;
+    out->boots_by_majority = true;
+    out->rejoin = true;
+    out->joins_formed = true;
+    out->rebuilds_map = true;
+    out->invited_only = !is_sharded;
+    out->gives_up_lost = !is_sharded;
+    out->watch_ms = is_sharded ? 100 : 0;
+    out->replication = is_sharded ? 3 : 0;
+    out->dead_after_ms = 2000;
+    out->seed = prng_next(&scenario->prng);
     out->own.has_guests = true;
     out->own.keyspace = (struct cluster_keyspace){
         .number = CLUSTER_NUMBER_NONE,
@@ -542,8 +498,8 @@ uint64_t empty_restarts_run(uint64_t seed, struct violation *violation)
     }
     for (node_id id = 1; id <= scenario->count; id++) {
         power_off(scenario, id);
-        discard(&scenario->machines[id].storage);
-        discard(&scenario->machines[id].old);
+        ward_storage_deinit(&scenario->machines[id].storage);
+        ward_storage_deinit(&scenario->machines[id].old);
     }
     ward_deinit(&scenario->ward);
     const uint64_t rebuilds = scenario->rebuild_count;

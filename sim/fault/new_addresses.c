@@ -5,9 +5,7 @@
 #include "base/prng.h"
 #include "db/reply.h"
 #include "sim/world/clock.h"
-#include "sim/world/disk.h"
-#include "sim/world/engine.h"
-#include "sim/world/ward.h"
+#include "sim/world/ward_storage.h"
 
 #include <string.h>
 
@@ -20,8 +18,7 @@ struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
     node_id count;
-    struct disk *disks[SIM_NODES_MAX + 1]; /* Owned, as are the engines. */
-    struct engine *engines[SIM_NODES_MAX + 1];
+    struct ward_storage storage[SIM_NODES_MAX + 1];
     struct ward ward;
 };
 
@@ -32,20 +29,6 @@ struct call {
     uint8_t value;
 };
 
-static struct node *node_at(const struct scenario *scenario, node_id id)
-{
-    return scenario->ward.places[id].node;
-}
-
-static void power_off(struct scenario *scenario, node_id id)
-{
-    if (node_at(scenario, id) != NULL) {
-        disk_power_loss(scenario->disks[id]);
-        sim_engine_power_off(scenario->engines[id]);
-        ward_stop(&scenario->ward, id);
-    }
-}
-
 /* With the list of everybody's present address. */
 static void start(struct scenario *scenario, node_id id)
 {
@@ -53,14 +36,7 @@ static void start(struct scenario *scenario, node_id id)
     for (node_id each = 1; each <= scenario->count; each++) {
         ward_address(ward, each, ward->options.addresses[each - 1]);
     }
-    disk_boot(scenario->disks[id]);
-    sim_engine_power_on(scenario->engines[id]);
-    ward->options.seed = prng_next(&scenario->prng);
-    char error[512] = "";
-    if (ward_start(ward, id, disk_files(scenario->disks[id]), scenario->engines[id], error,
-                   sizeof error) != Q_OK) {
-        violation_report(scenario->violation, CHECKER, "node %u does not start: %s", id, error);
-    }
+    ward_power_on(ward, id, &scenario->storage[id], &scenario->prng, scenario->violation, CHECKER);
 }
 
 static void run_for(struct scenario *scenario, uint64_t ms)
@@ -70,7 +46,8 @@ static void run_for(struct scenario *scenario, uint64_t ms)
     }
     for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
         const char *error = "";
-        if (node_at(scenario, id) != NULL && node_health(node_at(scenario, id), &error) != Q_OK) {
+        if (ward_node(&scenario->ward, id) != NULL &&
+            node_health(ward_node(&scenario->ward, id), &error) != Q_OK) {
             violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
         }
     }
@@ -78,7 +55,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
 
 static bool knows_all(const struct scenario *scenario, node_id at)
 {
-    const struct node *node = node_at(scenario, at);
+    const struct node *node = ward_node(&scenario->ward, at);
     bool knows = node_takes_part(node) && node_self(node) == at &&
                  node_map(node)->node_count == scenario->count;
     for (node_id id = 1; id <= scenario->count && knows; id++) {
@@ -125,11 +102,11 @@ static uint8_t insist(struct scenario *scenario, node_id at, enum op op, uint8_t
         call = (struct call){.request = {.done = answered, .owner = &call}};
         call.request.request =
             (struct request){.op = op, .args = args, .arg_count = op == OP_SET ? 2 : 1};
-        node_submit(node_at(scenario, at), &call.request);
+        node_submit(ward_node(&scenario->ward, at), &call.request);
         do {
             run_for(scenario, 10);
         } while (!call.is_answered && !scenario->violation->found);
-        node_cancel(node_at(scenario, at), &call.request);
+        node_cancel(ward_node(&scenario->ward, at), &call.request);
         if (!call.is_done && scenario->ward.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "node %u never serves", at);
         }
@@ -143,20 +120,20 @@ static void move_some(struct scenario *scenario, uint8_t network)
     const bool moves_all = prng_chance(prng, 1, 2);
     for (node_id id = 1; id <= scenario->count; id++) {
         if (moves_all || prng_chance(prng, 2, 3)) {
-            power_off(scenario, id);
+            ward_power_off(&scenario->ward, id, &scenario->storage[id]);
             scenario->ward.places[id].network = network;
         }
     }
     scenario->ward.loss_percent = (uint32_t)prng_below(prng, 2) * 10;
     for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
-        if (node_at(scenario, id) == NULL) {
+        if (ward_node(&scenario->ward, id) == NULL) {
             start(scenario, id);
             run_for(scenario, prng_below(prng, 2) * prng_below(prng, 2500));
         }
     }
     const node_id victim = (node_id)prng_between(prng, 1, scenario->count);
     if (prng_chance(prng, 1, 2) && !scenario->violation->found) {
-        power_off(scenario, victim);
+        ward_power_off(&scenario->ward, victim, &scenario->storage[victim]);
         start(scenario, victim);
     }
 }
@@ -190,28 +167,19 @@ void new_addresses_judge(uint64_t seed, struct violation *violation)
     struct scenario *scenario = heap_alloc(sizeof *scenario);
     scenario->violation = violation;
     scenario->count = prng_chance(&prng, 1, 2) ? 3 : 5;
-    const struct node_options options = {.address_count = scenario->count,
-                                         .seed = prng_next(&prng),
-                                         .rejoin = true,
-                                         .heartbeat_ms = 50,
-                                         .election_min_ms = 300,
-                                         .election_max_ms = 600,
-                                         .request_timeout_ms = 1000,
-                                         .value_size_max = VALUE_SIZE_DEFAULT,
-                                         .log_keep_bytes = UINT64_C(64) * 1024,
-                                         .wal_segment_size = UINT64_C(256) * 1024,
-                                         .parked_max = 1000};
+    struct node_options options = ward_default_options();
+    options.address_count = scenario->count;
+    options.seed = prng_next(&prng);
+    options.rejoin = true;
     for (node_id id = 1; id <= scenario->count; id++) {
-        scenario->disks[id] = disk_new(prng_next(&prng));
-        scenario->engines[id] = sim_engine_new(prng_next(&prng), 0, 1, 0);
+        ward_storage_init(&scenario->storage[id], &prng);
     }
     scenario->prng = prng;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
     play(scenario);
     for (node_id id = 1; id <= scenario->count; id++) {
-        power_off(scenario, id);
-        disk_free(scenario->disks[id]);
-        sim_engine_free(scenario->engines[id]);
+        ward_power_off(&scenario->ward, id, &scenario->storage[id]);
+        ward_storage_deinit(&scenario->storage[id]);
     }
     ward_deinit(&scenario->ward);
     heap_free(scenario);

@@ -146,16 +146,12 @@ static void apply(struct rest *rest, node_id id)
 static struct node_options ward_options(const struct rest *rest)
 {
     const struct sim_options *options = &rest->world->options;
-    return (struct node_options){.heartbeat_ms = 50,
-                                 .election_min_ms = 300,
-                                 .election_max_ms = 600,
-                                 .request_timeout_ms = 1000,
-                                 .value_size_max = VALUE_SIZE_DEFAULT,
-                                 .log_keep_bytes = options->log_keep_bytes,
-                                 .wal_segment_size = options->wal_segment_size,
-                                 .purge_max = options->purge_max,
-                                 .parked_max = 1000,
-                                 .seed = options->seed};
+    struct node_options out = ward_default_options();
+    out.log_keep_bytes = options->log_keep_bytes;
+    out.wal_segment_size = options->wal_segment_size;
+    out.purge_max = options->purge_max;
+    out.seed = options->seed;
+    return out;
 }
 
 static void start(struct rest *rest, node_id id)

@@ -4,9 +4,7 @@
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "sim/world/clock.h"
-#include "sim/world/disk.h"
-#include "sim/world/engine.h"
-#include "sim/world/ward.h"
+#include "sim/world/ward_storage.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -20,57 +18,27 @@ struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
     node_id count;
-    uint64_t cluster_id;                   /* The first that any node had. */
-    struct disk *disks[SIM_NODES_MAX + 1]; /* Owned, as are the engines. */
-    struct engine *engines[SIM_NODES_MAX + 1];
+    uint64_t cluster_id; /* The first that any node had. */
+    struct ward_storage storage[SIM_NODES_MAX + 1];
     struct ward ward;
 };
 
-static struct node *node_at(const struct scenario *scenario, node_id id)
-{
-    return scenario->ward.places[id].node;
-}
-
-static void power_off(struct scenario *scenario, node_id id)
-{
-    if (node_at(scenario, id) != NULL) {
-        disk_power_loss(scenario->disks[id]);
-        sim_engine_power_off(scenario->engines[id]);
-        ward_stop(&scenario->ward, id);
-    }
-}
-
 static void discard(struct scenario *scenario, node_id id)
 {
-    power_off(scenario, id);
-    if (scenario->disks[id] != NULL) {
-        disk_free(scenario->disks[id]);
-        sim_engine_free(scenario->engines[id]);
-        scenario->disks[id] = NULL;
-    }
+    ward_power_off(&scenario->ward, id, &scenario->storage[id]);
+    ward_storage_deinit(&scenario->storage[id]);
 }
 
 /* On its disk, or on an empty one when that was discarded. */
 static void start(struct scenario *scenario, node_id id)
 {
-    if (scenario->disks[id] == NULL) {
-        scenario->disks[id] = disk_new(prng_next(&scenario->prng));
-        scenario->engines[id] = sim_engine_new(prng_next(&scenario->prng), 0, 1, 0);
-    }
-    disk_boot(scenario->disks[id]);
-    sim_engine_power_on(scenario->engines[id]);
-    scenario->ward.options.seed = prng_next(&scenario->prng);
-    char error[512] = "";
-    if (ward_start(&scenario->ward, id, disk_files(scenario->disks[id]), scenario->engines[id],
-                   error, sizeof error) != Q_OK) {
-        violation_report(scenario->violation, "split_brain", "node %u does not start: %s", id,
-                         error);
-    }
+    ward_power_on(&scenario->ward, id, &scenario->storage[id], &scenario->prng, scenario->violation,
+                  "split_brain");
 }
 
 static void check_node(struct scenario *scenario, node_id id)
 {
-    const struct node *node = node_at(scenario, id);
+    const struct node *node = ward_node(&scenario->ward, id);
     const char *error = "";
     const uint64_t cluster_id = node_cluster_id(node);
     if (scenario->cluster_id == 0) {
@@ -89,7 +57,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
         ward_step(&scenario->ward);
         for (node_id id = 1; id <= scenario->count; id++) {
-            if (node_at(scenario, id) != NULL) {
+            if (ward_node(&scenario->ward, id) != NULL) {
                 check_node(scenario, id);
             }
         }
@@ -116,7 +84,7 @@ static void run_until(struct scenario *scenario,
                       const char *what)
 {
     const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    while (!scenario->violation->found && !holds(node_at(scenario, id))) {
+    while (!scenario->violation->found && !holds(ward_node(&scenario->ward, id))) {
         run_for(scenario, 20);
         if (scenario->ward.now_ms >= until_ms) {
             violation_report(scenario->violation, "split_brain", "node %u never %s", id, what);
@@ -126,9 +94,9 @@ static void run_until(struct scenario *scenario,
 
 static void expect_number(struct scenario *scenario, node_id id, node_id number)
 {
-    if (!scenario->violation->found && node_self(node_at(scenario, id)) != number) {
+    if (!scenario->violation->found && node_self(ward_node(&scenario->ward, id)) != number) {
         violation_report(scenario->violation, "split_brain", "the node at %u is node %u, not %u",
-                         id, node_self(node_at(scenario, id)), number);
+                         id, node_self(ward_node(&scenario->ward, id)), number);
     }
 }
 
@@ -138,7 +106,7 @@ static void take_seat(struct scenario *scenario, node_id late)
     const node_id victim = (node_id)prng_between(&scenario->prng, 1, scenario->count);
     start(scenario, late);
     run_for(scenario, prng_below(&scenario->prng, 400));
-    power_off(scenario, victim);
+    ward_power_off(&scenario->ward, victim, &scenario->storage[victim]);
     start(scenario, victim);
     run_until(scenario, late, is_member, "takes its seat");
     expect_number(scenario, late, late);
@@ -177,7 +145,7 @@ static void lose_survivor(struct scenario *scenario, node_id survivor)
     run_until(scenario, witness, explains_waiting, "hears the survivor");
     discard(scenario, survivor);
     if (prng_chance(&scenario->prng, 1, 2)) {
-        power_off(scenario, witness);
+        ward_power_off(&scenario->ward, witness, &scenario->storage[witness]);
         start(scenario, witness);
     }
     if (prng_chance(&scenario->prng, 1, 2)) {
@@ -204,7 +172,7 @@ static void play(struct scenario *scenario)
     }
     const uint64_t gap_ms = prng_below(prng, 2) * prng_below(prng, 1000);
     for (node_id id = 1; id <= scenario->count; id++) {
-        if (id != survivor && node_at(scenario, id) == NULL) {
+        if (id != survivor && ward_node(&scenario->ward, id) == NULL) {
             start(scenario, id);
             run_for(scenario, gap_ms);
         }
@@ -227,17 +195,10 @@ void split_brain_judge(uint64_t seed, struct violation *violation)
     struct scenario *scenario = heap_alloc(sizeof *scenario);
     scenario->violation = violation;
     scenario->count = prng_chance(&prng, 1, 2) ? 3 : 5;
-    struct node_options options = {.address_count = scenario->count,
-                                   .boots_by_majority = prng_chance(&prng, 3, 4),
-                                   .rejoin = true,
-                                   .heartbeat_ms = 50,
-                                   .election_min_ms = 300,
-                                   .election_max_ms = 600,
-                                   .request_timeout_ms = 1000,
-                                   .value_size_max = VALUE_SIZE_DEFAULT,
-                                   .log_keep_bytes = UINT64_C(64) * 1024,
-                                   .wal_segment_size = UINT64_C(256) * 1024,
-                                   .parked_max = 1000};
+    struct node_options options = ward_default_options();
+    options.address_count = scenario->count;
+    options.boots_by_majority = prng_chance(&prng, 3, 4);
+    options.rejoin = true;
     for (node_id id = 1; id <= scenario->count; id++) {
         (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
     }

@@ -104,6 +104,18 @@ static void log_start(void *context)
     ((struct ward_place *)context)->has_job = true;
 }
 
+struct node_options ward_default_options(void)
+{
+    return (struct node_options){.heartbeat_ms = 50,
+                                 .election_min_ms = 300,
+                                 .election_max_ms = 600,
+                                 .request_timeout_ms = 1000,
+                                 .value_size_max = VALUE_SIZE_DEFAULT,
+                                 .log_keep_bytes = UINT64_C(64) * 1024,
+                                 .wal_segment_size = UINT64_C(256) * 1024,
+                                 .parked_max = 1000};
+}
+
 void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms)
 {
     *ward = (struct ward){.options = *options, .now_ms = 1000, .wall_ms = begins_at_ms};

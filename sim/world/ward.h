@@ -40,6 +40,14 @@ struct ward {
     struct prng prng;      /* For that. */
 };
 
+/* NULL when none runs there. */
+static inline struct node *ward_node(const struct ward *ward, node_id place_id)
+{
+    return ward->places[place_id].node;
+}
+
+/* Timeouts and sizes for a ward; the caller adds what its scenario is about. */
+struct node_options ward_default_options(void);
 void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms);
 void ward_deinit(struct ward *ward);
 /* Q_OK or what node_start says. The disk and engine are lent until ward_deinit. */
