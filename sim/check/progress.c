@@ -1,6 +1,7 @@
 #include "sim/check/progress.h"
 
 #include "base/check.h"
+#include "sim/check/raft/quorums.h"
 
 #include <stdio.h>
 
@@ -14,22 +15,13 @@ static bool has(uint32_t set, node_id id)
     return (set >> (id - 1) & 1) != 0;
 }
 
-/* One that is no larger than it must be. */
-static bool is_quorum(uint32_t set, uint32_t voters)
+static unsigned size_of(uint32_t set)
 {
-    return voters != 0 && (set & ~voters) == 0 &&
-           __builtin_popcount(set) == __builtin_popcount(voters) / 2 + 1;
-}
-
-/* True when the set decides in any group. */
-static bool is_any_quorum(const struct progress_look *look, uint32_t set)
-{
-    for (group_id group = look->group_first; group < look->group_end; group++) {
-        if (is_quorum(set, look->groups[group].voters)) {
-            return true;
-        }
+    unsigned size = 0;
+    for (; set != 0; set &= set - 1) {
+        size++;
     }
-    return false;
+    return size;
 }
 
 /* Notes which nodes and links are not as they were. */
@@ -54,18 +46,14 @@ static void note_disturbances(struct progress *p, const struct progress_look *lo
 }
 
 /* Since when nothing has disturbed the set. */
-static uint64_t calm_since(const struct progress *p, const struct progress_look *look, uint32_t set)
+static uint64_t calm_since(const struct progress *p, uint32_t set)
 {
     uint64_t since_us = 0;
-    for (node_id a = 1; a <= look->node_count; a++) {
-        if (!has(set, a)) {
-            continue;
-        }
+    for (uint32_t from = set; from != 0; from &= from - 1) {
+        const node_id a = first_node(from);
         since_us = later(since_us, p->node_since_us[a]);
-        for (node_id b = 1; b <= look->node_count; b++) {
-            if (a != b && has(set, b)) {
-                since_us = later(since_us, p->link_since_us[a][b]);
-            }
+        for (uint32_t to = set & ~node_bit(a); to != 0; to &= to - 1) {
+            since_us = later(since_us, p->link_since_us[a][first_node(to)]);
         }
     }
     return since_us;
@@ -153,14 +141,17 @@ void progress_look(struct progress *progress,
     Q_CHECK(look->group_first <= look->group_end && look->group_end <= SIM_GROUPS_MAX);
     Q_CHECK(look->now_us >= progress->last.now_us);
     note_disturbances(progress, look);
-    for (uint32_t set = 1; set < UINT32_C(1) << look->node_count; set++) {
-        if (!is_any_quorum(look, set)) {
-            continue;
-        }
-        struct subject subject = {
-            .set = set, .calm_us = calm_since(progress, look, set), .violation = violation};
-        for (subject.group = look->group_first; subject.group < look->group_end; subject.group++) {
-            if (is_quorum(set, look->groups[subject.group].voters)) {
+    for (group_id group = look->group_first; group < look->group_end; group++) {
+        const uint32_t voters =
+            look->groups[group].voters & ((UINT32_C(1) << look->node_count) - 1);
+        const unsigned majority = size_of(look->groups[group].voters) / 2 + 1;
+        /* Each quorum that is no larger than it must be, in ascending order. */
+        for (uint32_t set = -voters & voters; set != 0; set = (set - voters) & voters) {
+            if (size_of(set) == majority) {
+                const struct subject subject = {.group = group,
+                                                .set = set,
+                                                .calm_us = calm_since(progress, set),
+                                                .violation = violation};
                 watch_set(progress, look, limits, &subject);
             }
         }
