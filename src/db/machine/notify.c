@@ -128,7 +128,8 @@ static uint8_t default_of(size_t op)
         return EVENT_CHANGED;
     }
     for (size_t i = 0; i < sizeof ALIASES / sizeof ALIASES[0]; i++) {
-        name = strcmp(name, ALIASES[i][0]) == 0 ? ALIASES[i][1] : name;
+        const bool is_alias = name[0] == ALIASES[i][0][0] && strcmp(name, ALIASES[i][0]) == 0;
+        name = is_alias ? ALIASES[i][1] : name;
     }
     return find_event(bytes_of_text(name));
 }

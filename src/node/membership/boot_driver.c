@@ -349,7 +349,9 @@ static void answer_as_member(struct node *node, struct bytes hello)
 void boot_driver_tick(struct node *node)
 {
     struct boot_effects effects;
-    if (!node->membership->has_boot) {
+    const struct boot *boot = &node->membership->boot;
+    if (!node->membership->has_boot ||
+        (boot->state == BOOT_DONE && node->now_ms < boot_next_deadline(boot))) {
         return;
     }
     tell_connections(node);
