@@ -27,7 +27,7 @@ def parse():
     add("--only", metavar="ROW,...", help="names of rows, or patterns: 'set,get-c*'")
     add("--systems", metavar="NAME,...", help="only these entries of the rows: 'quorate,redis'")
     add("--list", action="store_true", help="name the rows and their entries, and stop")
-    add("--resume", action="store_true", help="skip rows that are saved whole and did not fail")
+    add("--resume", action="store_true", help="skip rows that are saved whole with these options")
     add("--rounds", type=int, default=5, help="turns of each entry of a row (%(default)s)")
     add("--seconds", type=float, default=10, help="measured in each turn (%(default)s)")
     add("--keys", type=int, default=400000, help="strings in the keyspace (%(default)s)")
@@ -64,8 +64,9 @@ def choose(parser, options):
     return rows
 
 
-def is_complete(row, saved_row):
-    return all("runs" in saved_row["cells"].get(entry.name, {}) for entry in row.entries)
+def is_complete(row, saved_row, options):
+    return (saved_row["setting"].endswith(results.sizes(options)) and
+            all("runs" in saved_row["cells"].get(entry.name, {}) for entry in row.entries))
 
 
 def measure(rows, options):
@@ -76,7 +77,7 @@ def measure(rows, options):
     if options.resume:
         saved = results.load(options.out, rows)
         rows = {name: row for name, row in rows.items()
-                if name not in saved or not is_complete(row, saved[name])}
+                if name not in saved or not is_complete(row, saved[name], options)}
     options.data.mkdir(parents=True, exist_ok=True)
     tempfile.tempdir = str(options.data.resolve())
     setting = results.setting(options)

@@ -3,6 +3,7 @@
 A load is called with the system, the ports to connect to and the seconds to measure. It returns at
 least ops_per_s, all_operations (with those of the warm-up) and client_cpu_s.
 """
+import functools
 import json
 import pathlib
 
@@ -75,8 +76,11 @@ def job_figures(command, seconds, env):
     return {**counts, "ops_per_s": round(counts["operations"] / seconds), "client_cpu_s": cpu_s}
 
 
+install_node_packages = functools.cache(node_packages.install)
+
+
 def bullmq(_system, ports, seconds):
-    node_packages.install()
+    install_node_packages()
     return job_figures([need("node"), QUEUES / "bullmq.js", ports[0], seconds * WARM_UP_SHARE,
                         seconds, JOBS, CONCURRENCY], seconds, node_packages.ENVIRONMENT)
 

@@ -41,6 +41,10 @@ def median(cell, figure="ops_per_s"):
     return statistics.median(values(cell, figure))
 
 
+def sizes(options):
+    return f"`--rounds {options.rounds} --seconds {options.seconds:g} --keys {options.keys}`"
+
+
 def setting(options):
     """Where, when and how this invocation measures."""
     programs = {"Quorate": QUORATE, "etcd": "etcd", "redis-server": "redis-server"}
@@ -51,7 +55,7 @@ def setting(options):
         commit = run(["git", "describe", "--always", "--dirty"], cwd=ROOT)[1].strip()
     return (f"{time.strftime('%Y-%m-%d', time.gmtime())}, commit {commit or 'unknown'}; "
             f"{probes.hardware()}, {probes.file_system(options.data)}; {', '.join(versions)}; "
-            f"`--rounds {options.rounds} --seconds {options.seconds:g} --keys {options.keys}`")
+            f"{sizes(options)}")
 
 
 def to_json(rows):
