@@ -118,14 +118,15 @@ void pipeliner_send_run(struct pipeliner *pipeliner)
     const uint32_t depth = pipeliner->world->options.pipeliner_depth;
     const uint64_t count = prng_between(prng, 1, RUN_COMMANDS_MAX);
     const bool has_one_key = prng_chance(prng, 1, 2);
-    /* A read makes the session wait for the writes before it: half of the runs have none. */
+    /* A read may make the session wait for the writes before it: half of the runs have none. */
     const bool has_reads = prng_chance(prng, 1, 2);
+    const uint32_t one_read_in = count % 2 == 0 ? 2 : 5;
     enum order_key key = (enum order_key)prng_below(prng, ORDER_LEADERLESS);
     pipeliner->order.fences_doubts =
         node_has_version(pipeliner->world->hosts[pipeliner->host].node, CLUSTER_VERSION_2);
     for (uint64_t i = 0;
          i < count && pipeliner->pending_count < depth && pipeliner->writes_left > 0; i++) {
-        const bool reads = has_reads && (i + 1 == count || prng_chance(prng, 1, 5));
+        const bool reads = has_reads && (i + 1 == count || prng_chance(prng, 1, one_read_in));
         key = has_one_key ? key : (enum order_key)prng_below(prng, ORDER_LEADERLESS);
         if (pipeliner->is_leaderless) {
             send_leaderless(pipeliner, reads);

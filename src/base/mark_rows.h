@@ -111,6 +111,8 @@
     X(FORWARD_MOVED_WRITE, "a forwarded write without an id is resolved by a new leader")          \
     X(WAITER_WOKEN, "a write wakes a blocked command")                                             \
     X(WAITER_REGISTERED_AGAIN, "a blocked command is registered with a leader again")              \
+    X(ATTACHED_READ_AT_FOLLOWER, "a follower serves a read before the write that it forwarded")    \
+    X(ATTACHED_READ_RELEASED, "the write that a read was attached to is not taken")                \
     X(RESOLVED_ABSENT, "a write in doubt was never applied, and is sent again")                    \
     X(RESOLVED_APPLIED, "a write in doubt gets its original reply")                                \
     /* node: snapshots */                                                                          \

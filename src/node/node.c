@@ -25,6 +25,7 @@
 #include "node/replica/checksum.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
+#include "node/request/attached_reads.h"
 #include "node/request/blocking/blocking.h"
 #include "node/request/requests.h"
 
@@ -78,6 +79,7 @@ static const struct node_hooks NODE_HOOKS = {
     .peer_removed = peer_removed,
     .clock_changed = schedule_touch_leaders,
     .time_settled = requests_retry_parked,
+    .entry_due = attached_reads_serve,
     .entry_applied = entry_applied,
     .batch_committed = requests_deliver,
     .state_advanced = state_advanced,

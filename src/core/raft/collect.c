@@ -186,6 +186,14 @@ uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_pr
     return lingers ? until_ms : 0;
 }
 
+void raft_stop_lingering(struct raft *raft, node_id follower)
+{
+    struct raft_progress *progress = raft_progress_mutable(raft, follower);
+    if (progress != NULL) {
+        progress->may_linger = false;
+    }
+}
+
 /* Company is expected when entries come in close succession: a lone write is known everywhere at
  * once. The rest of what did not fit into one message has company enough. */
 static void plan_lingering(const struct raft *raft,

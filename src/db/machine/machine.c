@@ -507,6 +507,22 @@ int machine_read_at(struct machine *machine,
     return err;
 }
 
+int machine_read_before(struct machine *machine,
+                        const struct raft_entry *entry,
+                        const struct request *request,
+                        struct buf *reply)
+{
+    const hlc_time applied_time = machine->meta.shard_time;
+    struct notifications *notifications = machine->notifications;
+    machine->meta.shard_time = entry->hlc;
+    machine->notifications = NULL;
+    machine->met_hlc = 0;
+    const int err = machine_read(machine, request, reply);
+    machine->notifications = notifications;
+    machine->meta.shard_time = applied_time;
+    return err;
+}
+
 int machine_persisted(struct machine *machine, uint64_t *out_index)
 {
     struct storage_key key;

@@ -206,6 +206,11 @@ int machine_read_at(struct machine *machine,
                     uint64_t now_ms,
                     struct buf *reply,
                     uint64_t *out_due_ms);
+/* As machine_read at the time of the entry that is applied next. */
+int machine_read_before(struct machine *machine,
+                        const struct raft_entry *entry,
+                        const struct request *request,
+                        struct buf *reply);
 /* OP_SCAN in a snapshot that was taken at that shard time, with no reshard since. Q_OK, or the
  * engine's error and a reply of no use. */
 int machine_scan_snapshot(const struct machine *machine,

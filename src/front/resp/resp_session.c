@@ -6,6 +6,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "db/transaction.h"
 #include "front/acl/resp_access.h"
 #include "front/metrics.h"
 #include "front/request_level.h"
@@ -185,9 +186,9 @@ static void slot_finish(struct slot *slot)
 }
 
 /* A large reply counts at once, and is forgotten over some tens of small ones. */
-static void expect_replies_like(struct resp_session *resp, size_t size)
+static void expect_replies_like(struct resp_session *resp, enum run run, size_t size)
 {
-    struct expectation *replies = &resp->replies[resp->run];
+    struct expectation *replies = &resp->replies[run];
     const size_t faded = replies->is_known ? replies->size - replies->size / 8 : 0;
     replies->size = size > faded ? size : faded;
     replies->is_known = true;
@@ -268,7 +269,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
     const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
     resp->place.has_large |= reply.size >= FAIR_BULK_MIN && !is_refused;
-    expect_replies_like(resp, reply.size);
+    expect_replies_like(resp, slot->run, reply.size);
     if (request->request.op == OP_VERSIONS) {
         transaction_watched_reply(&resp->transaction, slot->asked, reply);
     }
@@ -452,6 +453,42 @@ static bool has_its_turn(const struct call *call)
            fair_share_admits(share, &resp->place, &resp->replies[run_of(call->command)]);
 }
 
+/* The keyspace of a command that the node keeps in order with all others like it, reads and writes:
+ * one on named keys, where there is one Raft shard. Else KEYSPACE_NONE. */
+static keyspace_id lane_keyspace_of(const struct call *call,
+                                    const struct cluster_keyspace *keyspace)
+{
+    const enum op op = call->command->op;
+    const bool is_plain = key_spec_has_keys(&op_infos[op].keys) && transaction_takes(op) &&
+                          op != OP_SCRIPT && op != OP_SCRIPT_RO && op != OP_VERSIONS;
+    return is_plain && keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+                   keyspace->shard_count == 1 && keyspace->next_count == 0
+               ? keyspace->id
+               : KEYSPACE_NONE;
+}
+
+/* Whether it has to wait for what is in flight, because the node would not keep their order. */
+static bool is_of_other_run(const struct call *call, bool by_errand)
+{
+    const struct resp_session *resp = call->resp;
+    if (resp->in_flight == 0 || (run_of(call->command) == resp->run && !resp->is_mixed)) {
+        return false;
+    }
+    const struct node *node = resp->session->front->node;
+    return by_errand || resp->lane_keyspace == KEYSPACE_NONE ||
+           resp->lane_keyspace != lane_keyspace_of(call, node_keyspace(node, resp->keyspace));
+}
+
+static void note_in_flight(const struct call *call, enum run run)
+{
+    struct resp_session *resp = call->resp;
+    const keyspace_id keyspace = lane_keyspace_of(call, call->keyspace);
+    const bool is_first = resp->in_flight == 0;
+    resp->lane_keyspace = is_first || resp->lane_keyspace == keyspace ? keyspace : KEYSPACE_NONE;
+    resp->is_mixed = !is_first && (resp->is_mixed || run != resp->run);
+    resp->run = run;
+}
+
 static void serve_by_node(struct call *call)
 {
     struct resp_session *resp = call->resp;
@@ -479,7 +516,8 @@ static void serve_by_node(struct call *call)
     slot->node_request.pipeline = &resp->session->pipeline;
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
-    resp->run = run_of(call->command);
+    slot->run = run_of(call->command);
+    note_in_flight(call, slot->run);
     resp->in_flight++;
     slot->write_size = fair_share_begin_write(&resp->session->front->share, write_size_of(call));
     resp->session->listener->requests++;
@@ -530,8 +568,10 @@ static void serve_by_errand(struct call *call)
     slot->command = call->command;
     slot->began_us = metrics_begin(resp->session->front->metrics);
     resp->run = errand->runs_alone ? RUN_ALONE : RUN_READS;
+    resp->lane_keyspace = KEYSPACE_NONE;
+    resp->is_mixed = false;
     if (errand->weight > 0) {
-        expect_replies_like(resp, errand->weight);
+        expect_replies_like(resp, resp->run, errand->weight);
     }
     resp->in_flight++;
     errand->run(errand);
@@ -579,7 +619,7 @@ static bool serve(struct resp_session *resp)
         !is_queued && !is_refused && call.command != NULL && call_start(&call) != NULL;
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
                                        command_takes_options(call.command));
-    const bool is_other_run = by_node && run_of(call.command) != resp->run;
+    const bool is_other_run = by_node && is_of_other_run(&call, by_errand);
     if (resp->in_flight > 0 &&
         (is_late(&call) || is_other_run || (by_node && call_may_wait(&call)))) {
         Q_MARK(FRONT_HELD);
@@ -695,7 +735,10 @@ static void drop_command(struct resp_session *resp)
 /* Room for another command, held or new? */
 static bool has_room(const struct resp_session *resp)
 {
-    const size_t expected = resp->in_flight * resp->replies[resp->run].size;
+    const size_t each = resp->is_mixed
+                            ? resp->replies[RUN_READS].size + resp->replies[RUN_WRITES].size
+                            : resp->replies[resp->run].size;
+    const size_t expected = resp->in_flight * each;
     const bool fits = buf_size(&resp->session->output) + resp->waiting_bytes + expected <
                       session_output_limit(resp->session);
     Q_MARK_IF(FRONT_OUTPUT_FULL, !fits && buf_size(&resp->session->input) > 0);

@@ -13,7 +13,8 @@
  * kind is held, with all input behind it, until the run is answered. WATCH is a kind of its own:
  * two reads in flight may be served in either order, and what is read behind WATCH must be no older
  * than the version it noted. (An answer "unknown" or "unavailable" counts: the client is told, and
- * what follows goes on.)
+ * what follows goes on.) In a keyspace of one Raft shard the node's order is enough, and reads and
+ * writes of named keys are in flight together.
  *
  * Back pressure. The session is full when SESSION_PIPELINE_MAX commands are in flight, when more
  * than SESSION_OUTPUT_MAX of replies wait to be written or are to be expected, or while a command
@@ -56,6 +57,7 @@ struct slot {
     uint64_t asked;  /* WATCH: its number. */
     bool wants_meta; /* WITHMETA. */
     enum cluster_level level;
+    enum run run;
     uint64_t began_us;          /* By metrics_begin. */
     size_t bulk;                /* By fair_share_begin. */
     size_t write_size;          /* By fair_share_begin_write; 0 once it is done. */
@@ -90,9 +92,11 @@ struct resp_session {
     char library_name[CLIENT_NAME_SIZE];
     char library_version[CLIENT_NAME_SIZE];
 
-    enum run run;         /* What is in flight. */
-    size_t in_flight;     /* In the node. */
-    size_t yielded_count; /* Errands that wait to be resumed. */
+    enum run run;              /* What is in flight, ... */
+    bool is_mixed;             /* ... unless it is both reads and writes. */
+    keyspace_id lane_keyspace; /* All that is in flight is in its one lane; else KEYSPACE_NONE. */
+    size_t in_flight;          /* In the node. */
+    size_t yielded_count;      /* Errands that wait to be resumed. */
     size_t
         unpublished_count; /* Replies whose messages wait for earlier replies (resp_publish.h). */
     size_t slot_first;

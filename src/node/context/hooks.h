@@ -5,6 +5,7 @@
 
 #include "core/raft/raft.h"
 
+struct buf;
 struct node;
 struct peer;
 struct replica;
@@ -16,6 +17,11 @@ struct node_hooks {
     void (*clock_changed)(struct node *node);
     /* Requests that waited for cluster time, or for a shard's time, may go on. */
     void (*time_settled)(struct node *node);
+    /* The entry is applied next. True: a read was served before it, into `replies`; call again. */
+    bool (*entry_due)(struct replica *replica,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      struct buf *replies);
     /* Its reply starts at `reply_start` in replica_batch_replies; it is not committed yet. */
     void (*entry_applied)(struct replica *replica,
                           raft_index index,

@@ -450,6 +450,22 @@ static void fail_undecodable(struct replica *replica, raft_index index, struct b
               payload.size, (unsigned)CLUSTER_VERSION_MAX);
 }
 
+/* Serves the reads that come before the entry. False when the batch has to end first. */
+static bool serve_reads_before(struct replica *replica,
+                               raft_index index,
+                               const struct raft_entry *entry,
+                               uint64_t until_ms)
+{
+    struct node *node = replica->node;
+    while (node->hooks->entry_due(replica, index, entry, &node->groups->replies)) {
+        if (buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
+            node->env->monotonic_ms(node->env->context) > until_ms) {
+            return false;
+        }
+    }
+    return node->failure == Q_OK;
+}
+
 /* Stops early when its time is up. False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
@@ -460,6 +476,9 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     for (raft_index i = first; i <= last; i++) {
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
+        if (!serve_reads_before(replica, i, &entry, until_ms)) {
+            return node->failure == Q_OK && finish_batch(replica, i - 1, began_us);
+        }
         const size_t start = buf_size(&node->groups->replies);
         const hlc_time time_before = replica->machine.meta.shard_time;
         const int err = machine_apply(&replica->machine, i, &entry, &node->groups->replies);

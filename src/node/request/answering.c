@@ -112,6 +112,7 @@ void request_refuse(struct node *node,
         return;
     }
     request->refused = true;
+    lanes_release_reads(node, request);
     request_fail(node, request, prefix, "%s", text);
 }
 
@@ -121,6 +122,7 @@ void request_refused_elsewhere(struct node *node, struct node_request *request, 
         request_say_unknown(node, request);
     } else {
         Q_MARK(FORWARD_REFUSED);
+        lanes_release_reads(node, request);
         request_finish(node, request, reply);
     }
 }

@@ -36,6 +36,9 @@
 /* What stands before the request in a FORWARD_ORDERED. */
 #define FORWARD_HEAD_MAX 33
 
+/* In its stream number: reads are attached to this write. */
+#define STREAM_HAS_READS 0x80U
+
 /* What a frame carries of a reply, with plenty for its headers. */
 #define FORWARD_REPLY_MAX (FRAME_SIZE_MAX - 128)
 
@@ -76,7 +79,7 @@ raft_term forward_term(const struct node *node, group_id group)
 
 static void write_order(struct node *node, struct node_request *request, struct writer *w)
 {
-    const struct node_request *previous = request->order.previous;
+    const struct node_request *previous = lanes_predecessor(request);
     const bool is_write = request_is_write(request);
     /* Without a term it is turned back, with the term and the shard's time. */
     const bool asks_first =
@@ -85,7 +88,9 @@ static void write_order(struct node *node, struct node_request *request, struct 
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, request->order.term);
     write_u64(w, is_write && previous != NULL ? previous->id : 0);
-    write_u8(w, (uint8_t)((request->pipeline->id * 7 + request->group) % FORWARD_STREAMS));
+    const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
+    const bool has_reads = is_write && attached_reads_add(node, request);
+    write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0)));
 }
 
 bool forward_send(struct node *node, struct node_request *request, node_id to)
@@ -482,6 +487,11 @@ static void remote_done(struct node_request *request, struct bytes reply)
     }
     send_reply(request->owner, remote, request->refused ? FORWARD_REFUSED : done_status(remote),
                reply);
+    struct replica *replica = node_replica(request->owner, request->group);
+    if (remote->has_reads && replica != NULL) {
+        raft_stop_lingering(&replica->raft, remote->origin);
+        replica_touch(replica);
+    }
     buf_deinit(&too_big);
     buf_deinit(&remote->hint);
     heap_free(remote);
@@ -584,6 +594,9 @@ static bool is_in_order(const struct replica *replica,
     const bool has_predecessor =
         order->predecessor == 0 || (is_in_window(taken, order->predecessor) &&
                                     bit_is_set(taken->chainable, order->predecessor));
+    if (remote->has_reads && !attached_reads_reach(replica, remote->origin)) {
+        return false;
+    }
     return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
 }
 
@@ -642,6 +655,7 @@ void forward_receive(struct node *node,
     remote->origin_incarnation = header->from_incarnation;
     remote->origin_id = id;
     remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
+    remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
     remote->base.done = remote_done;
     remote->base.owner = node;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;

@@ -8,9 +8,10 @@
  * follow its predecessor exactly: to the same leader, in the same term. Otherwise it is held until
  * it is the head.
  *
- *   writes   The leader appends a follower only behind its predecessor (node/request/forwarding.c),
- * and Raft commits a log prefix, so a follower cannot take effect without it. reads    An answer
- * that comes before its predecessor's is dropped, and the read runs again.
+ * - The leader appends a write only behind its predecessor (node/request/forwarding.c), and Raft
+ *   commits a log prefix, so the write cannot take effect without it.
+ * - A read whose answer comes before its predecessor's runs again.
+ * - A held read need not hold up the write behind it (node/request/attached_reads.h).
  *
  * While a keyspace is resharded, a key stays in the lane of its old shard. Lanes are redrawn only
  * when they are empty: after a keyspace has changed, new requests wait in the backlog until the
@@ -54,8 +55,9 @@ struct pipeline_place {
     struct node_request *next;
     struct list link; /* In the backlog, or in the table of lane tails. */
     uint64_t lane;
-    raft_term term; /* A write in flight: the only term in which it can enter the log. */
-    bool is_queued; /* It is in a lane. */
+    raft_term term;   /* A write in flight: the only term in which it can enter the log. */
+    uint64_t carrier; /* A read: id of the write that it is attached to; 0 = none. */
+    bool is_queued;   /* It is in a lane. */
     bool is_in_backlog;
     bool is_exempt;    /* In: it bypasses the lanes, because another request holds its place. */
     bool is_chainable; /* The next request of the lane may follow this attempt. */

@@ -221,11 +221,15 @@ static bool is_leaderless(const struct node *node, const struct node_request *re
 /* Whether it is worth trying: lanes_may_send has the last word. */
 static bool may_follow(const struct node *node, const struct node_request *request)
 {
-    const struct node_request *previous = request->order.previous;
-    return is_in_flight(previous) && !previous->order.is_stale &&
-           previous->group == request->group &&
-           request_is_write(previous) == request_is_write(request) &&
-           !is_leaderless(node, request) && !awaits_barrier(request);
+    const struct node_request *previous = lanes_predecessor(request);
+    const bool passes_reads = previous != request->order.previous;
+    if (previous != NULL &&
+        (!is_in_flight(previous) || previous->order.is_stale || previous->group != request->group ||
+         request_is_write(previous) != request_is_write(request))) {
+        return false;
+    }
+    return !is_leaderless(node, request) && !awaits_barrier(request) &&
+           (!passes_reads || attached_reads_fit(node, request));
 }
 
 /* False: it is held, or was refused. */
@@ -413,6 +417,7 @@ bool lanes_take_back(struct node *node, struct node_request *request)
     if (!place->is_queued) {
         return false;
     }
+    lanes_release_reads(node, request);
     for (struct node_request *next = place->next;
          next != NULL && next->state != REQUEST_HELD && !next->order.is_stale;
          next = next->order.next) {
@@ -427,9 +432,34 @@ bool lanes_take_back(struct node *node, struct node_request *request)
     return !may_start(node, request, false);
 }
 
-bool lanes_may_send(const struct node_request *request, node_id to, raft_term term)
+const struct node_request *lanes_predecessor(const struct node_request *request)
 {
     const struct node_request *previous = request->order.previous;
+    if (previous == NULL || !request_is_write(request)) {
+        return previous;
+    }
+    while (previous != NULL && previous->group == request->group &&
+           attached_reads_accept(previous)) {
+        previous = previous->order.previous;
+    }
+    /* Their writes have been answered. */
+    while (previous != NULL && previous->group == request->group && previous->order.carrier != 0) {
+        previous = previous->order.previous;
+    }
+    return previous;
+}
+
+void lanes_release_reads(struct node *node, const struct node_request *write)
+{
+    struct node_request *first = attached_reads_release(node, write);
+    if (first != NULL && first->order.previous == NULL) {
+        wake(node, first);
+    }
+}
+
+bool lanes_may_send(const struct node_request *request, node_id to, raft_term term)
+{
+    const struct node_request *previous = lanes_predecessor(request);
     if (previous == NULL) {
         return true;
     }
@@ -472,7 +502,7 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
     }
     const bool is_early =
         place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
-    if (is_early && !request_is_write(request) && !request->refused) {
+    if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0) {
         request_unlink_state(node, request);
         if (!lanes_take_back(node, request)) {
             request->state = REQUEST_HELD;

@@ -26,6 +26,11 @@ void lanes_leave(struct node *node, struct node_request *request);
 /* Its attempt is over, and it is in no list but `deadlines`. False: it is the head of its lane, and
  * the caller may try again. True: it is held, or was refused. */
 bool lanes_take_back(struct node *node, struct node_request *request);
+/* The request that it has to follow: not the reads that are, or will be, attached to a write. NULL
+ * = none. */
+const struct node_request *lanes_predecessor(const struct node_request *request);
+/* This attempt of a write will never take effect: the reads that were attached to it go on. */
+void lanes_release_reads(struct node *node, const struct node_request *write);
 /* May it go to the leader on node `to` (NODE_NONE: this node) now, a write in `term`? */
 bool lanes_may_send(const struct node_request *request, node_id to, raft_term term);
 /* It is about to end with this reply. False: the reply is out of order and must be dropped; the

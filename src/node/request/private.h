@@ -2,6 +2,7 @@
 #ifndef Q_NODE_REQUEST_PRIVATE_H
 #define Q_NODE_REQUEST_PRIVATE_H
 
+#include "node/request/attached_reads.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/requests.h"
 
@@ -18,6 +19,7 @@ struct requests {
     struct list counting;
     keyspace_id cross_slot; /* See keyspace_note_cross_slot. */
     struct lanes lanes;
+    struct attached_reads attached;
     struct list *forwarded; /* Owned: ID_BUCKETS lists by id. */
     size_t read_bytes;      /* Replies of reads in this turn. */
     uint64_t read_ms;       /* The time that they took. */
@@ -50,6 +52,10 @@ void request_read_local(struct replica *replica, struct node_request *request);
 /* Puts it into `deadlines` by its deadline_ms. */
 void request_link_deadline(struct node *node, struct node_request *request);
 bool request_is_write(const struct node_request *request);
+/* Whether an entry that this leader proposes now finds its keys where they are in the applied
+ * state. If not, it may be sent on to another shard when it is applied, and a write that followed
+ * it would come first. */
+bool request_keys_stay(const struct replica *replica);
 /* Reads for one that is confirmed, and in no list but `deadlines`: it has waited for shard time,
  * or has nothing to wait for. */
 void request_read_again(struct replica *replica, struct node_request *request);

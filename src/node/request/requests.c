@@ -40,12 +40,14 @@ void requests_init(struct node *node)
         list_init(&node->requests->forwarded[i]);
     }
     lanes_init(node);
+    attached_reads_init(node);
     elsewhere_init(node);
 }
 
 void requests_deinit(struct node *node)
 {
     lanes_deinit(node);
+    attached_reads_deinit(node);
     scripting_free(node->requests->scripting);
     buf_deinit(&node->requests->spare_reply);
     heap_free(node->requests->forwarded);
@@ -195,9 +197,7 @@ static void insert_proposed(struct replica *replica, struct node_request *reques
     list_append(before, &request->link);
 }
 
-/* Whether an entry proposed now finds its keys where they are in the applied state. If not, it may
- * be sent on to another shard when it is applied, and a write that followed it would come first. */
-static bool keys_stay(const struct replica *replica)
+bool request_keys_stay(const struct replica *replica)
 {
     return replica->machine.meta.applied_term == replica->raft.hard.term &&
            replica->machine.meta.applied_index >= replica->handover_index;
@@ -209,7 +209,8 @@ static void note_proposed(struct replica *replica, struct node_request *request)
         replica->handover_index = request->index;
     }
     request->order.term = request->term;
-    request->order.is_chainable = keys_stay(replica);
+    request->order.is_chainable = request_keys_stay(replica);
+    (void)attached_reads_add(replica->node, request);
     if (request->order.is_chainable && request_is_remote(request)) {
         forward_note_chainable(replica->node, request);
     }
@@ -692,6 +693,7 @@ void requests_role_changed(struct replica *replica)
 void requests_fenced(struct replica *replica)
 {
     struct node *node = replica->node;
+    attached_reads_fail(replica);
     requests_route_all(node, &replica->reading);
     requests_route_all(node, &replica->ready);
     requests_route_all(node, &replica->due_reads);
@@ -717,6 +719,7 @@ void requests_fenced(struct replica *replica)
 
 void requests_jumped(struct replica *replica, raft_index index)
 {
+    attached_reads_fail(replica);
     struct list *link = list_first(&replica->proposed);
     while (link != NULL && item(link)->index <= index) {
         struct node_request *request = item(link);
@@ -732,6 +735,7 @@ void requests_leave(struct replica *replica)
     struct node *node = replica->node;
     Q_CHECK(list_is_empty(&replica->completing));
     blocking_replica_changed(replica, true);
+    attached_reads_fail(replica);
     struct list *link = list_first(&replica->proposed);
     while (link != NULL) {
         request_unknown(node, item(link));

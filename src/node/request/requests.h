@@ -10,6 +10,7 @@ enum request_state {
     REQUEST_NEW,         /* Not submitted: all zero. */
     REQUEST_SUBMITTED,   /* Counted and with a deadline; on its way into another state. */
     REQUEST_HELD,        /* Waits for earlier requests of its pipeline. */
+    REQUEST_ATTACHED,    /* A read that is served right before the next write of its pipeline. */
     REQUEST_PARKED,      /* Waits for a leader; nothing was done. */
     REQUEST_PROPOSED,    /* In the log at (term, index). */
     REQUEST_READING,     /* Waits for a ReadIndex round. */
@@ -120,6 +121,7 @@ struct remote_request {
     uint64_t origin_incarnation;
     uint64_t origin_id;
     bool is_ordered;    /* It may be proposed when it arrives, and never later. */
+    bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
     struct token token; /* base.token, where the request brought one. */
     struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
 };

@@ -41,7 +41,7 @@ static struct node_request *request_at(struct list *link)
     return LIST_ITEM(link, struct node_request, link);
 }
 
-static uint64_t this_process(const struct node *node)
+uint64_t resolver_process(const struct node *node)
 {
     return (uint64_t)node->self << 32 | (uint32_t)node->identity.incarnation;
 }
@@ -59,7 +59,7 @@ struct request_origin resolver_origin(const struct node *node, const struct node
                              node_has_version(node, CLUSTER_VERSION_2) &&
                              node->view.map->node_count > 1 &&
                              !group_is_leaderless(node, request->group);
-    return can_resolve ? (struct request_origin){this_process(node), request->id}
+    return can_resolve ? (struct request_origin){resolver_process(node), request->id}
                        : (struct request_origin){0};
 }
 
@@ -146,7 +146,7 @@ static bool look_here(struct node *node,
         return true;
     }
     outcome->after = request->attempt.after;
-    outcomes_find(replica, this_process(node), outcome, 1);
+    outcomes_find(replica, resolver_process(node), outcome, 1);
     return outcome->kind != OUTCOME_ABSENT ||
            replica->machine.meta.shard_time >= request->attempt.resolved;
 }
@@ -257,7 +257,7 @@ static void ask(struct inquiry *inquiry)
     inquiry->resolve = (struct node_request){
         .request = {.op = OP_RESOLVE,
                     .keyspace = keyspace,
-                    .a = (int64_t)this_process(node),
+                    .a = (int64_t)resolver_process(node),
                     .args = &questions,
                     .arg_count = 1},
         .timeout_ms = node->options.election_max_ms << doublings,

@@ -18,6 +18,8 @@
 struct request_origin resolver_origin(const struct node *node, const struct node_request *request);
 /* It is a write of a client of this node, and has an origin. */
 bool resolver_covers(const struct node_request *request);
+/* How origins name this node's process. */
+uint64_t resolver_process(const struct node *node);
 /* An attempt is about to be proposed or forwarded. */
 void resolver_note_attempt(struct node *node, struct node_request *request);
 /* A leader of the group has said that the entry with this stamp is committed. */

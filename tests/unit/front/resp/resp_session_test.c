@@ -68,6 +68,24 @@ TEST(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads)
     bench_free(bench);
 }
 
+TEST(in_one_shard_reads_and_writes_of_keys_are_in_flight_together)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench->node.keyspaces[0].shard_count = 1;
+    bench_send(bench, "set k 1\r\nget k\r\nset k 2\r\nscan 0\r\nset k 3\r\n");
+    EXPECT(bench->node.submitted == 3);
+    fake_answer_text(&bench->node, 1, "1");
+    fake_answer_status(&bench->node, 2, "OK");
+    session_resume(bench->session);
+    EXPECT(bench->node.submitted == 3);
+    fake_answer_status(&bench->node, 0, "OK");
+    session_resume(bench->session);
+    EXPECT(bench_got(bench, "+OK\r\n$1\r\n1\r\n+OK\r\n"));
+    /* SCAN names no key, so the node does not keep it in order. */
+    EXPECT(bench->node.submitted == 4 && op_of(bench, 3) == OP_SCAN);
+    bench_free(bench);
+}
+
 /* The held command's arguments lie in the input buffer, which may move when more is read. */
 TEST(a_held_command_survives_the_growth_of_the_input_buffer)
 {
@@ -350,6 +368,7 @@ TEST(a_command_with_thousands_of_arguments_is_served)
 TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(replies_keep_the_order_of_commands_whatever_order_the_node_answers_in),
           CASE(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads),
+          CASE(in_one_shard_reads_and_writes_of_keys_are_in_flight_together),
           CASE(a_held_command_survives_the_growth_of_the_input_buffer),
           CASE(an_error_reply_lets_the_next_run_go_on),
           CASE(a_pipeline_may_fill_its_limit_and_the_next_command_waits),

@@ -1,0 +1,214 @@
+#include "node/request/attached_reads.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/replica/groups.h"
+#include "node/request/private.h"
+#include "node/request/resolver.h"
+
+#define BUCKETS 1024
+
+/* An attached read names its write's entry in `term` and `index`. Those of a forwarded write are
+ * not known, so it has this term and the sequence number of the write's origin. */
+#define TERM_OF_FORWARD 0
+
+static const char LOST[] = "this node's replica cannot serve the read at its place in the pipeline";
+
+void attached_reads_init(struct node *node)
+{
+    list_init(&node->requests->attached.all);
+}
+
+void attached_reads_deinit(struct node *node)
+{
+    heap_free(node->requests->attached.by_entry);
+}
+
+static struct list *bucket_of(struct node *node, raft_index index)
+{
+    struct attached_reads *reads = &node->requests->attached;
+    if (reads->by_entry == NULL) {
+        reads->by_entry = heap_alloc_raw(BUCKETS * sizeof *reads->by_entry);
+        for (size_t i = 0; i < BUCKETS; i++) {
+            list_init(&reads->by_entry[i]);
+        }
+    }
+    return &reads->by_entry[index % BUCKETS];
+}
+
+/* ---- when ---- */
+
+bool attached_reads_accept(const struct node_request *read)
+{
+    const enum op op = read->request.op;
+    return read->state == REQUEST_HELD && !op_writes(op) && op != OP_SCRIPT_RO &&
+           transaction_takes(op) && !read->is_part &&
+           (read->request.level == LEVEL_DEFAULT || read->request.level == LEVEL_LINEARIZABLE);
+}
+
+/* The shard keeps its keys and its replicas, as far as this node knows. */
+static bool is_settled(const struct replica *replica)
+{
+    const struct cluster_map *map = replica->node->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
+    return shard != NULL && !cluster_shard_is_moving(shard) &&
+           cluster_map_keyspace(map, shard->keyspace)->next_count == 0 &&
+           handover_job(&replica->machine.handover) <= map->version;
+}
+
+bool attached_reads_fit(const struct node *node, const struct node_request *write)
+{
+    const struct replica *replica = node_replica(node, write->group);
+    /* It must have exactly one entry: a script may have none, a repeated write several. */
+    const bool has_one_entry = write->request.op != OP_SCRIPT && write->request.op != OP_EXEC &&
+                               write->request.request_id.size == 0 && write->turned_away == 0;
+    if (!has_one_entry || replica == NULL || !replica_is_running(replica) || replica->fence.is_up ||
+        !is_settled(replica)) {
+        return false;
+    }
+    if (replica->raft.role == RAFT_LEADER) {
+        return request_keys_stay(replica);
+    }
+    return resolver_covers(write) && replica->raft.leader != NODE_NONE &&
+           replica_age_ms(replica) < node->options.election_min_ms;
+}
+
+bool attached_reads_reach(const struct replica *leader, node_id origin)
+{
+    const struct raft_progress *progress = raft_progress_of(&leader->raft, origin);
+    return request_keys_stay(leader) && is_settled(leader) && progress != NULL &&
+           progress->state == RAFT_REPLICATE;
+}
+
+/* ---- attaching ---- */
+
+bool attached_reads_add(struct node *node, struct node_request *write)
+{
+    struct node_request *read = write;
+    while (read->order.previous != NULL && attached_reads_accept(read->order.previous)) {
+        read = read->order.previous;
+    }
+    const bool has_any = read != write;
+    const bool is_proposed = write->state == REQUEST_PROPOSED;
+    for (; read != write; read = read->order.next) {
+        request_unlink_state(node, read);
+        read->state = REQUEST_ATTACHED;
+        read->order.carrier = write->id;
+        read->term = is_proposed ? write->term : TERM_OF_FORWARD;
+        read->index = is_proposed ? write->index : write->request.origin.sequence;
+        list_append(&node->requests->attached.all, &read->link);
+        list_append(bucket_of(node, read->index), &read->id_link);
+    }
+    return has_any;
+}
+
+struct node_request *attached_reads_release(struct node *node, const struct node_request *write)
+{
+    struct node_request *first = NULL;
+    for (struct node_request *read = write->order.previous;
+         read != NULL && read->state == REQUEST_ATTACHED && read->order.carrier == write->id;
+         read = read->order.previous) {
+        Q_MARK(ATTACHED_READ_RELEASED);
+        request_unlink_state(node, read);
+        read->state = REQUEST_HELD;
+        read->order.carrier = 0;
+        read->order.is_stale = false;
+        read->term = 0;
+        read->index = 0;
+        first = read;
+    }
+    return first;
+}
+
+/* ---- serving ---- */
+
+static struct node_request *find(struct replica *replica, raft_term term, raft_index index)
+{
+    struct list *bucket = bucket_of(replica->node, index);
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct node_request *read = LIST_ITEM(link, struct node_request, id_link);
+        if (read->index == index && read->term == term && read->group == replica->group) {
+            return read;
+        }
+    }
+    return NULL;
+}
+
+static struct node_request *next_read(struct replica *replica,
+                                      raft_index index,
+                                      const struct raft_entry *entry)
+{
+    if (list_is_empty(&replica->node->requests->attached.all) ||
+        entry->kind != RAFT_ENTRY_COMMAND) {
+        return NULL;
+    }
+    struct node_request *read = find(replica, entry->term, index);
+    if (read != NULL) {
+        return read;
+    }
+    const struct request_origin origin = request_origin_of(entry->payload);
+    return origin.process == resolver_process(replica->node)
+               ? find(replica, TERM_OF_FORWARD, origin.sequence)
+               : NULL;
+}
+
+bool attached_reads_serve(struct replica *replica,
+                          raft_index index,
+                          const struct raft_entry *entry,
+                          struct buf *replies)
+{
+    struct node *node = replica->node;
+    struct node_request *read = next_read(replica, index, entry);
+    if (read == NULL) {
+        return false;
+    }
+    Q_MARK_IF(ATTACHED_READ_AT_FOLLOWER, read->term == TERM_OF_FORWARD);
+    struct request decoded;
+    int err = request_decode(payload_bytes(read->payload), &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    err = replica->machine.overlay.operation_count > 0 ? machine_commit(&replica->machine) : Q_OK;
+    if (err != Q_OK) {
+        node_fail_storage(node, err, "writing applied entries to db/ failed");
+        return false;
+    }
+    const size_t start = buf_size(replies);
+    err = machine_read_before(&replica->machine, entry, &decoded, replies);
+    struct reply_elsewhere elsewhere;
+    const struct bytes all = buf_bytes(replies);
+    if (reply_is_elsewhere(bytes_of(all.data + start, all.size - start), &elsewhere)) {
+        buf_chop_to(replies, start); /* Sent on, it would come after its write. */
+        reply_error(replies, "TRYAGAIN", "%s", LOST);
+    }
+    request_unlink_state(node, read);
+    read->state = REQUEST_COMPLETING;
+    read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
+    read->reply_start = start;
+    read->reply_size = buf_size(replies) - start;
+    list_append(&replica->completing, &read->link);
+    node_judge_read(node, err);
+    return node->failure == Q_OK;
+}
+
+void attached_reads_fail(struct replica *replica)
+{
+    struct list *all = &replica->node->requests->attached.all;
+    struct list lost;
+    list_init(&lost);
+    for (struct list *link = all->next; link != all;) {
+        struct node_request *read = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        if (read->group == replica->group) {
+            list_remove(&read->link);
+            list_append(&lost, &read->link);
+        }
+    }
+    while (!list_is_empty(&lost)) {
+        request_refuse(replica->node, LIST_ITEM(lost.next, struct node_request, link), "TRYAGAIN",
+                       LOST);
+    }
+}
