@@ -307,6 +307,19 @@ struct request_origin request_origin_of(struct bytes in)
     return r.failed ? (struct request_origin){0} : origin;
 }
 
+struct bytes request_peek_key(struct bytes in)
+{
+    struct reader r = reader_of(in);
+    const size_t op = read_op(&r);
+    const bool has_origin = (read_u8(&r) & HAS_ORIGIN) != 0;
+    struct request request = {.flags = read_u8(&r)};
+    read_present(&r, &request, has_origin);
+    (void)read_u32(&r);
+    const struct bytes first = read_sized(&r);
+    const bool has_key = !r.failed && op != OP_LIMIT && key_spec_has_keys(&op_infos[op].keys);
+    return has_key ? first : bytes_of(NULL, 0);
+}
+
 bool request_is_void_transaction(struct bytes in, struct bytes *args)
 {
     struct request exec;

@@ -151,6 +151,9 @@ int request_decode_inner(struct bytes in,
                          size_t args_max);
 /* The origin of an encoded request, without decoding the rest. */
 struct request_origin request_origin_of(struct bytes in);
+/* The first argument of an encoded request whose operation names keys; else empty. A hint: the
+ * request is not checked. */
+struct bytes request_peek_key(struct bytes in);
 /* True for a transaction that holds Q.INSPECT, Q.OUTCOME, Q.SIBLINGS, Q.REPLACE or Q.REMOVE.
  * request_decode refuses it, but release 0.1.0 committed it and applied it as an entry without
  * effect. `args` is scratch, as for request_decode. */

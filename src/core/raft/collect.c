@@ -2,6 +2,7 @@
  * a message: messages are pulled out of the state of each follower, so that all that happened in a
  * loop turn leaves together. */
 #include "base/mark.h"
+#include "core/raft/forwarded.h"
 #include "core/raft/raft_private.h"
 
 /* Times linger_ms that a spare follower waits at most. */

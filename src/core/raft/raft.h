@@ -275,9 +275,6 @@ void raft_rebuilt(struct raft *raft, raft_index index);
 /* Leader: the snapshot stream to a follower ended. `ok`: it has installed `index`. */
 void raft_snapshot_done(struct raft *raft, node_id to, bool ok, raft_index index);
 
-/* That follower waits for its entries and the commit index: the next append does not linger. */
-void raft_stop_lingering(struct raft *raft, node_id follower);
-
 /* The connection to a peer was lost or made: a replicating follower goes back to probing. */
 void raft_peer_unreachable(struct raft *raft, node_id peer);
 

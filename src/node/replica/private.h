@@ -43,6 +43,10 @@ void replica_log_done(struct replica *replica);
 /* Appends entries [first, last] of raft's log to the write-ahead log. */
 void replica_log_entries(struct replica *replica, raft_index first, raft_index last);
 
+/* applying.c */
+/* Applies entries [first, last]; it may stop early, or wait for the engine. */
+void replica_apply(struct replica *replica, raft_index first, raft_index last);
+
 /* raft_batch.c */
 /* A message of Raft without entries, its group in front: leaves with raft_batches_send, together
  * with others to that peer. Copied. */

@@ -15,10 +15,8 @@
 
 #define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
 #define EFFECTS_MAX        64
-#define RING_ROOM_SPARE    8                   /* Entries raft may add by itself: its no-op. */
-#define APPLY_LARGE        ((size_t)16 * 1024) /* That takes longer than sending what waits. */
-#define COLLECT_MS_MAX     20                  /* Of one turn; far below an election timeout. */
-#define APPLY_MS_MAX       10                  /* Of one batch, and one entry more. */
+#define RING_ROOM_SPARE    8  /* Entries raft may add by itself: its no-op. */
+#define COLLECT_MS_MAX     20 /* Of one turn; far below an election timeout. */
 #define STALL_POLL_MS      2
 #define GROUP_STATE_FORMAT 5 /* 1 had no members, 2 no fence, 3 no promise, 4 no commit index. */
 #define NOTE_COMMIT_MS     1000
@@ -412,139 +410,6 @@ static void do_send(struct replica *replica, const struct raft_effect *effect)
     }
 }
 
-static size_t apply_size(const struct replica *replica, const struct raft_effect *effect)
-{
-    size_t size = 0;
-    for (raft_index i = effect->first; i <= effect->last; i++) {
-        size += raft_entry_size(raft_log_at(&replica->raft.log, i));
-    }
-    return size;
-}
-
-/* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
-static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
-{
-    struct node *node = replica->node;
-    const int err = machine_commit(&replica->machine);
-    if (err != Q_OK) {
-        node_fail_storage(node, err, "writing applied entries to db/ failed");
-        return false;
-    }
-    apply_timer_end(&node->apply_timer, began_us);
-    raft_applied(&replica->raft, last);
-    node->hooks->batch_committed(replica);
-    if (buf_size(&node->groups->replies) > APPLY_REPLIES_MAX) {
-        buf_deinit(&node->groups->replies); /* Too much to keep for what hardly ever happens. */
-    }
-    buf_clear(&node->groups->replies);
-    return true;
-}
-
-static void fail_undecodable(struct replica *replica, raft_index index, struct bytes payload)
-{
-    node_fail(replica->node, Q_EPROTO,
-              "committed log entry %llu of shard %u (operation %u, %zu bytes) cannot be decoded by "
-              "this program, which supports cluster versions up to %u; it was not applied: start "
-              "this node with the release that the other nodes run",
-              (unsigned long long)index, replica->group, payload.size > 0 ? payload.data[0] : 0U,
-              payload.size, (unsigned)CLUSTER_VERSION_MAX);
-}
-
-/* Serves the reads that come before the entry. False when the batch has to end first. */
-static bool serve_reads_before(struct replica *replica,
-                               raft_index index,
-                               const struct raft_entry *entry,
-                               uint64_t until_ms)
-{
-    struct node *node = replica->node;
-    while (node->hooks->entry_due(replica, index, entry, &node->groups->replies)) {
-        if (buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
-            node->env->monotonic_ms(node->env->context) > until_ms) {
-            return false;
-        }
-    }
-    return node->failure == Q_OK;
-}
-
-/* Stops early when its time is up. False when the node has failed. */
-static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
-{
-    struct node *node = replica->node;
-    buf_clear(&node->groups->replies);
-    const uint64_t until_ms = node->env->monotonic_ms(node->env->context) + APPLY_MS_MAX;
-    uint64_t began_us = apply_timer_begin(&node->apply_timer);
-    for (raft_index i = first; i <= last; i++) {
-        /* A copy: who is answered may ask for more, and then the ring of the log grows. */
-        const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
-        if (!serve_reads_before(replica, i, &entry, until_ms)) {
-            return node->failure == Q_OK && finish_batch(replica, i - 1, began_us);
-        }
-        const size_t start = buf_size(&node->groups->replies);
-        const hlc_time time_before = replica->machine.meta.shard_time;
-        const int err = machine_apply(&replica->machine, i, &entry, &node->groups->replies);
-        if (err == Q_EPROTO) {
-            fail_undecodable(replica, i, entry.payload);
-            return false;
-        }
-        if (err != Q_OK) {
-            node_fail_storage(node, err, "reading db/ to apply an entry failed");
-            return false;
-        }
-        changes_note(replica, i);
-        const struct bytes replies = buf_bytes(&node->groups->replies);
-        outcomes_note(replica, i, &entry, time_before,
-                      bytes_of(replies.data + start, replies.size - start));
-        node->hooks->entry_applied(replica, i, entry.term, start);
-        const bool is_full = buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
-                             replica->machine.overlay.bytes > APPLY_WRITES_MAX;
-        const bool is_checksum = checksum_is_entry(&entry);
-        last = i < last && node->env->monotonic_ms(node->env->context) > until_ms ? i : last;
-        const bool ends_batch = is_full || is_checksum || i == last;
-        if (ends_batch && !finish_batch(replica, i, began_us)) {
-            return false;
-        }
-        if (is_checksum) {
-            checksum_applied(replica, i, &entry);
-        } else if (entry.kind == RAFT_ENTRY_COMMAND) {
-            checksum_written(replica, i);
-        }
-        if (ends_batch && i < last) {
-            began_us = apply_timer_begin(&node->apply_timer);
-        }
-    }
-    return true;
-}
-
-static void do_apply(struct replica *replica, const struct raft_effect *effect)
-{
-    struct node *node = replica->node;
-    if (snapshot_is_installing(replica) || replica->fence.is_up) {
-        return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
-    }
-    replica->is_stalled = disk_is_stalled(node);
-    if (replica->is_stalled) {
-        return; /* The loop must not wait for the flush: heartbeats would. */
-    }
-    if (apply_size(replica, effect) >= APPLY_LARGE) {
-        raft_batches_send(node); /* What waits there must not wait for this. */
-    }
-    machine_borrow(&replica->machine, &node->machine_scratch);
-    replica->machine.notifications = node->groups->change_memory.notifications;
-    const bool is_applied = apply_entries(replica, effect->first, effect->last);
-    replica->machine.notifications = NULL;
-    if (!is_applied) {
-        return;
-    }
-    machine_give_back(&replica->machine, &node->machine_scratch);
-    if (replica->raft.applied_index >= replica->fresh_wanted &&
-        replica->fresh_wanted_at_ms > replica->fresh_at_ms) {
-        Q_MARK(REPLICA_FRESH_BY_APPLYING);
-        replica->fresh_at_ms = replica->fresh_wanted_at_ms;
-    }
-    checksum_schedule(replica);
-    node->hooks->state_advanced(replica);
-}
-
 static void do_role(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -568,7 +433,7 @@ static void do_effect(struct replica *replica, const struct raft_effect *effect)
     switch (effect->kind) {
     case RAFT_EFFECT_SAVE: do_save(replica, effect); return;
     case RAFT_EFFECT_SEND: do_send(replica, effect); return;
-    case RAFT_EFFECT_APPLY: do_apply(replica, effect); return;
+    case RAFT_EFFECT_APPLY: replica_apply(replica, effect->first, effect->last); return;
     case RAFT_EFFECT_READ:
         replica->node->hooks->reads_confirmed(replica, effect->context, effect->index);
         return;
@@ -605,8 +470,7 @@ bool replica_collect(struct replica *replica)
     struct raft_effect effects[EFFECTS_MAX];
     replica->is_stalled = false;
     if (has_apply_left(replica)) {
-        do_apply(replica, &(struct raft_effect){.first = replica->raft.applied_index + 1,
-                                                .last = replica->raft.applying_index});
+        replica_apply(replica, replica->raft.applied_index + 1, replica->raft.applying_index);
     }
     replica_make_room(replica, 0);
     size_t count = raft_collect(&replica->raft, effects, EFFECTS_MAX);

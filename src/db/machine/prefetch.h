@@ -1,0 +1,12 @@
+/* Tells the engine which keys the next requests name, so that their cache misses overlap. */
+#ifndef Q_DB_MACHINE_PREFETCH_H
+#define Q_DB_MACHINE_PREFETCH_H
+
+#include "db/machine/machine.h"
+
+#define PREFETCH_REQUESTS_MAX 16
+
+/* `requests` are encoded; at most PREFETCH_REQUESTS_MAX. It changes nothing. */
+void machine_prefetch(const struct machine *machine, const struct bytes *requests, size_t count);
+
+#endif
