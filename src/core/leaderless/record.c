@@ -46,31 +46,30 @@ int leaderless_record_decode(struct bytes in, struct leaderless_record *out_reco
 {
     struct reader r = reader_of(in);
     const unsigned flags = read_u8(&r);
-    struct leaderless_record record = {
-        .version = {.is_tombstone = (flags & FLAG_TOMBSTONE) != 0},
-        .is_head = (flags & FLAG_HEAD) != 0,
-        .is_merged = (flags & FLAG_MERGED) != 0,
-        .has_deps = (flags & FLAG_DEPS) != 0,
-    };
-    record.version.dot.origin = read_u32(&r);
-    record.version.dot.hlc = read_u64(&r);
+    struct leaderless_record *record = out_record;
+    leaderless_record_clear(record);
+    record->version.is_tombstone = (flags & FLAG_TOMBSTONE) != 0;
+    record->is_head = (flags & FLAG_HEAD) != 0;
+    record->is_merged = (flags & FLAG_MERGED) != 0;
+    record->has_deps = (flags & FLAG_DEPS) != 0;
+    record->version.dot.origin = read_u32(&r);
+    record->version.dot.hlc = read_u64(&r);
     if ((flags & FLAG_EXPIRES) != 0) {
-        record.version.expires = read_u64(&r);
+        record->version.expires = read_u64(&r);
     }
-    if (record.has_deps) {
-        token_decode(&r, &record.deps);
+    if (record->has_deps) {
+        token_decode(&r, &record->deps);
     }
-    if (!record.is_head) {
-        record.key = read_sized(&r);
+    if (!record->is_head) {
+        record->key = read_sized(&r);
     }
-    record.value = read_bytes(&r, reader_left(&r));
-    const bool has_key = record.key.size > 0 && record.key.size <= KEY_SIZE_MAX;
-    if (!reader_is_done(&r) || flags > FLAGS_ALL || !version_exists(&record.version) ||
-        (record.version.expires == 0) != ((flags & FLAG_EXPIRES) == 0) ||
-        has_key == record.is_head || !is_value(&record)) {
+    record->value = read_bytes(&r, reader_left(&r));
+    const bool has_key = record->key.size > 0 && record->key.size <= KEY_SIZE_MAX;
+    if (!reader_is_done(&r) || flags > FLAGS_ALL || !version_exists(&record->version) ||
+        (record->version.expires == 0) != ((flags & FLAG_EXPIRES) == 0) ||
+        has_key == record->is_head || !is_value(record)) {
         return Q_EPROTO;
     }
-    *out_record = record;
     return Q_OK;
 }
 

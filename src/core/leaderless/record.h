@@ -21,15 +21,22 @@ struct leaderless_record {
     bool is_head;
     bool is_merged; /* `value` is made of cells. */
     bool has_deps;
-    struct token deps;
     struct bytes key; /* 1 to KEY_SIZE_MAX bytes; none in a head. */
     struct bytes value;
+    struct token deps; /* Last: see leaderless_record_clear. */
 };
+
+/* As zeroing it, except for the unused entries of the token, which are most of its size. */
+static inline void leaderless_record_clear(struct leaderless_record *record)
+{
+    memset(record, 0, offsetof(struct leaderless_record, deps.exact));
+}
 
 /* What a record takes besides its key and value. */
 #define LEADERLESS_RECORD_HEAD_MAX (25 + TOKEN_SIZE_MAX)
 void leaderless_record_encode(const struct leaderless_record *record, struct writer *w);
-/* Q_OK, or Q_EPROTO when malformed. Key and value borrow from the input. */
+/* Q_OK, or Q_EPROTO when malformed; the record is then unspecified. Key and value borrow from the
+ * input. */
 int leaderless_record_decode(struct bytes in, struct leaderless_record *out_record);
 /* What its head has of the value. */
 struct bytes leaderless_record_head(const struct leaderless_record *record);

@@ -67,7 +67,9 @@ static bool read_others(struct reader *r, struct token *token)
 
 void token_decode(struct reader *r, struct token *out_token)
 {
-    struct token token = {0};
+    /* Every write decodes several, and most of a token is unused entries: those are left alone. */
+    struct token token;
+    memset(&token, 0, offsetof(struct token, exact));
     const uint8_t format = read_u8(r);
     token.exact_count = read_u8(r);
     token.others_count = read_u8(r);
@@ -79,8 +81,15 @@ void token_decode(struct reader *r, struct token *out_token)
     if (!fits || !read_exact(r, &token) || !read_others(r, &token)) {
         r->failed = true;
     }
-    if (!r->failed) {
-        *out_token = token;
+    if (r->failed) {
+        return;
+    }
+    memcpy(out_token, &token, offsetof(struct token, exact));
+    for (size_t i = 0; i < token.exact_count; i++) {
+        out_token->exact[i] = token.exact[i];
+    }
+    for (size_t i = 0; i < token.others_count; i++) {
+        out_token->others[i] = token.others[i];
     }
 }
 

@@ -29,10 +29,10 @@ static int parse(const struct value *row, struct bytes key, struct leaderless_re
     const bool is_merged = value_is_merged(row->type);
     const bool is_tombstone =
         row->type == VALUE_TOMBSTONE || (is_merged && row->expires_ms == GONE_SINCE_1970_MS);
-    *out_record = (struct leaderless_record){
-        .is_merged = is_merged,
-        .version = {.is_tombstone = is_tombstone,
-                    .expires = is_tombstone ? 0 : hlc_from_ms(row->expires_ms)}};
+    leaderless_record_clear(out_record);
+    out_record->is_merged = is_merged;
+    out_record->version.is_tombstone = is_tombstone;
+    out_record->version.expires = is_tombstone ? 0 : hlc_from_ms(row->expires_ms);
     out_record->version.dot.origin = read_u32(&r);
     out_record->version.dot.hlc = row->hlc;
     out_record->has_deps = read_u8(&r) == 1;
@@ -57,7 +57,8 @@ void stored_skip_head(struct reader *r)
 
 int stored_read(struct machine *machine, struct bytes key, struct stored_version *out_stored)
 {
-    out_stored->record = (struct leaderless_record){.key = key};
+    leaderless_record_clear(&out_stored->record);
+    out_stored->record.key = key;
     int err = value_read_stored(machine, key, &out_stored->row);
     if (err == Q_OK && out_stored->row.exists) {
         err = parse(&out_stored->row, key, &out_stored->record);
