@@ -57,13 +57,27 @@ static void say_question(const struct leaderless_message *m, const char *what, s
     }
 }
 
+static void say_receipts(struct bytes receipts, struct buf *out)
+{
+    struct reader r = reader_of(receipts);
+    struct leaderless_receipt receipt;
+    buf_append_text(out, "I have applied");
+    while (leaderless_receipt_next(&r, &receipt)) {
+        buf_append_text(out, " ");
+        say_time(out, receipt.time);
+        buf_append_text(out, receipt.newest.hlc != 0 ? " (the key is newer)" : "");
+        buf_append_text(out, receipt.has_parts ? " (the key has parts)" : "");
+    }
+}
+
 static void say(const struct leaderless_message *m,
                 const struct origin_operation *operations,
                 struct buf *out)
 {
     switch (m->kind) {
     case LEADERLESS_MSG_STRETCH:
-        buf_append_format(out, "writes of %u from ", m->stretch.origin);
+        buf_append_format(out, "%swrites of %u from ", m->asks ? "confirm " : "",
+                          m->stretch.origin);
         say_time(out, m->stretch.prev);
         buf_append_text(out, " to ");
         say_time(out, m->stretch.until);
@@ -84,6 +98,7 @@ static void say(const struct leaderless_message *m,
     case LEADERLESS_MSG_CONFIRMED:
         buf_append_format(out, "I have it (%" PRIu64 ")", m->request);
         return;
+    case LEADERLESS_MSG_APPLIED: say_receipts(m->receipts, out); return;
     case LEADERLESS_MSG_ASK: say_question(m, "what is", out); return;
     case LEADERLESS_MSG_ANSWER:
         buf_append_format(out, "it is (%" PRIu64 ") ", m->request);

@@ -300,6 +300,7 @@ static void take(struct equals *equals,
     case LEADERLESS_MSG_STATE: EQUALS_CHECK(equals, false, "nobody is that far behind"); return;
     case LEADERLESS_MSG_COMPARE:
     case LEADERLESS_MSG_COMPARED: EQUALS_CHECK(equals, false, "nobody compares"); return;
+    case LEADERLESS_MSG_APPLIED: EQUALS_CHECK(equals, false, "nobody asks for receipts"); return;
     }
 }
 

@@ -15,13 +15,19 @@
  * and record each
  *   COMPARE    number 4, asks 1, place 8, next 8, low 8, hash 8
  *   COMPARED   number 4, done 1, next 8, V, count 4, records: size 4 and record each
+ *   APPLIED    receipts: time 8, flags 1 (1: the newest dot follows, 2: the key has parts) each
  *
+ * A STRETCH with `asks` has the kind byte 14.
  * A dot is origin 4, hlc 8; V is its floor 8, count 1 and as many dots.
  */
 #include "core/leaderless/message.h"
 
 #include "base/check.h"
 #include "base/err.h"
+
+#define KIND_STRETCH_ASKS 14
+
+enum receipt_flag { RECEIPT_NEWEST = 1, RECEIPT_PARTS = 2 };
 
 static void write_dot(struct writer *w, struct dot dot)
 {
@@ -81,9 +87,15 @@ static void write_comparison(const struct leaderless_message *message, struct wr
     write_u32(w, (uint32_t)message->record_count);
 }
 
+static uint8_t kind_byte_of(const struct leaderless_message *message)
+{
+    const bool is_asking_stretch = message->kind == LEADERLESS_MSG_STRETCH && message->asks;
+    return is_asking_stretch ? KIND_STRETCH_ASKS : (uint8_t)message->kind;
+}
+
 void leaderless_message_encode(const struct leaderless_message *message, struct writer *w)
 {
-    write_u8(w, (uint8_t)message->kind);
+    write_u8(w, kind_byte_of(message));
     write_u64(w, message->map_version);
     switch (message->kind) {
     case LEADERLESS_MSG_STRETCH:
@@ -147,6 +159,7 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
         return;
     case LEADERLESS_MSG_COMPARE: write_question(message, w); return;
     case LEADERLESS_MSG_COMPARED: write_comparison(message, w); return;
+    case LEADERLESS_MSG_APPLIED: write_bytes(w, message->receipts); return;
     }
     Q_CHECK(false);
 }
@@ -154,6 +167,49 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
 void leaderless_operation_encode(const struct origin_operation *operation, struct writer *w)
 {
     write_sized(w, operation->payload);
+}
+
+void leaderless_receipt_encode(const struct leaderless_receipt *receipt, struct writer *w)
+{
+    const bool has_newest = receipt->newest.hlc != 0;
+    write_u64(w, receipt->time);
+    write_u8(
+        w, (uint8_t)((has_newest ? RECEIPT_NEWEST : 0) | (receipt->has_parts ? RECEIPT_PARTS : 0)));
+    if (has_newest) {
+        write_dot(w, receipt->newest);
+    }
+}
+
+bool leaderless_receipt_next(struct reader *r, struct leaderless_receipt *out_receipt)
+{
+    if (r->failed || reader_left(r) == 0) {
+        return false;
+    }
+    const hlc_time time = read_u64(r);
+    const unsigned flags = read_u8(r);
+    const bool has_newest = (flags & RECEIPT_NEWEST) != 0;
+    const struct dot newest = has_newest ? read_dot(r) : (struct dot){0};
+    if (r->failed || time == 0 || flags > (RECEIPT_NEWEST | RECEIPT_PARTS) ||
+        (has_newest && newest.hlc < time)) {
+        r->failed = true;
+        return false;
+    }
+    *out_receipt = (struct leaderless_receipt){time, newest, (flags & RECEIPT_PARTS) != 0};
+    return true;
+}
+
+/* The rest of the input: at least one receipt. */
+static struct bytes read_receipts(struct reader *r)
+{
+    const struct bytes in = read_bytes(r, reader_left(r));
+    struct reader each = reader_of(in);
+    struct leaderless_receipt receipt;
+    size_t count = 0;
+    while (leaderless_receipt_next(&each, &receipt)) {
+        count++;
+    }
+    r->failed = r->failed || each.failed || count == 0;
+    return in;
 }
 
 /* 0 or 1: one message has one form. */
@@ -185,9 +241,10 @@ static struct bytes read_record(struct reader *r, bool may_be_head)
 static struct origin_operation read_operation(struct reader *r)
 {
     const struct bytes payload = read_sized(r);
-    struct leaderless_record record = {.is_head = true};
+    struct leaderless_record record;
     if (r->failed || leaderless_record_decode(payload, &record) != Q_OK || record.is_head) {
         r->failed = true;
+        return (struct origin_operation){0, payload};
     }
     return (struct origin_operation){record.version.dot.hlc, payload};
 }
@@ -314,6 +371,7 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
         message->next = read_u64(r);
         read_vector(r, &message->applied);
         return;
+    case LEADERLESS_MSG_APPLIED: message->receipts = read_receipts(r); return;
     }
     Q_CHECK(false);
 }
@@ -338,11 +396,13 @@ int leaderless_message_decode(struct bytes in,
                               size_t operations_max)
 {
     struct reader r = reader_of(in);
-    const unsigned kind = read_u8(&r);
-    if (kind < LEADERLESS_MSG_STRETCH || kind > LEADERLESS_MSG_COMPARED) {
+    const unsigned kind_byte = read_u8(&r);
+    const bool asks = kind_byte == KIND_STRETCH_ASKS;
+    const unsigned kind = asks ? LEADERLESS_MSG_STRETCH : kind_byte;
+    if (kind < LEADERLESS_MSG_STRETCH || kind > LEADERLESS_MSG_APPLIED) {
         return Q_EPROTO;
     }
-    struct leaderless_message message = {.kind = (enum leaderless_message_kind)kind};
+    struct leaderless_message message = {.kind = (enum leaderless_message_kind)kind, .asks = asks};
     message.map_version = read_u64(&r);
     if (message.kind == LEADERLESS_MSG_STRETCH) {
         const int err = read_stretch(&r, &message.stretch, out_operations, operations_max);

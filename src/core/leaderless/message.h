@@ -12,9 +12,10 @@
 #include "core/leaderless/stream.h"
 
 enum leaderless_message_kind {
-    LEADERLESS_MSG_STRETCH = 1, /* Operations of an origin, or a beat. */
-    LEADERLESS_MSG_REPORT = 2,  /* V of the sender; `asks`: it wants what it lacks, of everybody. */
-    LEADERLESS_MSG_STABLE = 3,  /* Of a node, about all its shards: `low`, and its stable time. */
+    /* Operations of an origin, or a beat. `asks`: the sender is the origin, and wants APPLIED. */
+    LEADERLESS_MSG_STRETCH = 1,
+    LEADERLESS_MSG_REPORT = 2, /* V of the sender; `asks`: it wants what it lacks, of everybody. */
+    LEADERLESS_MSG_STABLE = 3, /* Of a node, about all its shards: `low`, and its stable time. */
     /* Is the write `dot` to `key` in your state? With a record: if not, take that first, durably.
      */
     LEADERLESS_MSG_CONFIRM = 4,
@@ -32,8 +33,18 @@ enum leaderless_message_kind {
      * `asks`: yours are not what a majority has. COMPARED: `is_done`, they are the same; else these
      * are mine, up to `next`. */
     LEADERLESS_MSG_COMPARE = 11,
-    LEADERLESS_MSG_COMPARED = 12
+    LEADERLESS_MSG_COMPARED = 12,
+    /* From cluster version 2 on. These writes of the receiver are durable in the sender's state. */
+    LEADERLESS_MSG_APPLIED = 13
 };
+
+/* What an APPLIED says of one write: the same as a CONFIRMED. */
+struct leaderless_receipt {
+    hlc_time time;     /* Of the write. */
+    struct dot newest; /* Of its key there, if that is later than the write; otherwise zero. */
+    bool has_parts;
+};
+#define LEADERLESS_RECEIPT_SIZE_MAX 21
 
 struct leaderless_message {
     enum leaderless_message_kind kind;
@@ -42,7 +53,7 @@ struct leaderless_message {
                        * of its process; answers repeat it. */
     uint32_t number;  /* ASK, ANSWER: of the question in its round. FETCH, COMPARE: any, and the
                        * answer repeats it. */
-    bool asks;        /* REPORT; ASK: the value is wanted; COMPARE. */
+    bool asks;        /* STRETCH; REPORT; ASK: the value is wanted; COMPARE. */
     /* REPORT: it writes nothing here any more, and all it wrote is in V. STATE: nobody does, and
      * `applied` covers all that was written. */
     bool is_done;
@@ -62,15 +73,19 @@ struct leaderless_message {
     struct dot newest;
     hlc_time written; /* REPORT: the newest operation of the receiver that the sender has seen. */
     struct bytes key;
-    struct bytes record; /* Empty = none. Decoded messages have valid ones only. */
+    struct bytes record;   /* Empty = none. Decoded messages have valid ones only. */
+    struct bytes receipts; /* APPLIED: one or more. */
 };
 
-/* Without key, record and operations. */
+/* Without key, record, receipts and operations. */
 #define LEADERLESS_MESSAGE_HEAD_MAX (80 + 12 * VECTOR_MAX)
 void leaderless_message_encode(const struct leaderless_message *message, struct writer *w);
 /* The operations of a STRETCH, or records of a STATE or COMPARED, follow in order: size 4 | record.
  */
 void leaderless_operation_encode(const struct origin_operation *operation, struct writer *w);
+void leaderless_receipt_encode(const struct leaderless_receipt *receipt, struct writer *w);
+/* Reads the next receipt. False at the end; also when it is malformed, and then `r` has failed. */
+bool leaderless_receipt_next(struct reader *r, struct leaderless_receipt *out_receipt);
 
 /* Q_OK; Q_EPROTO when malformed (unknown kind, bytes missing or left over, a stretch that is not
  * valid or has operations of another origin); Q_ETOOBIG when there are more operations. */

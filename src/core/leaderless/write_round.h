@@ -5,7 +5,8 @@
  * The node that was asked, a replica of the shard, stamps the write, logs it and streams it like
  * any other. A level only says whom to wait for. Replicas are asked to confirm: "is your V beyond
  * this dot, and what does the key hold now?" That can be asked again at any time, so no
- * acknowledgement can be lost; and it is answered by what is durable there.
+ * acknowledgement can be lost; and it is answered by what is durable there. The first answer
+ * usually comes unasked, as a receipt (message.h).
  *
  *     begin ──> Q_EUNAVAILABLE: too few replicas are live, nothing was written
  *       │

@@ -509,23 +509,6 @@ static void show_life(struct node *node)
     }
 }
 
-/* Streams that no write waits for leave once in linger_ms, so that the others sync seldom. */
-static void push_news(struct node *node)
-{
-    if (list_is_empty(&node->copies->news) || node->now_ms < node->copies->push_at_ms) {
-        return;
-    }
-    node->copies->push_at_ms = node->now_ms + node->options.linger_ms;
-    struct list *link = list_first(&node->copies->news);
-    while (link != NULL) {
-        list_remove(link);
-        struct copy *copy = LIST_ITEM(link, struct copy, news_link);
-        copy_push(copy);
-        copy_feed_wake(copy);
-        link = list_first(&node->copies->news);
-    }
-}
-
 /* Successors go on by themselves: a page after the other, and not all of them in one turn. */
 static void fill(struct node *node)
 {
@@ -571,7 +554,7 @@ void copies_turn(struct node *node)
         fill(node);
     }
     scrubs_turn(node);
-    push_news(node);
+    copies_push(node);
     rounds_turn(node);
     copies_flush(node);
 }
@@ -593,9 +576,8 @@ uint64_t copies_deadline(const struct node *node)
     uint64_t at_ms = rounds_deadline(node);
     at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
     at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
-    if (!list_is_empty(&copies->news) && copies->push_at_ms < at_ms) {
-        at_ms = copies->push_at_ms > node->now_ms ? copies->push_at_ms : node->now_ms;
-    }
+    const uint64_t push_ms = copies_push_deadline(node);
+    at_ms = push_ms < at_ms ? push_ms : at_ms;
     const uint64_t clean_at_ms = copies->clean_at_ms - (uint64_t)copies->time_ahead_ms;
     if (copies_pace_ms(node) > 0) {
         at_ms = copies->beat_at_ms < at_ms ? copies->beat_at_ms : at_ms;

@@ -46,6 +46,7 @@ struct filling;
 struct merging;
 struct pieces;
 struct hints;
+struct write_round;
 
 /* The stream of the log that holds the node's clock. */
 #define GROUP_CLOCK ((group_id)UINT32_MAX)
@@ -92,6 +93,9 @@ struct copy {
     size_t asked_count;
     node_id asked[REPLICAS_MAX]; /* Those who have given it. */
     struct list news_link;       /* In copies->news: peers may lack something. */
+    hlc_time awaited;            /* The newest own write that waits for receipts. */
+    /* The highest level of the durable writes that wait for the stream to leave; else ONE. */
+    enum leaderless_level urgency;
     /* Of a keyspace that is resharded, its successor, the seal (0 = none), and how far the others
      * had got when they found it sealed (predecessor.h). */
     keyspace_id successor;
@@ -219,19 +223,34 @@ struct buf *copy_send(struct node *node,
 struct buf *copy_send_bytes(struct node *node, node_id to, group_id group, size_t size);
 void copy_append_record(struct buf *out, struct bytes record);
 void copies_flush(struct node *node);
-/* Peers and watchers may lack something: they are sent it in this turn. */
-void copy_touch(struct copy *copy);
-/* Streams to each peer what it lacks. */
-void copy_push(struct copy *copy);
+/* Streams to core.peers[place] what it lacks. */
+void copy_push(struct copy *copy, size_t place);
 void copy_report(struct copy *copy, node_id to, bool asks);
 /* Tells the time, V and what is stable to whom it concerns. */
 void copies_beat(struct node *node);
 void copies_report(struct node *node);
 
+/* ---- copy_pacing.c ---- */
+
+/* Peers and watchers may lack something: they are sent it within linger_ms. */
+void copy_touch(struct copy *copy);
+/* A durable write waits for that level: the stream leaves in this turn for the peers it needs. */
+void copy_hurry(struct copy *copy, enum leaderless_level level);
+/* A quorum write is acknowledged: the replicas that have not confirmed it are spare. */
+void copies_note_quorum(struct node *node,
+                        const struct holders *holders,
+                        const struct write_round *write);
+bool node_peer_is_spare(const struct node *node, node_id id);
+/* Sends the streams that are due. */
+void copies_push(struct node *node);
+uint64_t copies_push_deadline(const struct node *node);
+
 /* ---- copy_answers.c ---- */
 
 /* An entry that somebody waits for is in the state. */
 void copy_answer_entry(struct copy *copy, const struct copy_entry *entry);
+/* Entries [first, last] are in the state: sends `origin` the receipts that it has asked for. */
+void copy_send_receipts(struct copy *copy, node_id origin, raft_index first, raft_index last);
 /* "Is that write in your state?" */
 void copy_asked_to_confirm(struct copy *copy, node_id from, const struct leaderless_message *);
 /* Answers those of these questions whose write has come. */

@@ -18,6 +18,8 @@
 #define HELD_MS  1000
 /* So many of the newest entries are searched for a repair that is sent again. */
 #define REPEAT_SEARCH_MAX 256
+/* Of the receipts in one message. */
+#define RECEIPTS_SIZE_MAX 2048
 
 struct held {
     struct list link;
@@ -186,6 +188,59 @@ static void confirm_by_state(
     stored_release(&copy->machine, &stored);
 }
 
+/* A plain key is told as it was when the write was applied. That is after the write began, so it
+ * shows every write that was acknowledged before. False when the key cannot be read. */
+static bool make_receipt(struct copy *copy,
+                         const struct copy_entry *entry,
+                         struct leaderless_receipt *out_receipt)
+{
+    struct dot newest = entry->newest;
+    bool has_parts = false;
+    if (entry->was_merged) {
+        struct leaderless_record record;
+        struct stored_version stored;
+        int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
+        Q_CHECK(err == Q_OK);
+        err = stored_read(&copy->machine, record.key, &stored);
+        if (err != Q_OK) {
+            node_judge_read(copy->node, err);
+            return false;
+        }
+        newest = merging_newest(copy, &stored.record);
+        has_parts = merging_record_has_parts(&stored.record);
+        stored_release(&copy->machine, &stored);
+    }
+    const bool has_lost = dot_compare(newest, entry->dot) > 0;
+    *out_receipt =
+        (struct leaderless_receipt){entry->dot.hlc, has_lost ? newest : (struct dot){0}, has_parts};
+    return true;
+}
+
+void copy_send_receipts(struct copy *copy, node_id origin, raft_index first, raft_index last)
+{
+    uint8_t bytes[RECEIPTS_SIZE_MAX];
+    struct leaderless_message message = {.kind = LEADERLESS_MSG_APPLIED,
+                                         .map_version = copy->node->view.map->version};
+    raft_index next = first;
+    while (next <= last) {
+        struct writer w = writer_of(bytes, sizeof bytes);
+        while (next <= last && writer_size(&w) + LEADERLESS_RECEIPT_SIZE_MAX <= sizeof bytes) {
+            const struct copy_entry *entry = copy_entry_at(copy, next++);
+            struct leaderless_receipt receipt;
+            if (entry->kind == COPY_WRITE && entry->answer_to.node == origin &&
+                make_receipt(copy, entry, &receipt)) {
+                leaderless_receipt_encode(&receipt, &w);
+                message.dot = entry->dot; /* Names the message, should it go in pieces. */
+            }
+        }
+        Q_CHECK(!w.failed);
+        message.receipts = bytes_of(bytes, writer_size(&w));
+        if (message.receipts.size > 0) {
+            (void)copy_send(copy->node, origin, copy->group, &message, 0);
+        }
+    }
+}
+
 static void hold(struct copy *copy, node_id from, const struct leaderless_message *question)
 {
     if (copy->held_count == HELD_MAX) {
@@ -256,7 +311,9 @@ void copy_answer_entry(struct copy *copy, const struct copy_entry *entry)
         return;
     }
     if (entry->kind == COPY_WRITE) {
-        rounds_written(copy->node, entry);
+        if (answer_to->node == copy->node->self) {
+            rounds_written(copy->node, entry);
+        }
         return;
     }
     if (answer_to->number == COPY_RETURN_HINTS) {

@@ -18,7 +18,7 @@ static inline bool copy_entry_is_known(unsigned kind)
     return kind >= COPY_WRITE && kind <= COPY_RESTORE;
 }
 
-/* Who waits for an entry. */
+/* Who waits for an entry. Of a peer's COPY_WRITE only `node` is set: its origin wants a receipt. */
 struct copy_return {
     node_id node;     /* NODE_NONE = nobody. */
     uint64_t request; /* Its name for what it asked. */
@@ -34,6 +34,7 @@ struct copy_entry {
     /* What the key was when it was applied. */
     struct dot newest;
     bool has_replaced; /* A value that was there. */
+    bool was_merged;   /* With the value that was there: the key may have parts. */
 };
 
 struct copy_state;

@@ -220,6 +220,7 @@ static void merge(struct copy *copy,
         merging_store(copy, before, news);
     }
     entry->has_replaced = !version_is_gone(&before->version, copy->node->copies->clock.hlc.last);
+    entry->was_merged = true;
     entry->newest = merging_newest(copy, news);
     if (version_exists(&before->version)) {
         const struct dot newest = merging_newest(copy, before);
@@ -387,6 +388,7 @@ static void tell_of(struct copy *copy, raft_index first, raft_index last)
         copy_answer_entry(copy, &entry);
     }
     for (size_t i = 0; i < count; i++) {
+        copy_send_receipts(copy, origins[i], first, last);
         copy_report(copy, origins[i], false);
     }
     copy_answer_held(copy);

@@ -96,7 +96,8 @@ struct buf *copy_send(struct node *node,
                       const struct leaderless_message *message,
                       size_t tail_size)
 {
-    const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size;
+    const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
+                        message->receipts.size;
     struct buf *out =
         pieces_are_needed(node, most + tail_size)
             ? pieces_begin(node, to, PEER_LEADERLESS, name_of(message->kind, group, message),
@@ -174,6 +175,8 @@ static void send_stretch(struct copy *copy, node_id to, const struct stretch *st
     struct leaderless_message message = message_of(copy->node, LEADERLESS_MSG_STRETCH);
     size_t size = 0;
     message.stretch = *stretch;
+    message.asks =
+        stretch->origin == copy->node->self && stretch->count > 0 && copy->awaited > stretch->prev;
     for (size_t i = 0; i < stretch->count; i++) {
         size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
     }
@@ -199,28 +202,19 @@ static void say_gone(struct copy *copy, node_id to)
     (void)copy_send(copy->node, to, copy->group, &message, 0);
 }
 
-void copy_push(struct copy *copy)
+void copy_push(struct copy *copy, size_t place)
 {
-    for (size_t i = 0; i < copy->core.peer_count; i++) {
-        const node_id to = copy->core.peers[i].node;
-        const struct peer *peer = node_peer(copy->node, to);
-        struct stretch stretch;
-        enum stream_found found = STREAM_NOTHING;
-        while (peer != NULL && peer->connected &&
-               (found = leaderless_push(&copy->core, i, copy->node->now_ms, STRETCH_SIZE,
-                                        &stretch)) == STREAM_STRETCH) {
-            send_stretch(copy, to, &stretch);
-        }
-        if (found == STREAM_GONE) {
-            say_gone(copy, to);
-        }
+    const node_id to = copy->core.peers[place].node;
+    const struct peer *peer = node_peer(copy->node, to);
+    struct stretch stretch;
+    enum stream_found found = STREAM_NOTHING;
+    while (peer != NULL && peer->connected &&
+           (found = leaderless_push(&copy->core, place, copy->node->now_ms, STRETCH_SIZE,
+                                    &stretch)) == STREAM_STRETCH) {
+        send_stretch(copy, to, &stretch);
     }
-}
-
-void copy_touch(struct copy *copy)
-{
-    if (list_is_empty(&copy->news_link)) {
-        list_append(&copy->node->copies->news, &copy->news_link);
+    if (found == STREAM_GONE) {
+        say_gone(copy, to);
     }
 }
 
@@ -393,10 +387,13 @@ static bool is_held_back(const struct node *node, node_id from)
 
 static void take_stretch(struct copy *copy,
                          node_id from,
-                         const struct stretch *stretch,
+                         const struct leaderless_message *message,
                          struct origin_operation *operations)
 {
     struct node *node = copy->node;
+    const struct stretch *stretch = &message->stretch;
+    const struct copy_return receipt_to = {
+        .node = message->asks && from == stretch->origin ? from : NODE_NONE};
     const bool has_no_room =
         stretch->count > 0 && (log_is_behind(node) || disk_space_declines(node, copy->group));
     /* A new copy first gets what there is: streams do not say what was deleted before. */
@@ -421,7 +418,7 @@ static void take_stretch(struct copy *copy,
             payload_unref(payload);
         } else {
             copies_saw(node, operations[i].hlc);
-            copy_log(copy, COPY_WRITE, payload, NULL);
+            copy_log(copy, COPY_WRITE, payload, &receipt_to);
         }
     }
     if (taken == LEADERLESS_TAKEN) {
@@ -564,7 +561,7 @@ static void take_for_copy(struct copy *copy,
 {
     struct node *node = copy->node;
     switch (message->kind) {
-    case LEADERLESS_MSG_STRETCH: take_stretch(copy, from, &message->stretch, operations); return;
+    case LEADERLESS_MSG_STRETCH: take_stretch(copy, from, message, operations); return;
     case LEADERLESS_MSG_REPORT: take_report(copy, from, message); return;
     case LEADERLESS_MSG_CONFIRM: copy_asked_to_confirm(copy, from, message); return;
     case LEADERLESS_MSG_ASK: copy_asked(copy, from, message); return;
@@ -584,6 +581,7 @@ static void take_for_copy(struct copy *copy,
         }
         return;
     case LEADERLESS_MSG_CONFIRMED: rounds_confirmed(node, from, message); return;
+    case LEADERLESS_MSG_APPLIED: rounds_applied(node, from, message); return;
     case LEADERLESS_MSG_ANSWER: rounds_answered(node, from, message); return;
     case LEADERLESS_MSG_COMPARE: scrub_asked(copy, from, message); return;
     case LEADERLESS_MSG_COMPARED: scrub_answered(copy, from, message, operations); return;

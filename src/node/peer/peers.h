@@ -55,6 +55,7 @@ struct peer {
     /* Of the leaderless shards that it shares with this node: */
     bool shares_shard;
     bool is_greeted;    /* It was told once since it connected what the copies here have. */
+    bool is_spare;      /* The last quorum write to such a shard was acknowledged without it. */
     bool has_wall;      /* It has said what its time is, ... */
     bool is_wall_set;   /* ... and that it goes by the nodes' common time already. */
     bool is_stepping;   /* Its time has stepped to cluster time, and the others are to follow. */

@@ -13,8 +13,9 @@
 enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
 
 struct round {
-    struct list link;    /* In rounds->open. */
-    struct list id_link; /* In rounds->by_number. */
+    struct list link;      /* In rounds->open. */
+    struct list id_link;   /* In rounds->by_number. */
+    struct list time_link; /* In rounds->by_time: the stream asks for receipts of its write. */
     struct node *node;
     struct node_request *request; /* Borrowed. */
     uint64_t number;              /* Its name in messages. */
@@ -26,6 +27,7 @@ struct round {
     uint64_t alone_until_ms;
     bool is_begun;     /* Else it waits for a newer map, or for a time to stamp it with. */
     bool is_going_on;  /* On the stack: what is answered at once is looked at there. */
+    bool is_streamed;  /* Writes: durable under the last stamp, and the stream was hurried. */
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* Of what adds to a value that merges. */
     uint64_t sealed;   /* copy->sealed, when the copy has gone. */
@@ -38,7 +40,8 @@ struct round {
     enum past_stage past_stage;
     struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
     struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
-    /* Last: they are large, and not initialised before they have begun. */
+    /* Last: they are large, and not initialised before they have begun. A write has no room for
+     * `read`. */
     union {
         struct read_round read;
         struct past_round past;
@@ -69,6 +72,8 @@ bool round_find_gap(const struct round *round, const struct copy *copy, struct c
 
 /* With its arguments, which are in node->args until the next request is decoded. */
 struct request round_request(const struct round *round);
+/* The write has a new stamp: receipts find the round by that. */
+void round_await_receipts(struct round *round);
 /* The copy that coordinates, which may have gone meanwhile. */
 struct copy *round_copy(const struct round *round);
 /* This node is none of the shard's replicas any more: another one is asked, unless something was

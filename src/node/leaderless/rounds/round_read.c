@@ -200,11 +200,26 @@ static enum read_outcome judge(struct round *round, const struct holders *holder
     return outcome;
 }
 
+/* The replicas in the order in which they are asked. Spare ones come last: they lack the latest
+ * writes of this node, which the read would have to write back. */
+static struct holders holders_to_ask(const struct round *round)
+{
+    struct holders holders = copy_holders(round->node, round->request->group);
+    size_t next = 0;
+    for (size_t i = 0; i < holders.count && round->level == LEADERLESS_QUORUM; i++) {
+        const struct holder holder = holders.members[i];
+        if (!node_peer_is_spare(round->node, holder.node)) {
+            holders.members[i] = holders.members[next];
+            holders.members[next++] = holder;
+        }
+    }
+    return holders;
+}
+
 bool round_go_on_reading(struct round *round)
 {
-    struct node *node = round->node;
     struct copy *copy = round_copy(round);
-    const struct holders holders = copy_holders(node, round->request->group);
+    const struct holders holders = holders_to_ask(round);
     if (copy == NULL) {
         return false;
     }

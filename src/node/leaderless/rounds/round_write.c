@@ -114,6 +114,11 @@ static enum written write_once(struct round *round, struct copy *copy)
     copy_log(copy, COPY_WRITE, payload, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, node->self});
     round->write.is_blind = round->past_stage == PAST_UNASKED;
+    round->is_streamed = false;
+    if (round->level >= LEADERLESS_QUORUM && node_has_version(node, CLUSTER_VERSION_2)) {
+        copy->awaited = time;
+        round_await_receipts(round);
+    }
     return WRITTEN;
 }
 
@@ -151,23 +156,33 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
 }
 
 /* Replicas that are yet to become some have nothing of the stream: they are given the write. */
-static void ask_to_confirm(const struct round *round, const struct holders *holders)
+static void ask_to_confirm(const struct round *round, const struct holder *holder)
 {
-    struct leaderless_message message = {
+    const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRM,
         .map_version = round->node->view.map->version,
         .request = round->number,
         .dot = round->write.dot,
         .key = round->key,
+        .record = holder->is_now ? bytes_of(NULL, 0) : payload_bytes(round->record),
     };
+    (void)copy_send(round->node, holder->node, round->request->group, &message, 0);
+}
+
+/* The first time, replicas in force send receipts unasked, if the stream asks for them. Later the
+ * stream or a receipt may have been lost, so every replica that is missing is asked. */
+static void call_on_peers(struct round *round, struct copy *copy, const struct holders *holders)
+{
+    const bool expects_receipts = !round->is_streamed && !list_is_empty(&round->time_link);
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
-        if (holder->node == round->node->self || write_round_has(&round->write, holder->node)) {
-            continue;
+        if (!(expects_receipts && holder->is_now) && holder->node != round->node->self &&
+            !write_round_has(&round->write, holder->node)) {
+            ask_to_confirm(round, holder);
         }
-        message.record = holder->is_now ? bytes_of(NULL, 0) : payload_bytes(round->record);
-        (void)copy_send(round->node, holder->node, round->request->group, &message, 0);
     }
+    copy_hurry(copy, expects_receipts ? round->level : LEADERLESS_ALL);
+    round->is_streamed = true;
 }
 
 void round_end_write(struct round *round)
@@ -205,7 +220,12 @@ bool round_go_on_writing(struct round *round)
         return is_over;
     }
     switch (write_round_judge(&round->write, &holders, node->now_ms)) {
-    case WRITE_DONE: round_end_write(round); return true;
+    case WRITE_DONE:
+        if (round->level == LEADERLESS_QUORUM) {
+            copies_note_quorum(node, &holders, &round->write);
+        }
+        round_end_write(round);
+        return true;
     case WRITE_UNKNOWN:
         Q_MARK(LEADERLESS_WRITE_UNKNOWN);
         request_fail(node, round->request, "OUTCOMEUNKNOWN",
@@ -226,8 +246,7 @@ bool round_go_on_writing(struct round *round)
         /* Nobody else can have it before it is durable here. */
         if (write_round_has(&round->write, node->self) &&
             write_round_is_due(&round->write, node->now_ms)) {
-            ask_to_confirm(round, &holders);
-            node->copies->push_at_ms = 0; /* The stream that has it must not linger. */
+            call_on_peers(round, copy, &holders);
         }
         return false;
     case WRITE_NEEDS_MAP: return false;

@@ -16,7 +16,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define BUCKETS 1024
+#define BUCKET_BITS 10
+#define BUCKETS     (1 << BUCKET_BITS)
 /* Rounds that nothing happens to are looked at so often: half of the time after which a question is
  * asked again. */
 #define LOOK_MS (READ_ROUND_RETRY_MS / 2)
@@ -24,6 +25,7 @@
 struct rounds {
     struct list open;
     struct list by_number[BUCKETS];
+    struct list by_time[BUCKETS]; /* Of their stamps, which a node never repeats. */
     uint64_t last_number;
     uint64_t look_at_ms;
 };
@@ -34,6 +36,7 @@ void rounds_init(struct node *node)
     list_init(&rounds->open);
     for (size_t i = 0; i < BUCKETS; i++) {
         list_init(&rounds->by_number[i]);
+        list_init(&rounds->by_time[i]);
     }
     rounds->look_at_ms = UINT64_MAX;
     node->copies->rounds = rounds;
@@ -57,6 +60,7 @@ void round_drop(struct node_request *request)
     round_scan_free(round);
     list_remove(&round->link);
     list_remove(&round->id_link);
+    list_remove(&round->time_link);
     payload_unref(round->record);
     for (size_t i = 0; i < REPLICAS_MAX; i++) {
         payload_unref(round->answers[i]);
@@ -175,8 +179,10 @@ static struct round *round_new(struct node *node, struct node_request *request)
     struct request decoded;
     const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
     Q_CHECK(err == Q_OK && (decoded.arg_count > 0 || decoded.op == OP_SCAN));
-    struct round *round = heap_alloc_raw(sizeof *round);
+    const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
+    struct round *round = heap_alloc_raw(op_writes(decoded.op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
+    list_init(&round->time_link);
     round->node = node;
     round->request = request;
     round->number = ++rounds->last_number;
@@ -432,6 +438,50 @@ void rounds_confirmed(struct node *node, node_id from, const struct leaderless_m
                                           .newest = message->newest,
                                           .has_parts = message->has_parts};
     confirmed(node, message->request, &confirm);
+}
+
+static struct list *bucket_of_time(const struct node *node, hlc_time time)
+{
+    /* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
+    return &node->copies->rounds
+                ->by_time[time * UINT64_C(0x9e3779b97f4a7c15) >> (64 - BUCKET_BITS)];
+}
+
+void round_await_receipts(struct round *round)
+{
+    list_remove(&round->time_link);
+    list_append(bucket_of_time(round->node, round->write.dot.hlc), &round->time_link);
+}
+
+static struct round *find_by_time(const struct node *node, hlc_time time)
+{
+    struct list *bucket = bucket_of_time(node, time);
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct round *round = LIST_ITEM(link, struct round, time_link);
+        if (round->write.dot.hlc == time) {
+            return round;
+        }
+    }
+    return NULL;
+}
+
+void rounds_applied(struct node *node, node_id from, const struct leaderless_message *message)
+{
+    struct reader r = reader_of(message->receipts);
+    struct leaderless_receipt receipt;
+    while (leaderless_receipt_next(&r, &receipt)) {
+        struct round *round = find_by_time(node, receipt.time);
+        if (round == NULL) {
+            continue;
+        }
+        const struct write_confirm confirm = {.node = from,
+                                              .map_version = message->map_version,
+                                              .dot = {receipt.time, node->self},
+                                              .newest = receipt.newest,
+                                              .has_parts = receipt.has_parts};
+        write_round_confirmed(&round->write, &confirm);
+        go_on(round);
+    }
 }
 
 /* What is to be returned is not given up for what the key has become since. */

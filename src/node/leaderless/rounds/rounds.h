@@ -32,6 +32,8 @@ void rounds_written(struct node *node, const struct copy_entry *entry);
 /* CONFIRMED and ANSWER, from others or from this node. */
 void rounds_confirmed(struct node *node, node_id from, const struct leaderless_message *message);
 void rounds_answered(struct node *node, node_id from, const struct leaderless_message *message);
+/* APPLIED: a peer's receipts for writes of this node. */
+void rounds_applied(struct node *node, node_id from, const struct leaderless_message *message);
 
 /* Goes on with those that wait for time, for a map, or for an answer that does not come. */
 void rounds_turn(struct node *node);

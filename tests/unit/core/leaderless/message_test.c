@@ -21,6 +21,13 @@ static struct bytes record_at(hlc_time hlc, origin_id origin, uint8_t out[64])
     return bytes_of(out, writer_size(&w));
 }
 
+static struct bytes one_receipt(uint8_t out[64])
+{
+    struct writer w = writer_of(out, 64);
+    leaderless_receipt_encode(&(struct leaderless_receipt){11, {12, 3}, true}, &w);
+    return bytes_of(out, writer_size(&w));
+}
+
 /* Everything that a kind may carry; `record` is a buffer for it. */
 static struct leaderless_message message_of(enum leaderless_message_kind kind, uint8_t record[64])
 {
@@ -88,6 +95,7 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
         message.applied = applied;
         message.record_count = OPERATIONS;
         break;
+    case LEADERLESS_MSG_APPLIED: message.receipts = one_receipt(record); break;
     }
     return message;
 }
@@ -118,7 +126,7 @@ static int decode(const struct sample *sample, size_t size, struct leaderless_me
 
 TEST(every_message_survives_its_bytes_and_no_part_of_it_does)
 {
-    for (int kind = LEADERLESS_MSG_STRETCH; kind <= LEADERLESS_MSG_COMPARED; kind++) {
+    for (int kind = LEADERLESS_MSG_STRETCH; kind <= LEADERLESS_MSG_APPLIED; kind++) {
         uint8_t record[64];
         const struct leaderless_message message =
             message_of((enum leaderless_message_kind)kind, record);
@@ -177,6 +185,70 @@ TEST(operations_of_a_stretch_are_whole_records)
     EXPECT(decode(&sample, writer_size(&w), &back) == Q_EPROTO);
 }
 
+TEST(a_stretch_that_asks_for_receipts_has_a_kind_byte_of_its_own)
+{
+    uint8_t record[64];
+    struct leaderless_message message = message_of(LEADERLESS_MSG_STRETCH, record);
+    for (int asks = 0; asks <= 1; asks++) {
+        message.asks = asks == 1;
+        const struct sample sample = encode(&message, 4);
+        struct leaderless_message back;
+        EXPECT(sample.bytes[0] == (message.asks ? 14 : 1));
+        REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
+        EXPECT(back.kind == LEADERLESS_MSG_STRETCH && back.asks == message.asks);
+        EXPECT(back.stretch.count == OPERATIONS);
+    }
+}
+
+TEST(random_receipts_are_read_back_in_order)
+{
+    struct prng prng;
+    prng_init(&prng, 7);
+    for (int round = 0; round < 500; round++) {
+        struct leaderless_receipt receipts[40];
+        uint8_t bytes[40 * LEADERLESS_RECEIPT_SIZE_MAX];
+        struct writer w = writer_of(bytes, sizeof bytes);
+        const size_t count = prng_between(&prng, 1, 40);
+        for (size_t i = 0; i < count; i++) {
+            const hlc_time time = prng_between(&prng, 1, UINT64_C(1) << 62);
+            const struct dot newest = {time + prng_below(&prng, 3), (origin_id)prng_next(&prng)};
+            receipts[i] = (struct leaderless_receipt){time, {0}, prng_below(&prng, 2) == 0};
+            receipts[i].newest = prng_below(&prng, 2) == 0 ? newest : receipts[i].newest;
+            leaderless_receipt_encode(&receipts[i], &w);
+        }
+        const struct leaderless_message message = {.kind = LEADERLESS_MSG_APPLIED,
+                                                   .receipts = bytes_of(bytes, writer_size(&w))};
+        const struct sample sample = encode(&message, 0);
+        struct leaderless_message back;
+        EXPECT(decode(&sample, sample.size - 1, &back) == Q_EPROTO);
+        REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
+        struct reader r = reader_of(back.receipts);
+        struct leaderless_receipt read;
+        for (size_t i = 0; i < count; i++) {
+            REQUIRE(leaderless_receipt_next(&r, &read));
+            EXPECT(read.time == receipts[i].time && read.has_parts == receipts[i].has_parts);
+            EXPECT(dot_compare(read.newest, receipts[i].newest) == 0);
+        }
+        EXPECT(!leaderless_receipt_next(&r, &read) && !r.failed);
+    }
+}
+
+TEST(a_receipt_has_a_time_known_flags_and_no_older_version)
+{
+    uint8_t record[64];
+    const struct leaderless_message message = message_of(LEADERLESS_MSG_APPLIED, record);
+    const struct {
+        size_t at;
+        uint8_t value;
+    } damages[] = {{9, 0}, {17, 7}, {22, 10}};
+    for (size_t i = 0; i < sizeof damages / sizeof damages[0]; i++) {
+        struct sample sample = encode(&message, 0);
+        struct leaderless_message back;
+        sample.bytes[damages[i].at] = damages[i].value;
+        EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
+    }
+}
+
 TEST(what_is_yes_or_no_is_nothing_else)
 {
     const struct leaderless_message message = {.kind = LEADERLESS_MSG_REPORT};
@@ -193,7 +265,7 @@ TEST(an_unknown_kind_is_refused)
     struct sample sample = {.size = 64};
     struct leaderless_message back;
     EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
-    sample.bytes[0] = LEADERLESS_MSG_COMPARED + 1;
+    sample.bytes[0] = 15;
     EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
 }
 
@@ -221,8 +293,9 @@ TEST(random_changes_of_bytes_do_no_harm)
     prng_init(&prng, 5);
     for (int i = 0; i < 30000; i++) {
         uint8_t record[64];
+        const uint64_t kind = prng_between(&prng, LEADERLESS_MSG_STRETCH, LEADERLESS_MSG_APPLIED);
         const struct leaderless_message message =
-            message_of((enum leaderless_message_kind)prng_between(&prng, 1, 10), record);
+            message_of((enum leaderless_message_kind)kind, record);
         struct sample sample = encode(&message, 4);
         for (uint64_t changes = prng_between(&prng, 1, 4); changes > 0; changes--) {
             sample.bytes[prng_below(&prng, sample.size)] = (uint8_t)prng_next(&prng);
@@ -237,6 +310,9 @@ TEST(random_changes_of_bytes_do_no_harm)
 TEST_MAIN(CASE(every_message_survives_its_bytes_and_no_part_of_it_does),
           CASE(a_stretch_has_operations_of_its_origin_in_their_order),
           CASE(operations_of_a_stretch_are_whole_records),
+          CASE(a_stretch_that_asks_for_receipts_has_a_kind_byte_of_its_own),
+          CASE(random_receipts_are_read_back_in_order),
+          CASE(a_receipt_has_a_time_known_flags_and_no_older_version),
           CASE(what_is_yes_or_no_is_nothing_else),
           CASE(an_unknown_kind_is_refused),
           CASE(a_vector_has_so_many_origins_and_each_once),
