@@ -355,6 +355,9 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
         out->table_memory = (uint32_t)draw_log_uniform(&prng, 16384, 262144);
         out->background_rate = (uint32_t)draw_log_uniform(&prng, 16 << 20, 128 << 20);
     }
+    if (prng_chance(&prng, 1, 4)) {
+        out->cold_read_ppm = (uint32_t)draw_log_uniform(&prng, 50000, 600000);
+    }
 }
 
 /* A memory budget, so small that recovery compacts the log while it reads it. */

@@ -41,7 +41,8 @@ enum event_kind {
     EVENT_PIPELINER,         /* Pipeliner `a` goes on. */
     EVENT_PIPELINER_REQUEST, /* To node: bytes of pipeliner `a` on connection `b`. */
     EVENT_ACTOR,             /* Actor `a` goes on. */
-    EVENT_ACTOR_REQUEST      /* To node: bytes of actor `a` on connection `b`. */
+    EVENT_ACTOR_REQUEST,     /* To node: bytes of actor `a` on connection `b`. */
+    EVENT_FETCH              /* To node: one of its reads from the disk ends. */
 };
 
 struct event {

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "node/leaderless/pieces.h"
 #include "sim/audit/health.h"
+#include "sim/world/cold_engine.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 
@@ -193,6 +194,7 @@ static bool start_node(struct host *host)
     char error[512] = "";
     host->env.files = disk_files(host->disk);
     host->env.engine = host->engine;
+    cold_engine_attach(host);
     host->is_in_start = true;
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;
@@ -468,6 +470,7 @@ void host_deinit(struct host *host)
     }
     buf_deinit(&host->outgoing);
     damage_deinit(host);
+    cold_engine_free(host);
     sim_engine_free(host->engine);
     disk_free(host->disk);
 }

@@ -7,6 +7,7 @@
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/fault/atlas.h"
+#include "sim/world/cold_engine.h"
 #include "sim/world/draw.h"
 
 #include <stdio.h>
@@ -498,6 +499,7 @@ static void happen(struct world *world, struct event *event)
         }
         break;
     case EVENT_LOG: host_log(host, event); break;
+    case EVENT_FETCH: cold_engine_fetched(host); break;
     case EVENT_PEER: host_peer(host, (node_id)event->a, event->b != 0); break;
     case EVENT_REQUEST: client_request(&world->clients[event->a], event); break;
     case EVENT_START: host_start(host); break;

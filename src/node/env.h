@@ -7,15 +7,39 @@
 #define Q_NODE_ENV_H
 
 #include "base/ids.h"
+#include "base/list.h"
 #include "base/os/buf.h"
 #include "store/engine.h"
 #include "store/file.h"
+
+/* A block to be read into the engine's cache. The node owns it. */
+struct fetch {
+    struct list link; /* For the fetcher, from `start` to node_fetched. */
+    struct engine_miss miss;
+    size_t ahead;    /* Bytes of the following rows that are wanted too. */
+    bool has_failed; /* Set by the fetcher. */
+};
+
+/* Reads the disk away from the node's thread (node/request/fetching.h). */
+struct fetcher {
+    void *context;
+    /* Whether a try may miss now. */
+    bool (*is_slow)(void *context);
+    /* Between these two, reads of the engine may fail with Q_EAGAIN instead of waiting for the
+     * disk; iterators do not outlive them. True when one has: `out_miss` is borrowed until the next
+     * try. */
+    void (*begin_try)(void *context);
+    bool (*end_try)(void *context, struct engine_miss *out_miss);
+    /* Has it done, and calls node_fetched later. */
+    void (*start)(void *context, struct fetch *fetch);
+};
 
 struct env {
     void *context;
     /* The data directory and the storage engine below it. Borrowed by the node. */
     struct files *files;
     struct engine *engine;
+    const struct fetcher *fetcher; /* Borrowed. NULL = reads wait in the node's thread. */
     /* CLOCK_BOOTTIME-like milliseconds; never goes back. */
     uint64_t (*monotonic_ms)(void *context);
     /* Milliseconds since 1970; may jump. Only hybrid logical clocks and request ids look at it. */

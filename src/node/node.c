@@ -27,6 +27,7 @@
 #include "node/replica/liveness.h"
 #include "node/request/attached_reads.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/fetching.h"
 #include "node/request/requests.h"
 
 /* ---- events from below, and who gets them ---- */
@@ -80,6 +81,7 @@ static const struct node_hooks NODE_HOOKS = {
     .clock_changed = schedule_touch_leaders,
     .time_settled = requests_retry_parked,
     .entry_due = attached_reads_serve,
+    .entries_logged = fetching_warm_entries,
     .entry_applied = entry_applied,
     .batch_committed = requests_deliver,
     .state_advanced = state_advanced,

@@ -1,6 +1,7 @@
 /* Metrics of the process, under the names that all exporters use. */
 #include "front/metrics.h"
 #include "node/context/log_memory.h"
+#include "node/request/fetching.h"
 #include "server/allocator.h"
 #include "server/server_private.h"
 
@@ -58,6 +59,9 @@ static void print_table(const struct server *server, struct buf *out)
                    "Rows that were read from the table.", (double)stats.hits);
     metrics_number(out, "quorate_table_misses_total", "counter", "Rows that RocksDB was asked for.",
                    (double)stats.misses);
+    metrics_number(out, "quorate_table_fetches_total", "counter",
+                   "Misses that other threads read from a slow disk.",
+                   (double)node_fetches_total(server->node));
     metrics_number(out, "quorate_table_flushes_total", "counter",
                    "Layers of the table that were flushed.", (double)stats.flushes);
     metrics_number(out, "quorate_table_stalls_total", "counter",

@@ -238,6 +238,7 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                               .hash_seed = hash_seed,
                                               .flusher = flush_thread_init(&server->flush_thread)};
         server->table = table_new(server->rocks, &options);
+        server->fetch_threads = fetch_threads_new(server->loop, server->rocks, &server->node);
     }
     return result;
 }
@@ -265,6 +266,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .context = server,
         .files = server->files,
         .engine = server->table,
+        .fetcher = fetch_threads_fetcher(server->fetch_threads),
         .monotonic_ms = monotonic_ms,
         .wall_ms = wall_ms,
         .peer_begin = server_peer_begin,
@@ -287,6 +289,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
 
 void server_stop_node(struct server *server)
 {
+    fetch_threads_close(server->fetch_threads);
+    server->fetch_threads = NULL;
     node_free(server->node);
     server->node = NULL;
     if (server->table != NULL) {

@@ -13,6 +13,7 @@
 #include "server/data_directory.h"
 #include "server/dev/lab_board.h"
 #include "server/exchange.h"
+#include "server/fetch_threads.h"
 #include "server/flush_thread.h"
 #include "server/log_thread.h"
 #include "server/password_worker.h"
@@ -63,6 +64,7 @@ struct server {
     struct engine *rocks;
     struct engine *table; /* In front of `rocks`: what the node sees. */
     struct flush_thread flush_thread;
+    struct fetch_threads *fetch_threads;
     struct storage_watch storage;
     struct node *node;
     struct env env;

@@ -36,6 +36,13 @@ struct engine_value {
     void *pin;
 };
 
+/* Where a read stopped that was not to wait for the disk. Keys are borrowed. */
+struct engine_miss {
+    struct bytes key;
+    bool is_scan;
+    struct bytes to; /* Of the scan; empty = no end. */
+};
+
 struct engine_ops {
     int (*get)(struct engine *engine, struct bytes key, struct engine_value *out_value);
     void (*value_release)(struct engine_value *value);

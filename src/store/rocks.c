@@ -4,8 +4,11 @@
  * index without its data after a crash, or the other way round.
  */
 #include "base/err.h"
+#include "base/os/buf.h"
 #include "base/os/heap.h"
+#include "store/disk_speed.h"
 #include "store/engine.h"
+#include "store/rocks_fetch.h"
 #include "store/rocks_load.h"
 #include "store/rocks_reclaim.h"
 
@@ -27,7 +30,22 @@
     "if the disk is sound, files below are damaged or missing: leave this node stopped, keep its " \
     "directory, and let the others go on; started on an empty one it comes back as a new member"
 
+#define READ_TIER_ALL       0
+#define READ_TIER_CACHE     1 /* kBlockCacheTier: fails instead of reading a file. */
 #define READ_TIER_PERSISTED 2 /* kPersistedTier: skips memtables when the WAL is off. */
+
+/* A fetch reads ahead by at most this part of the cache. */
+#define AHEAD_PART 16
+
+/* Between rocks_begin_try and rocks_end_try. */
+struct attempt {
+    bool is_on;
+    bool may_miss;
+    bool has_missed;
+    bool is_scan;
+    struct buf key; /* Owned, both: of the first miss. */
+    struct buf to;
+};
 
 struct rocks {
     struct engine engine; /* First, so that a struct engine is a struct rocks. */
@@ -35,10 +53,15 @@ struct rocks {
     rocksdb_t *db;
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read;
+    rocksdb_readoptions_t *read_cached;
     rocksdb_readoptions_t *read_persisted;
     rocksdb_writeoptions_t *write;
     struct rocks_loader *loader; /* Below the table, or NULL. */
     struct reclaimer *reclaimer; /* Likewise. */
+    size_t cache_size;
+    struct disk_speed speed;
+    struct read_timer timer;
+    struct attempt attempt;
     char read_error[ERROR_TEXT_SIZE];
     /* Writes and flushes may come from another thread: their first failure is written once. */
     char write_error[ERROR_TEXT_SIZE];
@@ -55,6 +78,9 @@ struct engine_iterator {
     rocksdb_iterator_t *iterator;
     rocksdb_readoptions_t *read;
     char *to; /* RocksDB borrows the bound. */
+    size_t to_size;
+    struct buf passed; /* Owned: where it began or was last, if it may miss. */
+    bool may_miss;
     bool is_started;
     bool is_done;
 };
@@ -86,6 +112,8 @@ static int take_error(char *text, char out_copy[ERROR_TEXT_SIZE])
         err = Q_ENOSPC;
     } else if (starts_with(text, "Corruption")) {
         err = Q_ECORRUPT;
+    } else if (starts_with(text, "Result incomplete")) {
+        err = Q_EAGAIN; /* Only of READ_TIER_CACHE. */
     } else if (starts_with(text, "Operation failed. Try again")) {
         err = Q_EBUSY; /* A flush that nobody waits for, while writes are stopped. */
     }
@@ -102,6 +130,14 @@ static int take_write_error(struct rocks *rocks, char *text)
         atomic_store(&rocks->has_write_error, true);
     }
     return err;
+}
+
+static rocksdb_readoptions_t *new_read_options(int tier)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_verify_checksums(read, 1); /* The default, on which everything rests. */
+    rocksdb_readoptions_set_read_tier(read, tier);
+    return read;
 }
 
 static int get_with(struct engine *engine,
@@ -126,9 +162,36 @@ static int get_with(struct engine *engine,
     return Q_OK;
 }
 
+static void note_miss(struct attempt *attempt, struct engine_miss miss)
+{
+    if (!attempt->has_missed) {
+        attempt->has_missed = true;
+        attempt->is_scan = miss.is_scan;
+        buf_clear(&attempt->key);
+        buf_append(&attempt->key, miss.key);
+        buf_clear(&attempt->to);
+        buf_append(&attempt->to, miss.to);
+    }
+}
+
 static int rocks_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
-    return get_with(engine, rocks_of(engine)->read, key, out_value);
+    struct rocks *rocks = rocks_of(engine);
+    if (rocks->attempt.may_miss) {
+        const int err = get_with(engine, rocks->read_cached, key, out_value);
+        if (err == Q_EAGAIN) {
+            note_miss(&rocks->attempt, (struct engine_miss){.key = key});
+        }
+        if (err != Q_OK || out_value->bytes.size > 0) {
+            return err;
+        }
+        /* An empty value may also be RocksDB's "the key may exist", for a file that is not open. */
+        engine_value_release(engine, out_value);
+    }
+    read_timer_begin(&rocks->timer);
+    const int err = get_with(engine, rocks->read, key, out_value);
+    read_timer_end(&rocks->timer, &rocks->speed);
+    return err;
 }
 
 /* RocksDB refuses even an empty write with the error that has stopped it. */
@@ -239,51 +302,38 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
 {
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
     iterator->rocks = rocks_of(engine);
-    iterator->read = rocksdb_readoptions_create();
+    iterator->read = new_read_options(READ_TIER_ALL);
     /* A scan of a whole shard must not push the hot blocks out of the cache. */
     rocksdb_readoptions_set_fill_cache(iterator->read, 0);
-    rocksdb_readoptions_set_verify_checksums(iterator->read, 1);
     if (snapshot != NULL) {
         rocksdb_readoptions_set_snapshot(iterator->read, snapshot->snapshot);
     }
     if (to.size > 0) {
         iterator->to = heap_alloc_raw(to.size);
+        iterator->to_size = to.size;
         memcpy(iterator->to, to.data, to.size);
         rocksdb_readoptions_set_iterate_upper_bound(iterator->read, iterator->to, to.size);
+    }
+    iterator->may_miss = iterator->rocks->attempt.may_miss;
+    if (iterator->may_miss) {
+        rocksdb_readoptions_set_read_tier(iterator->read, READ_TIER_CACHE);
+        buf_append(&iterator->passed, from);
     }
     /* RocksDB wants no bound below the start. */
     iterator->is_done = to.size > 0 && bytes_compare(from, to) >= 0;
     iterator->iterator = rocksdb_create_iterator(rocks_of(engine)->db, iterator->read);
     if (!iterator->is_done) {
+        read_timer_begin(&iterator->rocks->timer);
         rocksdb_iter_seek(iterator->iterator, text_of(from), from.size);
+        read_timer_end(&iterator->rocks->timer, &iterator->rocks->speed);
     }
     return iterator;
-}
-
-static bool rocks_iterator_next(struct engine_iterator *iterator)
-{
-    if (iterator->is_done) {
-        return false;
-    }
-    if (iterator->is_started) {
-        rocksdb_iter_next(iterator->iterator);
-    }
-    iterator->is_started = true;
-    iterator->is_done = !rocksdb_iter_valid(iterator->iterator);
-    return !iterator->is_done;
 }
 
 static struct bytes rocks_iterator_key(const struct engine_iterator *iterator)
 {
     size_t size = 0;
     const char *data = rocksdb_iter_key(iterator->iterator, &size);
-    return bytes_of(data, size);
-}
-
-static struct bytes rocks_iterator_value(const struct engine_iterator *iterator)
-{
-    size_t size = 0;
-    const char *data = rocksdb_iter_value(iterator->iterator, &size);
     return bytes_of(data, size);
 }
 
@@ -294,12 +344,55 @@ static int rocks_iterator_error(const struct engine_iterator *iterator)
     return take_error(text, iterator->rocks->read_error);
 }
 
+/* Of an iterator that may miss, after each move. */
+static void note_place(struct engine_iterator *iterator)
+{
+    if (!iterator->is_done) {
+        buf_clear(&iterator->passed);
+        buf_append(&iterator->passed, rocks_iterator_key(iterator));
+    } else if (rocks_iterator_error(iterator) == Q_EAGAIN) {
+        note_miss(&iterator->rocks->attempt,
+                  (struct engine_miss){.key = buf_bytes(&iterator->passed),
+                                       .is_scan = true,
+                                       .to = bytes_of(iterator->to, iterator->to_size)});
+    }
+}
+
+static bool rocks_iterator_next(struct engine_iterator *iterator)
+{
+    if (iterator->is_done) {
+        return false;
+    }
+    struct rocks *rocks = iterator->rocks;
+    if (iterator->is_started && rocks->attempt.is_on && !iterator->may_miss) {
+        read_timer_begin(&rocks->timer);
+        rocksdb_iter_next(iterator->iterator);
+        read_timer_end(&rocks->timer, &rocks->speed);
+    } else if (iterator->is_started) {
+        rocksdb_iter_next(iterator->iterator);
+    }
+    iterator->is_started = true;
+    iterator->is_done = !rocksdb_iter_valid(iterator->iterator);
+    if (iterator->may_miss) {
+        note_place(iterator);
+    }
+    return !iterator->is_done;
+}
+
+static struct bytes rocks_iterator_value(const struct engine_iterator *iterator)
+{
+    size_t size = 0;
+    const char *data = rocksdb_iter_value(iterator->iterator, &size);
+    return bytes_of(data, size);
+}
+
 static void rocks_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
         rocksdb_iter_destroy(iterator->iterator);
         rocksdb_readoptions_destroy(iterator->read);
         heap_free(iterator->to);
+        buf_deinit(&iterator->passed);
         heap_free(iterator);
     }
 }
@@ -324,7 +417,10 @@ static void rocks_close(struct engine *engine)
     rocks_loader_free(rocks->loader);
     rocksdb_writeoptions_destroy(rocks->write);
     rocksdb_readoptions_destroy(rocks->read_persisted);
+    rocksdb_readoptions_destroy(rocks->read_cached);
     rocksdb_readoptions_destroy(rocks->read);
+    buf_deinit(&rocks->attempt.key);
+    buf_deinit(&rocks->attempt.to);
     rocksdb_options_destroy(rocks->options);
     heap_free(rocks);
 }
@@ -403,11 +499,10 @@ static int open_in(const char *directory,
     if (mode.is_urgent != NULL) {
         rocks->loader = rocks_loader_new(directory, rocks->options, mode.is_urgent);
     }
-    rocks->read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_verify_checksums(rocks->read, 1); /* As above. */
-    rocks->read_persisted = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_verify_checksums(rocks->read_persisted, 1);
-    rocksdb_readoptions_set_read_tier(rocks->read_persisted, READ_TIER_PERSISTED);
+    rocks->cache_size = mode.cache_size;
+    rocks->read = new_read_options(READ_TIER_ALL);
+    rocks->read_cached = new_read_options(READ_TIER_CACHE);
+    rocks->read_persisted = new_read_options(READ_TIER_PERSISTED);
     rocks->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(rocks->write, 1);
     char *text = NULL;
@@ -457,6 +552,75 @@ int rocks_open_below_table(const char *directory,
 {
     const struct open_mode mode = {.cache_size = cache_size, .is_urgent = is_urgent};
     return open_in(directory, mode, out_engine, error, error_size);
+}
+
+bool rocks_is_slow(struct engine *engine)
+{
+    return disk_speed_is_slow(&rocks_of(engine)->speed);
+}
+
+void rocks_begin_try(struct engine *engine)
+{
+    struct attempt *attempt = &rocks_of(engine)->attempt;
+    attempt->is_on = true;
+    attempt->may_miss = rocks_is_slow(engine);
+    attempt->has_missed = false;
+}
+
+bool rocks_end_try(struct engine *engine, struct engine_miss *out_miss)
+{
+    struct attempt *attempt = &rocks_of(engine)->attempt;
+    attempt->is_on = false;
+    attempt->may_miss = false;
+    if (attempt->has_missed) {
+        *out_miss = (struct engine_miss){buf_bytes(&attempt->key), attempt->is_scan,
+                                         buf_bytes(&attempt->to)};
+    }
+    return attempt->has_missed;
+}
+
+/* Returns RocksDB's text of an error, or NULL. */
+static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, size_t ahead)
+{
+    rocksdb_readoptions_t *read = new_read_options(READ_TIER_ALL);
+    if (miss->to.size > 0) {
+        rocksdb_readoptions_set_iterate_upper_bound(read, text_of(miss->to), miss->to.size);
+    }
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks->db, read);
+    rocksdb_iter_seek(iterator, text_of(miss->key), miss->key.size);
+    for (size_t size = 0; size < ahead && rocksdb_iter_valid(iterator);) {
+        size_t key_size = 0;
+        size_t value_size = 0;
+        (void)rocksdb_iter_key(iterator, &key_size);
+        (void)rocksdb_iter_value(iterator, &value_size);
+        size += key_size + value_size;
+        rocksdb_iter_next(iterator);
+    }
+    char *text = NULL;
+    rocksdb_iter_get_error(iterator, &text);
+    rocksdb_iter_destroy(iterator);
+    rocksdb_readoptions_destroy(read);
+    return text;
+}
+
+bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t ahead)
+{
+    struct rocks *rocks = rocks_of(engine);
+    struct read_timer timer = {0};
+    char *text = NULL;
+    read_timer_begin(&timer);
+    if (!miss->is_scan) {
+        rocksdb_pinnableslice_destroy(
+            rocksdb_get_pinned(rocks->db, rocks->read, text_of(miss->key), miss->key.size, &text));
+    }
+    if (text == NULL && ahead > 0) {
+        const size_t most = rocks->cache_size / AHEAD_PART + 1;
+        text = fetch_rows(rocks, miss, ahead < most ? ahead : most);
+    }
+    read_timer_end(&timer, &rocks->speed);
+    const bool is_done = text == NULL;
+    rocksdb_free(text);
+    return is_done;
 }
 
 struct rocks_usage rocks_usage(struct engine *engine)

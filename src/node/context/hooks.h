@@ -22,6 +22,8 @@ struct node_hooks {
                       raft_index index,
                       const struct raft_entry *entry,
                       struct buf *replies);
+    /* The entries [first, last] are on their way to the disk; there may be none. */
+    void (*entries_logged)(struct replica *replica, raft_index first, raft_index last);
     /* Its reply starts at `reply_start` in replica_batch_replies; it is not committed yet. */
     void (*entry_applied)(struct replica *replica,
                           raft_index index,

@@ -337,6 +337,7 @@ static void do_save(struct replica *replica, const struct raft_effect *effect)
     const size_t slot = (replica->save_first + replica->save_count) % RAFT_SAVES_MAX;
     replica->saves[slot] = (struct save_ticket){.number = effect->save, .ticket = ticket};
     replica->save_count++;
+    replica->node->hooks->entries_logged(replica, effect->first, effect->last);
 }
 
 /* Bytes of a raft message with its entries. */

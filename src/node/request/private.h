@@ -3,6 +3,7 @@
 #define Q_NODE_REQUEST_PRIVATE_H
 
 #include "node/request/attached_reads.h"
+#include "node/request/fetching.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/requests.h"
 
@@ -17,6 +18,7 @@ struct requests {
     uint64_t last_request_id;
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
+    struct fetching fetching;
     keyspace_id cross_slot; /* See keyspace_note_cross_slot. */
     struct lanes lanes;
     struct attached_reads attached;

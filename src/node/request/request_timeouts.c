@@ -56,6 +56,9 @@ static void expire(struct node *node, struct node_request *request)
         request_refuse(node, request, "TRYAGAIN",
                        "an earlier command of this connection did not end in time; nothing was "
                        "done");
+    } else if (request->state == REQUEST_FETCHING) {
+        request_refuse(node, request, "TRYAGAIN",
+                       "reading from the disk took longer than the request may");
     } else if (request->state == REQUEST_COUNTING) {
         request_refuse(node, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");

@@ -42,12 +42,14 @@ void requests_init(struct node *node)
     lanes_init(node);
     attached_reads_init(node);
     elsewhere_init(node);
+    fetching_init(node);
 }
 
 void requests_deinit(struct node *node)
 {
     lanes_deinit(node);
     attached_reads_deinit(node);
+    fetching_deinit(node);
     scripting_free(node->requests->scripting);
     buf_deinit(&node->requests->spare_reply);
     heap_free(node->requests->forwarded);
@@ -103,7 +105,8 @@ static bool is_own_answer(const struct node_request *request)
 static void read_now(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
-    if (is_turned_away(replica, request) || elsewhere_delays_scan(replica, request)) {
+    if (is_turned_away(replica, request) || elsewhere_delays_scan(replica, request) ||
+        fetching_follows(replica, request)) {
         return;
     }
     if (!is_own_answer(request)) {
@@ -139,12 +142,14 @@ static void read_now(struct replica *replica, struct node_request *request)
     }
     uint64_t due_ms = 0;
     const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
+    fetching_begin_read(node, request);
     const int read_err =
         machine_read_at(&replica->machine, &decoded, request->read_now_ms, &reply, &due_ms);
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     node->requests->read_bytes += buf_size(&reply);
     node->requests->read_ms += node->env->monotonic_ms(node->env->context) - began_ms;
-    if (read_err != Q_OK || !expiring_wait(replica, request, due_ms)) {
+    if (!fetching_end_read(replica, request) &&
+        (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
         request_finish(node, request, buf_bytes(&reply));
     }
     buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
@@ -338,7 +343,9 @@ static void dispatch(struct node *node, struct node_request *request)
         return;
     }
     if (group_is_leaderless(node, request->group)) {
-        node->leaderless->take(node, request);
+        if (!fetching_awaits_key(node, request)) {
+            node->leaderless->take(node, request);
+        }
         return;
     }
     struct replica *replica = node_replica(node, request->group);
@@ -481,6 +488,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     request->attempts = 0;
     request->turned_away = 0;
     request->hops = 0;
+    request->attempt.misses = 0;
     request->group = group;
     request->round = NULL;
     request->version = (struct dot){0};

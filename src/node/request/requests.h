@@ -16,6 +16,7 @@ enum request_state {
     REQUEST_READING,     /* Waits for a ReadIndex round. */
     REQUEST_READY,       /* Read confirmed at `index`; waits for the state to get there. */
     REQUEST_DUE,         /* A read that met a key due by the clock: waits for shard time. */
+    REQUEST_FETCHING,    /* A read that missed the cache: waits for the disk. */
     REQUEST_UNSETTLED,   /* Its keys are on their way to another group. */
     REQUEST_FORWARDED,   /* Sent to `forwarded_to`. */
     REQUEST_RESOLVING,   /* A write in doubt; the leader is asked what became of it. */

@@ -388,10 +388,12 @@ void scripting_read(struct replica *replica,
     struct evaluation evaluation = {
         .sandbox = sandbox_for(node), .machine = &replica->machine, .host = &host};
     uint64_t due_ms = 0;
+    fetching_begin_read(node, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
     note_evaluation(node, &evaluation);
     node->requests->read_bytes += buf_size(&evaluation.reply);
-    if (err != Q_OK || !expiring_wait(replica, request, due_ms)) {
+    if (!fetching_end_read(replica, request) &&
+        (err != Q_OK || !expiring_wait(replica, request, due_ms))) {
         request_finish(node, request, buf_bytes(&evaluation.reply));
     }
     evaluation_deinit(&evaluation);

@@ -1,0 +1,220 @@
+#include "sim/world/cold_engine.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/request/fetching.h"
+#include "sim/world/draw.h"
+#include "sim/world/world.h"
+#include "sim/world/wrapped_engine.h"
+
+#define FETCH_MEAN_US 2000
+/* So much longer takes a fetch now and then, on a disk that is slow or hangs. */
+#define FETCH_SLOW_FACTOR 200
+#define ROWS_BEFORE_MISS  16
+
+struct cold_engine {
+    struct wrapped_engine wrapped;
+    struct fetcher fetcher;
+    struct host *host;
+    struct list fetches;
+    uint64_t rows_left; /* The try misses at the last of them; 0 = it does not. */
+    bool has_missed;
+    bool is_scan;
+    struct buf missed;
+};
+
+struct engine_iterator {
+    struct cold_engine *cold;
+    const struct engine_ops *ops;
+    struct engine_iterator *inner; /* Owned. */
+    bool has_missed;
+};
+
+static struct cold_engine *of(struct engine *engine)
+{
+    return (struct cold_engine *)(void *)engine;
+}
+
+static bool misses(struct cold_engine *cold, struct bytes key, bool is_scan)
+{
+    if (cold->rows_left == 0 || --cold->rows_left > 0) {
+        return false;
+    }
+    cold->has_missed = true;
+    cold->is_scan = is_scan;
+    buf_clear(&cold->missed);
+    buf_append(&cold->missed, key);
+    return true;
+}
+
+/* ---- the engine ---- */
+
+static int cold_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    return misses(of(engine), key, false) ? Q_EAGAIN
+                                          : engine_get(of(engine)->wrapped.inner, key, out_value);
+}
+
+static int cold_get_persisted(struct engine *engine, struct bytes key, struct engine_value *out)
+{
+    struct engine *inner = of(engine)->wrapped.inner;
+    return inner->ops->get_persisted(inner, key, out);
+}
+
+static int cold_write(struct engine *engine,
+                      const struct engine_operation *operations,
+                      size_t count)
+{
+    struct engine *inner = of(engine)->wrapped.inner;
+    return inner->ops->write(inner, operations, count);
+}
+
+static int cold_flush(struct engine *engine, bool wait)
+{
+    struct engine *inner = of(engine)->wrapped.inner;
+    return inner->ops->flush(inner, wait);
+}
+
+static const char *cold_error_text(const struct engine *engine)
+{
+    const struct engine *inner = ((const struct cold_engine *)(const void *)engine)->wrapped.inner;
+    return inner->ops->error_text(inner);
+}
+
+static struct engine_iterator *cold_iterator_new(struct engine *engine,
+                                                 struct engine_snapshot *snapshot,
+                                                 struct bytes from,
+                                                 struct bytes to)
+{
+    struct engine *inner = of(engine)->wrapped.inner;
+    struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
+    iterator->cold = of(engine);
+    iterator->ops = inner->ops;
+    iterator->inner = inner->ops->iterator_new(inner, snapshot, from, to);
+    return iterator;
+}
+
+static bool cold_iterator_next(struct engine_iterator *iterator)
+{
+    iterator->has_missed = iterator->has_missed || misses(iterator->cold, (struct bytes){0}, true);
+    return !iterator->has_missed && iterator->ops->iterator_next(iterator->inner);
+}
+
+static struct bytes cold_iterator_key(const struct engine_iterator *iterator)
+{
+    return iterator->ops->iterator_key(iterator->inner);
+}
+
+static struct bytes cold_iterator_value(const struct engine_iterator *iterator)
+{
+    return iterator->ops->iterator_value(iterator->inner);
+}
+
+static int cold_iterator_error(const struct engine_iterator *iterator)
+{
+    return iterator->has_missed ? Q_EAGAIN : iterator->ops->iterator_error(iterator->inner);
+}
+
+static void cold_iterator_free(struct engine_iterator *iterator)
+{
+    if (iterator != NULL) {
+        iterator->ops->iterator_free(iterator->inner);
+        heap_free(iterator);
+    }
+}
+
+/* ---- the fetcher ---- */
+
+static bool is_slow(void *context)
+{
+    (void)context;
+    return true;
+}
+
+static void begin_try(void *context)
+{
+    struct cold_engine *cold = context;
+    struct world *world = cold->host->world;
+    Q_CHECK(cold->rows_left == 0 && !cold->has_missed);
+    if (draw_ppm(&world->prng, world->options.cold_read_ppm)) {
+        cold->rows_left = draw_log_uniform(&world->prng, 1, ROWS_BEFORE_MISS);
+    }
+}
+
+static bool end_try(void *context, struct engine_miss *out_miss)
+{
+    struct cold_engine *cold = context;
+    const bool has_missed = cold->has_missed;
+    cold->rows_left = 0;
+    cold->has_missed = false;
+    *out_miss = (struct engine_miss){.key = buf_bytes(&cold->missed), .is_scan = cold->is_scan};
+    return has_missed;
+}
+
+static void start(void *context, struct fetch *fetch)
+{
+    struct cold_engine *cold = context;
+    const struct host *host = cold->host;
+    struct world *world = host->world;
+    const bool is_ill = world->now_us < host->slow_until_us || world->now_us < host->hung_until_us;
+    const uint64_t takes_us = draw_exponential(&world->prng, FETCH_MEAN_US) *
+                              (is_ill ? prng_between(&world->prng, 1, FETCH_SLOW_FACTOR) : 1);
+    list_append(&cold->fetches, &fetch->link);
+    events_push(&world->events, (struct event){.at_us = world->now_us + 10 + takes_us,
+                                               .kind = EVENT_FETCH,
+                                               .node = host->id,
+                                               .incarnation = host->incarnation});
+}
+
+void cold_engine_attach(struct host *host)
+{
+    cold_engine_free(host);
+    if (host->world->options.cold_read_ppm == 0) {
+        return;
+    }
+    struct cold_engine *cold = heap_alloc(sizeof *cold);
+    wrapped_engine_init(&cold->wrapped, host->engine);
+    struct engine_ops *ops = &cold->wrapped.ops;
+    ops->get = cold_get;
+    ops->get_persisted = cold_get_persisted;
+    ops->write = cold_write;
+    ops->flush = cold_flush;
+    ops->error_text = cold_error_text;
+    ops->iterator_new = cold_iterator_new;
+    ops->iterator_next = cold_iterator_next;
+    ops->iterator_key = cold_iterator_key;
+    ops->iterator_value = cold_iterator_value;
+    ops->iterator_error = cold_iterator_error;
+    ops->iterator_free = cold_iterator_free;
+    ops->close = NULL; /* The machine's engine outlives the process. */
+    cold->fetcher = (struct fetcher){cold, is_slow, begin_try, end_try, start};
+    cold->host = host;
+    list_init(&cold->fetches);
+    host->env.engine = &cold->wrapped.base;
+    host->env.fetcher = &cold->fetcher;
+}
+
+void cold_engine_free(struct host *host)
+{
+    if (host->env.fetcher != NULL) {
+        struct cold_engine *cold = host->env.fetcher->context;
+        host->env.fetcher = NULL;
+        host->env.engine = host->engine;
+        buf_deinit(&cold->missed);
+        heap_free(cold);
+    }
+}
+
+void cold_engine_fetched(struct host *host)
+{
+    struct cold_engine *cold = host->env.fetcher->context;
+    struct prng *prng = &host->world->prng;
+    Q_CHECK(!list_is_empty(&cold->fetches));
+    struct list *link = prng_chance(prng, 3, 4) ? cold->fetches.next : cold->fetches.previous;
+    list_remove(link);
+    struct fetch *fetch = LIST_ITEM(link, struct fetch, link);
+    fetch->has_failed = prng_chance(prng, 1, 32);
+    node_fetched(host->node, fetch);
+    host_touch(host);
+}

@@ -1,0 +1,158 @@
+#include "server/fetch_threads.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/request/fetching.h"
+#include "store/rocks_fetch.h"
+
+#include <pthread.h>
+
+/* Reads that the disk has at a time. */
+#define THREADS_MAX 16
+
+struct fetch_threads {
+    struct fetcher fetcher;
+    struct engine *rocks;
+    struct node *const *node;
+    uv_async_t wakeup;
+    pthread_t threads[THREADS_MAX];
+    size_t thread_count;
+    size_t fetch_count; /* Started, and not reported yet. */
+    pthread_mutex_t mutex;
+    pthread_cond_t has_work;
+    /* Under the mutex. */
+    struct list waiting;
+    struct list done;
+    bool is_closing;
+};
+
+/* With the mutex, which is let go meanwhile. */
+static void run_first(struct fetch_threads *threads)
+{
+    struct fetch *fetch = LIST_ITEM(threads->waiting.next, struct fetch, link);
+    list_remove(&fetch->link);
+    (void)pthread_mutex_unlock(&threads->mutex);
+    fetch->has_failed = !rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead);
+    (void)pthread_mutex_lock(&threads->mutex);
+    list_append(&threads->done, &fetch->link);
+    (void)uv_async_send(&threads->wakeup);
+}
+
+static void *run(void *context)
+{
+    struct fetch_threads *threads = context;
+    (void)pthread_setname_np(pthread_self(), "fetch"); /* For top and perf. */
+    (void)pthread_mutex_lock(&threads->mutex);
+    while (!threads->is_closing) {
+        if (list_is_empty(&threads->waiting)) {
+            (void)pthread_cond_wait(&threads->has_work, &threads->mutex);
+        } else {
+            run_first(threads);
+        }
+    }
+    (void)pthread_mutex_unlock(&threads->mutex);
+    return NULL;
+}
+
+static struct fetch *take_done(struct fetch_threads *threads)
+{
+    (void)pthread_mutex_lock(&threads->mutex);
+    struct list *link = list_first(&threads->done);
+    if (link != NULL) {
+        list_remove(link);
+    }
+    (void)pthread_mutex_unlock(&threads->mutex);
+    return link != NULL ? LIST_ITEM(link, struct fetch, link) : NULL;
+}
+
+static void report(uv_async_t *wakeup)
+{
+    struct fetch_threads *threads = wakeup->data;
+    for (struct fetch *fetch = take_done(threads); fetch != NULL; fetch = take_done(threads)) {
+        threads->fetch_count--;
+        node_fetched(*threads->node, fetch);
+    }
+}
+
+static bool is_slow(void *context)
+{
+    const struct fetch_threads *threads = context;
+    return rocks_is_slow(threads->rocks);
+}
+
+static void begin_try(void *context)
+{
+    const struct fetch_threads *threads = context;
+    rocks_begin_try(threads->rocks);
+}
+
+static bool end_try(void *context, struct engine_miss *out_miss)
+{
+    const struct fetch_threads *threads = context;
+    return rocks_end_try(threads->rocks, out_miss);
+}
+
+static void start(void *context, struct fetch *fetch)
+{
+    struct fetch_threads *threads = context;
+    if (threads->is_closing) {
+        return;
+    }
+    threads->fetch_count++;
+    if (threads->thread_count < threads->fetch_count && threads->thread_count < THREADS_MAX &&
+        pthread_create(&threads->threads[threads->thread_count], NULL, run, threads) == 0) {
+        threads->thread_count++;
+    }
+    (void)pthread_mutex_lock(&threads->mutex);
+    list_append(&threads->waiting, &fetch->link);
+    if (threads->thread_count == 0) {
+        run_first(threads); /* The system has no thread left: slow is better than never. */
+    }
+    (void)pthread_mutex_unlock(&threads->mutex);
+    (void)pthread_cond_signal(&threads->has_work);
+}
+
+static void closed(uv_handle_t *handle)
+{
+    struct fetch_threads *threads = handle->data;
+    (void)pthread_cond_destroy(&threads->has_work);
+    (void)pthread_mutex_destroy(&threads->mutex);
+    heap_free(threads);
+}
+
+struct fetch_threads *fetch_threads_new(struct loop *loop,
+                                        struct engine *rocks,
+                                        struct node *const *node)
+{
+    struct fetch_threads *threads = heap_alloc(sizeof *threads);
+    threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start};
+    threads->rocks = rocks;
+    threads->node = node;
+    list_init(&threads->waiting);
+    list_init(&threads->done);
+    Q_CHECK(pthread_mutex_init(&threads->mutex, NULL) == 0);
+    Q_CHECK(pthread_cond_init(&threads->has_work, NULL) == 0);
+    Q_CHECK(uv_async_init(loop_uv(loop), &threads->wakeup, report) == 0);
+    threads->wakeup.data = threads;
+    return threads;
+}
+
+const struct fetcher *fetch_threads_fetcher(const struct fetch_threads *threads)
+{
+    return &threads->fetcher;
+}
+
+void fetch_threads_close(struct fetch_threads *threads)
+{
+    if (threads == NULL) {
+        return;
+    }
+    (void)pthread_mutex_lock(&threads->mutex);
+    threads->is_closing = true;
+    (void)pthread_mutex_unlock(&threads->mutex);
+    (void)pthread_cond_broadcast(&threads->has_work);
+    for (size_t i = 0; i < threads->thread_count; i++) {
+        Q_CHECK(pthread_join(threads->threads[i], NULL) == 0);
+    }
+    uv_close((uv_handle_t *)&threads->wakeup, closed);
+}

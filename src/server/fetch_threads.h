@@ -1,0 +1,25 @@
+/* The node's fetcher (node/env.h): threads that read missed blocks into RocksDB's cache.
+ *
+ * They start when they are needed. libuv's pool is not used: it has four threads, and name lookups
+ * and password hashes would queue behind the disk.
+ */
+#ifndef Q_SERVER_FETCH_THREADS_H
+#define Q_SERVER_FETCH_THREADS_H
+
+#include "net/loop.h"
+#include "node/env.h"
+
+struct fetch_threads;
+struct node;
+
+/* `rocks` is borrowed, and so is `node`, where the node will be. The caller owns the result. */
+struct fetch_threads *fetch_threads_new(struct loop *loop,
+                                        struct engine *rocks,
+                                        struct node *const *node);
+/* Borrowed until fetch_threads_close. */
+const struct fetcher *fetch_threads_fetcher(const struct fetch_threads *threads);
+/* Waits for the fetches under way; the node hears of none any more. Memory goes within the next
+ * turns of the loop, and the fetcher may be used until then. NULL is fine. */
+void fetch_threads_close(struct fetch_threads *threads);
+
+#endif
