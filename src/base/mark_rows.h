@@ -174,6 +174,7 @@
     X(ID_TOO_OLD, "a request id is older than what is kept")                                       \
     X(ID_WITHDRAWN, "a request that has not come is told to never happen")                         \
     X(ID_AHEAD, "a request id is from the future")                                                 \
+    X(ID_PAGE_UNPACKED, "a page of request ids becomes rows for a reshard")                        \
     X(ID_EVICTED, "an old request id is forgotten")                                                \
     X(MACHINE_COMMIT_BETWEEN, "entries with ids in one batch are committed one by one")            \
     X(MACHINE_WRONG_TYPE, "an operation meets a key of another type")                              \

@@ -23,7 +23,7 @@ enum present {
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
 #define HAS_ORIGIN 0x40U
-#define FLAGS_ALL  0x7fffffU
+#define FLAGS_ALL  0xffffffU
 #define HEAD_SIZE  8U
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");

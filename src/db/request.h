@@ -67,7 +67,9 @@ enum request_flag {
     REQUEST_SCAN_VALUES = 1 << 19,
     /* Set by a leader, on any write: the shard uses the layout of cluster version 2 from this entry
      * on (db/machine/layout.h). */
-    REQUEST_USE_TREES = 1 << 22
+    REQUEST_USE_TREES = 1 << 22,
+    /* Its id may be stored in a page (db/machine/id_store.h). Cluster version 2. */
+    REQUEST_PACK_ID = 1 << 23
 };
 
 #define CONDITION_NOT 1 /* `b` of SET IFEQ and DELETE_IF. */

@@ -218,6 +218,15 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     if (!take_part(machine, request->args[0], (uint16_t)request->a, reply)) {
         return Q_OK;
     }
+    if (handover->frozen == 0 && frozen > 0 && !settles) {
+        /* Nothing is frozen until all request ids can be found by slot: the leader asks again. */
+        bool is_unpacked = false;
+        const int err = id_store_unpack(machine, &is_unpacked);
+        if (err != Q_OK || !is_unpacked) {
+            reply_status(reply, "OK");
+            return err;
+        }
+    }
     /* Who led before may have gone further already. */
     handover->passed = passed > handover->passed ? (uint16_t)passed : handover->passed;
     handover->frozen = frozen > handover->frozen ? (uint16_t)frozen : handover->frozen;

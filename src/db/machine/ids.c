@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
 #include "db/publication.h"
 #include "db/request_id.h"
@@ -17,36 +18,24 @@
 /* First byte of a row with a fingerprint; no reply begins with it. */
 #define ROW_WITH_FINGERPRINT 'F'
 
-static bool id_time(struct bytes id, uint64_t *out_ms)
-{
-    uint64_t ms = 0;
-    size_t i = 0;
-    while (i < id.size && i < 15 && id.data[i] >= '0' && id.data[i] <= '9') {
-        ms = ms * 10 + (uint64_t)(id.data[i] - '0');
-        i++;
-    }
-    if (i == 0 || i >= id.size || id.data[i] != '-') {
-        return false;
-    }
-    *out_ms = ms;
-    return true;
-}
-
 /* The window in which ids are remembered. */
-static bool is_in_window(const struct machine *machine, struct bytes id)
+static bool is_in_window(const struct machine *machine, const struct id_key *key)
 {
-    uint64_t ms = 0;
+    const uint64_t ms = key->ms;
     const uint64_t now = machine_ms(machine);
-    const bool well_formed = id_time(id, &ms);
+    const bool well_formed = key->name.size > 0;
     Q_MARK_IF(ID_TOO_OLD, well_formed && ms + ID_KEEP_MS < now);
     Q_MARK_IF(ID_AHEAD, well_formed && ms > now + ID_AHEAD_MS);
     return well_formed && ms + ID_KEEP_MS >= now && !shard_time_has_evicted(machine, ms) &&
            ms <= now + ID_AHEAD_MS;
 }
 
-bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply)
+bool ids_admit(const struct machine *machine,
+               const struct id_key *key,
+               bool is_repeat,
+               struct buf *reply)
 {
-    if (is_in_window(machine, id)) {
+    if (is_in_window(machine, key)) {
         return true;
     }
     if (is_repeat) {
@@ -117,23 +106,16 @@ static void reply_again(const struct id_row *row, const struct request *request,
     }
 }
 
-/* What is remembered of the request; to be released after Q_OK. */
-static int read_row(struct machine *machine, const struct request *request, struct value *out_row)
-{
-    struct storage_key key;
-    storage_key_id(&key, machine->group, request_first_key(request), request->request_id);
-    return row_read(machine, storage_key_bytes(&key), out_row);
-}
-
 /* `out_answered`: a reply was appended, from the row or as a refusal; nothing is to be done. */
 static int lookup(struct machine *machine,
                   const struct request *request,
+                  const struct id_key *key,
                   struct buf *reply,
                   bool *out_answered)
 {
     *out_answered = true;
     struct value row;
-    const int err = read_row(machine, request, &row);
+    const int err = id_store_find(machine, key, &row);
     if (err != Q_OK) {
         return err;
     }
@@ -146,56 +128,30 @@ static int lookup(struct machine *machine,
         reply_again(&first, request, reply);
         publications_mark_repeated(reply, start);
     } else {
-        *out_answered = !ids_admit(machine, request->request_id, false, reply);
+        *out_answered = !ids_admit(machine, key, false, reply);
     }
     value_release(machine, &row);
     return Q_OK;
 }
 
-/* `row_key` has no row yet. */
-static void remember(struct machine *machine, struct bytes row_key, uint64_t ms, struct bytes row)
-{
-    overlay_put(&machine->overlay, row_key, row);
-    struct storage_key order;
-    storage_key_id_order(&order, machine->group, ms, row_key);
-    const uint32_t size = (uint32_t)(row.size + row_key.size + order.size);
-    uint8_t encoded[4];
-    struct writer w = writer_of(encoded, sizeof encoded);
-    write_u32(&w, size);
-    overlay_put(&machine->overlay, storage_key_bytes(&order), bytes_of(encoded, sizeof encoded));
-    machine->oldest_ids.is_stale |= ms <= machine->oldest_ids.last_ms;
-    if (ms < machine->time.id_scan_ms) {
-        machine->time.id_scan_ms = ms;
-        machine->time.has_changed = true;
-    }
-    machine->meta.id_rows++;
-    machine->meta.id_bytes += size;
-    machine->overlay_has_ids = true;
-}
-
 void ids_remember(struct machine *machine,
-                  struct bytes key,
-                  struct bytes id,
-                  const struct id_row *row)
+                  const struct id_key *key,
+                  const struct id_row *row,
+                  bool may_pack)
 {
-    uint64_t ms = 0;
-    const bool well_formed = id_time(id, &ms);
-    Q_CHECK(well_formed);
-    struct storage_key row_key;
-    struct buf contents = {0};
-    storage_key_id(&row_key, machine->group, key, id);
-    id_row_write(row, &contents);
-    remember(machine, storage_key_bytes(&row_key), ms, buf_bytes(&contents));
-    buf_deinit(&contents);
+    Q_CHECK(key->name.size > 0);
+    struct buf *contents = &machine->ids.contents;
+    id_row_write(row, contents);
+    machine_fail(machine, id_store_add(machine, key, buf_bytes(contents), may_pack));
+    buf_clear(contents);
 }
 
 /* Takes the place of a request that has not come, so that its outcome stays what was told. */
-static void withdraw(struct machine *machine, const struct request *request)
+static void withdraw(struct machine *machine, const struct id_key *key)
 {
     struct buf row = {0};
     ids_reply_withdrawn(&row);
-    ids_remember(machine, request_first_key(request), request->request_id,
-                 &(struct id_row){.reply = buf_bytes(&row)});
+    ids_remember(machine, key, &(struct id_row){.reply = buf_bytes(&row)}, false);
     buf_deinit(&row);
 }
 
@@ -211,16 +167,22 @@ bool ids_is_withdrawn(struct bytes row)
     return reply_is_error(row, "WITHDRAWN");
 }
 
+static struct id_key key_of_request(const struct request *request)
+{
+    return id_key_of(slot_of_key(request_first_key(request)), request->request_id);
+}
+
 /* What became of the write with that id. One that has not come by now never happens. */
 int ids_tell_outcome(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    const struct id_key key = key_of_request(request);
     struct value row;
-    const int err = read_row(machine, request, &row);
+    const int err = id_store_find(machine, &key, &row);
     if (err != Q_OK) {
         return err;
     }
     const bool is_done = row.exists && !ids_is_withdrawn(row.contents);
-    const bool is_known = row.exists || is_in_window(machine, request->request_id);
+    const bool is_known = row.exists || is_in_window(machine, &key);
     reply_array(reply, 2);
     reply_status(reply, is_done ? "done" : is_known ? "never" : "expired");
     if (is_done) {
@@ -230,7 +192,7 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
     }
     if (!row.exists && is_known) {
         Q_MARK(ID_WITHDRAWN);
-        withdraw(machine, request);
+        withdraw(machine, &key);
     }
     value_release(machine, &row);
     return Q_OK;
@@ -238,8 +200,8 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
 
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    uint64_t id_ms = UINT64_MAX;
-    (void)id_time(request->request_id, &id_ms); /* A malformed id gets no row. */
+    const struct id_key key = key_of_request(request);
+    const uint64_t id_ms = key.name.size > 0 ? key.ms : UINT64_MAX; /* Else it gets no row. */
     if (ids_are_many(request) || request->op == OP_OUTCOME) {
         const int err = request->op == OP_OUTCOME ? ids_tell_outcome(machine, request, reply)
                                                   : ids_apply_many(machine, request, reply);
@@ -249,7 +211,7 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
         return err;
     }
     bool answered = false;
-    int err = lookup(machine, request, reply, &answered);
+    int err = lookup(machine, request, &key, reply, &answered);
     if (err != Q_OK || answered) {
         return err;
     }
@@ -267,7 +229,7 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
     if (err != Q_OK) {
         return err;
     }
-    ids_remember(machine, request_first_key(request), request->request_id, &row);
+    ids_remember(machine, &key, &row, (request->flags & REQUEST_PACK_ID) != 0);
     ids_evict(machine, id_ms);
     return Q_OK;
 }
@@ -275,15 +237,19 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)
 {
     const size_t prefix = 4 + 1 + 2;
-    uint64_t ms = 0;
-    if (row_key.size <= prefix ||
-        !id_time(bytes_of(row_key.data + prefix, row_key.size - prefix), &ms)) {
+    if (row_key.size <= prefix) {
+        return Q_EPROTO;
+    }
+    const uint16_t slot = (uint16_t)(row_key.data[5] << 8 | row_key.data[6]);
+    const struct id_key key =
+        id_key_of(slot, bytes_of(row_key.data + prefix, row_key.size - prefix));
+    if (key.name.size == 0) {
         return Q_EPROTO;
     }
     struct value there;
-    const int err = row_read(machine, row_key, &there);
+    int err = id_store_find(machine, &key, &there);
     if (err == Q_OK && !there.exists) {
-        remember(machine, row_key, ms, reply);
+        err = id_store_add(machine, &key, reply, false);
     }
     value_release(machine, &there);
     return err;

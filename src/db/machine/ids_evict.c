@@ -7,7 +7,7 @@
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
 
-/* How many rows one apply may forget, so that no entry pays for a whole backlog. */
+/* How many rows or pages one apply may forget, so that no entry pays for a whole backlog. */
 #define EVICTIONS_PER_ENTRY 8
 #define READ_AHEAD_ROWS     64
 
@@ -35,8 +35,11 @@ int ids_read_ahead(struct machine *machine)
     oldest->is_stale = false;
     for (; oldest->count < READ_AHEAD_ROWS && ops->iterator_next(iterator); oldest->count++) {
         const struct bytes order = ops->iterator_key(iterator);
-        struct reader value = reader_of(ops->iterator_value(iterator));
-        buf_append_uint(&oldest->rows, read_u32(&value), 4);
+        uint64_t count = 0;
+        uint64_t size = 0;
+        id_store_weigh(order, ops->iterator_value(iterator), &count, &size);
+        buf_append_uint(&oldest->rows, count, 4);
+        buf_append_uint(&oldest->rows, size, 4);
         buf_append_uint(&oldest->rows, order.size, 4);
         buf_append(&oldest->rows, order);
         oldest->last_ms = storage_key_id_order_ms(order);
@@ -46,24 +49,13 @@ int ids_read_ahead(struct machine *machine)
     return err;
 }
 
-static void forget(struct machine *machine, struct bytes order, uint64_t size)
-{
-    struct storage_key row;
-    storage_key_id_of_order(&row, machine->group, order);
-    overlay_delete(&machine->overlay, storage_key_bytes(&row));
-    overlay_delete(&machine->overlay, order);
-    Q_MARK(ID_EVICTED);
-    machine->meta.id_rows--;
-    machine->meta.id_bytes -= size;
-    machine->overlay_has_ids = true;
-}
-
 void ids_evict(struct machine *machine, uint64_t id_ms)
 {
     const struct shard_meta *meta = &machine->meta;
     struct oldest_ids *oldest = &machine->oldest_ids;
     for (size_t i = 0; i < EVICTIONS_PER_ENTRY && oldest->count > 0; i++) {
         struct reader r = reader_of(buf_bytes(&oldest->rows));
+        const uint64_t count = read_u32(&r);
         const uint64_t size = read_u32(&r);
         const struct bytes order = read_sized(&r);
         const uint64_t ms = storage_key_id_order_ms(order);
@@ -71,14 +63,15 @@ void ids_evict(struct machine *machine, uint64_t id_ms)
         if (!is_over && ms + ID_KEEP_MS >= machine_ms(machine)) {
             return;
         }
-        forget(machine, order, size);
+        Q_MARK(ID_EVICTED);
+        id_store_forget(machine, order, count, size);
         shard_time_note_evicted(machine, (struct id_range){ms, ms});
         if (machine->time.is_stored) {
             /* The entry's own row is not among those that were read ahead. */
             machine->time.id_scan_ms = ms < id_ms ? ms : id_ms;
             oldest->is_stale |= id_ms < ms; /* A new read would begin earlier than this one did. */
         }
-        buf_trim(&oldest->rows, 8 + order.size);
+        buf_trim(&oldest->rows, 12 + order.size);
         oldest->count--;
     }
 }

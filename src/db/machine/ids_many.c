@@ -58,10 +58,9 @@ static int look_at_slot(struct machine *machine,
                         struct bytes key,
                         struct tries *tries)
 {
-    struct storage_key row_key;
+    const struct id_key id = id_key_of(slot_of_key(key), request->request_id);
     struct value row;
-    storage_key_id(&row_key, machine->group, key, request->request_id);
-    const int err = row_read(machine, storage_key_bytes(&row_key), &row);
+    const int err = id_store_find(machine, &id, &row);
     if (err == Q_OK && row.exists) {
         add(tries->done, slot_of_key(key));
         const struct id_row first = id_row_read(row.contents);
@@ -105,8 +104,9 @@ static int count_key(struct machine *machine,
     struct buf count = {0};
     struct value before = {0};
     struct storage_key row_key;
-    storage_key_id(&row_key, machine->group, key, request->request_id);
-    const bool has_row = has(tries->done, slot_of_key(key));
+    const struct id_key id = id_key_of(slot_of_key(key), request->request_id);
+    storage_key_id(&row_key, machine->group, id.slot, id.id);
+    const bool has_row = has(tries->done, id.slot);
     const int err = has_row ? row_read(machine, storage_key_bytes(&row_key), &before) : Q_OK;
     reply_integer(&count, count_in(id_row_read(before.contents).reply) + removed);
     const struct id_row row = {.fingerprint = request->fingerprint, .reply = buf_bytes(&count)};
@@ -116,8 +116,8 @@ static int count_key(struct machine *machine,
         overlay_put(&machine->overlay, storage_key_bytes(&row_key), buf_bytes(&contents));
         buf_deinit(&contents);
     } else {
-        ids_remember(machine, key, request->request_id, &row);
-        add(tries->done, slot_of_key(key));
+        ids_remember(machine, &id, &row, false);
+        add(tries->done, id.slot);
     }
     value_release(machine, &before);
     buf_deinit(&count);
@@ -159,7 +159,8 @@ static int set_left(struct machine *machine,
         const uint16_t slot = slot_of_key(tries->left[i]);
         if (!has(tries->done, slot)) {
             add(tries->done, slot);
-            ids_remember(machine, tries->left[i], request->request_id, &row);
+            const struct id_key id = id_key_of(slot, request->request_id);
+            ids_remember(machine, &id, &row, false);
         }
     }
     return err;
@@ -182,7 +183,8 @@ static int do_left(struct machine *machine,
         return Q_OK;
     }
     Q_MARK_IF(ID_HALF_DONE, is_repeat);
-    if (!ids_admit(machine, request->request_id, is_repeat, reply)) {
+    const struct id_key id = id_key_of(0, request->request_id);
+    if (!ids_admit(machine, &id, is_repeat, reply)) {
         return Q_OK;
     }
     return is_delete ? delete_left(machine, request, tries, reply)

@@ -117,13 +117,10 @@ void storage_key_element(struct storage_key *out, group_id group, struct bytes k
     add_uint(out, seq, 8);
 }
 
-void storage_key_id(struct storage_key *out,
-                    group_id group,
-                    struct bytes first_key,
-                    struct bytes id)
+void storage_key_id(struct storage_key *out, group_id group, uint16_t slot, struct bytes id)
 {
     storage_key_space(out, group, SPACE_ID);
-    add_uint(out, slot_of_key(first_key), 2);
+    add_uint(out, slot, 2);
     add(out, id);
 }
 
@@ -195,7 +192,7 @@ uint64_t storage_key_element_number(struct bytes storage_key)
 
 uint64_t storage_key_id_order_ms(struct bytes order)
 {
-    Q_CHECK(order.size > 4 + 1 + 8);
+    Q_CHECK(order.size >= 4 + 1 + 8);
     return uint_at(order.data + 5);
 }
 

@@ -4,7 +4,7 @@
  *   - META: the applied index, shard time and counters.
  *   - KEY: one row for each key, with its value header and contents.
  *   - ELEMENT: the elements of lists, and the fields of hashes and sets, in the layout of 0.1.0.
- *   - ID and ID_ORDER: the first reply to each request id, and the ids in order of age.
+ *   - ID and ID_ORDER: the first reply to each request id, and the ids by age (id_store.h).
  *   - EXPIRY: the keys that expire, in order of time.
  *   - PAGE: the pages of collections (db/collection/collection.h), by their ids.
  *   - WORK: pages to be deleted, and the key that is being converted (layout.h).
@@ -76,10 +76,7 @@ void storage_key_page(struct storage_key *out, group_id group, uint64_t id, uint
 /* A row of the garbage stack, from 0 at the bottom. */
 void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth);
 void storage_key_conversion(struct storage_key *out, group_id group);
-void storage_key_id(struct storage_key *out,
-                    group_id group,
-                    struct bytes first_key,
-                    struct bytes id);
+void storage_key_id(struct storage_key *out, group_id group, uint16_t slot, struct bytes id);
 void storage_key_id_order(struct storage_key *out,
                           group_id group,
                           uint64_t unix_ms,

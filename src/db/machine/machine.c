@@ -113,6 +113,7 @@ void machine_deinit(struct machine *machine)
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
     buf_deinit(&machine->oldest_ids.rows);
+    id_store_deinit(&machine->ids);
     heap_free(machine->map);
     heap_free(machine->past);
     handover_deinit(&machine->handover);
@@ -318,7 +319,7 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     const bool reads_ids =
         request != NULL && request->request_id.size > 0 && ids_must_read_ahead(machine);
     const bool forgets = reads_ids && machine->overlay_has_ids;
-    const bool cleans = pending > 0 && walks_keys(machine, request);
+    const bool cleans = (pending > 0 || machine->overlay_has_ids) && walks_keys(machine, request);
     /* Each looks through all that the batch has done to its set. */
     const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX &&
                       machine->meta.list_count > 0;
@@ -446,6 +447,7 @@ int machine_commit(struct machine *machine)
     struct writer w = writer_of(meta, sizeof meta);
     meta_write(&machine->meta, &w);
     Q_CHECK(!w.failed);
+    id_store_close_pages(machine);
     past_store(machine);
     shard_time_store(machine);
     overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(meta, writer_size(&w)));

@@ -21,6 +21,7 @@
 #include "core/leaderless/token.h"
 #include "core/raft/configuration.h"
 #include "db/machine/handover.h"
+#include "db/machine/id_store.h"
 #include "db/machine/keys.h"
 #include "db/machine/layout.h"
 #include "db/machine/overlay.h"
@@ -86,7 +87,7 @@ struct machine_shared {
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
 struct oldest_ids {
-    struct buf rows; /* Owned: of each its value u32, the size of its key u32, its key. */
+    struct buf rows; /* Owned: of each its ids u32, their bytes u32, its key with a size u32. */
     size_t count;
     uint64_t last_ms; /* The time of the last one. */
     bool is_stale;    /* For the next entry: these may not be the first ones any more. */
@@ -98,6 +99,7 @@ struct machine {
     group_id group;
     struct shard_meta meta;
     struct shard_time time;
+    struct id_store ids;
     struct oldest_ids oldest_ids;
     struct overlay overlay;
     bool overlay_has_ids;     /* Rows of request ids are among what is not committed yet. */

@@ -139,7 +139,10 @@ int ids_read_ahead(struct machine *machine);
 void ids_evict(struct machine *machine, uint64_t id_ms);
 /* Whether the id's time is in the window in which ids are remembered; a refusal is appended if
  * not. `is_repeat`: something is remembered of an earlier try. */
-bool ids_admit(const struct machine *machine, struct bytes id, bool is_repeat, struct buf *reply);
+bool ids_admit(const struct machine *machine,
+               const struct id_key *key,
+               bool is_repeat,
+               struct buf *reply);
 /* What is remembered of a request id in one hash slot. */
 struct id_row {
     uint64_t fingerprint; /* Of its request; 0 = that had none. */
@@ -151,11 +154,11 @@ void id_row_write(const struct id_row *row, struct buf *out);
 /* The row is of another operation or of other keys than the request; the error to reply then. */
 bool ids_is_reused(const struct id_row *row, const struct request *request);
 void ids_reply_reused(struct buf *reply);
-/* Makes the row of the id in the hash slot of `key`, where there is none. */
+/* Stores the row of an id that has none (id_store_add). An error fails the entry. */
 void ids_remember(struct machine *machine,
-                  struct bytes key,
-                  struct bytes id,
-                  const struct id_row *row);
+                  const struct id_key *key,
+                  const struct id_row *row,
+                  bool may_pack);
 /* The same for requests on several keys that may be parted (ids_many.c). */
 bool ids_are_many(const struct request *request);
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);

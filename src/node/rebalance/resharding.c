@@ -215,7 +215,11 @@ static void ask(struct resharding_job *job,
 
 static void entry_applied(struct node_request *request, struct bytes reply)
 {
-    answered(request->owner, is_ok(reply));
+    struct resharding_job *job = request->owner;
+    if (is_ok(reply) && job->replica->machine.handover.frozen == 0) {
+        job->began_ms = 0; /* The entry has only unpacked request ids (db/machine/id_store.h). */
+    }
+    answered(job, is_ok(reply));
 }
 
 /* Slots below `passed` have gone, those below `frozen` are on their way. */

@@ -556,6 +556,7 @@ void node_submit(struct node *node, struct node_request *request)
     if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&
         node_has_version(node, CLUSTER_VERSION_2)) {
         request->request.fingerprint = request_fingerprint(&request->request, node->args);
+        request->request.flags |= REQUEST_PACK_ID;
     }
     if (!keyspace_admits(node, request) || !admission_takes_arguments(node, request) ||
         scatter_submit(node, request) || scan_submit(node, request)) {

@@ -129,7 +129,7 @@ TEST(flags_beyond_the_sixteenth_have_a_byte_of_their_own)
     struct request back;
     EXPECT(request_decode(bytes_of(memory, size), &back, args_out) == Q_OK);
     EXPECT(back.flags == REQUEST_SAY_VERSION && back.a == 5);
-    memory[12] = 128; /* A flag that there is not. */
+    memory[12] = 0; /* A field that is present is not zero. */
     EXPECT(request_decode(bytes_of(memory, size), &back, args_out) == Q_EPROTO);
     request.flags |= REQUEST_EXPIRES | REQUEST_KEEP_TTL;
     EXPECT(encoded(&request, memory, sizeof memory) == size + 1);

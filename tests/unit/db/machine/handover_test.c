@@ -147,5 +147,47 @@ TEST(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way)
     }
 }
 
-TEST_MAIN(CASE(a_part_that_comes_again_does_not_undo_what_was_written_since),
+/* Counts the key up, under the nth id. */
+static int64_t count_with_id(struct bench *bench, struct bytes key, size_t n)
+{
+    char id[32];
+    (void)snprintf(id, sizeof id, "%llu-%zu", (unsigned long long)(MS0 - n % 50), n);
+    const struct request request = {
+        .op = OP_INCRBY, .a = 1, .flags = REQUEST_PACK_ID, .request_id = T(id), ARGS(key)};
+    return apply(bench, &request).integer;
+}
+
+TEST(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpacked)
+{
+    struct bench giver;
+    struct bench taker;
+    struct buf plan = make_plan();
+    char memory[16];
+    const struct bytes key = find_key(buf_bytes(&plan), memory, sizeof memory);
+    bench_open(&giver);
+    bench_open(&taker);
+    size_t count = 0;
+    while (count < 2500) {
+        (void)count_with_id(&giver, key, count++);
+    }
+    const struct request freeze = {
+        .op = OP_HAND_OVER, .a = GIVER, .b = (int64_t)SLOT_COUNT << 16, ARGS(buf_bytes(&plan))};
+    while (write_one(&giver, freeze).kind == REPLY_STATUS && giver.machine.handover.frozen == 0) {
+        machine_deinit(&giver.machine);
+        REQUIRE(machine_init(&giver.machine, giver.engine, 1) == Q_OK);
+        REQUIRE(count_with_id(&giver, key, 7) == 8);
+        (void)count_with_id(&giver, key, count++);
+    }
+    EXPECT(count > 2501 && giver.machine.meta.id_rows == count);
+    (void)give_in_parts(&giver, &taker, buf_bytes(&plan), 0);
+    for (size_t n = 0; n < count; n++) {
+        REQUIRE(count_with_id(&taker, key, n) == (int64_t)n + 1);
+    }
+    bench_close(&giver);
+    bench_close(&taker);
+    buf_deinit(&plan);
+}
+
+TEST_MAIN(CASE(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpacked),
+          CASE(a_part_that_comes_again_does_not_undo_what_was_written_since),
           CASE(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way))
