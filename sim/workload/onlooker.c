@@ -116,6 +116,7 @@ static void on_done(struct feed *feed, struct bytes error)
     }
     if (feed->has_missed) {
         onlooker->knows_all = false;
+        onlooker->missed_until = onlooker->newest_stamp;
         forget_all(onlooker);
     }
     struct reader r = reader_of(buf_bytes(&feed->found));
@@ -195,6 +196,9 @@ void onlooker_wake(struct onlooker *onlooker)
 static void compare(struct onlooker *onlooker, node_id id, struct bytes key, hlc_time version)
 {
     const struct sighting *sighting = find(onlooker, key);
+    if (sighting != NULL && sighting->version < version && version <= onlooker->missed_until) {
+        return;
+    }
     if (sighting == NULL ? onlooker->knows_all
                          : sighting->version != version || sighting->is_gone) {
         violation_report(
@@ -275,7 +279,8 @@ void onlooker_judge(struct onlooker *onlooker)
     }
     size_t left = 0;
     for (size_t i = 0; i < onlooker->sighting_count; i++) {
-        left += !onlooker->sightings[i].is_gone;
+        const struct sighting *sighting = &onlooker->sightings[i];
+        left += !sighting->is_gone && sighting->version > onlooker->missed_until;
     }
     if (left > there || (onlooker->knows_all && left != there)) {
         violation_report(&world->violation, "changes",

@@ -2,7 +2,8 @@
  * changed from where it was, now from this node and then from that one.
  *
  * What is judged: no change comes twice, and in the end the last change seen of each key is the one
- * that the state is from. Whoever was told that changes are forgotten knows no key any more.
+ * that the state is from. Whoever was told that changes are forgotten knows no key any more,
+ * and a change from before that moment may be followed by one that it has missed.
  */
 #ifndef Q_SIM_WORKLOAD_ONLOOKER_H
 #define Q_SIM_WORKLOAD_ONLOOKER_H
@@ -27,6 +28,8 @@ struct onlooker {
     struct feed feed;
     bool is_reading;
     bool knows_all;             /* It has missed nothing since the beginning. */
+    hlc_time newest_stamp;      /* Of any entry that a replica has had so far. */
+    hlc_time missed_until;      /* No missed change is newer. */
     struct buf position;        /* Empty = it has not begun. */
     struct sighting *sightings; /* Owned. */
     size_t sighting_count;

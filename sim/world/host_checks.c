@@ -278,6 +278,9 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     }
     check_bounds(oracle, mirror, raft);
     note_uncommitted(world, group, raft);
+    if (raft->last_hlc > world->onlooker.newest_stamp) {
+        world->onlooker.newest_stamp = raft->last_hlc;
+    }
     if (mirror->role != mirror->role_before || mirror->term != mirror->term_before) {
         trace_role(host, group);
         world_note(world, mirror->term, (uint64_t)mirror->role);
