@@ -1,5 +1,6 @@
 #include "sim/audit/timekeeping.h"
 
+#include "core/hlc/clock_vote.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/world.h"
 
@@ -59,6 +60,26 @@ static void judge_leaders(struct host *host, uint64_t now_ms)
     }
 }
 
+/* The host is a process of its own, and its wall clock shows that time. */
+static bool votes_for(const struct host *host, uint64_t now_ms)
+{
+    const struct cluster_map *map = node_map(host->node);
+    const struct cluster_node *member = cluster_map_node(map, node_self(host->node));
+    struct prng jitter = host->world->prng; /* A copy: judging must not change the run. */
+    const uint64_t wall_ms = sim_clock_wall_ms(&host->clock, &jitter, host->world->now_us);
+    return member != NULL && member->first_cell == 0 && wall_ms <= now_ms + CLOCK_TOLERANCE_MS &&
+           now_ms <= wall_ms + CLOCK_TOLERANCE_MS;
+}
+
+static size_t count_processes(const struct cluster_map *map)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        count += map->nodes[i].first_cell == 0;
+    }
+    return count;
+}
+
 void timekeeping_judge(struct world *world)
 {
     if (world->now_us < world->timekeeping.corrected_at_us + FOLLOW_US) {
@@ -66,6 +87,7 @@ void timekeeping_judge(struct world *world)
     }
     /* A node that started alone may be ahead of the others, and waits for them. */
     int64_t least_ahead_ms = INT64_MAX;
+    size_t votes = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
         if (host->node == NULL || !atlas_is_in_core(world, id)) {
@@ -77,11 +99,15 @@ void timekeeping_judge(struct world *world)
             return;
         }
         judge_leaders(host, clock.now_ms);
+        votes += votes_for(host, clock.now_ms);
         if (clock.has_leaderless && clock.leaderless_ahead_ms < least_ahead_ms) {
             least_ahead_ms = clock.leaderless_ahead_ms;
         }
     }
-    if (least_ahead_ms != INT64_MAX &&
+    /* The last sample of a node that has gone still confirms cluster time for a minute, but only
+     * new samples of a majority move the time of leaderless shards (seed 103000032). */
+    const bool is_provable = 2 * votes > count_processes(world->maps.map);
+    if (is_provable && least_ahead_ms != INT64_MAX &&
         (least_ahead_ms > OFF_MAX_MS || least_ahead_ms < -OFF_MAX_MS)) {
         violation_report(&world->violation, "time",
                          "leaderless shards are left %lld ms ahead of cluster time",

@@ -2,7 +2,7 @@
  *
  * While one wall clock is far ahead, no shard follows it. And at the end of a run, unless a clock
  * has just been corrected, no shard is left ahead of a confirmed cluster time, and leaderless
- * shards go by it.
+ * shards go by it if a majority of the clocks that are running do.
  */
 #ifndef Q_SIM_AUDIT_TIMEKEEPING_H
 #define Q_SIM_AUDIT_TIMEKEEPING_H
