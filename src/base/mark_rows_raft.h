@@ -54,6 +54,8 @@
     X(RAFT_APPEND_CUT, "an append is cut at its size limit")                                       \
     X(RAFT_COMMIT_AHEAD_OF_DISK, "entries are committed elsewhere before they are durable here")   \
     X(RAFT_SAVES_OVERLAP, "a save is emitted while another one is in flight")                      \
+    X(RAFT_READ_WIDENED, "a ReadIndex round asks the followers that it had left out")              \
+    X(READ_CONFIRMED_BY_ORIGIN, "the follower that forwards a read confirms it")                   \
     X(RAFT_READ_RETRIED, "a ReadIndex round is tried again at the next heartbeat")                 \
     X(RAFT_READ_WAITS_FOR_TERM, "a read waits for the first commit of the leader's term")          \
     X(RAFT_READ_VOIDED, "a ReadIndex round ends with its leader's term")                           \

@@ -58,13 +58,14 @@ struct raft_progress {
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
-    bool may_linger : 1;  /* The next append: raft_append_lingers_until. */
-    bool is_spare : 1;    /* What it acknowledged last had been committed without it. */
-    bool recently_active; /* Heard since the last CheckQuorum. */
-    bool heartbeat_due;   /* Collect sends it a heartbeat. */
-    bool append_wanted;   /* Collect sends it an append even when there is nothing new. */
-    bool snapshot_due;    /* Collect emits the SNAPSHOT effect. */
-    bool vote_granted;    /* While (pre-)candidate. */
+    bool may_linger : 1;    /* The next append: raft_append_lingers_until. */
+    bool is_spare : 1;      /* What it acknowledged last had been committed without it. */
+    bool is_read_spare : 1; /* The last ReadIndex round was confirmed without it. */
+    bool recently_active;   /* Heard since the last CheckQuorum. */
+    bool heartbeat_due;     /* Collect sends it a heartbeat. */
+    bool append_wanted;     /* Collect sends it an append even when there is nothing new. */
+    bool snapshot_due;      /* Collect emits the SNAPSHOT effect. */
+    bool vote_granted;      /* While (pre-)candidate. */
     bool vote_rejected;
 };
 

@@ -191,6 +191,7 @@ static void leader_tick(struct raft *raft)
     }
     if (raft->role == RAFT_LEADER) {
         raft_transfer_tick(raft);
+        raft_reads_tick(raft);
     }
     if (raft->role == RAFT_LEADER && raft->now_ms >= raft->heartbeat_deadline_ms) {
         raft->heartbeat_deadline_ms = raft_next_beat(raft);
@@ -239,7 +240,8 @@ uint64_t raft_next_deadline(const struct raft *raft)
     if (raft->lease.wait_until_ms != 0 && raft->lease.wait_until_ms < next) {
         next = raft->lease.wait_until_ms;
     }
-    return next;
+    const uint64_t reads_ms = raft_reads_deadline(raft);
+    return reads_ms < next ? reads_ms : next;
 }
 
 /* ---- messages ---- */

@@ -137,6 +137,8 @@ struct raft {
     raft_index read_round_index; /* Commit index when that round started. */
     uint64_t read_confirmed;     /* Largest context confirmed by a quorum ... */
     raft_index read_ready_index; /* ... and the index it may be served at. */
+    uint64_t read_round_at_ms;   /* When the newest round started. */
+    bool read_round_is_narrow;   /* It has not asked all followers yet. */
     bool read_ready_pending;     /* A READ effect is due. */
 
     struct raft_lease lease;

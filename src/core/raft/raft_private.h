@@ -110,6 +110,9 @@ void raft_reads_void(struct raft *raft);
 void raft_reads_start(struct raft *raft);
 /* The heartbeat timer fired: a round still in flight may have been lost. */
 void raft_reads_retry(struct raft *raft);
+/* When a round that has asked only some followers asks all; UINT64_MAX = never. */
+uint64_t raft_reads_deadline(const struct raft *raft);
+void raft_reads_tick(struct raft *raft);
 /* Context a heartbeat carries now; 0 = none. */
 uint64_t raft_reads_context(const struct raft *raft);
 void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_t context);

@@ -4,6 +4,7 @@
  * commit index of then covers every write the read must see. All reads waiting share one round. */
 #include "base/err.h"
 #include "base/mark.h"
+#include "core/raft/forwarded.h"
 #include "core/raft/raft_private.h"
 
 static bool round_in_flight(const struct raft *raft)
@@ -43,9 +44,23 @@ static void evaluate(struct raft *raft)
     raft->read_confirmed = confirmed;
     raft->read_ready_index = raft->read_round_index;
     raft->read_ready_pending = true;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        raft->progress[i].is_read_spare = acked[i] < confirmed;
+    }
 }
 
-static void start_round(struct raft *raft)
+/* A narrow round asks only the followers that confirmed the last one. */
+static void ask_followers(struct raft *raft, bool is_narrow)
+{
+    raft->read_round_is_narrow = is_narrow;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        struct raft_progress *progress = &raft->progress[i];
+        progress->heartbeat_due |=
+            progress->id != raft->config.self && !(is_narrow && progress->is_read_spare);
+    }
+}
+
+static void start_round(struct raft *raft, bool is_narrow)
 {
     raft->read_round_context++;
     if (raft->read_context < raft->read_round_context) {
@@ -56,7 +71,8 @@ static void start_round(struct raft *raft)
     if (self != NULL) {
         self->read_acked = raft->read_round_context;
     }
-    raft_want_heartbeats(raft);
+    raft->read_round_at_ms = raft->now_ms;
+    ask_followers(raft, is_narrow);
     evaluate(raft);
 }
 
@@ -66,7 +82,8 @@ void raft_reads_start(struct raft *raft)
               raft->read_context > raft->read_round_context && !term_has_committed(raft));
     if (raft->role == RAFT_LEADER && raft->read_context > raft->read_round_context &&
         !round_in_flight(raft) && term_has_committed(raft)) {
-        start_round(raft);
+        /* Only in close succession: a lone read should not wait for a follower that has gone. */
+        start_round(raft, raft->now_ms < raft->read_round_at_ms + raft->config.linger_ms);
     }
 }
 
@@ -74,7 +91,22 @@ void raft_reads_retry(struct raft *raft)
 {
     if (round_in_flight(raft)) {
         Q_MARK(RAFT_READ_RETRIED);
-        start_round(raft);
+        start_round(raft, false);
+    }
+}
+
+uint64_t raft_reads_deadline(const struct raft *raft)
+{
+    return raft->read_round_is_narrow && round_in_flight(raft)
+               ? raft->read_round_at_ms + raft->config.linger_ms
+               : UINT64_MAX;
+}
+
+void raft_reads_tick(struct raft *raft)
+{
+    if (raft->now_ms >= raft_reads_deadline(raft)) {
+        Q_MARK(RAFT_READ_WIDENED);
+        ask_followers(raft, false);
     }
 }
 
@@ -101,4 +133,20 @@ int raft_read_index(struct raft *raft, uint64_t *out_context)
     raft->read_context = raft->read_round_context + 1;
     *out_context = raft->read_context;
     return Q_OK;
+}
+
+bool raft_read_confirmed_by(const struct raft *raft,
+                            node_id follower,
+                            raft_term term,
+                            raft_index *out_index)
+{
+    if (raft->role != RAFT_LEADER || term != raft->hard.term || !term_has_committed(raft)) {
+        return false;
+    }
+    uint64_t confirms[REPLICAS_MAX];
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        confirms[i] = raft->progress[i].id == follower || raft->progress[i].id == raft->config.self;
+    }
+    *out_index = raft->commit_index;
+    return raft_agreed(raft, confirms) != 0;
 }

@@ -78,7 +78,19 @@ raft_term forward_term(const struct node *node, group_id group)
     return here > route->leader_term ? here : route->leader_term;
 }
 
-static void write_order(struct node *node, struct node_request *request, struct writer *w)
+/* What the replica here would answer to a heartbeat of that leader; 0 = nothing. */
+static raft_term term_as_follower(const struct node *node, group_id group, node_id leader)
+{
+    const struct replica *replica = node_replica(node, group);
+    return replica != NULL && replica_is_running(replica) && replica->raft.leader == leader
+               ? replica->raft.hard.term
+               : 0;
+}
+
+static void write_order(struct node *node,
+                        struct node_request *request,
+                        node_id to,
+                        struct writer *w)
 {
     const struct node_request *previous = lanes_predecessor(request);
     const bool is_write = request_is_write(request);
@@ -87,7 +99,7 @@ static void write_order(struct node *node, struct node_request *request, struct 
         resolver_covers(request) && resolver_lacks_recent_commit(node, request->group);
     request->order.term = is_write && !asks_first ? forward_term(node, request->group) : 0;
     request->order.is_chainable = request->order.term != 0;
-    write_u64(w, request->order.term);
+    write_u64(w, is_write ? request->order.term : term_as_follower(node, request->group, to));
     write_u64(w, is_write && previous != NULL ? previous->id : 0);
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(node, request);
@@ -119,7 +131,7 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     write_u32(&w, (uint32_t)(left * FORWARD_MARGIN_PERCENT / 100));
     write_u32(&w, request->group);
     if (is_ordered) {
-        write_order(node, request, &w);
+        write_order(node, request, to, &w);
     }
     write_bytes(&w, payload_bytes(request->payload));
     buf_added(out, writer_size(&w));
@@ -559,6 +571,15 @@ bool forward_is_ordered(const struct node_request *request)
     return request_is_remote(request) && ((const struct remote_request *)request)->is_ordered;
 }
 
+bool forward_confirms_read(const struct replica *replica,
+                           const struct node_request *request,
+                           raft_index *out_index)
+{
+    const struct remote_request *remote = (const struct remote_request *)request;
+    return request_is_remote(request) &&
+           raft_read_confirmed_by(&replica->raft, remote->origin, remote->origin_term, out_index);
+}
+
 void forward_note_chainable(struct node *node, const struct node_request *request)
 {
     if (forward_is_ordered(request)) {
@@ -569,7 +590,7 @@ void forward_note_chainable(struct node *node, const struct node_request *reques
 
 /* What FORWARD_ORDERED says of its place. */
 struct forward_order {
-    raft_term term;       /* 0 for a read. */
+    raft_term term;
     uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
     uint8_t stream;
 };
@@ -657,6 +678,7 @@ void forward_receive(struct node *node,
     remote->origin_id = id;
     remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
     remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
+    remote->origin_term = order.term;
     remote->base.done = remote_done;
     remote->base.owner = node;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;

@@ -117,6 +117,10 @@ bool elsewhere_delays_scan(struct replica *replica, struct node_request *request
 raft_term forward_term(const struct node *node, group_id group);
 /* A remote write that cannot be proposed now must not wait here. */
 bool forward_is_ordered(const struct node_request *request);
+/* Whether it is a remote read that its origin and this leader confirm alone, at *out_index. */
+bool forward_confirms_read(const struct replica *replica,
+                           const struct node_request *request,
+                           raft_index *out_index);
 /* A remote write is in the log, and the next one of its lane may follow it. */
 void forward_note_chainable(struct node *node, const struct node_request *request);
 /* Gives up on forwards that get no answer. */

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "db/blocking.h"
 #include "db/fingerprint.h"
+#include "db/machine/prefetch.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
@@ -272,10 +273,26 @@ static void propose(struct replica *replica, struct node_request *request)
     note_proposed(replica, request);
 }
 
+/* Leadership is confirmed: it is served once `index` is applied. */
+static void make_ready(struct replica *replica, struct node_request *request, raft_index index)
+{
+    replica->node->counters.read_index_reads_total++;
+    request->state = REQUEST_READY;
+    request->index = index;
+    list_append(&replica->ready, &request->link);
+}
+
 static void start_read(struct replica *replica, struct node_request *request)
 {
     request->read_now_ms = 0;
     if (leasing_read(replica, request)) {
+        return;
+    }
+    raft_index index = 0;
+    if (forward_confirms_read(replica, request, &index)) {
+        Q_MARK(READ_CONFIRMED_BY_ORIGIN);
+        make_ready(replica, request, index);
+        replica_touch(replica);
         return;
     }
     replica_wake(replica);
@@ -626,12 +643,8 @@ void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_in
 {
     struct list *link = list_first(&replica->reading);
     while (link != NULL && item(link)->read_context <= context) {
-        struct node_request *request = item(link);
         list_remove(link);
-        replica->node->counters.read_index_reads_total++;
-        request->state = REQUEST_READY;
-        request->index = index;
-        list_append(&replica->ready, link);
+        make_ready(replica, item(link), index);
         link = list_first(&replica->reading);
     }
     requests_serve_ready(replica);
@@ -642,8 +655,29 @@ bool node_has_read_enough(const struct node *node)
     return node->requests->read_bytes > READ_REPLIES_MAX || node->requests->read_ms > READ_MS_MAX;
 }
 
+/* Does once for the next reads what each would do for itself. Returns how many they are. */
+static size_t prepare_reads(struct replica *replica)
+{
+    const uint64_t now_ms = expiring_clock_ms(replica);
+    struct bytes requests[PREFETCH_REQUESTS_MAX];
+    size_t count = 0;
+    for (struct list *link = replica->ready.next;
+         link != &replica->ready && count < PREFETCH_REQUESTS_MAX &&
+         item(link)->index <= replica->raft.applied_index;
+         link = link->next) {
+        struct node_request *request = item(link);
+        requests[count++] = payload_bytes(request->payload);
+        if (!is_own_answer(request) && request->read_now_ms == 0) {
+            request->read_now_ms = now_ms;
+        }
+    }
+    machine_prefetch(&replica->machine, requests, count);
+    return count;
+}
+
 void requests_serve_ready(struct replica *replica)
 {
+    size_t prepared = 0;
     struct list *link = list_first(&replica->ready);
     Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
               link != NULL && item(link)->index > replica->raft.applied_index);
@@ -652,6 +686,7 @@ void requests_serve_ready(struct replica *replica)
             replica_touch(replica); /* The rest next turn: a later state is as good. */
             return;
         }
+        prepared = (prepared > 0 ? prepared : prepare_reads(replica)) - 1;
         struct node_request *request = item(link);
         list_remove(link);
         read_now(replica, request);

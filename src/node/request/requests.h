@@ -121,8 +121,10 @@ struct remote_request {
     node_id origin;
     uint64_t origin_incarnation;
     uint64_t origin_id;
-    bool is_ordered;    /* It may be proposed when it arrives, and never later. */
-    bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
+    bool is_ordered; /* It may be proposed when it arrives, and never later. */
+    bool has_reads;  /* Its origin has reads that wait for this write to be applied there. */
+    raft_term
+        origin_term;    /* A read: the term of its origin's replica when it was sent; 0 = none. */
     struct token token; /* base.token, where the request brought one. */
     struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
 };
