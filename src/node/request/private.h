@@ -49,8 +49,6 @@ void request_first_try(struct node *node, struct node_request *request);
 void request_encode_token(struct node *node, struct node_request *request);
 /* Routes the requests of a list again. */
 void requests_route_all(struct node *node, struct list *from);
-/* Answers from what the replica has applied, if that is fresh enough. */
-void request_read_local(struct replica *replica, struct node_request *request);
 /* Puts it into `deadlines` by its deadline_ms. */
 void request_link_deadline(struct node *node, struct node_request *request);
 bool request_is_write(const struct node_request *request);
@@ -58,6 +56,14 @@ bool request_is_write(const struct node_request *request);
  * state. If not, it may be sent on to another shard when it is applied, and a write that followed
  * it would come first. */
 bool request_keys_stay(const struct replica *replica);
+
+/* reading.c */
+/* A leader begins a linearizable read. */
+void request_start_read(struct replica *replica, struct node_request *request);
+/* True when the state must not be read, and the request has been sent elsewhere. */
+bool request_is_turned_away(struct replica *replica, struct node_request *request);
+/* Answers from what the replica has applied, if that is fresh enough. */
+void request_read_local(struct replica *replica, struct node_request *request);
 /* Reads for one that is confirmed, and in no list but `deadlines`: it has waited for shard time,
  * or has nothing to wait for. */
 void request_read_again(struct replica *replica, struct node_request *request);

@@ -6,13 +6,11 @@
 #include "base/os/heap.h"
 #include "db/blocking.h"
 #include "db/fingerprint.h"
-#include "db/machine/prefetch.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/peer/peers.h"
-#include "node/replica/changes.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
 #include "node/replica/maintenance.h"
@@ -24,10 +22,6 @@
 #include "node/request/private.h"
 #include "node/request/resolver.h"
 #include "node/request/scripting.h"
-
-#define SPARE_REPLY_MAX ((size_t)16 * 1024)
-/* As READ_REPLIES_MAX, for reads that take long whatever the size of their replies. */
-#define READ_MS_MAX 4
 
 void requests_init(struct node *node)
 {
@@ -77,119 +71,6 @@ void request_park(struct node *node, struct node_request *request)
     request->state = REQUEST_PARKED;
     node->requests->parked_count++;
     list_append(&node_route(node, request->group)->parked, &request->link);
-}
-
-/* True when the state must not be read, and the request has been sent elsewhere. */
-static bool is_turned_away(struct replica *replica, struct node_request *request)
-{
-    if (!replica->fence.is_up) {
-        return false;
-    }
-    if (request->request.level == LEVEL_LOCAL) {
-        Q_MARK(FENCE_READ_REFUSED);
-        request_fail(replica->node, request, "TRYAGAIN",
-                     "the data of this replica were found to differ from the others' and are "
-                     "being replaced; ask another node");
-    } else {
-        request_route(replica->node, request);
-    }
-    return true;
-}
-
-/* The replica answers for itself, whoever leads. */
-static bool is_own_answer(const struct node_request *request)
-{
-    return request->request.level == LEVEL_LOCAL ||
-           (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
-}
-
-static void read_now(struct replica *replica, struct node_request *request)
-{
-    struct node *node = replica->node;
-    if (is_turned_away(replica, request) || elsewhere_delays_scan(replica, request) ||
-        fetching_follows(replica, request)) {
-        return;
-    }
-    if (!is_own_answer(request)) {
-        causality_confirmed(node, request, replica->machine.meta.shard_time);
-    }
-    /* What no leader has confirmed goes by shard time alone. The clock is read once: keys that come
-     * due while the read waits for others need not be waited for. */
-    if (!is_own_answer(request) && request->read_now_ms == 0) {
-        request->read_now_ms = expiring_clock_ms(replica);
-    }
-    struct request decoded;
-    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
-    if (decoded.op == OP_CHANGES || decoded.op == OP_ACKNOWLEDGED) {
-        const bool is_watch = decoded.op == OP_CHANGES;
-        (is_watch ? changes_read : acknowledged_read)(replica, request, &decoded);
-        return;
-    }
-    if (decoded.op == OP_SCRIPT_RO) {
-        scripting_read(replica, request, &decoded);
-        return;
-    }
-    /* Taken away, not shared: whoever is answered may read again at once. */
-    struct buf reply = buf_take_spare(&node->requests->spare_reply);
-    if (decoded.op == OP_DBSIZE || decoded.op == OP_SLOT_COUNT) {
-        if (machine_admits(&replica->machine, &decoded, &reply)) {
-            counting_start(replica, request);
-        } else {
-            request_finish(node, request, buf_bytes(&reply));
-        }
-        buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
-        return;
-    }
-    uint64_t due_ms = 0;
-    const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
-    fetching_begin_read(node, request);
-    const int read_err =
-        machine_read_at(&replica->machine, &decoded, request->read_now_ms, &reply, &due_ms);
-    request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
-    node->requests->read_bytes += buf_size(&reply);
-    node->requests->read_ms += node->env->monotonic_ms(node->env->context) - began_ms;
-    if (!fetching_end_read(replica, request) &&
-        (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
-        request_finish(node, request, buf_bytes(&reply));
-    }
-    buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
-    node_judge_read(node, read_err);
-}
-
-void request_read_again(struct replica *replica, struct node_request *request)
-{
-    read_now(replica, request);
-}
-
-void request_read_local(struct replica *replica, struct node_request *request)
-{
-    struct node *node = replica->node;
-    const uint64_t age = replica_age_ms(replica);
-    const uint64_t limit = request->request.max_stale_ms;
-    Q_MARK_IF(REPLICA_NEVER_FRESH, age == UINT64_MAX);
-    if (snapshot_is_installing(replica)) {
-        Q_MARK(REQUEST_LOCAL_INSTALLING);
-        request_fail(node, request, "TRYAGAIN", "this replica is installing a snapshot");
-    } else if (limit > 0 && age > limit && replica->raft.quiet) {
-        /* Nobody has said lately how old it is, because nothing happens. The leader knows, or finds
-         * out; and for a while after that all of them know again. */
-        Q_MARK(REQUEST_LOCAL_IN_QUIET);
-        request_route(node, request);
-    } else if (limit > 0 && age > limit) {
-        Q_MARK(REQUEST_LOCAL_TOO_OLD);
-        request_fail(node, request, "TRYAGAIN",
-                     "local data may be older than MAXSTALE %llu ms; ask another node, raise "
-                     "MAXSTALE or use LEVEL linearizable",
-                     (unsigned long long)limit);
-    } else if (node->requests->read_ms > READ_MS_MAX) {
-        request->state = REQUEST_READY; /* In the next turn; its index is 0. */
-        list_append(&replica->ready, &request->link);
-        replica_touch(replica);
-    } else {
-        Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
-        read_now(replica, request);
-    }
 }
 
 /* Keeps the list sorted; nearly always the place is the end. */
@@ -273,39 +154,6 @@ static void propose(struct replica *replica, struct node_request *request)
     note_proposed(replica, request);
 }
 
-/* Leadership is confirmed: it is served once `index` is applied. */
-static void make_ready(struct replica *replica, struct node_request *request, raft_index index)
-{
-    replica->node->counters.read_index_reads_total++;
-    request->state = REQUEST_READY;
-    request->index = index;
-    list_append(&replica->ready, &request->link);
-}
-
-static void start_read(struct replica *replica, struct node_request *request)
-{
-    request->read_now_ms = 0;
-    if (leasing_read(replica, request)) {
-        return;
-    }
-    raft_index index = 0;
-    if (forward_confirms_read(replica, request, &index)) {
-        Q_MARK(READ_CONFIRMED_BY_ORIGIN);
-        make_ready(replica, request, index);
-        replica_touch(replica);
-        return;
-    }
-    replica_wake(replica);
-    const int err = raft_read_index(&replica->raft, &request->read_context);
-    if (err != Q_OK) {
-        request_park(replica->node, request);
-        return;
-    }
-    replica_touch(replica);
-    request->state = REQUEST_READING;
-    list_append(&replica->reading, &request->link);
-}
-
 void request_refuse_gone(struct node *node, struct node_request *request)
 {
     request_refuse(node, request, "ERR", "the keyspace was dropped; nothing was done");
@@ -339,7 +187,7 @@ static void take_as_leader(struct replica *replica, struct node_request *request
     } else if (request_is_write(request)) {
         propose(replica, request);
     } else {
-        start_read(replica, request);
+        request_start_read(replica, request);
     }
 }
 
@@ -367,7 +215,7 @@ static void dispatch(struct node *node, struct node_request *request)
     }
     struct replica *replica = node_replica(node, request->group);
     if (replica != NULL && causality_is_here(replica, request)) {
-        read_now(replica, request);
+        request_read_again(replica, request);
         return;
     }
     causality_ask_leader(node, request);
@@ -628,80 +476,6 @@ void requests_deliver(struct replica *replica)
     }
 }
 
-size_t node_reads_waiting(const struct node *node, group_id group, uint64_t context)
-{
-    const struct replica *replica = node_replica(node, group);
-    Q_CHECK(replica != NULL);
-    size_t count = 0;
-    for (struct list *link = replica->reading.next; link != &replica->reading; link = link->next) {
-        count += item(link)->read_context <= context;
-    }
-    return count;
-}
-
-void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_index index)
-{
-    struct list *link = list_first(&replica->reading);
-    while (link != NULL && item(link)->read_context <= context) {
-        list_remove(link);
-        make_ready(replica, item(link), index);
-        link = list_first(&replica->reading);
-    }
-    requests_serve_ready(replica);
-}
-
-bool node_has_read_enough(const struct node *node)
-{
-    return node->requests->read_bytes > READ_REPLIES_MAX || node->requests->read_ms > READ_MS_MAX;
-}
-
-/* Does once for the next reads what each would do for itself. Returns how many they are. */
-static size_t prepare_reads(struct replica *replica)
-{
-    const uint64_t now_ms = expiring_clock_ms(replica);
-    struct bytes requests[PREFETCH_REQUESTS_MAX];
-    size_t count = 0;
-    for (struct list *link = replica->ready.next;
-         link != &replica->ready && count < PREFETCH_REQUESTS_MAX &&
-         item(link)->index <= replica->raft.applied_index;
-         link = link->next) {
-        struct node_request *request = item(link);
-        requests[count++] = payload_bytes(request->payload);
-        if (!is_own_answer(request) && request->read_now_ms == 0) {
-            request->read_now_ms = now_ms;
-        }
-    }
-    machine_prefetch(&replica->machine, requests, count);
-    return count;
-}
-
-void requests_serve_ready(struct replica *replica)
-{
-    size_t prepared = 0;
-    struct list *link = list_first(&replica->ready);
-    Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
-              link != NULL && item(link)->index > replica->raft.applied_index);
-    while (link != NULL && item(link)->index <= replica->raft.applied_index) {
-        if (node_has_read_enough(replica->node)) {
-            replica_touch(replica); /* The rest next turn: a later state is as good. */
-            return;
-        }
-        prepared = (prepared > 0 ? prepared : prepare_reads(replica)) - 1;
-        struct node_request *request = item(link);
-        list_remove(link);
-        read_now(replica, request);
-        link = list_first(&replica->ready);
-    }
-}
-
-void requests_go_on_reading(struct replica *replica)
-{
-    /* While a snapshot replaces the state there is nothing to be read: requests_jumped goes on. */
-    if (!list_is_empty(&replica->ready) && !snapshot_is_installing(replica)) {
-        requests_serve_ready(replica);
-    }
-}
-
 void requests_route_all(struct node *node, struct list *from)
 {
     /* Moved aside first: a request that must wait again goes to the end of the same list. */
@@ -756,7 +530,7 @@ void requests_fenced(struct replica *replica)
     while (link != NULL) {
         counting_stop(item(link));
         request_unlink_state(node, item(link));
-        (void)is_turned_away(replica, item(link));
+        (void)request_is_turned_away(replica, item(link));
         link = list_first(&counts);
     }
 }
