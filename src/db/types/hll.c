@@ -110,8 +110,8 @@ static inline struct run read_run(struct reader *r)
     return (struct run){((code & RUN_LONG_ZEROS) != 0 ? high << 8 | read_u8(r) : high) + 1, 0};
 }
 
-/* Passes over runs, eight at a time, while they have one byte each and end at `limit` or before.
- * They begin at register `index`; returns the register behind them. */
+/* Passes over runs, up to eight at a time, while they have one byte each and end at `limit` or
+ * before. They begin at register `index`; returns the register behind them. */
 static size_t skip_runs(struct reader *r, size_t index, size_t limit)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101);
@@ -121,12 +121,17 @@ static size_t skip_runs(struct reader *r, size_t index, size_t limit)
         memcpy(&codes, at, sizeof codes);
         const uint64_t are_values = codes >> 7 & ones;
         const uint64_t are_long = codes >> 6 & ones & ~are_values;
-        const uint64_t lengths = (codes & (ones * 0x3f - are_values * 0x3c)) + ones;
+        const uint64_t before_long = (are_long - 1) & ~are_long;
+        const uint64_t lengths = ((codes & (ones * 0x3f - are_values * 0x3c)) + ones) & before_long;
         const size_t sum = ((lengths + (lengths >> 8)) & pairs * 0xff) * pairs >> 48;
-        if (are_long != 0 || index + sum > limit) {
+        if (index + sum > limit) {
             break;
         }
         index += sum;
+        if (are_long != 0) {
+            at += __builtin_ctzll(are_long) / 8;
+            break;
+        }
     }
     r->at = at;
     return index;
@@ -136,17 +141,14 @@ bool hll_sparse_covers(struct bytes stored, struct hll_update update)
 {
     struct reader r = reader_of(stored);
     (void)read_bytes(&r, HLL_HEADER_SIZE);
-    size_t index = 0;
+    size_t index = skip_runs(&r, 0, update.index);
     while (reader_left(&r) > 0 && !r.failed) {
-        index = skip_runs(&r, index, index <= update.index ? update.index : HLL_REGISTERS);
-        for (size_t i = 0; i < sizeof(uint64_t) && reader_left(&r) > 0; i++) {
-            const struct run run = read_run(&r);
-            if (index <= update.index && update.index < index + run.length &&
-                run.rank < update.rank) {
-                return false;
-            }
-            index += run.length;
+        const struct run run = read_run(&r);
+        if (index <= update.index && update.index < index + run.length && run.rank < update.rank) {
+            return false;
         }
+        index += run.length;
+        index = skip_runs(&r, index, index <= update.index ? update.index : HLL_REGISTERS);
     }
     return !r.failed && index == HLL_REGISTERS;
 }
