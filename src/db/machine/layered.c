@@ -1,5 +1,5 @@
-/* The rows are a skip list. A deleted range marks the rows that it covers, and hides those below.
- */
+/* The rows are in a skip list, for walks, and in a hash table. A deleted range marks the rows that
+ * it covers, and hides those below. */
 #include "db/machine/layered.h"
 
 #include "base/check.h"
@@ -8,13 +8,16 @@
 #include "base/os/buf.h"
 #include "base/os/heap.h"
 
-#define HEIGHT_MAX 10
+#define HEIGHT_MAX    10
+#define BUCKETS_FIRST 128
 
 struct row {
     struct bytes key; /* Behind `next`. */
     uint8_t *value;   /* Owned; NULL = deleted. */
     size_t value_size;
     uint64_t label;
+    uint64_t hash;
+    struct row *next_in_bucket;
     struct row *next[];
 };
 
@@ -29,6 +32,9 @@ struct layered {
     struct engine engine;
     struct engine *below;
     struct row *head;
+    struct row **buckets; /* Owned. */
+    size_t bucket_count;  /* A power of two, and at least the number of rows. */
+    size_t row_count;
     struct range *ranges;
     size_t size;
     uint64_t label;
@@ -59,10 +65,36 @@ static struct row *seek(const struct layered *layered, struct bytes key, struct 
     return at->next[0];
 }
 
-static const struct row *find(const struct layered *layered, struct bytes key)
+/* By the high bits of the hash: the low ones choose a row's height. */
+static struct row **bucket_of(const struct layered *layered, uint64_t hash)
 {
-    const struct row *row = seek(layered, key, NULL);
-    return row != NULL && bytes_equal(row->key, key) ? row : NULL;
+    return &layered->buckets[hash >> 32 & (layered->bucket_count - 1)];
+}
+
+static struct row *find(const struct layered *layered, struct bytes key)
+{
+    const uint64_t hash = hash_bytes(key);
+    struct row *row = *bucket_of(layered, hash);
+    while (row != NULL && (row->hash != hash || !bytes_equal(row->key, key))) {
+        row = row->next_in_bucket;
+    }
+    return row;
+}
+
+static void add_to_bucket(struct layered *layered, struct row *row)
+{
+    row->next_in_bucket = *bucket_of(layered, row->hash);
+    *bucket_of(layered, row->hash) = row;
+}
+
+static void make_buckets(struct layered *layered, size_t count)
+{
+    heap_free((void *)layered->buckets);
+    layered->buckets = (struct row **)heap_alloc(count * sizeof *layered->buckets);
+    layered->bucket_count = count;
+    for (struct row *row = layered->head->next[0]; row != NULL; row = row->next[0]) {
+        add_to_bucket(layered, row);
+    }
 }
 
 static const struct range *range_over(const struct layered *layered, struct bytes key)
@@ -85,16 +117,23 @@ static struct bytes copy_to(uint8_t *room, struct bytes bytes)
 
 static struct row *find_or_add(struct layered *layered, struct bytes key)
 {
-    struct row *before[HEIGHT_MAX];
-    struct row *row = seek(layered, key, before);
-    if (row != NULL && bytes_equal(row->key, key)) {
+    struct row *row = find(layered, key);
+    if (row != NULL) {
         return row;
     }
-    const uint64_t bits = hash_bytes(key) | UINT64_C(1) << 2 * (HEIGHT_MAX - 1);
+    if (++layered->row_count > layered->bucket_count) {
+        make_buckets(layered, 4 * layered->bucket_count);
+    }
+    struct row *before[HEIGHT_MAX];
+    (void)seek(layered, key, before);
+    const uint64_t hash = hash_bytes(key);
+    const uint64_t bits = hash | UINT64_C(1) << 2 * (HEIGHT_MAX - 1);
     const size_t height = 1 + (size_t)__builtin_ctzll(bits) / 2;
     const size_t size = sizeof *row + height * sizeof(struct row *) + key.size;
     row = heap_alloc(size);
     row->key = copy_to((uint8_t *)&row->next[height], key);
+    row->hash = hash;
+    add_to_bucket(layered, row);
     for (size_t i = 0; i < height; i++) {
         row->next[i] = before[i]->next[i];
         before[i]->next[i] = row;
@@ -301,6 +340,7 @@ static void close_layered(struct engine *engine)
         layered->ranges = range->next;
         heap_free(range);
     }
+    heap_free((void *)layered->buckets);
     heap_free(layered);
 }
 
@@ -320,6 +360,7 @@ struct engine *layered_new(struct engine *below)
     layered->engine.ops = &OPS;
     layered->below = below;
     layered->head = heap_alloc(sizeof(struct row) + HEIGHT_MAX * sizeof(struct row *));
+    make_buckets(layered, BUCKETS_FIRST);
     return &layered->engine;
 }
 
