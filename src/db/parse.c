@@ -98,7 +98,7 @@ bool command_parse(struct parse *parse)
     }
     return (command->id != CMD_COPY || parse_copy(parse)) &&
            ((command->id != CMD_SORT && command->id != CMD_SORT_RO) || parse_sort(parse)) &&
-           (!key_spec_has_keys(&command->keys) || check_arguments(parse));
+           (parse->is_run_at_once || !key_spec_has_keys(&command->keys) || check_arguments(parse));
 }
 
 uint32_t command_request_flags(const struct command *command)

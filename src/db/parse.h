@@ -22,6 +22,7 @@ struct parse {
     /* For COPY ... DB and the patterns of SORT, which are refused if these are left zero. */
     const struct cluster_keyspace *keyspace;
     bool may_read_any_key;
+    bool is_run_at_once; /* So the errors that its function finds in the arguments can wait. */
     /* Results. */
     bool reads_any_key;     /* Besides those that it names. */
     reply_adapter_fn adapt; /* To be applied to the reply; NULL = it is typed already. */

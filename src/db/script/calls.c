@@ -271,6 +271,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           .request = &request,
                           .error = &calls->reply,
                           .keyspace = calls->evaluation->host->keyspace,
+                          .is_run_at_once = true,
                           .may_read_any_key =
                               calls->script->args[SCRIPT_ARG_KEY_PATTERNS].size == 0};
     buf_clear(&calls->reply);

@@ -178,6 +178,33 @@ static int compile(lua_State *lua)
     return 0;
 }
 
+static int write_bytecode(lua_State *lua, const void *piece, size_t size, void *context)
+{
+    (void)lua;
+    buf_append(context, bytes_of(piece, size));
+    return 0;
+}
+
+static int dump_script(lua_State *lua)
+{
+    struct buf *bytecode = &sandbox_of(lua)->scratch;
+    buf_clear(bytecode);
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    (void)lua_dump(lua, write_bytecode, bytecode); /* The writer cannot fail. */
+    return 0;
+}
+
+/* Lua's loader has stricter limits than its compiler, so the text is the fallback. */
+static int load_dump(lua_State *lua)
+{
+    const struct bytes bytecode = buf_bytes(&sandbox_of(lua)->scratch);
+    if (luaL_loadbuffer(lua, (const char *)bytecode.data, bytecode.size, "=") != 0) {
+        return compile(lua);
+    }
+    lua_setfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    return 0;
+}
+
 /* Turns what a script has raised into an error table whose text says where. */
 static int describe_error(lua_State *lua)
 {
@@ -237,6 +264,18 @@ static void call_protected(lua_State *lua, lua_CFunction function)
     }
 }
 
+/* Every run copies the image, so the script moves to a new state without the compiler's garbage. */
+static void save_image(struct sandbox *sandbox)
+{
+    call_protected(sandbox->lua, dump_script);
+    arena_restore(&sandbox->arena, buf_bytes(&sandbox->pristine));
+    call_protected(sandbox->lua, load_dump);
+    const struct bytes image = arena_image(&sandbox->arena);
+    if (image.size > 0) {
+        script_cache_put(&sandbox->compiled, &sandbox->run->sha, image);
+    }
+}
+
 static void load_and_execute(struct sandbox *sandbox)
 {
     const struct script_run *run = sandbox->run;
@@ -245,10 +284,9 @@ static void load_and_execute(struct sandbox *sandbox)
     arena_restore(&sandbox->arena, image);
     if (!is_compiled) {
         call_protected(sandbox->lua, compile);
-        image = arena_image(&sandbox->arena);
-        if (image.size > 0 && run->host != NULL) {
-            script_cache_put(&sandbox->compiled, &run->sha, image);
-        }
+    }
+    if (!is_compiled && run->host != NULL && arena_image(&sandbox->arena).size > 0) {
+        save_image(sandbox);
     }
     sandbox->largest = run->code.size;
     set_hook(sandbox, sandbox->lua);
