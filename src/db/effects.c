@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "core/hlc/hlc.h"
+#include "db/computed.h"
 #include "db/machine/machine_private.h"
 
 #define DIGEST_SIZE 8
@@ -75,8 +76,9 @@ int effects_apply(struct machine *machine, const struct request *request, struct
     const size_t operations = machine->overlay.operation_count;
     bool agrees =
         (uint64_t)request->a == meta.applied_index && (hlc_time)request->b == machine->entry_hlc;
-    const int err =
-        agrees ? repeat_writes(machine, request->args[EFFECTS_WRITES], reply, &agrees) : Q_OK;
+    const int err = agrees && !computed_apply(machine)
+                        ? repeat_writes(machine, request->args[EFFECTS_WRITES], reply, &agrees)
+                        : Q_OK;
     if (err != Q_OK) {
         return err;
     }

@@ -96,7 +96,9 @@ struct oldest_ids {
 struct machine {
     struct engine *engine;               /* Borrowed. */
     struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
+    struct computed *computed;           /* Borrowed (db/computed.h); may be NULL. */
     group_id group;
+    bool is_speculative; /* Another machine will apply the same entries. */
     struct shard_meta meta;
     struct shard_time time;
     struct id_store ids;

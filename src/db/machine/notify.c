@@ -400,6 +400,16 @@ void notify_end(struct machine *machine, const struct request *request, size_t b
     clear(&all->named);
 }
 
+void notify_repeat(struct machine *machine, struct bytes records, uint64_t expired_count)
+{
+    struct notifications *all = machine->notifications;
+    if (all != NULL) {
+        buf_append(&all->records, records);
+        all->covered = machine->overlay.operation_count;
+        all->expired_count += expired_count;
+    }
+}
+
 /* ---- the node ---- */
 
 struct notifications *notifications_new(void)

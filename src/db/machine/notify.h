@@ -33,6 +33,9 @@ void notify_created(struct machine *machine, struct bytes key);
 /* Surround each command; they may nest. notify_end takes the result of notify_begin. */
 size_t notify_begin(struct machine *machine);
 void notify_end(struct machine *machine, const struct request *request, size_t begun);
+/* The running command has written the rows of commands that ran elsewhere. These are their records,
+ * as notifications_take returned them, and the number of `expired` events among them. */
+void notify_repeat(struct machine *machine, struct bytes records, uint64_t expired_count);
 
 /* ---- for the node ---- */
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "db/computed.h"
 #include "db/machine/machine_private.h"
 #include "db/parse.h"
 #include "db/script/calls.h"
@@ -204,12 +205,16 @@ int evaluate_write(struct evaluation *evaluation,
     const struct shard_meta meta = machine->meta;
     Q_CHECK(machine->overlay.operation_count == 0 && stamp > meta.shard_time);
     struct calls calls = calls_of(evaluation, request);
+    const bool does_only_this =
+        meta.layout.is_on && request->request_id.size == 0 && !expiry_is_due(machine, stamp);
     machine->meta.applied_index++;
+    machine->meta.applied_term = evaluation->host->term;
     machine->meta.shard_time = stamp;
     machine->entry_hlc = stamp;
     machine->entry_start = 0;
     machine->meta.layout.is_on = true; /* As the entry will say. */
     effects_clear(&evaluation->writes);
+    computed_begin(machine);
     bool is_kept = machine_admits(machine, request, reply) &&
                    (request->op == OP_EXEC ? run_transaction : run_script)(&calls, request, reply);
     if (buf_size(reply) + buf_size(&evaluation->writes) > REQUEST_SIZE_MAX && is_kept) {
@@ -220,6 +225,7 @@ int evaluate_write(struct evaluation *evaluation,
     if (!is_kept) {
         effects_clear(&evaluation->writes);
     }
+    computed_end(machine, is_kept && does_only_this && calls.err == Q_OK);
     machine->meta = meta;
     machine->failure = Q_OK;
     overlay_clear(&machine->overlay);

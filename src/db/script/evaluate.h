@@ -31,6 +31,7 @@ struct evaluation_host {
     bool (*has_watch_failed)(void *context, const struct request *exec);
     void (*log)(void *context, int level, struct bytes text);
     void *context;
+    raft_term term; /* Of the entry that a write becomes. */
     uint64_t value_size_max;
     const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
 };

@@ -27,6 +27,8 @@ int speculation_new(const struct replica *replica, struct speculation **out_spec
     }
     machine_set_members(machine, &replica->machine.meta.members);
     machine->purge_max = replica->machine.purge_max;
+    machine->computed = replica->machine.computed;
+    machine->is_speculative = true;
     speculation->term = replica->raft.hard.term;
     speculation->base_index = machine->meta.applied_index;
     *out_speculation = speculation;

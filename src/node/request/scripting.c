@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "db/computed.h"
 #include "db/script/evaluate.h"
 #include "db/script/registry.h"
 #include "db/transaction.h"
@@ -21,7 +22,8 @@
 
 /* Made when a node first needs it. */
 struct scripting {
-    struct sandbox *sandbox; /* Owned; NULL until a script runs. */
+    struct sandbox *sandbox;   /* Owned; NULL until a script runs. */
+    struct computed *computed; /* Owned; NULL until a write is evaluated. */
     struct list speculations;
     struct script_usage used; /* Since the node last had time for its heartbeats. */
     bool was_spent;           /* When this turn began. */
@@ -62,6 +64,15 @@ static struct sandbox *sandbox_for(struct node *node)
     return scripting->sandbox;
 }
 
+static struct computed *computed_of(struct node *node)
+{
+    struct scripting *scripting = scripting_of(node);
+    if (scripting->computed == NULL) {
+        scripting->computed = computed_new();
+    }
+    return scripting->computed;
+}
+
 static struct speculation *speculation_at(struct list *link)
 {
     return LIST_ITEM(link, struct speculation, link);
@@ -75,6 +86,7 @@ void scripting_free(struct scripting *scripting)
     while (!list_is_empty(&scripting->speculations)) {
         speculation_free(speculation_at(list_first(&scripting->speculations)));
     }
+    computed_free(scripting->computed);
     sandbox_free(scripting->sandbox);
     heap_free(scripting);
 }
@@ -192,6 +204,7 @@ static struct evaluation_host host_of(struct asking *asking)
                                    .has_watch_failed = has_watch_failed,
                                    .log = log_line,
                                    .context = asking,
+                                   .term = asking->replica->raft.hard.term,
                                    .value_size_max = node->options.value_size_max};
     if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
         keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);
@@ -290,6 +303,7 @@ static int speculate(struct replica *replica, struct speculation **out_speculati
         speculation = NULL;
     }
     if (speculation == NULL) {
+        replica->machine.computed = computed_of(node);
         const int err = speculation_new(replica, &speculation);
         if (err != Q_OK) {
             return err;

@@ -1,5 +1,8 @@
 /* From a script to its entry, what that entry does, and the registry. */
+#include "base/prng.h"
 #include "core/cluster/slot.h"
+#include "db/computed.h"
+#include "db/machine/notify.h"
 #include "db/script/evaluate.h"
 #include "db/script/registry.h"
 #include "unit/db/line.h"
@@ -15,7 +18,7 @@ struct scripted {
 
 static void scripted_open(struct scripted *s)
 {
-    *s = (struct scripted){.host = {.value_size_max = 1000}, .rights = {"", "", ""}};
+    *s = (struct scripted){.host = {.term = 1, .value_size_max = 1000}, .rights = {"", "", ""}};
     bench_open(&s->bench);
     s->sandbox = sandbox_new(&(struct script_limits){.time_ms = 5, .memory = (size_t)1 << 22});
 }
@@ -178,7 +181,102 @@ TEST(evaluated_scripts_displace_only_each_other_and_a_flush_takes_all)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
+/* The reply, events and changes of the entry, which is committed. Returns the rows that it read. */
+static uint64_t apply_and_describe(struct scripted *s,
+                                   struct notifications *notifications,
+                                   struct buf *out)
+{
+    struct machine *machine = &s->bench.machine;
+    const uint64_t rows_read = machine->rows_read;
+    machine->notifications = notifications;
+    (void)apply(&s->bench, &s->entry);
+    buf_clear(out);
+    buf_append(out, buf_bytes(&s->bench.reply));
+    struct reader events = notifications_take(machine);
+    buf_append(out, read_bytes(&events, reader_left(&events)));
+    buf_append_uint(out, notifications_expired_count(notifications), 8);
+    buf_append_uint(out, machine->overlay_has_expiry, 1);
+    struct machine_change change;
+    for (size_t at = 0; machine_next_change(machine, &at, &change);) {
+        buf_append(out, change.key);
+        buf_append_format(out, " %d %d,", (int)change.op, change.is_gone);
+    }
+    machine->notifications = NULL;
+    REQUIRE(machine_commit(machine) == Q_OK);
+    return machine->rows_read - rows_read;
+}
+
+static void draw_script(struct prng *prng, struct buf *code)
+{
+    static const char *const CALLS[] = {"'set', k, n",
+                                        "'set', k, n, 'px', n",
+                                        "'pexpire', k, n",
+                                        "'del', k",
+                                        "'get', k",
+                                        "'rpush', k, n, n, n, n, n, n",
+                                        "'lpop', k",
+                                        "'ltrim', k, 5, -1",
+                                        "'zadd', k, n, n, 1, 'a', 2, 'b'",
+                                        "'zpopmin', k",
+                                        "'hset', k, n, n",
+                                        "'rename', k, 'k0'",
+                                        "'xadd', k, '*', 'f', n",
+                                        "'mset', k, n, 'k1', n",
+                                        "'lmove', k, 'k2', 'left', 'right'"};
+    buf_clear(code);
+    for (uint64_t i = prng_below(prng, 6); i > 0; i--) {
+        buf_append_format(code, "local k, n = 'k%d', %d redis.pcall(%s) ", (int)prng_below(prng, 6),
+                          1 + (int)prng_below(prng, 30),
+                          CALLS[prng_below(prng, sizeof CALLS / sizeof CALLS[0])]);
+    }
+    const uint64_t end = prng_below(prng, 40);
+    buf_append_text(code, end == 0   ? "redis.pcall('flushdb')"
+                          : end == 1 ? "string.rep('x', 1e8)"
+                                     : "return 1");
+    buf_append_uint(code, 0, 1);
+}
+
+TEST(copying_what_a_script_computed_equals_executing_its_entry)
+{
+    struct scripted both[2];
+    struct notifications *notifications[2];
+    struct buf outcomes[2] = {0};
+    uint64_t rows_read[2] = {0};
+    struct buf code = {0};
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (size_t i = 0; i < 2; i++) {
+        scripted_open(&both[i]);
+        both[i].bench.machine.purge_max = 2;
+        notifications[i] = notifications_new();
+    }
+    both[0].bench.machine.computed = computed_new();
+    for (int round = 0; round < 1500; round++) {
+        const uint64_t ms = prng_below(&prng, 3);
+        if (round % 10 == 0) {
+            evaluate(&both[0], "redis.call('set', 'never', 'proposed')");
+        }
+        draw_script(&prng, &code);
+        for (size_t i = 0; i < 2; i++) {
+            both[i].bench.ms += ms;
+            evaluate(&both[i], (const char *)buf_bytes(&code).data);
+            rows_read[i] += apply_and_describe(&both[i], notifications[i], &outcomes[i]);
+        }
+        REQUIRE(bytes_equal(buf_bytes(&outcomes[0]), buf_bytes(&outcomes[1])));
+        REQUIRE(machine_hash(&both[0].bench.machine) == machine_hash(&both[1].bench.machine));
+    }
+    EXPECT(rows_read[0] < rows_read[1] / 2);
+    computed_free(both[0].bench.machine.computed);
+    for (size_t i = 0; i < 2; i++) {
+        scripted_close(&both[i]);
+        notifications_free(notifications[i]);
+        buf_deinit(&outcomes[i]);
+    }
+    buf_deinit(&code);
+}
+
+TEST_MAIN(CASE(copying_what_a_script_computed_equals_executing_its_entry),
+          CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
           CASE(an_entry_does_nothing_at_another_place_time_or_state),
           CASE(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes),
           CASE(the_slot_rule_and_the_acl_hold_inside_a_script),
