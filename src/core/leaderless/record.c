@@ -101,6 +101,14 @@ struct dot leaderless_record_dot(struct bytes in)
     return (struct dot){.hlc = hlc, .origin = origin};
 }
 
+struct bytes leaderless_record_key(struct bytes in)
+{
+    struct leaderless_record record;
+    const int err = leaderless_record_decode(in, &record);
+    Q_CHECK(err == Q_OK);
+    return record.key;
+}
+
 bool leaderless_record_merges(struct bytes in)
 {
     struct reader r = reader_of(in);

@@ -43,8 +43,9 @@ struct bytes leaderless_record_head(const struct leaderless_record *record);
 /* Who has everything up to `known` has had it. */
 bool leaderless_record_is_covered(const struct leaderless_record *record,
                                   const struct vector *known);
-/* Only the dot, and whether the value merges, of a record that was decoded before. */
+/* Only the dot, the key, and whether the value merges, of a record that was decoded before. */
 struct dot leaderless_record_dot(struct bytes in);
+struct bytes leaderless_record_key(struct bytes in);
 bool leaderless_record_merges(struct bytes in);
 
 #endif

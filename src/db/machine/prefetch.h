@@ -6,7 +6,7 @@
 
 #define PREFETCH_REQUESTS_MAX 16
 
-/* `requests` are encoded; at most PREFETCH_REQUESTS_MAX. It changes nothing. */
-void machine_prefetch(const struct machine *machine, const struct bytes *requests, size_t count);
+/* One key of each request, or an empty one; at most PREFETCH_REQUESTS_MAX. It changes nothing. */
+void machine_prefetch(const struct machine *machine, const struct bytes *keys, size_t count);
 
 #endif

@@ -76,9 +76,12 @@ size_t copies_count(const struct node *node)
 /* Heard lately; before anything was, as long as it takes to hear something. */
 bool node_peer_is_live(const struct node *node, node_id id)
 {
+    if (id == node->self) {
+        return true;
+    }
     const struct peer *peer = node_peer(node, id);
-    return id == node->self || (peer != NULL && peer->connected &&
-                                node_silent_ms(node, id) < node->options.election_max_ms);
+    return peer != NULL && peer->connected &&
+           node_silent_ms(node, id) < node->options.election_max_ms;
 }
 
 static void add_holder(const struct node *node,

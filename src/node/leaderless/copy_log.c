@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/leaderless/write_round.h"
+#include "db/machine/prefetch.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
@@ -348,13 +349,31 @@ bool copy_is_writing(const struct copy *copy, struct bytes key)
     return false;
 }
 
+/* Each entry reads its key's version first: the cache misses of the next few overlap. */
+static void prefetch_entries(const struct copy *copy, raft_index first)
+{
+    struct bytes keys[PREFETCH_REQUESTS_MAX];
+    size_t count = 0;
+    for (; count < PREFETCH_REQUESTS_MAX && is_durable(copy, first + count); count++) {
+        const struct copy_entry *entry = copy_entry_at(copy, first + count);
+        keys[count] = entry->kind == COPY_JUMP
+                          ? bytes_of(NULL, 0)
+                          : leaderless_record_key(payload_bytes(entry->payload));
+    }
+    machine_prefetch(&copy->machine, keys, count);
+}
+
 /* Applies what is durable, up to a limit, as one batch. */
 static int apply_batch(struct copy *copy, raft_index *out_last)
 {
     size_t bytes = 0;
-    raft_index next = copy->machine.meta.applied_index + 1;
+    const raft_index first = copy->machine.meta.applied_index + 1;
+    raft_index next = first;
     machine_borrow(&copy->machine, &copy->node->machine_scratch);
     while (is_durable(copy, next) && bytes < APPLY_BYTES_MAX) {
+        if ((next - first) % PREFETCH_REQUESTS_MAX == 0) {
+            prefetch_entries(copy, next);
+        }
         const int err = apply_entry(copy, next);
         if (err != Q_OK) {
             return err;

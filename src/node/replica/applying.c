@@ -49,12 +49,12 @@ static void fail_undecodable(struct replica *replica, raft_index index, struct b
 
 static void prefetch_entries(const struct replica *replica, raft_index first, raft_index last)
 {
-    struct bytes requests[PREFETCH_REQUESTS_MAX];
+    struct bytes keys[PREFETCH_REQUESTS_MAX];
     size_t count = 0;
     for (; count < PREFETCH_REQUESTS_MAX && first + count <= last; count++) {
-        requests[count] = raft_log_at(&replica->raft.log, first + count)->payload;
+        keys[count] = request_peek_key(raft_log_at(&replica->raft.log, first + count)->payload);
     }
-    machine_prefetch(&replica->machine, requests, count);
+    machine_prefetch(&replica->machine, keys, count);
 }
 
 /* Serves the reads that come before the entry. False when the batch has to end first. */
