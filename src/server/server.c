@@ -82,6 +82,8 @@ static void turn(void *context)
     node_turn(server->node);
     directory_turn(server->front.directory);
     notifiers_turn(&server->front);
+    const struct table_stats table = table_stats(server->table);
+    rocks_note_work(server->rocks, table.hits + table.misses, table.written);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
     const char *reason = NULL;

@@ -637,3 +637,8 @@ void rocks_reclaim(struct engine *engine, struct reclaim_order order)
 {
     reclaimer_run(rocks_of(engine)->reclaimer, order);
 }
+
+void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
+{
+    rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
+}

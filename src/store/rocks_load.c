@@ -15,6 +15,12 @@
 /* Paced work has a sixth of a core, in slices that are about as long as a sync of the log. */
 #define SLICE_US 300
 #define PAUSE_US 1500
+/* While it has time and clients were served within BUSY_US, it has a twentieth. */
+#define YIELD_US 5700
+#define BUSY_US  100000
+/* A flush has time while it is on course to end before clients have written three quarters of its
+ * size again, and at most so much: the log that it will release stays in memory meanwhile. */
+#define FLUSH_WITHIN_SIZE ((uint64_t)24 * 1024 * 1024)
 /* The clock is read once for so many bytes. */
 #define LOOK_SIZE 4096
 
@@ -25,6 +31,9 @@
 /* Compactions are behind when so many files wait in level 0 (they begin at 4), or so many bytes. */
 #define BEHIND_FILES 7
 #define BEHIND_SIZE  ((uint64_t)1 << 30)
+/* They have time until one more file waits than they began with, or half as many bytes. */
+#define LATE_FILES 5
+#define LATE_SIZE  (BEHIND_SIZE / 2)
 /* Then reads get slow, and a batch waits for them; RocksDB would hold up only ordinary writes. */
 #define FULL_FILES   24
 #define FULL_WAIT_MS 1000
@@ -34,6 +43,8 @@ struct pacer {
     const atomic_bool *is_urgent;
     size_t size; /* Since the clock was read. */
     uint64_t slice_ends_at_us;
+    uint64_t work;          /* Of the owner, when it was last seen to change, ... */
+    uint64_t busy_until_us; /* ... and BUSY_US later. */
 };
 
 struct rocks_loader {
@@ -41,22 +52,35 @@ struct rocks_loader {
     rocksdb_compactionfilter_t *filter; /* Owned. */
     struct pacer loading;
     struct pacer compacting; /* One compaction runs at a time. */
+    _Atomic uint64_t reads;  /* Of the owner. */
+    _Atomic uint64_t written;
+    atomic_bool is_late;
     atomic_bool is_behind;
     atomic_bool is_hurried;
     char path[];
 };
 
-static void pace(struct pacer *pacer, size_t size)
+/* Counts work that was done. True when the slice is over. */
+static bool must_pause(struct pacer *pacer, size_t size)
 {
     pacer->size += size;
     if (pacer->size < LOOK_SIZE) {
-        return;
+        return false;
     }
     pacer->size = 0;
-    if (!atomic_load(pacer->is_urgent) && clock_monotonic_us() >= pacer->slice_ends_at_us) {
-        (void)usleep(PAUSE_US);
-        pacer->slice_ends_at_us = clock_monotonic_us() + SLICE_US;
+    return !atomic_load(pacer->is_urgent) && clock_monotonic_us() >= pacer->slice_ends_at_us;
+}
+
+static void pause_work(struct rocks_loader *loader, struct pacer *pacer, bool has_time)
+{
+    const uint64_t work = atomic_load(&loader->reads) + atomic_load(&loader->written);
+    const uint64_t now_us = clock_monotonic_us();
+    if (work != pacer->work) {
+        pacer->work = work;
+        pacer->busy_until_us = now_us + BUSY_US;
     }
+    (void)usleep(has_time && now_us < pacer->busy_until_us ? YIELD_US : PAUSE_US);
+    pacer->slice_ends_at_us = clock_monotonic_us() + SLICE_US;
 }
 
 /* ---- compactions ---- */
@@ -75,8 +99,9 @@ static unsigned char pace_compaction(void *context,
 {
     (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
     struct rocks_loader *loader = context;
-    if (!atomic_load(&loader->is_hurried)) {
-        pace(&loader->compacting, key_size + value_size);
+    if (!atomic_load(&loader->is_hurried) &&
+        must_pause(&loader->compacting, key_size + value_size)) {
+        pause_work(loader, &loader->compacting, !atomic_load(&loader->is_late));
     }
     *out_is_changed = 0;
     return 0;
@@ -106,10 +131,10 @@ static uint64_t number_of(rocksdb_t *db, const char *property)
 static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
 {
     static const char FILES[] = "rocksdb.num-files-at-level0";
-    const bool is_behind =
-        number_of(db, FILES) >= BEHIND_FILES ||
-        number_of(db, "rocksdb.estimate-pending-compaction-bytes") >= BEHIND_SIZE;
-    atomic_store(&loader->is_behind, is_behind);
+    const uint64_t files = number_of(db, FILES);
+    const uint64_t size = number_of(db, "rocksdb.estimate-pending-compaction-bytes");
+    atomic_store(&loader->is_late, files >= LATE_FILES || size >= LATE_SIZE);
+    atomic_store(&loader->is_behind, files >= BEHIND_FILES || size >= BEHIND_SIZE);
     const uint64_t until_ms = clock_monotonic_ms() + FULL_WAIT_MS;
     while (number_of(db, FILES) >= FULL_FILES && clock_monotonic_ms() < until_ms) {
         (void)usleep(PAUSE_US);
@@ -127,6 +152,15 @@ static void prefetch(const struct engine_operation *operation)
     }
 }
 
+static uint64_t flush_within(const struct engine_operation *operations, size_t count)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += operations[i].key.size + operations[i].value.size;
+    }
+    return size / 4 * 3 < FLUSH_WITHIN_SIZE ? size / 4 * 3 : FLUSH_WITHIN_SIZE;
+}
+
 /* Within one file a range deletion leaves the keys alone, as if it came first. */
 static char *write_file(struct rocks_loader *loader,
                         const struct engine_operation *operations,
@@ -135,6 +169,8 @@ static char *write_file(struct rocks_loader *loader,
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
     rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(env, loader->options);
     char *error = NULL;
+    const uint64_t written = atomic_load(&loader->written);
+    const uint64_t within = flush_within(operations, count);
     rocksdb_sstfilewriter_open(file, loader->path, &error);
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
@@ -153,7 +189,10 @@ static char *write_file(struct rocks_loader *loader,
                                                &error);
             break;
         }
-        pace(&loader->loading, o->key.size + o->value.size);
+        if (must_pause(&loader->loading, o->key.size + o->value.size)) {
+            pause_work(loader, &loader->loading,
+                       atomic_load(&loader->written) - written <= within * i / count);
+        }
     }
     if (error == NULL) {
         rocksdb_sstfilewriter_finish(file, &error);
@@ -172,7 +211,9 @@ static void read_into_cache(struct rocks_loader *loader)
     }
     uint8_t piece[16 * LOOK_SIZE];
     while (read(fd, piece, sizeof piece) > 0) {
-        pace(&loader->loading, sizeof piece);
+        if (must_pause(&loader->loading, sizeof piece)) {
+            pause_work(loader, &loader->loading, false);
+        }
     }
     (void)close(fd);
 }
@@ -229,6 +270,12 @@ void rocks_loader_free(struct rocks_loader *loader)
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader)
 {
     return &loader->is_hurried;
+}
+
+void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written)
+{
+    atomic_store_explicit(&loader->reads, reads, memory_order_relaxed);
+    atomic_store_explicit(&loader->written, written, memory_order_relaxed);
 }
 
 char *rocks_load(struct rocks_loader *loader,

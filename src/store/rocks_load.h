@@ -2,7 +2,8 @@
  *
  * Internal to store/rocks*. Through RocksDB's memtable a flush is copied twice more, in one
  * burst, as compactions come; and all replicas have theirs at the same moment, since they apply the
- * same entries. So both work in short slices, unless they fall behind.
+ * same entries. So both work in short slices, unless they fall behind; and with longer pauses while
+ * clients are being served (docs/decisions/0082-background-work-yields.md).
  */
 #ifndef Q_STORE_ROCKS_LOAD_H
 #define Q_STORE_ROCKS_LOAD_H
@@ -21,6 +22,9 @@ struct rocks_loader *rocks_loader_new(const char *directory,
 void rocks_loader_free(struct rocks_loader *loader);
 /* While it is set, compactions are not paced. */
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader);
+
+/* See rocks_note_work. */
+void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 
 /* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
  * text of the error, which the caller frees. */

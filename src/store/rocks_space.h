@@ -34,4 +34,8 @@ struct reclaim_order {
  * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */
 void rocks_reclaim(struct engine *engine, struct reclaim_order order);
 
+/* How many rows the owner has read, and how many bytes it has written, since any start. Flushes and
+ * compactions slow down while these rise, as far as they can without falling behind. */
+void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written);
+
 #endif

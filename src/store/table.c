@@ -252,6 +252,7 @@ static int table_write(struct engine *engine,
     if (err == Q_OK) {
         for (size_t i = 0; i < count; i++) {
             table->stats.freed += freed_by(table, &operations[i]);
+            table->stats.written += operations[i].key.size + operations[i].value.size;
         }
         table->has_read_large = false;
         memtable_write(table->layers[0], operations, count);

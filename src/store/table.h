@@ -47,6 +47,7 @@ struct table_stats {
     size_t memory;    /* Bytes. */
     uint64_t hits;    /* Reads that a layer answered, ... */
     uint64_t misses;  /* ... and those that went below. */
+    uint64_t written; /* Bytes of the keys and values of all writes. */
     uint64_t flushes; /* Of layers. */
     uint64_t stalls;  /* Times that writes had to wait for the flusher. */
     size_t unflushed; /* Bytes of keys and values. */

@@ -17,9 +17,10 @@
 /* Hashed in one turn, whichever is reached first. */
 #define SLICE_BYTES ((size_t)256 * 1024)
 #define SLICE_ROWS  2000
+#define SLICE_MS    4 /* Of the rate. */
 /* All replicas hash at the same time, so no majority is undisturbed: a step that holds up no other
- * takes this part of the background rate. */
-#define LEISURE_PART 4
+ * takes this part of the background rate, and twice as much for each one that waits. */
+#define LEISURE_PART 16
 /* Steps that may wait for their turn on a node; each holds an iterator, hence what the engine would
  * otherwise throw away. */
 #define CHECKSUMS_MAX 8
@@ -217,9 +218,9 @@ static void hash_slice(struct node *node)
 {
     const struct engine_ops *ops = node->engine->ops;
     struct checksumming *step = LIST_ITEM(node->groups->checksums.next, struct checksumming, link);
-    const uint64_t rate =
-        node->options.background_rate / (node->groups->checksum_count == 1 ? LEISURE_PART : 1);
-    const size_t slice = throttle_slice(node->options.background_rate, SLICE_BYTES);
+    const uint64_t part = LEISURE_PART >> (node->groups->checksum_count - 1);
+    const uint64_t rate = node->options.background_rate / (part > 0 ? part : 1);
+    const size_t slice = throttle_slice(SLICE_MS * rate, SLICE_BYTES);
     size_t bytes = 0;
     for (size_t i = 0; i < SLICE_ROWS && bytes < slice; i++) {
         if (!ops->iterator_next(step->iterator)) {
