@@ -44,7 +44,7 @@ struct memtable {
     size_t blocks_size;
     struct row *unused[SIZE_STEPS]; /* Linked by `older`; at least index * SIZE_STEP bytes each. */
     size_t written_size;
-    size_t absorbed_size;
+    size_t rewritten_count;
     uint64_t epoch;
     uint64_t held_epoch; /* That the last hold began. */
     size_t hold_count;   /* With that of its maker. */
@@ -84,7 +84,7 @@ static void set_value(struct row *row, enum row_kind kind, struct bytes value, u
 {
     Q_CHECK(value.size <= row->value_room);
     row->epoch = epoch;
-    row->kind = kind;
+    row->kind = (uint8_t)kind;
     row->value_size = (uint32_t)value.size;
     if (value.size > 0) {
         memcpy(row->data + row->key_size, value.data, value.size);
@@ -206,9 +206,8 @@ static const struct row *put(struct memtable *memtable,
     struct row *old = slot->row;
     const bool was_written = old != NULL && old->kind != ROW_CACHED;
     memtable->written_size += kind != ROW_CACHED ? key.size + value.size : 0;
-    const size_t absorbed = was_written ? old->key_size + old->value_size : 0;
-    memtable->written_size -= absorbed;
-    memtable->absorbed_size += absorbed;
+    memtable->written_size -= was_written ? old->key_size + old->value_size : 0;
+    memtable->rewritten_count += was_written && !old->is_rewritten;
     const bool is_free = old != NULL && !may_be_read(memtable, old);
     if (is_free && value.size <= old->value_room) {
         set_value(old, kind, value, memtable->epoch);
@@ -220,6 +219,7 @@ static const struct row *put(struct memtable *memtable,
         *slot = (struct slot){.hash = hash, .row = row};
         memtable->key_count += old == NULL;
     }
+    slot->row->is_rewritten = was_written;
     if (kind != ROW_CACHED && (slot->row != old || !was_written)) {
         row_order_put(&memtable->written, slot->row);
     }
@@ -491,14 +491,14 @@ size_t memtable_key_count(const struct memtable *memtable)
     return memtable->key_count;
 }
 
+size_t memtable_rewritten_count(const struct memtable *memtable)
+{
+    return memtable->rewritten_count;
+}
+
 size_t memtable_written_size(const struct memtable *memtable)
 {
     return memtable->written_size;
-}
-
-size_t memtable_absorbed_size(const struct memtable *memtable)
-{
-    return memtable->absorbed_size;
 }
 
 size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to)

@@ -77,10 +77,10 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine);
 /* Something was written, not only cached. */
 bool memtable_is_dirty(const struct memtable *memtable);
 size_t memtable_key_count(const struct memtable *memtable);
+/* Keys that were written more than once. */
+size_t memtable_rewritten_count(const struct memtable *memtable);
 /* Bytes of the keys and values that were written, as memtable_copy_to would write them. */
 size_t memtable_written_size(const struct memtable *memtable);
-/* Bytes of the keys and values that were written and then replaced: no flush will write them. */
-size_t memtable_absorbed_size(const struct memtable *memtable);
 /* As memtable_written_size, of the keys [from, to), estimated from a sample when there are many. */
 size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to);
 /* Bytes of memory in use. */

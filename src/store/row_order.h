@@ -21,8 +21,9 @@ struct row {
     uint32_t key_size;
     uint32_t value_size;
     uint32_t value_room; /* Invariant: value_size <= value_room. */
-    enum row_kind kind;
-    uint8_t data[]; /* Key, then value. */
+    uint8_t kind;        /* enum row_kind. */
+    bool is_rewritten;   /* Its key was written more than once in this memtable. */
+    uint8_t data[];      /* Key, then value. */
 };
 
 static inline struct bytes row_key(const struct row *row)

@@ -8,7 +8,7 @@
 /* A layer is sealed when it has this part of the memory. */
 #define SHARES 4
 /* One whose rows are written again and again saves that much flushing, and may have so many halves
- * of a share, if it has absorbed this part of what it would flush. */
+ * of a share, if this part of its keys were written more than once. */
 #define HOT_HALF_SHARES 5
 #define HOT_PART        8
 /* With less a layer would be full before its first row. */
@@ -134,7 +134,7 @@ static bool is_due(const struct table *table)
 {
     const struct memtable *active = table->layers[0];
     const size_t size = memtable_size(active);
-    const bool is_hot = memtable_absorbed_size(active) > memtable_written_size(active) / HOT_PART;
+    const bool is_hot = memtable_rewritten_count(active) > memtable_key_count(active) / HOT_PART;
     return size >= (is_hot ? share_of(table) / 2 * HOT_HALF_SHARES : share_of(table));
 }
 

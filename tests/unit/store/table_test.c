@@ -300,15 +300,27 @@ TEST(rows_that_are_written_again_and_again_are_not_flushed_while_they_fit)
     bench_open(&bench);
     bench.may_flush = true;
     for (uint64_t i = 0; i < 20000; i++) {
-        REQUIRE(put(bench.table, i % 2 == 0 ? 0 : i / 2 % 500, i) == Q_OK);
+        REQUIRE(put(bench.table, i / 2 % 500, i) == Q_OK);
     }
     EXPECT(table_stats(bench.table).memory > MEMORY / 4 && table_stats(bench.table).flushes == 0);
     bench.may_flush = false;
     for (uint64_t i = 0; i < 20000; i++) {
-        REQUIRE(put(bench.table, i % 2 == 0 ? 0 : i, i) == Q_OK);
+        REQUIRE(put(bench.table, i / 2, i) == Q_OK);
         REQUIRE(table_stats(bench.table).memory < MEMORY + MEMORY / 4);
     }
     EXPECT(table_stats(bench.table).stalls > 0);
+    bench_close(&bench);
+}
+
+TEST(one_key_that_is_written_with_every_other_does_not_put_off_a_flush)
+{
+    struct bench bench;
+    bench_open(&bench);
+    bench.may_flush = true;
+    for (uint64_t i = 1; table_stats(bench.table).flushes == 0; i++) {
+        REQUIRE(put(bench.table, i, 1) == Q_OK && put(bench.table, 0, i) == Q_OK);
+    }
+    EXPECT(table_stats(bench.table).memory < MEMORY / 2);
     bench_close(&bench);
 }
 
@@ -364,6 +376,7 @@ TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flus
           CASE(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller),
           CASE(a_key_that_is_written_again_takes_no_more_memory),
           CASE(rows_that_are_written_again_and_again_are_not_flushed_while_they_fit),
+          CASE(one_key_that_is_written_with_every_other_does_not_put_off_a_flush),
           CASE(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written),
           CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),
           CASE(a_failed_flush_is_final_and_loses_nothing_that_can_be_read))
