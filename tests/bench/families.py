@@ -13,7 +13,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e")]
-from harness import Error, Resp, encode, equal, expect, run  # noqa: E402
+from harness import Error, Resp, encode, equal, expect, run, wait_until  # noqa: E402
 from probes import machine  # noqa: E402
 from report.systems import Quorate, Redis  # noqa: E402
 
@@ -74,6 +74,8 @@ def main():
           "| command | elements | Quorate | Redis | ratio |\n|---|---|---|---|---|")
     for size in map(int, arguments.sizes.split(",")):
         with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
+            # Otherwise the leader moves after 5 s, and the clients are at a follower from then on.
+            wait_until(quorate.has_preferred_leaders, 120, "the preferred node leads")
             ports = [quorate.resp(quorate.leader()), redis.resp(1)]
             for port in ports:
                 fill(port, size)
