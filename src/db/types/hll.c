@@ -110,26 +110,37 @@ static inline struct run read_run(struct reader *r)
     return (struct run){((code & RUN_LONG_ZEROS) != 0 ? high << 8 | read_u8(r) : high) + 1, 0};
 }
 
-/* Passes over runs, up to eight at a time, while they have one byte each and end at `limit` or
- * before. They begin at register `index`; returns the register behind them. */
+typedef uint8_t sixteen_bytes __attribute__((vector_size(16)));
+
+/* Passes over runs, up to 16 at a time, while they have one byte each and end at `limit` or before.
+ * They begin at register `index`; returns the register behind them. */
 static size_t skip_runs(struct reader *r, size_t index, size_t limit)
 {
-    const uint64_t ones = UINT64_C(0x0101010101010101);
     const uint64_t pairs = UINT64_C(0x0001000100010001);
     const uint8_t *at = r->at;
-    for (uint64_t codes = 0; (size_t)(r->end - at) >= sizeof codes; at += sizeof codes) {
+    for (sixteen_bytes codes; (size_t)(r->end - at) >= sizeof codes; at += sizeof codes) {
         memcpy(&codes, at, sizeof codes);
-        const uint64_t are_values = codes >> 7 & ones;
-        const uint64_t are_long = codes >> 6 & ones & ~are_values;
-        const uint64_t before_long = (are_long - 1) & ~are_long;
-        const uint64_t lengths = ((codes & (ones * 0x3f - are_values * 0x3c)) + ones) & before_long;
-        const size_t sum = ((lengths + (lengths >> 8)) & pairs * 0xff) * pairs >> 48;
+        const sixteen_bytes are_values = (sixteen_bytes)(codes >= RUN_VALUE);
+        const sixteen_bytes all_lengths = (codes & (0x3f ^ (are_values & 0x3c))) + 1;
+        const sixteen_bytes all_long = (sixteen_bytes)((codes & 0xc0) == RUN_LONG_ZEROS);
+        uint64_t lengths[2];
+        uint64_t are_long[2];
+        memcpy(lengths, &all_lengths, sizeof lengths);
+        memcpy(are_long, &all_long, sizeof are_long);
+        const bool has_long = (are_long[0] | are_long[1]) != 0;
+        if (has_long) {
+            lengths[0] &= (are_long[0] - 1) & ~are_long[0];
+            lengths[1] &= are_long[0] == 0 ? (are_long[1] - 1) & ~are_long[1] : 0;
+        }
+        const uint64_t both = lengths[0] + lengths[1];
+        const size_t sum = ((both & pairs * 0xff) + (both >> 8 & pairs * 0xff)) * pairs >> 48;
         if (index + sum > limit) {
             break;
         }
         index += sum;
-        if (are_long != 0) {
-            at += __builtin_ctzll(are_long) / 8;
+        if (has_long) {
+            at += are_long[0] != 0 ? __builtin_ctzll(are_long[0]) / 8
+                                   : 8 + __builtin_ctzll(are_long[1]) / 8;
             break;
         }
     }
@@ -148,7 +159,9 @@ bool hll_sparse_covers(struct bytes stored, struct hll_update update)
             return false;
         }
         index += run.length;
-        index = skip_runs(&r, index, index <= update.index ? update.index : HLL_REGISTERS);
+        if (index > update.index || run.length > SHORT_ZEROS_MAX) {
+            index = skip_runs(&r, index, index <= update.index ? update.index : HLL_REGISTERS);
+        }
     }
     return !r.failed && index == HLL_REGISTERS;
 }
