@@ -270,6 +270,8 @@ static void save_image(struct sandbox *sandbox)
     call_protected(sandbox->lua, dump_script);
     arena_restore(&sandbox->arena, buf_bytes(&sandbox->pristine));
     call_protected(sandbox->lua, load_dump);
+    /* Otherwise each run would go on with a cycle that loading has begun. */
+    (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
     const struct bytes image = arena_image(&sandbox->arena);
     if (image.size > 0) {
         script_cache_put(&sandbox->compiled, &sandbox->run->sha, image);
