@@ -24,7 +24,7 @@ bool script_sha_read(struct bytes text, struct script_sha *out_sha)
     for (size_t i = 0; i < text.size; i++) {
         const uint8_t c = text.data[i];
         sha.digits[i] = c >= 'A' && c <= 'F' ? (uint8_t)(c - 'A' + 'a') : c;
-        if (memchr("0123456789abcdef", sha.digits[i], 16) == NULL) {
+        if ((uint8_t)(sha.digits[i] - '0') > 9 && (uint8_t)(sha.digits[i] - 'a') > 5) {
             return false;
         }
     }

@@ -1,5 +1,6 @@
 #include "front/resp/resp_scripts.h"
 
+#include "base/hash.h"
 #include "base/os/heap.h"
 #include "db/script/cache.h"
 #include "db/script/evaluate.h"
@@ -15,9 +16,11 @@
 #define TRUST_IN_OUTAGE_MS 5000
 /* A script whose text is at hand runs even if the registry does not answer within this time. */
 #define OPTIONAL_TIMEOUT_MS 1000
+#define RECENT_COUNT        64
 
 struct front_scripts {
     struct script_cache bodies;
+    struct script_sha recent[RECENT_COUNT]; /* Of texts that EVAL was given, by their hashes. */
     uint64_t generation;
     uint64_t trusted_until_ms;
 };
@@ -59,6 +62,18 @@ static struct front_scripts *scripts_of(struct front *front)
         script_cache_init(&front->scripts->bodies);
     }
     return front->scripts;
+}
+
+/* Comparing the text with a cached one is many times faster than SHA-1. */
+static struct script_sha sha_of_text(struct front *front, struct bytes text)
+{
+    struct front_scripts *scripts = scripts_of(front);
+    struct script_sha *recent = &scripts->recent[hash_bytes(text) % RECENT_COUNT];
+    struct bytes cached;
+    if (!script_cache_get(&scripts->bodies, recent, &cached) || !bytes_equal(cached, text)) {
+        *recent = script_sha_of(text);
+    }
+    return *recent;
 }
 
 /* ---- asking the registry ---- */
@@ -223,7 +238,7 @@ bool resp_scripts_hold(struct call *call)
         if (sub != NULL) {
             ask_for_subcommand(resp->script, call, sub->id);
         } else if (!names_sha(call->command)) {
-            resp->script->sha = script_sha_of(call->args[1]);
+            resp->script->sha = sha_of_text(resp->session->front, call->args[1]);
         } else if (!script_sha_read(call->args[1], &resp->script->sha)) {
             resp->script->has_asked = true; /* No script has the digits that it is left with. */
         }
