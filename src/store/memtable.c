@@ -1,232 +1,57 @@
 #include "store/memtable.h"
 
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/os/heap.h"
 
-#include <stdalign.h>
-
-#define GROWING_SIZE_MAX ((size_t)4 * 1024)
-#define BLOCK_SIZE_MIN   ((size_t)1024)
-#define BLOCK_SIZE_MAX   ((size_t)256 * 1024)
-#define SLOTS_MIN        16
-/* Outgrown rows are kept for reuse in lists by their size, in steps of this. */
-#define SIZE_STEP  ((size_t)128)
-#define SIZE_STEPS (GROWING_SIZE_MAX / SIZE_STEP)
-/* Operations whose slots and rows are fetched from memory together instead of one by one. */
-#define PREFETCH_COUNT    16
-#define ROW_PREFETCH_SIZE 256
-#define CACHE_LINE_SIZE   64
 /* Rows of a range whose sizes are looked at. */
 #define SAMPLES_MAX 1024
 
-struct block {
-    struct block *next;
-    uint8_t data[];
-};
-
-struct slot {
-    uint64_t hash;
-    struct row *row; /* NULL = free. */
-};
-
 struct memtable {
-    struct slot *slots; /* Owned: open addressing, at most three quarters full. */
-    size_t slot_count;  /* A power of two. */
-    size_t key_count;
-    uint64_t hash_seed;
+    struct row_cache *cache;
     struct row_order written;
-    struct row_order
-        ranges;           /* Deleted ones, disjoint: a row's key is the end, its value the start. */
-    struct block *blocks; /* Owned. */
-    uint8_t *room;        /* What is left of the newest shared block. */
-    size_t room_size;
-    size_t blocks_size;
-    struct row *unused[SIZE_STEPS]; /* Linked by `older`; at least index * SIZE_STEP bytes each. */
+    struct row_order ranges; /* Deleted, disjoint: a row's key is the end, its value the start. */
+    struct buf retired;      /* Owned: pointers to its rows that are not in the cache's hash. */
+    size_t retired_size;
+    size_t rows_size; /* With the retired ones. */
     size_t written_size;
     size_t rewritten_count;
+    uint64_t first_epoch;
     uint64_t epoch;
-    uint64_t held_epoch; /* That the last hold began. */
-    size_t hold_count;   /* With that of its maker. */
-    size_t pin_count;
+    size_t hold_count; /* With that of its maker. */
+    bool is_sealed;
 };
-
-/* ---- rows ---- */
-
-static uint8_t *add_block(struct memtable *memtable, size_t size)
-{
-    struct block *block = heap_alloc_raw(sizeof *block + size);
-    block->next = memtable->blocks;
-    memtable->blocks = block;
-    memtable->blocks_size += sizeof *block + size;
-    return block->data;
-}
-
-static void *allocate(struct memtable *memtable, size_t size)
-{
-    if (memtable->room == NULL || size > memtable->room_size) {
-        size_t block_size = BLOCK_SIZE_MIN;
-        while (block_size < BLOCK_SIZE_MAX && block_size < memtable->blocks_size / 8) {
-            block_size *= 2;
-        }
-        if (size > block_size / 8) {
-            return add_block(memtable, size);
-        }
-        memtable->room_size = block_size - sizeof(struct block);
-        memtable->room = add_block(memtable, memtable->room_size);
-    }
-    memtable->room += size;
-    memtable->room_size -= size;
-    return memtable->room - size;
-}
-
-static void set_value(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch)
-{
-    Q_CHECK(value.size <= row->value_room);
-    row->epoch = epoch;
-    row->kind = (uint8_t)kind;
-    row->value_size = (uint32_t)value.size;
-    if (value.size > 0) {
-        memcpy(row->data + row->key_size, value.data, value.size);
-    }
-}
-
-/* With at least `size` bytes for its key and value, which value_room says. */
-static struct row *allocate_row(struct memtable *memtable, size_t size)
-{
-    const size_t step = (size + SIZE_STEP - 1) / SIZE_STEP;
-    struct row *row = step < SIZE_STEPS ? memtable->unused[step] : NULL;
-    if (row != NULL) {
-        memtable->unused[step] = row->older;
-        *row = (struct row){.value_room = row->key_size + row->value_room};
-        return row;
-    }
-    row = allocate(memtable, sizeof *row + size);
-    *row = (struct row){.value_room = (uint32_t)size};
-    return row;
-}
-
-static void reuse_row(struct memtable *memtable, struct row *row)
-{
-    const size_t step = ((size_t)row->key_size + row->value_room) / SIZE_STEP;
-    if (step > 0 && step < SIZE_STEPS) {
-        row->older = memtable->unused[step];
-        memtable->unused[step] = row;
-    }
-}
-
-static struct row *new_row(struct memtable *memtable,
-                           enum row_kind kind,
-                           struct bytes key,
-                           struct bytes value,
-                           size_t spare)
-{
-    Q_CHECK(key.size + value.size + spare <= INT32_MAX);
-    const size_t size =
-        (key.size + value.size + spare + alignof(struct row) - 1) & -alignof(struct row);
-    struct row *row = allocate_row(memtable, size);
-    row->key_size = (uint32_t)key.size;
-    row->value_room -= row->key_size;
-    if (key.size > 0) {
-        memcpy(row->data, key.data, key.size);
-    }
-    set_value(row, kind, value, memtable->epoch);
-    return row;
-}
-
-/* ---- the hash ---- */
-
-uint64_t memtable_hash(const struct memtable *memtable, struct bytes key)
-{
-    return hash_bytes_seeded(key, memtable->hash_seed);
-}
-
-/* That of the key, or the free one where it would be. */
-static struct slot *find_slot(const struct memtable *memtable, uint64_t hash, struct bytes key)
-{
-    for (uint64_t at = hash;; at++) {
-        struct slot *slot = &memtable->slots[at & (memtable->slot_count - 1)];
-        if (slot->row == NULL || (slot->hash == hash && bytes_equal(row_key(slot->row), key))) {
-            return slot;
-        }
-    }
-}
-
-static void make_room_for_keys(struct memtable *memtable, size_t more)
-{
-    size_t count = memtable->slot_count > 0 ? memtable->slot_count : SLOTS_MIN;
-    while (memtable->key_count + more > count / 4 * 3) {
-        count *= 2;
-    }
-    if (count == memtable->slot_count) {
-        return;
-    }
-    struct slot *slots = heap_alloc(count * sizeof *slots);
-    for (size_t i = 0; i < memtable->slot_count; i++) {
-        if (memtable->slots[i].row == NULL) {
-            continue;
-        }
-        uint64_t at = memtable->slots[i].hash;
-        while (slots[at & (count - 1)].row != NULL) {
-            at++;
-        }
-        slots[at & (count - 1)] = memtable->slots[i];
-    }
-    heap_free(memtable->slots);
-    memtable->slots = slots;
-    memtable->slot_count = count;
-}
 
 /* ---- writing ---- */
 
 static bool may_be_read(const struct memtable *memtable, const struct row *row)
 {
-    return (memtable->hold_count > 1 && row->epoch < memtable->held_epoch) ||
-           (memtable->pin_count > 0 && row->epoch < memtable->epoch);
+    return memtable->hold_count > 1 && row_epoch(row) < memtable->epoch;
 }
 
-/* What has grown, such as a page of a collection, is likely to grow again. */
-static size_t spare_for(const struct row *old, struct bytes value)
+void memtable_retire(struct memtable *memtable, struct row *row)
 {
-    if (old == NULL || old->value_size == 0 || value.size <= old->value_room ||
-        value.size > GROWING_SIZE_MAX) {
-        return 0;
-    }
-    return value.size < 2 * SIZE_STEP ? value.size / 2 : SIZE_STEP;
+    buf_append(&memtable->retired, bytes_of((const void *)&row, sizeof(struct row *)));
+    memtable->retired_size += row_size(row);
 }
 
-/* The hash has room for the key. */
-static const struct row *put(struct memtable *memtable,
-                             uint64_t hash,
-                             enum row_kind kind,
-                             struct bytes key,
-                             struct bytes value)
+/* Puts a new row in the place of the old one, which stays with its `owner` if it is needed. */
+static void replace(struct memtable *memtable,
+                    struct row *row,
+                    struct row *old,
+                    struct memtable *owner)
 {
-    struct slot *slot = find_slot(memtable, hash, key);
-    struct row *old = slot->row;
-    const bool was_written = old != NULL && old->kind != ROW_CACHED;
-    memtable->written_size += kind != ROW_CACHED ? key.size + value.size : 0;
-    memtable->written_size -= was_written ? old->key_size + old->value_size : 0;
-    memtable->rewritten_count += was_written && !old->is_rewritten;
-    const bool is_free = old != NULL && !may_be_read(memtable, old);
-    if (is_free && value.size <= old->value_room) {
-        set_value(old, kind, value, memtable->epoch);
-    } else {
-        struct row *row = new_row(memtable, kind, key, value, spare_for(old, value));
-        if (was_written) {
-            row->older = is_free ? old->older : old;
-        }
-        *slot = (struct slot){.hash = hash, .row = row};
-        memtable->key_count += old == NULL;
+    const bool is_needed = owner != NULL && (owner != memtable || may_be_read(memtable, old));
+    if (owner == memtable) {
+        row->older = is_needed ? old : old->older;
     }
-    slot->row->is_rewritten = was_written;
-    if (kind != ROW_CACHED && (slot->row != old || !was_written)) {
-        row_order_put(&memtable->written, slot->row);
+    row_order_put(&memtable->written, row);
+    memtable->rows_size += row_size(row);
+    if (is_needed) {
+        memtable_retire(owner, old);
+    } else if (old != NULL) {
+        memtable->rows_size -= owner == memtable ? row_size(old) : 0;
+        row_cache_free(memtable->cache, old);
     }
-    if (is_free && slot->row != old) {
-        reuse_row(memtable, old);
-    }
-    return slot->row;
 }
 
 /* The first deleted range that ends above the key; NULL = none. */
@@ -248,49 +73,13 @@ static void hide_range(struct memtable *memtable, struct bytes from, struct byte
         const bool overlaps = next != NULL && bytes_compare(row_value(next), to) < 0;
         const struct bytes gap_end = overlaps ? row_value(next) : to;
         if (bytes_compare(from, gap_end) < 0) {
-            row_order_put(&memtable->ranges, new_row(memtable, ROW_TOMBSTONE, gap_end, from, 0));
+            struct row *range = row_cache_new_row(memtable->cache, gap_end, from.size);
+            row_set(range, ROW_TOMBSTONE, from, memtable->epoch);
+            row_order_put(&memtable->ranges, range);
+            memtable->rows_size += row_size(range);
+            memtable_retire(memtable, range);
         }
         from = overlaps ? row_key(next) : to;
-    }
-}
-
-static void delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
-{
-    struct memtable_cursor cursor = memtable_seek(memtable, MEMTABLE_NOW, from);
-    while (cursor.row != NULL && bytes_compare(row_key(cursor.row), to) < 0) {
-        const struct bytes key = row_key(cursor.row);
-        if (cursor.row->kind == ROW_VALUE) {
-            (void)put(memtable, memtable_hash(memtable, key), ROW_TOMBSTONE, key,
-                      (struct bytes){0});
-        }
-        memtable_next(&cursor);
-    }
-    hide_range(memtable, from, to);
-}
-
-static void write_few(struct memtable *memtable,
-                      const struct engine_operation *operations,
-                      size_t count)
-{
-    make_room_for_keys(memtable, count);
-    const size_t mask = memtable->slot_count - 1;
-    uint64_t hashes[PREFETCH_COUNT];
-    for (size_t i = 0; i < count; i++) {
-        hashes[i] = memtable_hash(memtable, operations[i].key);
-        __builtin_prefetch(&memtable->slots[hashes[i] & mask]);
-    }
-    for (size_t i = 0; i < count; i++) {
-        __builtin_prefetch(memtable->slots[hashes[i] & mask].row);
-    }
-    for (size_t i = 0; i < count; i++) {
-        const struct engine_operation *o = &operations[i];
-        switch (o->kind) {
-        case ENGINE_PUT: (void)put(memtable, hashes[i], ROW_VALUE, o->key, o->value); break;
-        case ENGINE_DELETE:
-            (void)put(memtable, hashes[i], ROW_TOMBSTONE, o->key, (struct bytes){0});
-            break;
-        case ENGINE_DELETE_RANGE: delete_range(memtable, o->key, o->value); break;
-        }
     }
 }
 
@@ -302,7 +91,7 @@ static void settle(struct memtable_cursor *cursor)
     for (;; cursor->position = row_order_next(order, cursor->position)) {
         const struct row *newest = row_order_at(order, cursor->position);
         cursor->row = newest;
-        while (cursor->row != NULL && cursor->row->epoch > cursor->epoch) {
+        while (cursor->row != NULL && row_epoch(cursor->row) > cursor->epoch) {
             cursor->row = cursor->row->older;
         }
         if (newest == NULL || cursor->row != NULL) {
@@ -313,115 +102,115 @@ static void settle(struct memtable_cursor *cursor)
 
 /* ---- what others call ---- */
 
-struct memtable *memtable_new(size_t key_count, uint64_t hash_seed)
+struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous)
 {
     struct memtable *memtable = heap_alloc(sizeof *memtable);
-    memtable->hash_seed = hash_seed;
+    memtable->cache = cache;
     memtable->hold_count = 1;
-    make_room_for_keys(memtable, key_count);
+    if (previous != NULL) {
+        previous->is_sealed = true;
+        memtable->first_epoch = previous->epoch + 1;
+    }
+    memtable->epoch = memtable->first_epoch;
     return memtable;
 }
 
 uint64_t memtable_hold(struct memtable *memtable)
 {
     memtable->hold_count++;
-    memtable->held_epoch = memtable->epoch + 1;
-    return memtable->epoch++;
-}
-
-static void free_if_unused(struct memtable *memtable)
-{
-    if (memtable->hold_count + memtable->pin_count > 0) {
-        return;
-    }
-    while (memtable->blocks != NULL) {
-        struct block *block = memtable->blocks;
-        memtable->blocks = block->next;
-        heap_free(block);
-    }
-    row_order_deinit(&memtable->written);
-    row_order_deinit(&memtable->ranges);
-    heap_free(memtable->slots);
-    heap_free(memtable);
+    return memtable->is_sealed ? memtable->epoch : memtable->epoch++;
 }
 
 void memtable_release(struct memtable *memtable)
 {
     Q_CHECK(memtable->hold_count > 0);
-    memtable->hold_count--;
-    free_if_unused(memtable);
-}
-
-void memtable_pin(struct memtable *memtable)
-{
-    memtable->pin_count++;
-    memtable->epoch++;
-}
-
-void memtable_unpin(struct memtable *memtable)
-{
-    Q_CHECK(memtable->pin_count > 0);
-    memtable->pin_count--;
-    free_if_unused(memtable);
-}
-
-void memtable_write(struct memtable *memtable,
-                    const struct engine_operation *operations,
-                    size_t count)
-{
-    for (size_t done = 0; done < count; done += PREFETCH_COUNT) {
-        const size_t left = count - done;
-        write_few(memtable, operations + done, left < PREFETCH_COUNT ? left : PREFETCH_COUNT);
+    if (--memtable->hold_count > 0) {
+        return;
     }
+    row_cache_bury(memtable->cache, buf_bytes(&memtable->retired), memtable->retired_size);
+    buf_deinit(&memtable->retired);
+    row_order_deinit(&memtable->written);
+    row_order_deinit(&memtable->ranges);
+    heap_free(memtable);
 }
 
-const struct row *memtable_cache(struct memtable *memtable, struct bytes key, struct bytes value)
+uint64_t memtable_epoch(const struct memtable *memtable)
 {
-    make_room_for_keys(memtable, 1);
-    const uint64_t hash = memtable_hash(memtable, key);
-    Q_CHECK(find_slot(memtable, hash, key)->row == NULL);
-    return put(memtable, hash, ROW_CACHED, key, value);
+    return memtable->epoch;
 }
 
-void memtable_prefetch(const struct memtable *memtable, uint64_t hash)
+bool memtable_has(const struct memtable *memtable, const struct row *row)
 {
-    __builtin_prefetch(&memtable->slots[hash & (memtable->slot_count - 1)]);
+    return row_was_written(row) && row_epoch(row) >= memtable->first_epoch &&
+           row_epoch(row) <= memtable->epoch;
 }
 
-bool memtable_prefetch_row(const struct memtable *memtable, uint64_t hash)
-{
-    for (uint64_t at = hash;; at++) {
-        const struct slot *slot = &memtable->slots[at & (memtable->slot_count - 1)];
-        if (slot->row == NULL) {
-            return false;
-        }
-        if (slot->hash == hash) {
-            for (size_t offset = 0; offset < ROW_PREFETCH_SIZE; offset += CACHE_LINE_SIZE) {
-                __builtin_prefetch((const char *)slot->row + offset);
-            }
-            return true;
-        }
-    }
-}
-
-bool memtable_get(const struct memtable *memtable,
+void memtable_put(struct memtable *memtable,
+                  const struct engine_operation *operation,
                   uint64_t hash,
-                  struct bytes key,
-                  const struct row **out_row)
+                  struct row_slot *slot,
+                  struct memtable *owner)
 {
-    const struct row *row = find_slot(memtable, hash, key)->row;
-    const bool is_of_below = row == NULL || row->kind == ROW_CACHED;
-    const bool is_deleted = is_of_below ? memtable_hides_until(memtable, key, MEMTABLE_NOW).size > 0
-                                        : row->kind == ROW_TOMBSTONE;
-    *out_row = is_deleted ? NULL : row;
-    return is_deleted || row != NULL;
+    const struct bytes key = operation->key;
+    const bool is_put = operation->kind == ENGINE_PUT;
+    const struct bytes value = is_put ? operation->value : (struct bytes){0};
+    struct row *old = slot->row;
+    const bool is_again = owner == memtable;
+    memtable->written_size += key.size + value.size;
+    memtable->written_size -= is_again ? old->key_size + old->value_size : 0;
+    memtable->rewritten_count += is_again && !old->is_rewritten;
+    const bool fits = old != NULL && old->pin_count == 0 &&
+                      (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
+                      row_size(old) == row_size_for(key.size, value.size);
+    struct row *row = fits ? old : row_cache_new_row(memtable->cache, key, value.size);
+    row_set(row, is_put ? ROW_VALUE : ROW_TOMBSTONE, value, memtable->epoch);
+    row->is_rewritten = is_again;
+    row->is_used = old != NULL && old->kind != ROW_ABSENT;
+    if (!fits) {
+        row_cache_put(memtable->cache, slot, hash, row);
+        replace(memtable, row, old, owner);
+    } else if (!is_again) {
+        row->older = NULL;
+        replace(memtable, row, NULL, NULL);
+    }
+}
+
+/* Its own rows become tombstones: ranges hide only what is older. */
+void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
+{
+    const struct row_order *order = &memtable->written;
+    for (struct order_position at = row_order_seek(order, from);; at = row_order_next(order, at)) {
+        const struct row *row = row_order_at(order, at);
+        if (row == NULL || bytes_compare(row_key(row), to) >= 0) {
+            break;
+        }
+        if (row->kind == ROW_VALUE) {
+            const struct engine_operation removal = {.kind = ENGINE_DELETE, .key = row_key(row)};
+            const uint64_t hash = row_cache_hash(memtable->cache, removal.key);
+            memtable_put(memtable, &removal, hash,
+                         row_cache_find(memtable->cache, hash, removal.key), memtable);
+        }
+    }
+    hide_range(memtable, from, to);
+}
+
+bool memtable_has_ranges(const struct memtable *memtable)
+{
+    return memtable->ranges.count > 0;
+}
+
+bool memtable_hides(const struct memtable *memtable, const struct row *row)
+{
+    const bool is_older = row_epoch(row) < memtable->first_epoch ||
+                          (!row_was_written(row) && row_epoch(row) <= memtable->epoch);
+    return is_older && memtable_hides_until(memtable, row_key(row), MEMTABLE_NOW).size > 0;
 }
 
 struct bytes memtable_hides_until(const struct memtable *memtable, struct bytes key, uint64_t epoch)
 {
     const struct row *range = memtable->ranges.count > 0 ? range_above(memtable, key) : NULL;
     const bool hides =
-        range != NULL && range->epoch <= epoch && bytes_compare(row_value(range), key) <= 0;
+        range != NULL && row_epoch(range) <= epoch && bytes_compare(row_value(range), key) <= 0;
     return hides ? row_key(range) : (struct bytes){0};
 }
 
@@ -478,7 +267,7 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine)
 
 bool memtable_is_shared(const struct memtable *memtable)
 {
-    return memtable->hold_count + memtable->pin_count > 1;
+    return memtable->hold_count > 1;
 }
 
 bool memtable_is_dirty(const struct memtable *memtable)
@@ -488,7 +277,7 @@ bool memtable_is_dirty(const struct memtable *memtable)
 
 size_t memtable_key_count(const struct memtable *memtable)
 {
-    return memtable->key_count;
+    return memtable->written.count;
 }
 
 size_t memtable_rewritten_count(const struct memtable *memtable)
@@ -518,8 +307,13 @@ size_t memtable_size_of(const struct memtable *memtable, struct bytes from, stru
     return size < memtable->written_size ? size : memtable->written_size;
 }
 
+size_t memtable_rows_size(const struct memtable *memtable)
+{
+    return memtable->rows_size;
+}
+
 size_t memtable_size(const struct memtable *memtable)
 {
-    return memtable->blocks_size + memtable->slot_count * sizeof(struct slot) +
-           row_order_size(&memtable->written) + row_order_size(&memtable->ranges);
+    return memtable->rows_size + buf_size(&memtable->retired) + row_order_size(&memtable->written) +
+           row_order_size(&memtable->ranges);
 }

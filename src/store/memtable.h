@@ -1,56 +1,54 @@
 /* The writes of a stretch of time, in memory: one layer of the table (store/table.h).
  *
- * A hash finds the newest row of a key; an order (store/row_order.h) serves scans and the flush.
- * Rows are cut from large blocks and given back all at once. A key that is written again is
- * overwritten where it lies, which touches neither the order nor the heap, unless a reader could
- * see that: each hold or pin begins a new *epoch*, and rows of earlier ones stay until it ends.
- * The place of a row that was outgrown is used again.
+ * It has the rows that were written in that time, in an order (store/row_order.h) that serves scans
+ * and the flush. Their memory is the row cache's, which also finds them by key. A key that is
+ * written again is overwritten where it lies, unless a reader could see that: each hold begins a
+ * new *epoch*, and rows of earlier ones stay while anybody holds. Layers have disjoint spans of
+ * epochs, so a row's epoch says whose it is.
  *
- * A range deletion turns the rows here into tombstones, and is kept to hide what lies below.
+ * A range deletion is kept to hide what is older than the layer.
  */
 #ifndef Q_STORE_MEMTABLE_H
 #define Q_STORE_MEMTABLE_H
 
 #include "store/engine.h"
+#include "store/row_cache.h"
 #include "store/row_order.h"
 
 #define MEMTABLE_NOW UINT64_MAX /* The epoch that sees everything. */
 
 struct memtable;
 
-/* With room in its hash for so many keys; it grows beyond. The caller holds it. */
-struct memtable *memtable_new(size_t key_count, uint64_t hash_seed);
+/* The layer that follows `previous`, which is sealed by this; NULL = the first. The caller holds
+ * it. `cache` is borrowed. */
+struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous);
 /* Keeps it, and all rows as they are now, until memtable_release. Returns the epoch to read by. */
 uint64_t memtable_hold(struct memtable *memtable);
 /* The last one frees it. */
 void memtable_release(struct memtable *memtable);
-/* As a hold, for a reader of single rows. Unlike a hold, it leaves no trace once it has ended, even
- * while others still hold the layer. */
-void memtable_pin(struct memtable *memtable);
-void memtable_unpin(struct memtable *memtable);
 
 /* Somebody holds it besides the caller. */
 bool memtable_is_shared(const struct memtable *memtable);
 
-/* Copies keys and values. Cannot fail. */
-void memtable_write(struct memtable *memtable,
-                    const struct engine_operation *operations,
-                    size_t count);
-/* Keeps a copy of what lies below, for a key that has no row here. */
-const struct row *memtable_cache(struct memtable *memtable, struct bytes key, struct bytes value);
-
-/* The same for all layers with one seed. */
-uint64_t memtable_hash(const struct memtable *memtable, struct bytes key);
-/* Starts fetching from memory what a lookup of that hash reads first. */
-void memtable_prefetch(const struct memtable *memtable, uint64_t hash);
-/* Then the row, likewise. False: there is none with that hash. */
-bool memtable_prefetch_row(const struct memtable *memtable, uint64_t hash);
-/* False: it knows nothing of the key. Else `out_row` has its value, or is NULL when it is deleted;
- * borrowed until the next write, or while a hold made before that lasts. */
-bool memtable_get(const struct memtable *memtable,
+/* The epoch of what is written now. */
+uint64_t memtable_epoch(const struct memtable *memtable);
+/* The row was written here. */
+bool memtable_has(const struct memtable *memtable, const struct row *row);
+/* Makes the value or tombstone the newest row of its key, in the key's slot of the cache. `owner`
+ * is the layer that has the row in that slot, or NULL. Copies key and value. Cannot fail. */
+void memtable_put(struct memtable *memtable,
+                  const struct engine_operation *operation,
                   uint64_t hash,
-                  struct bytes key,
-                  const struct row **out_row);
+                  struct row_slot *slot,
+                  struct memtable *owner);
+/* One of its rows has left the cache's hash, and is to be freed with the layer. */
+void memtable_retire(struct memtable *memtable, struct row *row);
+/* Deletes the keys [from, to). Cannot fail. */
+void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to);
+
+bool memtable_has_ranges(const struct memtable *memtable);
+/* A range that was deleted here makes the row obsolete. */
+bool memtable_hides(const struct memtable *memtable, const struct row *row);
 /* The end of a deleted range that hides the key in what lies below, as of an epoch; empty = none.
  */
 struct bytes memtable_hides_until(const struct memtable *memtable,
@@ -71,11 +69,12 @@ struct memtable_cursor memtable_seek(const struct memtable *memtable,
 void memtable_next(struct memtable_cursor *cursor);
 
 /* Writes all that was written here to `engine`, as one sorted batch; returns what that says. May
- * run in another thread, beside readers, once nothing is written or cached any more. */
+ * run in another thread, beside readers, once it is sealed. */
 int memtable_copy_to(const struct memtable *memtable, struct engine *engine);
 
-/* Something was written, not only cached. */
+/* Something was written. */
 bool memtable_is_dirty(const struct memtable *memtable);
+/* Keys that were written. */
 size_t memtable_key_count(const struct memtable *memtable);
 /* Keys that were written more than once. */
 size_t memtable_rewritten_count(const struct memtable *memtable);
@@ -83,7 +82,9 @@ size_t memtable_rewritten_count(const struct memtable *memtable);
 size_t memtable_written_size(const struct memtable *memtable);
 /* As memtable_written_size, of the keys [from, to), estimated from a sample when there are many. */
 size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to);
-/* Bytes of memory in use. */
+/* Bytes of its rows, ... */
+size_t memtable_rows_size(const struct memtable *memtable);
+/* ... and of all its memory. */
 size_t memtable_size(const struct memtable *memtable);
 
 #endif

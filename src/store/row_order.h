@@ -6,35 +6,7 @@
 #ifndef Q_STORE_ROW_ORDER_H
 #define Q_STORE_ROW_ORDER_H
 
-#include "base/bytes.h"
-
-enum row_kind {
-    ROW_VALUE,
-    ROW_TOMBSTONE,
-    ROW_CACHED /* A copy of what the engine below has: never flushed, never in an order. */
-};
-
-/* One version of a key in a memtable. */
-struct row {
-    struct row *older; /* The version before, if a reader may want it. */
-    uint64_t epoch;    /* Of its memtable when it was written. */
-    uint32_t key_size;
-    uint32_t value_size;
-    uint32_t value_room; /* Invariant: value_size <= value_room. */
-    uint8_t kind;        /* enum row_kind. */
-    bool is_rewritten;   /* Its key was written more than once in this memtable. */
-    uint8_t data[];      /* Key, then value. */
-};
-
-static inline struct bytes row_key(const struct row *row)
-{
-    return bytes_of(row->data, row->key_size);
-}
-
-static inline struct bytes row_value(const struct row *row)
-{
-    return bytes_of(row->data + row->key_size, row->value_size);
-}
+#include "store/row.h"
 
 /* A zeroed struct is empty. Rows are borrowed. */
 struct row_order {

@@ -13,29 +13,34 @@
 #define HOT_PART        8
 /* With less a layer would be full before its first row. */
 #define SHARE_MIN 4096
-/* Of a layer's share, for each key that its hash is prepared for: the hash takes a third at most.
- */
-#define KEY_SHARE_SIZE 128
+/* The hash grows beyond this part of the memory only if nothing can be evicted. */
+#define HASH_PART 4
+/* Eviction would search long for rows that take less than this part of the memory. */
+#define EVICTABLE_PART 32
+/* Operations whose slots and rows are fetched from memory together instead of one by one. */
+#define PREFETCH_COUNT 16
 /* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
 #define LARGE_SIZE 1024
 /* Taken to be freed by deleting a row that no layer has, and a range. */
 #define UNKNOWN_ROW_SIZE   4096
 #define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
 
-_Static_assert(SHARES <= TABLE_LAYERS_MAX, "unflushed layers cannot be evicted");
+_Static_assert(SHARES <= TABLE_LAYERS_MAX, "a snapshot holds all unflushed layers");
 
 struct table {
     struct engine engine; /* First, so that a struct engine is a struct table. */
     struct engine *below;
     struct table_options options;
     struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
-    size_t layer_count;
+    struct row_cache cache;
     size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
     struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
-    struct memtable **pinned;  /* Owned array, each held: evicted, but a snapshot still reads it. */
+    struct memtable **pinned;  /* Owned array, each held: flushed, but a snapshot reads it. */
     size_t pinned_count;
     size_t pinned_size; /* Their bytes. */
-    bool wants_flush;   /* Of the active one, as soon as the flusher is free. */
+    /* Held, and pinned: flushed, but the cache may still have rows that its ranges hide. */
+    struct memtable *sweeping;
+    bool wants_flush; /* Of the active one, as soon as the flusher is free. */
     bool is_stalled;
     bool has_read_large; /* Since the last write. */
     int failure;
@@ -49,22 +54,30 @@ static struct table *table_of(struct engine *engine)
 
 /* ---- layers ---- */
 
-/* What snapshots keep alive makes the other layers smaller, down to a quarter. */
+/* The hash, and what snapshots keep alive, make the layers smaller, down to a quarter. */
 static size_t share_of(const struct table *table)
 {
     const size_t max = table->options.memory_max;
-    const size_t left = table->pinned_size < max - max / 4 ? max - table->pinned_size : max / 4;
+    const size_t taken = table->pinned_size + row_cache_hash_size(&table->cache);
+    const size_t left = taken < max - max / 4 ? max - taken : max / 4;
     const size_t share = left / SHARES;
     return share > SHARE_MIN ? share : SHARE_MIN;
 }
 
-static size_t memory_of(const struct table *table)
+/* The layer that has the row; NULL = none: the engine below has the same. */
+static struct memtable *owner_of(const struct table *table, const struct row *row)
 {
-    size_t size = 0;
-    for (size_t i = 0; i < table->layer_count; i++) {
-        size += memtable_size(table->layers[i]);
+    for (size_t i = 0; i <= table->sealed_count; i++) {
+        if (memtable_has(table->layers[i], row)) {
+            return table->layers[i];
+        }
     }
-    return size;
+    for (size_t i = 0; i < table->pinned_count; i++) {
+        if (memtable_has(table->pinned[i], row)) {
+            return table->pinned[i];
+        }
+    }
+    return NULL;
 }
 
 static void drop_layer(struct table *table, struct memtable *layer)
@@ -76,20 +89,63 @@ static void drop_layer(struct table *table, struct memtable *layer)
     table->pinned =
         heap_realloc(table->pinned, (table->pinned_count + 1) * sizeof(struct memtable *));
     table->pinned[table->pinned_count++] = layer;
-    table->pinned_size += memtable_size(layer);
 }
 
-/* Frees the evicted layers that nobody reads any more. */
-static void sweep_pinned(struct table *table)
+/* Frees the flushed layers that nobody reads any more. */
+static void release_pinned(struct table *table)
 {
+    table->pinned_size = 0;
     for (size_t i = table->pinned_count; i > 0; i--) {
         struct memtable *layer = table->pinned[i - 1];
-        if (!memtable_is_shared(layer)) {
+        if (memtable_is_shared(layer)) {
+            table->pinned_size += memtable_size(layer);
+        } else {
             table->pinned[i - 1] = table->pinned[--table->pinned_count];
-            table->pinned_size -= memtable_size(layer);
             memtable_release(layer);
         }
     }
+}
+
+/* True when the row leaves the hash. One that a snapshot may read goes with its layer. */
+static bool sweep_row(void *context, struct row *row)
+{
+    struct table *table = context;
+    if (!memtable_hides(table->sweeping, row)) {
+        return false;
+    }
+    struct memtable *owner = owner_of(table, row);
+    if (owner != NULL) {
+        memtable_retire(owner, row);
+    } else {
+        row_cache_free(&table->cache, row);
+    }
+    return true;
+}
+
+/* Goes on removing the rows that flushed ranges have deleted. */
+static void sweep(struct table *table, bool to_the_end)
+{
+    while (table->sweeping != NULL) {
+        if (row_cache_sweep(&table->cache, sweep_row, table)) {
+            memtable_release(table->sweeping);
+            table->sweeping = NULL;
+        } else if (!to_the_end) {
+            return;
+        }
+    }
+}
+
+static void note_flushed(struct table *table)
+{
+    struct memtable *layer = table->layers[table->sealed_count];
+    if (memtable_has_ranges(layer)) {
+        sweep(table, true);
+        (void)memtable_hold(layer);
+        table->sweeping = layer;
+        table->cache.sweep_at = 0;
+    }
+    table->sealed_count--;
+    drop_layer(table, layer);
 }
 
 static size_t unflushed_memory(const struct table *table)
@@ -101,12 +157,48 @@ static size_t unflushed_memory(const struct table *table)
     return size;
 }
 
-/* Drops flushed layers until the memory is within its bound, and at most `count_max` are left. */
-static void evict(struct table *table, size_t count_max)
+static bool is_in_layer(void *context, struct row *row)
 {
-    while (table->layer_count > 1 + table->sealed_count &&
-           (table->layer_count > count_max || memory_of(table) > SHARES * share_of(table))) {
-        drop_layer(table, table->layers[--table->layer_count]);
+    return owner_of(context, row) != NULL;
+}
+
+/* Bytes of the rows that layers have, and of all else that those take. */
+struct layer_sizes {
+    size_t rows;
+    size_t rest;
+};
+
+static struct layer_sizes layer_sizes_of(const struct table *table)
+{
+    struct layer_sizes sizes = {0};
+    for (size_t i = 0; i <= table->sealed_count + table->pinned_count; i++) {
+        const struct memtable *layer = i <= table->sealed_count
+                                           ? table->layers[i]
+                                           : table->pinned[i - table->sealed_count - 1];
+        sizes.rows += memtable_rows_size(layer);
+        sizes.rest += memtable_size(layer) - memtable_rows_size(layer);
+    }
+    return sizes;
+}
+
+/* Frees rows that no layer has until the memory is within its bound, and the hash takes `more` keys
+ * without growing beyond its part. */
+static void evict(struct table *table, size_t more)
+{
+    struct row_cache *cache = &table->cache;
+    const size_t max = table->options.memory_max;
+    const struct layer_sizes layers = layer_sizes_of(table);
+    const size_t hash_size = row_cache_hash_size(cache);
+    const bool hash_may_grow = 2 * hash_size <= max / HASH_PART;
+    row_cache_free_dead(cache);
+    while (cache->rows_size > layers.rows + max / EVICTABLE_PART &&
+           (cache->rows_size + layers.rest + hash_size > max ||
+            (!hash_may_grow && row_cache_is_crowded(cache, more)))) {
+        if (cache->dead_size > 0) {
+            row_cache_free_dead(cache);
+        } else {
+            row_cache_evict(cache, is_in_layer, table);
+        }
     }
 }
 
@@ -118,14 +210,9 @@ static bool may_seal(const struct table *table)
 static void seal(struct table *table)
 {
     Q_CHECK(may_seal(table));
-    evict(table, TABLE_LAYERS_MAX - 1);
-    /* The next stretch of time is likely to be like the last: its hash need not grow in steps. */
-    const size_t last = memtable_key_count(table->layers[0]);
-    const size_t most = share_of(table) / KEY_SHARE_SIZE;
-    memmove(&table->layers[1], &table->layers[0], table->layer_count * sizeof(struct memtable *));
-    table->layers[0] = memtable_new(last < most ? last : most, table->options.hash_seed);
-    table->layer_count++;
     table->sealed_count++;
+    memmove(&table->layers[1], &table->layers[0], table->sealed_count * sizeof(struct memtable *));
+    table->layers[0] = memtable_new(&table->cache, table->layers[1]);
     table->wants_flush = false;
     table->stats.freed = 0;
 }
@@ -172,15 +259,17 @@ static int advance(struct table *table, bool wait)
     if (table->flushing != NULL &&
         flusher->finish(flusher->context, wait ? FLUSHER_NOW : need_of(table), &table->failure)) {
         table->flushing = NULL;
-        table->sealed_count -= table->failure == Q_OK;
+        if (table->failure == Q_OK) {
+            note_flushed(table);
+        }
         table->stats.flushes++;
         table->is_stalled = false;
     }
     if (table->failure != Q_OK) {
         return table->failure;
     }
-    sweep_pinned(table);
-    evict(table, TABLE_LAYERS_MAX);
+    sweep(table, table->sweeping != NULL && is_due(table));
+    release_pinned(table);
     if ((is_due(table) && may_seal(table)) || (table->wants_flush && table->sealed_count == 0)) {
         seal(table);
     }
@@ -202,35 +291,66 @@ static int table_flush(struct engine *engine, bool wait)
     return err;
 }
 
-/* The index of the newest layer that knows of the key, as memtable_get has it; else layer_count. */
-static size_t look_up(const struct table *table, struct bytes key, const struct row **out_row)
+/* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
+static bool is_hidden(const struct table *table, struct bytes key, const struct row *row)
 {
-    const uint64_t hash = memtable_hash(table->layers[0], key);
-    size_t i = 0;
-    while (i < table->layer_count && !memtable_get(table->layers[i], hash, key, out_row)) {
-        i++;
+    for (size_t i = 0; i <= table->sealed_count; i++) {
+        const struct memtable *layer = table->layers[i];
+        if (memtable_has_ranges(layer) &&
+            (row != NULL ? memtable_hides(layer, row)
+                         : memtable_hides_until(layer, key, MEMTABLE_NOW).size > 0)) {
+            return true;
+        }
     }
-    return i;
+    return row != NULL && table->sweeping != NULL && memtable_hides(table->sweeping, row);
 }
 
-static size_t freed_by(const struct table *table, const struct engine_operation *operation)
+static bool has_value(const struct table *table, const struct row *row)
 {
-    if (operation->kind == ENGINE_DELETE_RANGE) {
-        return UNKNOWN_RANGE_SIZE;
-    }
+    return (row->kind == ROW_VALUE || row->kind == ROW_CACHED) &&
+           !is_hidden(table, row_key(row), row);
+}
+
+/* By a put or deletion of the key whose newest row is `old`. */
+static size_t freed_by(const struct table *table,
+                       const struct engine_operation *operation,
+                       const struct row *old)
+{
     const bool is_put = operation->kind == ENGINE_PUT;
     if (is_put && (!table->has_read_large || operation->value.size >= LARGE_SIZE / 4)) {
         return 0;
     }
-    const struct row *old = NULL;
-    const size_t depth = look_up(table, operation->key, &old);
-    if (depth == table->layer_count) {
-        return is_put ? 0 : UNKNOWN_ROW_SIZE;
+    if (old == NULL) {
+        return is_put || is_hidden(table, operation->key, NULL) ? 0 : UNKNOWN_ROW_SIZE;
     }
-    const bool is_below = old != NULL && (depth > 0 || old->kind == ROW_CACHED);
+    const bool is_below = !memtable_has(table->layers[0], old) && has_value(table, old);
     return is_below && (!is_put || old->value_size >= LARGE_SIZE)
                ? (size_t)old->key_size + old->value_size
                : 0;
+}
+
+static void write_few(struct table *table, const struct engine_operation *operations, size_t count)
+{
+    evict(table, count);
+    row_cache_reserve(&table->cache, count);
+    uint64_t hashes[PREFETCH_COUNT];
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = row_cache_hash(&table->cache, operations[i].key);
+    }
+    row_cache_prefetch(&table->cache, hashes, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct engine_operation *o = &operations[i];
+        table->stats.written += o->key.size + o->value.size;
+        if (o->kind == ENGINE_DELETE_RANGE) {
+            table->stats.freed += UNKNOWN_RANGE_SIZE;
+            memtable_delete_range(table->layers[0], o->key, o->value);
+            continue;
+        }
+        struct row_slot *slot = row_cache_find(&table->cache, hashes[i], o->key);
+        table->stats.freed += freed_by(table, o, slot->row);
+        memtable_put(table->layers[0], o, hashes[i], slot,
+                     slot->row != NULL ? owner_of(table, slot->row) : NULL);
+    }
 }
 
 static void note_stall(struct table *table)
@@ -249,83 +369,98 @@ static int table_write(struct engine *engine,
         note_stall(table);
         err = advance(table, true);
     }
-    if (err == Q_OK) {
-        for (size_t i = 0; i < count; i++) {
-            table->stats.freed += freed_by(table, &operations[i]);
-            table->stats.written += operations[i].key.size + operations[i].value.size;
-        }
-        table->has_read_large = false;
-        memtable_write(table->layers[0], operations, count);
+    for (size_t done = 0; done < count && err == Q_OK; done += PREFETCH_COUNT) {
+        const size_t left = count - done;
+        write_few(table, operations + done, left < PREFETCH_COUNT ? left : PREFETCH_COUNT);
     }
+    table->has_read_large = false;
     return err;
 }
 
 /* ---- reading ---- */
 
-static struct engine_value pin(struct memtable *layer, const struct row *row)
+static struct engine_value pin(struct row *row)
 {
-    memtable_pin(layer);
-    return (struct engine_value){.bytes = row_value(row), .pin = layer};
+    row->pin_count++;
+    return (struct engine_value){.bytes = row_value(row), .pin = row};
 }
 
-/* Turns a value of the engine below into one of ours: cached, or in a layer that goes with it. */
-static void take_over(struct table *table, struct bytes key, struct engine_value *value, bool keep)
+/* A value that is in no cache, and goes when it is released. */
+static struct engine_value copy_of(struct table *table, struct bytes value)
 {
-    struct memtable *layer = keep ? table->layers[0] : memtable_new(1, 0);
-    const struct row *row = memtable_cache(layer, key, value->bytes);
-    engine_value_release(table->below, value);
-    *value = pin(layer, row);
-    if (!keep) {
-        memtable_release(layer);
+    struct row *row = row_cache_new_row(&table->cache, (struct bytes){0}, value.size);
+    row_set(row, ROW_CACHED, value, 0);
+    const struct engine_value copy = pin(row);
+    row_cache_free(&table->cache, row);
+    return copy;
+}
+
+/* Keeps what the engine below said of a key that has no row. */
+static struct row *remember(
+    struct table *table, uint64_t hash, struct bytes key, enum row_kind kind, struct bytes value)
+{
+    struct row_cache *cache = &table->cache;
+    evict(table, 1);
+    row_cache_reserve(cache, 1);
+    struct row *row = row_cache_new_row(cache, key, value.size);
+    row_set(row, kind, value, memtable_epoch(table->layers[0]));
+    row_cache_put(cache, row_cache_find(cache, hash, key), hash, row);
+    return row;
+}
+
+static int get_from_below(struct table *table,
+                          uint64_t hash,
+                          struct bytes key,
+                          struct engine_value *out_value)
+{
+    table->stats.misses++;
+    struct engine_value value;
+    const int err = engine_get(table->below, key, &value);
+    if (err == Q_ENOTFOUND) {
+        (void)remember(table, hash, key, ROW_ABSENT, (struct bytes){0});
     }
+    if (err != Q_OK) {
+        return err;
+    }
+    table->has_read_large |= value.bytes.size >= LARGE_SIZE;
+    (void)advance(table, false); /* What can be read is right, whatever became of a flush. */
+    *out_value = value.bytes.size <= share_of(table)
+                     ? pin(remember(table, hash, key, ROW_CACHED, value.bytes))
+                     : copy_of(table, value.bytes);
+    engine_value_release(table->below, &value);
+    return Q_OK;
 }
 
 static int table_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
     struct table *table = table_of(engine);
-    const struct row *row = NULL;
-    const size_t depth = look_up(table, key, &row);
-    if (depth < table->layer_count) {
-        table->stats.hits++;
-        if (row == NULL) {
-            return Q_ENOTFOUND;
-        }
-        table->has_read_large |= row->value_size >= LARGE_SIZE;
-        *out_value = pin(table->layers[depth], row);
-        return Q_OK;
+    const uint64_t hash = row_cache_hash(&table->cache, key);
+    struct row *row = row_cache_find(&table->cache, hash, key)->row;
+    if (row == NULL && !is_hidden(table, key, NULL)) {
+        return get_from_below(table, hash, key, out_value);
     }
-    table->stats.misses++;
-    const int err = engine_get(table->below, key, out_value);
-    if (err == Q_OK) {
-        table->has_read_large |= out_value->bytes.size >= LARGE_SIZE;
-        (void)advance(table, false); /* What can be read is right, whatever became of a flush. */
-        take_over(table, key, out_value, !is_full(table));
+    table->stats.hits++;
+    if (row == NULL) {
+        return Q_ENOTFOUND;
     }
-    return err;
+    row->is_used = true;
+    if (!has_value(table, row)) {
+        return Q_ENOTFOUND;
+    }
+    table->has_read_large |= row->value_size >= LARGE_SIZE;
+    *out_value = row->pin_count < ROW_PINS_MAX ? pin(row) : copy_of(table, row_value(row));
+    return Q_OK;
 }
 
-/* Layer by layer: the slots of all keys that are not found yet, then their rows. */
 static void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
 {
     const struct table *table = table_of(engine);
     Q_CHECK(count <= ENGINE_PREFETCH_MAX);
     uint64_t hashes[ENGINE_PREFETCH_MAX];
     for (size_t i = 0; i < count; i++) {
-        hashes[i] = memtable_hash(table->layers[0], keys[i]);
+        hashes[i] = row_cache_hash(&table->cache, keys[i]);
     }
-    for (size_t depth = 0; depth < table->layer_count && count > 0; depth++) {
-        const struct memtable *layer = table->layers[depth];
-        for (size_t i = 0; i < count; i++) {
-            memtable_prefetch(layer, hashes[i]);
-        }
-        size_t left = 0;
-        for (size_t i = 0; i < count; i++) {
-            if (!memtable_prefetch_row(layer, hashes[i])) {
-                hashes[left++] = hashes[i];
-            }
-        }
-        count = left;
-    }
+    row_cache_prefetch(&table->cache, hashes, count);
 }
 
 static int table_get_persisted(struct engine *engine,
@@ -338,7 +473,9 @@ static int table_get_persisted(struct engine *engine,
         err = table->below->ops->get_persisted(table->below, key, out_value);
     }
     if (err == Q_OK) {
-        take_over(table, key, out_value, false);
+        struct engine_value below = *out_value;
+        *out_value = copy_of(table, below.bytes);
+        engine_value_release(table->below, &below);
     }
     return err;
 }
@@ -346,7 +483,7 @@ static int table_get_persisted(struct engine *engine,
 static void table_value_release(struct engine_value *value)
 {
     if (value->pin != NULL) {
-        memtable_unpin(value->pin);
+        row_unpin(value->pin);
     }
     *value = (struct engine_value){.pin = NULL};
 }
@@ -389,12 +526,16 @@ static void table_close(struct engine *engine)
     if (table->flushing != NULL) {
         (void)flusher->finish(flusher->context, FLUSHER_NOW, &table->failure);
     }
-    for (size_t i = 0; i < table->layer_count; i++) {
+    if (table->sweeping != NULL) {
+        memtable_release(table->sweeping);
+    }
+    for (size_t i = 0; i <= table->sealed_count; i++) {
         memtable_release(table->layers[i]);
     }
     for (size_t i = 0; i < table->pinned_count; i++) {
         memtable_release(table->pinned[i]);
     }
+    row_cache_deinit(&table->cache);
     heap_free(table->pinned);
     heap_free(table);
 }
@@ -423,8 +564,8 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
     table->engine.ops = &ops;
     table->below = below;
     table->options = *options;
-    table->layers[0] = memtable_new(0, options->hash_seed);
-    table->layer_count = 1;
+    row_cache_init(&table->cache, options->hash_seed);
+    table->layers[0] = memtable_new(&table->cache, NULL);
     return &table->engine;
 }
 
@@ -432,10 +573,8 @@ struct table_stats table_stats(const struct engine *engine)
 {
     const struct table *table = (const void *)engine;
     struct table_stats stats = table->stats;
-    stats.memory = memory_of(table);
-    for (size_t i = 0; i < table->pinned_count; i++) {
-        stats.memory += memtable_is_shared(table->pinned[i]) ? memtable_size(table->pinned[i]) : 0;
-    }
+    stats.memory =
+        table->cache.rows_size + row_cache_hash_size(&table->cache) + layer_sizes_of(table).rest;
     for (size_t i = 0; i <= table->sealed_count; i++) {
         stats.unflushed += memtable_written_size(table->layers[i]);
     }
@@ -445,6 +584,7 @@ struct table_stats table_stats(const struct engine *engine)
 void table_poll(struct engine *engine)
 {
     (void)advance(table_of(engine), false); /* A failure stays, for the next write. */
+    evict(table_of(engine), 0);
 }
 
 bool table_is_stalled(struct engine *engine)

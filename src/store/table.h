@@ -2,15 +2,16 @@
  *
  * DESIGN (docs/decisions/0035-a-table-in-front-of-rocksdb.md)
  *
- *     active | sealed, oldest being flushed | flushed, kept for reads | the engine below
- *     <- newer                  layers (store/memtable.h)
+ *     one hash: the newest row of each key (store/row_cache.h)
+ *     active | sealed, oldest being flushed | the engine below
+ *     <- newer      layers: rows that are not flushed yet (store/memtable.h)
  *
  * Writes go to the active layer. When that has a quarter of the memory (five eighths if its rows
- * keep being overwritten), or a flush is asked for, it
- * is sealed between two batches, and the flusher writes it below as one sorted batch: so what is
- * persistent is still a prefix of the batches, and a key that was written a thousand times is
- * written below once. A read asks the layers from the newest on; what it finds only below is cached
- * in the active one. Eviction drops the oldest flushed layer as a whole.
+ * keep being overwritten), or a flush is asked for, it is sealed between two batches, and the
+ * flusher writes it below as one sorted batch: so what is persistent is still a prefix of the
+ * batches, and a key that was written a thousand times is written below once. Its rows then stay in
+ * the hash, beside what reads have found below, until they are evicted one by one. Writing such a
+ * key again uses its row again, so a key takes memory twice only while it is being flushed.
  *
  * When all memory is in layers that are not flushed yet, a write waits for the flusher. A flush
  * that has failed is final: every later write and flush says so.
@@ -35,9 +36,9 @@ struct flusher {
 };
 
 struct table_options {
-    /* Bytes of all layers. They may exceed it by one batch. An open snapshot or
-     * iterator keeps those alive that were not flushed when it was made; up to three quarters of
-     * the memory, the other layers shrink by as much. */
+    /* Bytes of all rows, their hash and the layers. They may exceed it by one batch. An open
+     * snapshot or iterator keeps those alive that were not flushed when it was made; up to three
+     * quarters of the memory, the other layers shrink by as much. */
     size_t memory_max;
     uint64_t hash_seed; /* Secret, so that no client can choose keys that collide. */
     struct flusher flusher;
@@ -45,7 +46,7 @@ struct table_options {
 
 struct table_stats {
     size_t memory;    /* Bytes. */
-    uint64_t hits;    /* Reads that a layer answered, ... */
+    uint64_t hits;    /* Reads that the table answered, ... */
     uint64_t misses;  /* ... and those that went below. */
     uint64_t written; /* Bytes of the keys and values of all writes. */
     uint64_t flushes; /* Of layers. */

@@ -7,8 +7,7 @@
 
 #include "store/memtable.h"
 
-/* A read that misses asks each of them. */
-#define TABLE_LAYERS_MAX 6
+#define TABLE_LAYERS_MAX 4
 
 /* Holds the layers, newest first. The caller owns it: table_snapshot_free. */
 struct engine_snapshot *table_snapshot_new(struct engine *below,

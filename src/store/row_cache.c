@@ -1,0 +1,246 @@
+#include "store/row_cache.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/os/heap.h"
+
+#define SLOTS_MIN 16
+/* The hand jumps between groups of slots. In sequence it would leave all free slots behind itself,
+ * and long runs of full ones before it. */
+#define HAND_SLOTS  16
+#define HAND_STRIDE UINT64_C(0x9e3779b97f4a7c15)
+#define SWEEP_SLOTS 1024
+#define DEAD_ROWS   128
+
+#define ROW_PREFETCH_SIZE 256
+#define CACHE_LINE_SIZE   64
+
+static struct row_slot *slot_at(const struct row_cache *cache, uint64_t at)
+{
+    return &cache->slots[at & (cache->slot_count - 1)];
+}
+
+/* Empties a slot, and closes the gap with later rows of its run. */
+static void remove_at(struct row_cache *cache, size_t gap)
+{
+    const size_t mask = cache->slot_count - 1;
+    cache->key_count--;
+    for (size_t at = (gap + 1) & mask; cache->slots[at].row != NULL; at = (at + 1) & mask) {
+        if (((at - cache->slots[at].hash) & mask) >= ((at - gap) & mask)) {
+            cache->slots[gap] = cache->slots[at];
+            if (gap < cache->sweep_at && at >= cache->sweep_at) {
+                cache->sweep_at = gap;
+            }
+            gap = at;
+        }
+    }
+    cache->slots[gap].row = NULL;
+}
+
+static void prefetch_heads(const struct row_cache *cache, size_t from, size_t to)
+{
+    for (size_t at = from; at < to; at++) {
+        if (cache->slots[at].row != NULL) {
+            __builtin_prefetch(cache->slots[at].row);
+        }
+    }
+}
+
+void row_cache_init(struct row_cache *cache, uint64_t hash_seed)
+{
+    *cache = (struct row_cache){.slots = heap_alloc(SLOTS_MIN * sizeof *cache->slots),
+                                .slot_count = SLOTS_MIN,
+                                .hash_seed = hash_seed};
+}
+
+void row_cache_deinit(struct row_cache *cache)
+{
+    while (cache->dead_size > 0) {
+        row_cache_free_dead(cache);
+    }
+    for (size_t i = 0; i < cache->slot_count; i++) {
+        if (cache->slots[i].row != NULL) {
+            row_cache_free(cache, cache->slots[i].row);
+        }
+    }
+    Q_CHECK(cache->rows_size == 0);
+    buf_deinit(&cache->dead);
+    heap_free(cache->slots);
+}
+
+struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size)
+{
+    Q_CHECK(key.size + value_size <= INT32_MAX);
+    const size_t size = row_size_for(key.size, value_size);
+    struct row *row = heap_alloc_raw(size);
+    *row = (struct row){.key_size = (uint32_t)key.size, .value_size = (uint32_t)value_size};
+    if (key.size > 0) {
+        memcpy(row->data, key.data, key.size);
+    }
+    cache->rows_size += size;
+    return row;
+}
+
+void row_set(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch)
+{
+    row->epoch_low = (uint32_t)epoch;
+    row->epoch_high = (uint16_t)(epoch >> 32);
+    row->kind = (uint8_t)kind;
+    row->value_size = (uint32_t)value.size;
+    if (value.size > 0) {
+        memcpy(row->data + row->key_size, value.data, value.size);
+    }
+}
+
+void row_cache_free(struct row_cache *cache, struct row *row)
+{
+    cache->rows_size -= row_size(row);
+    row->is_orphan = true;
+    if (row->pin_count == 0) {
+        heap_free(row);
+    }
+}
+
+void row_cache_bury(struct row_cache *cache, struct bytes rows, size_t size)
+{
+    buf_append(&cache->dead, rows);
+    cache->dead_size += size;
+}
+
+void row_cache_free_dead(struct row_cache *cache)
+{
+    if (cache->dead_size == 0) {
+        return;
+    }
+    struct row *rows[DEAD_ROWS];
+    const struct bytes dead = buf_bytes(&cache->dead);
+    const size_t size = dead.size < sizeof rows ? dead.size : sizeof rows;
+    const size_t count = size / sizeof(struct row *);
+    memcpy((void *)rows, dead.data + dead.size - size, size);
+    for (size_t i = 0; i < count; i++) {
+        __builtin_prefetch(rows[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        cache->dead_size -= row_size(rows[i]);
+        row_cache_free(cache, rows[i]);
+    }
+    buf_chop_to(&cache->dead, dead.size - size);
+    if (cache->dead_size == 0) {
+        buf_deinit(&cache->dead);
+    }
+}
+
+void row_unpin(struct row *row)
+{
+    Q_CHECK(row->pin_count > 0);
+    row->pin_count--;
+    if (row->pin_count == 0 && row->is_orphan) {
+        heap_free(row);
+    }
+}
+
+uint64_t row_cache_hash(const struct row_cache *cache, struct bytes key)
+{
+    return hash_bytes_seeded(key, cache->hash_seed);
+}
+
+struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, struct bytes key)
+{
+    for (uint64_t at = hash;; at++) {
+        struct row_slot *slot = slot_at(cache, at);
+        if (slot->row == NULL || (slot->hash == hash && bytes_equal(row_key(slot->row), key))) {
+            return slot;
+        }
+    }
+}
+
+bool row_cache_is_crowded(const struct row_cache *cache, size_t more)
+{
+    return cache->key_count + more > cache->slot_count / 4 * 3;
+}
+
+void row_cache_reserve(struct row_cache *cache, size_t more)
+{
+    while (row_cache_is_crowded(cache, more)) {
+        struct row_slot *old = cache->slots;
+        cache->slot_count *= 2;
+        cache->slots = heap_alloc(cache->slot_count * sizeof *old);
+        cache->sweep_at = 0;
+        for (size_t i = 0; i < cache->slot_count / 2; i++) {
+            uint64_t at = old[i].hash;
+            while (old[i].row != NULL && slot_at(cache, at)->row != NULL) {
+                at++;
+            }
+            if (old[i].row != NULL) {
+                *slot_at(cache, at) = old[i];
+            }
+        }
+        heap_free(old);
+    }
+}
+
+void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash, struct row *row)
+{
+    cache->key_count += slot->row == NULL;
+    Q_CHECK(!row_cache_is_crowded(cache, 0));
+    *slot = (struct row_slot){.hash = hash, .row = row};
+}
+
+void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        __builtin_prefetch(slot_at(cache, hashes[i]));
+    }
+    for (size_t i = 0; i < count; i++) {
+        uint64_t at = hashes[i];
+        while (slot_at(cache, at)->row != NULL && slot_at(cache, at)->hash != hashes[i]) {
+            at++;
+        }
+        const char *row = (const char *)slot_at(cache, at)->row;
+        for (size_t offset = 0; row != NULL && offset < ROW_PREFETCH_SIZE;
+             offset += CACHE_LINE_SIZE) {
+            __builtin_prefetch(row + offset);
+        }
+    }
+}
+
+size_t row_cache_hash_size(const struct row_cache *cache)
+{
+    return cache->slot_count * sizeof *cache->slots;
+}
+
+void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context)
+{
+    cache->hand += HAND_STRIDE * HAND_SLOTS; /* The stride is odd, so each group has its turn. */
+    const size_t from = cache->hand & (cache->slot_count - 1);
+    prefetch_heads(cache, from, from + HAND_SLOTS);
+    /* Backwards, because a removal moves later rows. */
+    for (size_t at = from + HAND_SLOTS; at > from; at--) {
+        struct row *row = cache->slots[at - 1].row;
+        if (row == NULL || must_stay(context, row)) {
+            continue;
+        }
+        if (row->is_used) {
+            row->is_used = false;
+        } else {
+            row_cache_free(cache, row);
+            remove_at(cache, at - 1);
+        }
+    }
+}
+
+bool row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context)
+{
+    const size_t left = cache->slot_count - cache->sweep_at;
+    const size_t to = cache->sweep_at + (left < SWEEP_SLOTS ? left : SWEEP_SLOTS);
+    prefetch_heads(cache, cache->sweep_at, to);
+    while (cache->sweep_at < to) {
+        struct row *row = cache->slots[cache->sweep_at].row;
+        if (row != NULL && takes(context, row)) {
+            remove_at(cache, cache->sweep_at);
+        } else {
+            cache->sweep_at++;
+        }
+    }
+    return cache->sweep_at == cache->slot_count;
+}
