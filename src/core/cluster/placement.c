@@ -124,6 +124,7 @@ static void add_point(struct build *build, uint64_t start, uint32_t index)
 /* An even share of the slots: the first shards get one more where it does not come out. */
 static uint16_t slots_of(size_t shards, size_t index)
 {
+    Q_CHECK(shards > 0);
     return (uint16_t)(SLOT_COUNT / shards + (index < SLOT_COUNT % shards));
 }
 

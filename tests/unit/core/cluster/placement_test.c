@@ -117,6 +117,19 @@ static uint16_t even_share(size_t shards, size_t index)
     return (uint16_t)(SLOT_COUNT / shards + (index < SLOT_COUNT % shards));
 }
 
+static void remove_last_shard(size_t shards, uint16_t owners[SLOT_COUNT])
+{
+    size_t slot = 0;
+    for (size_t i = 0; i < shards - 1; i++) {
+        for (int lacks = even_share(shards - 1, i) - even_share(shards, i); lacks > 0; slot++) {
+            if (owners[slot] == shards - 1) {
+                owners[slot] = (uint16_t)i;
+                lacks--;
+            }
+        }
+    }
+}
+
 /* The definition, slot by slot. Stored keys lie where it says, so it can never change. */
 static void define_owners(size_t shards, size_t wanted, uint16_t owners[SLOT_COUNT])
 {
@@ -134,15 +147,7 @@ static void define_owners(size_t shards, size_t wanted, uint16_t owners[SLOT_COU
         }
     }
     for (; shards > wanted; shards--) {
-        size_t slot = 0;
-        for (size_t i = 0; i < shards - 1; i++) {
-            for (int lacks = even_share(shards - 1, i) - even_share(shards, i); lacks > 0; slot++) {
-                if (owners[slot] == shards - 1) {
-                    owners[slot] = (uint16_t)i;
-                    lacks--;
-                }
-            }
-        }
+        remove_last_shard(shards, owners);
     }
 }
 
