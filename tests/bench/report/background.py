@@ -22,7 +22,8 @@ INTERVAL_S = 0.1
 WARM_UP_S = 0.3
 HOT_KEYS = 1000  # Writes to so few keys fill no layer of the table, so they cause no compaction.
 COMPACTION_CPU_S = 0.05  # Less than this, on a node, is housekeeping.
-COMPACTION_LIMIT = 6  # Times --seconds.
+COMPACTION_LIMIT = 5  # Times --seconds.
+CHECKSUM_PERIOD_S = 8  # A step takes about half of it. A turn is one period.
 STEADY = ["--prefer-leader-ms", 0]
 NO_CHECKSUMS = ["--checksum-every-ms", 0]
 
@@ -115,14 +116,14 @@ def compare(busy, quiet, rate):
 
 
 def until_compacted(seconds, watch):
-    """Ends after a compaction, once the engine has been idle for three intervals."""
+    """Ends three intervals after a compaction. Flushes may never pause."""
     def compaction_cpu_s():
         return watch.system.thread_seconds("rocksdb:low") / watch.system.nodes
 
-    before, idle_count = compaction_cpu_s(), 0
-    for has_worked in watch.steps(COMPACTION_LIMIT * seconds):
-        idle_count = 0 if has_worked else idle_count + 1
-        if idle_count >= 3 and compaction_cpu_s() - before > COMPACTION_CPU_S:
+    spent = [compaction_cpu_s()]
+    for _ in watch.steps(COMPACTION_LIMIT * seconds):
+        spent.append(compaction_cpu_s())
+        if spent[-1] - spent[0] > COMPACTION_CPU_S and spent[-1] - spent[-4:][0] < 0.001:
             break
     return watch.engine_spans
 
@@ -163,7 +164,7 @@ def checksum(system, options):
     """The load is on few keys, so that no compaction is counted; checksums cover all keys."""
     rate = half_of_peak(system, "leader", options)
     intervals, spans, _ = watched_load(
-        system, "leader", functools.partial(checksum_steps, max(4, 0.6 * options.seconds)),
+        system, "leader", functools.partial(checksum_steps, CHECKSUM_PERIOD_S),
         rate=rate, keys=min(HOT_KEYS, system.keys))
     return compare(busy_intervals(intervals, spans, rate), quiet_intervals(intervals, spans, rate),
                    rate)
@@ -205,6 +206,6 @@ def row(title, turn, kind, **more):
 # With so many keys few writes overwrite each other, so compactions come soonest.
 COMPACTION = row("flushes and a compaction", compaction,
                  functools.partial(StringsOnly, 3, options=STEADY + NO_CHECKSUMS), keys=1000000)
-CHECKSUM = row("checksums", checksum,
-               functools.partial(Quorate, 3, options=[*STEADY, "--checksum-every-ms", 3000]))
+CHECKSUM = row("checksums", checksum, functools.partial(
+    Quorate, 3, options=[*STEADY, "--checksum-every-ms", 1000 * CHECKSUM_PERIOD_S]))
 JOIN = row("the join of a node", join, None)
