@@ -4,7 +4,6 @@
 #include "net/peer_link.h"
 #include "node/replica/changes.h"
 #include "server/config/options_private.h"
-#include "store/engine.h"
 
 #include <inttypes.h>
 
@@ -15,6 +14,9 @@
 /* What a busy cell takes whatever its budget: the program, cluster maps, buffers for single values.
  */
 #define CELL_RESERVE (32 * MIB)
+/* Of a cell, without a budget. Hot rows are in the table, so this is mostly for filters and
+ * indexes. */
+#define BLOCK_CACHE_DEFAULT (48 * MIB)
 /* Shares are 64ths of the rest. What they leave over is for RocksDB's compactions, copies of large
  * values on their way, and the allocator. */
 #define SHARES            64
@@ -118,8 +120,8 @@ bool memory_budget_plan(struct options *options,
     const uint64_t size = budget_size(options, cgroup_limit);
     const uint64_t cells = options_number(options, "cells");
     if (size == 0) {
-        *out_budget = (struct memory_budget){.source = "none",
-                                             .block_cache = cells * ROCKS_CACHE_SIZE_DEFAULT};
+        *out_budget =
+            (struct memory_budget){.source = "none", .block_cache = cells * BLOCK_CACHE_DEFAULT};
         return true;
     }
     if (!memory_budget_check(options, cgroup_limit, error, error_size)) {
@@ -144,7 +146,7 @@ bool memory_budget_plan(struct options *options,
         .size = size,
         .source = is_explicit(options) ? "setting" : "cgroup",
         .block_cache = lower(SHARE_BLOCK_CACHE * unit,
-                             is_explicit(options) ? size : cells * ROCKS_CACHE_SIZE_DEFAULT),
+                             is_explicit(options) ? size : cells * BLOCK_CACHE_DEFAULT),
         .log = for_kept > SHARE_LOG * unit ? for_kept : SHARE_LOG * unit,
         .requests = lower(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
         .log_pending = lower(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),

@@ -112,7 +112,7 @@ TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
         EXPECT(table + clients + budget.block_cache + budget.log + budget.requests +
                    budget.log_pending + budget.changes + 2 * budget.peer_queue <
                limit / 5 * 4);
-        EXPECT(table <= 128 * MIB && clients <= 512 * MIB && budget.block_cache <= 64 * MIB);
+        EXPECT(table <= 128 * MIB && clients <= 512 * MIB && budget.block_cache <= 48 * MIB);
         EXPECT(options_number(&options, "log-keep-bytes") <= 64 * MIB);
         EXPECT(options_number(&options, "value-size-max") >= VALUE_SIZE_DEFAULT);
         options_deinit(&options);
@@ -124,7 +124,7 @@ TEST(an_ample_limit_or_memory_0_changes_nothing)
     const uint64_t limits[] = {CGROUP_NO_LIMIT, MEMORY_AMPLE, MIB};
     for (size_t i = 0; i < 3; i++) {
         REQUIRE(plan(limits[i], i < 2 ? NOTHING : (const char *[]){"memory", "0", NULL}));
-        EXPECT(budget.size == 0 && budget.log == 0 && budget.block_cache == 64 * MIB);
+        EXPECT(budget.size == 0 && budget.log == 0 && budget.block_cache == 48 * MIB);
         EXPECT(strcmp(options_origin(&options, "table-memory"), "default") == 0);
         options_deinit(&options);
     }
