@@ -27,6 +27,7 @@
 #include "node/replica/checksum.h"
 #include "node/replica/disk_space.h"
 #include "node/replica/fence.h"
+#include "node/replica/gathering.h"
 #include "node/replica/groups.h"
 #include "node/replica/liveness.h"
 #include "node/replica/maintenance.h"
@@ -98,6 +99,7 @@ static const struct task MEMBER_TASKS[] = {
     {copies_turn, copies_deadline},
     {hints_turn, hints_deadline},
     {broadcasts_turn, broadcasts_deadline},
+    {NULL, gathering_deadline},  /* It ticks before the head start. */
     {NULL, compaction_deadline}, /* It ticks last in the turn. */
 };
 
@@ -191,6 +193,7 @@ static void run_turn(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     requests_begin_turn(node);
+    gathering_turn(node);
     if (schedule_has_work(node) && !map_rebuild_holds_raft(node)) {
         give_head_start(node);
     }

@@ -2,8 +2,8 @@
  * a message: messages are pulled out of the state of each follower, so that all that happened in a
  * loop turn leaves together. */
 #include "base/mark.h"
-#include "core/raft/forwarded.h"
 #include "core/raft/raft_private.h"
+#include "core/raft/shortcuts.h"
 
 /* Times linger_ms that a spare follower waits at most. */
 #define SPARE_LINGERS 4
@@ -180,11 +180,29 @@ uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_pr
     const bool is_urgent = progress->next_index <= raft->log.last_index &&
                            progress->inflight_count == 0 && !progress->is_spare;
     const uint64_t until_ms = waits_since_ms(raft, progress) + raft->config.linger_ms;
-    const bool lingers = progress->may_linger && raft->now_ms < until_ms &&
-                         progress->state == RAFT_REPLICATE && !is_urgent &&
+    const bool waits = progress->may_linger && raft->now_ms < until_ms && !is_urgent;
+    const bool lingers = (waits || progress->is_held) && progress->state == RAFT_REPLICATE &&
                          has_news(raft, progress) &&
                          raft_configuration_has_voter(&raft->configuration, raft->config.self);
-    return lingers ? until_ms : 0;
+    return !lingers ? 0 : waits ? until_ms : raft->now_ms + 1;
+}
+
+bool raft_hold_appends(struct raft *raft)
+{
+    bool is_new = false;
+    for (size_t i = 0; raft->role == RAFT_LEADER && i < raft->progress_count; i++) {
+        struct raft_progress *progress = &raft->progress[i];
+        is_new = is_new || (progress->id != raft->config.self && !progress->is_held);
+        progress->is_held = true;
+    }
+    return is_new;
+}
+
+void raft_release_appends(struct raft *raft)
+{
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        raft->progress[i].is_held = false;
+    }
 }
 
 void raft_stop_lingering(struct raft *raft, node_id follower)

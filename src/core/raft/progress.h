@@ -60,6 +60,7 @@ struct raft_progress {
     bool probe_sent;
     bool may_linger : 1;    /* The next append: raft_append_lingers_until. */
     bool is_spare : 1;      /* What it acknowledged last had been committed without it. */
+    bool is_held : 1;       /* By raft_hold_appends. */
     bool is_read_spare : 1; /* The last ReadIndex round was confirmed without it. */
     bool recently_active;   /* Heard since the last CheckQuorum. */
     bool heartbeat_due;     /* Collect sends it a heartbeat. */

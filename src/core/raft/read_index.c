@@ -4,8 +4,8 @@
  * commit index of then covers every write the read must see. All reads waiting share one round. */
 #include "base/err.h"
 #include "base/mark.h"
-#include "core/raft/forwarded.h"
 #include "core/raft/raft_private.h"
+#include "core/raft/shortcuts.h"
 
 static bool round_in_flight(const struct raft *raft)
 {

@@ -4,6 +4,7 @@
 
 #include "node/context/throttle.h"
 #include "node/replica/agenda.h"
+#include "node/replica/gathering.h"
 #include "node/replica/groups.h"
 
 struct groups {
@@ -15,10 +16,11 @@ struct groups {
     struct list batches;  /* Peers with messages of Raft that have not left yet. */
     struct list saving;   /* Replicas that wait for the log device. */
     struct agenda agenda; /* Replicas by raft's next deadline. */
-    struct list lives;    /* Peers on whose life quiet replicas rest ... */
-    uint64_t lives_at_ms; /* ... and the next look at them. */
-    uint64_t log_bytes;   /* Of the logs of all replicas. */
-    struct list streams;  /* Snapshots being sent: struct snapshot_sender, owned. */
+    struct gathering gathering;
+    struct list lives;                  /* Peers on whose life quiet replicas rest ... */
+    uint64_t lives_at_ms;               /* ... and the next look at them. */
+    uint64_t log_bytes;                 /* Of the logs of all replicas. */
+    struct list streams;                /* Snapshots being sent: struct snapshot_sender, owned. */
     struct list streams_wanted;         /* Replicas that want to send one, first come first. */
     struct snapshot_receiver *receiver; /* Owned; NULL = none under way. */
     uint64_t last_stream_id;

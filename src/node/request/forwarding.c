@@ -15,7 +15,7 @@
  */
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "core/raft/forwarded.h"
+#include "core/raft/shortcuts.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"

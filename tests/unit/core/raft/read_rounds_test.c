@@ -1,5 +1,5 @@
 /* core/raft/read_index: whom a round asks, and which reads need none. */
-#include "core/raft/forwarded.h"
+#include "core/raft/shortcuts.h"
 #include "harness/raft_one.h"
 
 #define LINGER_MS 3

@@ -1,8 +1,13 @@
-/* What a leader does for requests that a follower has forwarded. */
-#ifndef Q_CORE_RAFT_FORWARDED_H
-#define Q_CORE_RAFT_FORWARDED_H
+/* What a leader's caller knows of its requests, and uses to save messages or time. */
+#ifndef Q_CORE_RAFT_SHORTCUTS_H
+#define Q_CORE_RAFT_SHORTCUTS_H
 
 #include "core/raft/raft.h"
+
+/* More proposals are expected: appends to replicating followers, and with them the leader's save,
+ * linger until raft_release_appends. False: it does not lead, has no follower, or holds already. */
+bool raft_hold_appends(struct raft *raft);
+void raft_release_appends(struct raft *raft);
 
 /* That follower waits for its entries and the commit index: the next append does not linger. */
 void raft_stop_lingering(struct raft *raft, node_id follower);
