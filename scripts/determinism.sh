@@ -69,6 +69,7 @@ looks() {
         [[ $object != */llhttp.dir/* ]] || continue
         objdump -d --no-show-raw-insn "$object" | awk -F'\t' -v bad="^($instructions)( |$)" \
             -v name="$object" '$2 ~ bad { print "instruction " $2 " in " name }'
+        [[ $object != */cluster/slot.c.o ]] || continue # Its CRC tables read as a format.
         strings -d "$object" | awk -v name="$object" \
             '/%[-0-9]*p/ { print "text \"" $0 "\" in " name }'
     done
