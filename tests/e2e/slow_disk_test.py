@@ -78,6 +78,9 @@ def reads():
                 fetched.append(fetches(nodes) > before)
             # A block has several keys, so a single one may have come with another.
             expect(fetched.count(False) <= 2 and all(fetched[4:]), fetched)
+            for n in range(200, 210):  # The write must not pass the read that waits.
+                equal(ask(client, [("GET", f"key{n}"), ("SET", f"key{n}", "new"),
+                                   ("GET", f"key{n}")]), [f"{n}{PADDING}".encode(), "OK", b"new"])
             before = fetches(nodes)
             equal(ask(client, [("APPEND", f"key{n}", "y") for n in range(100, 130)]), [304] * 30)
             expect(fetches(nodes) > before, "the keys of writes are not fetched")
