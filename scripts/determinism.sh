@@ -45,7 +45,7 @@ allowed+='|json_[a-z_]*'
 # Scripts: Lua without its io, os and package libraries, the jump out of a script that is ended,
 # SHA-1, and character classes of the "C" locale.
 allowed+='|lua_[a-z]*|luaL_(add|check|opt)[a-z]*'
-allowed+='|luaL_(argerror|buffinit|error|getmetafield|pushresult|register)'
+allowed+='|luaL_(argerror|buffinit|error|getmetafield|loadbuffer|pushresult|register)'
 allowed+='|luaopen_(base|bit|cjson|math|string|table)|_setjmp|__longjmp_chk'
 allowed+='|SHA1Data|__ctype_(b|tolower)_loc'
 # The end of a process, and what the compiler needs.
