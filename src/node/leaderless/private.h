@@ -34,10 +34,10 @@ struct copies {
     bool is_clock_set;
     uint64_t clock_asked_ms;   /* When it was needed first; 0 = never. */
     bool is_wall_off;          /* The wall clock is far from it. */
+    bool is_urgent;            /* One of `news` has an `urgency`. */
     uint64_t push_at_ms;       /* Until then `news` linger. */
     uint64_t spares_at_ms;     /* Until then spare peers are not sent quorum writes. */
     uint64_t spares_served_ms; /* When they last were. */
-    bool is_urgent;            /* One of them has an `urgency`. */
     uint64_t beat_at_ms;
     uint64_t fill_at_ms; /* A successor here can go on. */
     size_t own_pages;    /* Read for successors here, in this turn. */
