@@ -9,7 +9,8 @@
 #include "sim/world/wrapped_engine.h"
 
 #define FETCH_MEAN_US 2000
-/* So much longer takes a fetch now and then, on a disk that is slow or hangs. */
+/* A fetch may take so many times longer: always on a disk that is slow or hangs, else now and then.
+ */
 #define FETCH_SLOW_FACTOR 200
 #define ROWS_BEFORE_MISS  16
 
@@ -157,7 +158,9 @@ static void start(void *context, struct fetch *fetch)
     struct cold_engine *cold = context;
     const struct host *host = cold->host;
     struct world *world = host->world;
-    const bool is_ill = world->now_us < host->slow_until_us || world->now_us < host->hung_until_us;
+    const bool is_ill = world->now_us < host->slow_until_us ||
+                        world->now_us < host->hung_until_us ||
+                        (world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 12));
     const uint64_t takes_us = draw_exponential(&world->prng, FETCH_MEAN_US) *
                               (is_ill ? prng_between(&world->prng, 1, FETCH_SLOW_FACTOR) : 1);
     list_append(&cold->fetches, &fetch->link);
