@@ -150,7 +150,6 @@ static void resume(struct node *node, struct node_request *request)
     } else if (replica == NULL || replica->raft.applied_index < request->index) {
         request_route(node, request);
     } else {
-        Q_MARK_IF(FETCH_OUTLIVES_LEADER, replica->raft.role != RAFT_LEADER);
         request->read_now_ms = 0; /* The shard's clock may have been rewound. */
         request->state = REQUEST_READY;
         list_append(&replica->ready, &request->link);

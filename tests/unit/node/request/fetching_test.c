@@ -130,6 +130,23 @@ TEST(a_read_that_always_misses_or_whose_fetch_fails_is_done_in_the_loop)
     world_close(&disk.world);
 }
 
+TEST(a_confirmed_read_is_answered_though_its_node_leads_no_more)
+{
+    struct disk disk;
+    disk_open(&disk);
+    struct answer answer = {0};
+    get_cold(&disk, &answer, (struct request){0}, 1);
+    for (node_id id = 1; id <= 3; id++) {
+        world_cut(&disk.world, disk.at, id, id != disk.at);
+    }
+    world_run_for(&disk.world, 1500);
+    EXPECT(node_raft(disk.world.places[disk.at].node, GROUP_FIRST)->role != RAFT_LEADER);
+    end_fetches(&disk, false);
+    EXPECT(answer_starts(&answer, "old"));
+    answer_deinit(&answer);
+    world_close(&disk.world);
+}
+
 TEST(a_local_read_has_its_age_checked_again)
 {
     struct disk disk;
@@ -149,4 +166,5 @@ TEST(a_local_read_has_its_age_checked_again)
 TEST_MAIN(CASE(others_are_served_while_a_read_waits_and_it_sees_the_state_of_its_return),
           CASE(a_waiting_read_ends_by_its_deadline_or_its_cancellation_or_with_the_node),
           CASE(a_read_that_always_misses_or_whose_fetch_fails_is_done_in_the_loop),
+          CASE(a_confirmed_read_is_answered_though_its_node_leads_no_more),
           CASE(a_local_read_has_its_age_checked_again))
