@@ -109,7 +109,7 @@ TEST(one_peer_gets_each_quorum_write_and_the_other_batches)
             EXPECT(loose_holds(at % (node_id)nodes + 1, LEVEL_QUORUM, "k", value));
         }
         (void)set(replicas[0], LEVEL_QUORUM, "last");
-        root_run_for(&world, 2 * LINGER_MS);
+        root_run_for(&world, (uint64_t)2 * LINGER_MS);
         EXPECT(loose_agrees());
         loose_close();
     }
