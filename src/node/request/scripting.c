@@ -380,6 +380,9 @@ struct payload *scripting_evaluate(struct replica *replica,
     }
     if (err == Q_EAGAIN) {
         put_off(node, request);
+    } else if (err == Q_ECORRUPT && request_is_remote(request)) {
+        forward_reply_retry(node, request); /* This node stops; the next leader can run it. */
+        node_judge_read(node, err);
     } else if (payload == NULL) {
         request_refuse(node, request, "ERR",
                        err == Q_OK ? "this request is malformed; nothing was done"

@@ -228,7 +228,38 @@ TEST(watch_notices_a_key_that_came_and_went_whether_that_is_applied_or_pending)
     world_close(&world);
 }
 
+static int get_damaged(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    (void)engine;
+    (void)key;
+    (void)out_value;
+    return Q_ECORRUPT;
+}
+
+TEST(a_script_that_meets_damaged_data_runs_at_the_next_leader)
+{
+    struct world world;
+    const node_id leader = open_world(&world);
+    world.places[leader].may_fail = true;
+    struct engine *engine = world.places[leader].node->env->engine;
+    const struct engine_ops *whole = engine->ops;
+    struct engine_ops damaged = *whole;
+    damaged.get = get_damaged;
+    engine->ops = &damaged;
+    const node_id follower = world_other(&world, leader, leader);
+    struct pipeline pipeline = {0};
+    struct answer answer = {.request.pipeline = &pipeline};
+    run_script(&world, follower, &answer, ADD_ONE, (struct request){0});
+    EXPECT(says_number(&world, &answer, 1));
+    EXPECT(world.places[leader].node->failure == Q_ECORRUPT);
+    engine->ops = whole;
+    pipeline_deinit(&pipeline, world.places[follower].node);
+    world_close(&world);
+}
+
 TEST_MAIN(
+    CASE(a_script_that_meets_damaged_data_runs_at_the_next_leader),
+
     CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
     CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
     CASE(long_scripts_take_turns_and_keep_the_order_of_their_connection),
