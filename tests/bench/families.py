@@ -4,7 +4,8 @@
 usage: tests/bench/families.py [--sizes N,N] [--requests N] [--rounds N]
 
 redis-benchmark sends each command from 50 clients to the leader, on a key with that many elements.
-Redis has `appendfsync always`. The two take turns, and the rates are medians. Prints Markdown.
+Redis has `appendfsync always`. The two take turns, each waits until the other's background work has
+ended, and the rates are medians. Prints Markdown.
 """
 import argparse
 import pathlib
@@ -57,17 +58,19 @@ def fill(port, size):
                 expect(not isinstance(reply, Error), reply)
 
 
-def rate(port, size, requests, command):
+def rate(system, size, requests, command):
+    port = system.ports("leader")[0]
     code, out, err = run(["redis-benchmark", "-p", port, "-c", 50, "-n", requests, "-r", size,
                           "--csv", *command], limit_s=300)
     equal(code, 0, err)
+    system.settle()
     return float(out.strip().rsplit('","', 7)[1])
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--sizes", default="1000,1000000")
-    parser.add_argument("--requests", type=int, default=20000)
+    parser.add_argument("--requests", type=int, default=100000)
     parser.add_argument("--rounds", type=int, default=3)
     arguments = parser.parse_args()
     print(f"{machine()}; median of {arguments.rounds}\n\n"
@@ -76,11 +79,12 @@ def main():
         with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
             # Otherwise the leader moves after 5 s, and the clients are at a follower from then on.
             wait_until(quorate.has_preferred_leaders, 120, "the preferred node leads")
-            ports = [quorate.resp(quorate.leader()), redis.resp(1)]
-            for port in ports:
-                fill(port, size)
+            systems = [quorate, redis]
+            for system in systems:
+                fill(system.ports("leader")[0], size)
+                system.settle(window_s=0.2)
             for command in commands(size):
-                rounds = [[rate(port, size, arguments.requests, command) for port in ports]
+                rounds = [[rate(system, size, arguments.requests, command) for system in systems]
                           for _ in range(arguments.rounds)]
                 ours, theirs = map(statistics.median, zip(*rounds))
                 print(f"| {command[0]} | {size:,} | {ours:,.0f} | {theirs:,.0f} | "
