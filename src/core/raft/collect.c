@@ -192,8 +192,10 @@ bool raft_hold_appends(struct raft *raft)
     bool is_new = false;
     for (size_t i = 0; raft->role == RAFT_LEADER && i < raft->progress_count; i++) {
         struct raft_progress *progress = &raft->progress[i];
-        is_new = is_new || (progress->id != raft->config.self && !progress->is_held);
-        progress->is_held = true;
+        if (progress->id != raft->config.self && !progress->is_held) {
+            progress->is_held = true;
+            is_new = true;
+        }
     }
     return is_new;
 }

@@ -67,8 +67,9 @@ bool attached_reads_fit(const struct node *node, const struct node_request *writ
     /* It must have exactly one entry: a script may have none, a repeated write several. */
     const bool has_one_entry = write->request.op != OP_SCRIPT && write->request.op != OP_EXEC &&
                                write->request.request_id.size == 0 && write->turned_away == 0;
-    if (!has_one_entry || replica == NULL || !replica_is_running(replica) || replica->fence.is_up ||
-        !is_settled(replica)) {
+    /* A halt must stop the write if the read fails. */
+    if (!has_one_entry || write->pipeline->halts_on_error || replica == NULL ||
+        !replica_is_running(replica) || replica->fence.is_up || !is_settled(replica)) {
         return false;
     }
     if (replica->raft.role == RAFT_LEADER) {

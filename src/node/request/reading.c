@@ -142,7 +142,8 @@ void request_start_read(struct replica *replica, struct node_request *request)
         return;
     }
     raft_index index = 0;
-    if (forward_confirms_read(replica, request, &index)) {
+    /* A local read comes here so that a round tells the replicas their age. */
+    if (request->request.level != LEVEL_LOCAL && forward_confirms_read(replica, request, &index)) {
         Q_MARK(READ_CONFIRMED_BY_ORIGIN);
         make_ready(replica, request, index);
         replica_touch(replica);

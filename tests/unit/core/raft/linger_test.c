@@ -1,4 +1,5 @@
 /* core/raft/collect: which appends wait for company, and that none waits for long. */
+#include "core/raft/shortcuts.h"
 #include "harness/raft_one.h"
 
 #define LINGER_MS 3
@@ -117,7 +118,22 @@ TEST(a_spare_follower_waits_four_times_as_long_while_commits_go_on)
     }
 }
 
-TEST_MAIN(CASE(a_spare_follower_waits_four_times_as_long_while_commits_go_on),
+TEST(a_leader_without_followers_holds_nothing_and_sleeps_on)
+{
+    static struct one one;
+    one_start_empty(&one, 1);
+    for (int i = 0; i < 10 && one.raft.commit_index == 0; i++) {
+        one_advance(&one, one.raft.config.election_max_ms);
+        one_collect(&one);
+        one_persist(&one);
+    }
+    REQUIRE(one.raft.role == RAFT_LEADER);
+    const uint64_t deadline_ms = raft_next_deadline(&one.raft);
+    EXPECT(!raft_hold_appends(&one.raft) && raft_next_deadline(&one.raft) == deadline_ms);
+}
+
+TEST_MAIN(CASE(a_leader_without_followers_holds_nothing_and_sleeps_on),
+          CASE(a_spare_follower_waits_four_times_as_long_while_commits_go_on),
           CASE(the_commit_of_a_lone_write_is_told_at_once),
           CASE(entries_gather_until_the_follower_has_answered_or_the_time_is_up),
           CASE(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along),

@@ -141,7 +141,18 @@ TEST(a_write_with_a_request_id_waits_for_the_read_before_it)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(at_the_leader_all_writes_are_proposed_at_once),
+TEST(a_pipeline_that_halts_on_errors_sends_no_write_before_its_read_is_answered)
+{
+    struct world world;
+    struct caller caller = {.world = &world, .node = open_one_shard(&world, 3)};
+    pipeline_resume(&caller.pipeline, true);
+    send_all(&caller);
+    EXPECT(state_of(&caller, 1) == REQUEST_HELD && state_of(&caller, 2) == REQUEST_HELD);
+    EXPECT(ends_with_right_replies(&caller));
+}
+
+TEST_MAIN(CASE(a_pipeline_that_halts_on_errors_sends_no_write_before_its_read_is_answered),
+          CASE(at_the_leader_all_writes_are_proposed_at_once),
           CASE(at_a_follower_all_writes_are_forwarded_at_once),
           CASE(a_node_without_a_replica_waits_for_each_run),
           CASE(the_leader_may_die_at_any_step),
