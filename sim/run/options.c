@@ -145,6 +145,9 @@ static void draw_commands(struct sim_options *out, uint64_t seed)
     if (prng_chance(&prng, of_4, 4)) {
         out->model_client_count = (uint32_t)prng_between(&prng, 1, MODEL_CLIENTS_MAX);
         out->database = prng_chance(&prng, of_4, 4) ? (uint32_t)prng_between(&prng, 1, 15) : 0;
+        if (out->replication == 1 || out->replication == 2) {
+            out->database = 0; /* Its keyspace might be placed on a machine that is lost already. */
+        }
     }
 }
 

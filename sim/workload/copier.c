@@ -153,8 +153,10 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
         digest = record_digest_value(digest, cells_text(&view, number));
     }
     struct bytes part;
-    while (has_parts && cells_parts_next(&parts, &part)) {
-        digest = record_digest_value(digest, part);
+    for (uint64_t seen = 1; has_parts && cells_parts_next(&parts, &part); seen++) {
+        /* A backup adds a counter's increments to its newest sibling. */
+        const bool is_shown = view.kind == CELLS_STRING && seen == view.sibling_count;
+        digest = record_digest_value(digest, is_shown ? cells_text(&view, number) : part);
     }
     copier->keys++;
     copier->digest += digest;

@@ -144,9 +144,8 @@ static void report_liveness(struct world *world)
     trace_moves(world->maps.map, &text);
     const struct bytes said = buf_bytes(&text);
     violation_report(&world->violation, "liveness",
-                     "no end of phase %s %llu s after the faults%.*s", PHASES[world->phase],
-                     (unsigned long long)(LIVENESS_US / SECOND), (int)said.size,
-                     (const char *)said.data);
+                     "no end of phase %s in time after the faults%.*s", PHASES[world->phase],
+                     (int)said.size, (const char *)said.data);
     buf_deinit(&text);
 }
 
@@ -313,7 +312,8 @@ static void step_fire(struct world *world)
     damage_clear_away(world);
     faults_heal(world);
     world->faults_ended_us = world->now_us;
-    enter(world, PHASE_CONVERGE, LIVENESS_US);
+    /* With purge_max=1, each page of a removed collection takes a log entry. */
+    enter(world, PHASE_CONVERGE, world->options.purge_max == 1 ? 3 * LIVENESS_US : LIVENESS_US);
     wake_clients(world);
 }
 
