@@ -191,19 +191,19 @@ bool node_has_read_enough(const struct node *node)
 static size_t prepare_reads(struct replica *replica)
 {
     const uint64_t now_ms = expiring_clock_ms(replica);
-    struct bytes requests[PREFETCH_REQUESTS_MAX];
+    struct bytes keys[PREFETCH_REQUESTS_MAX];
     size_t count = 0;
     for (struct list *link = replica->ready.next;
          link != &replica->ready && count < PREFETCH_REQUESTS_MAX &&
          item(link)->index <= replica->raft.applied_index;
          link = link->next) {
         struct node_request *request = item(link);
-        requests[count++] = payload_bytes(request->payload);
+        keys[count++] = request_peek_key(payload_bytes(request->payload));
         if (!is_own_answer(request) && request->read_now_ms == 0) {
             request->read_now_ms = now_ms;
         }
     }
-    machine_prefetch(&replica->machine, requests, count);
+    machine_prefetch(&replica->machine, keys, count);
     return count;
 }
 
