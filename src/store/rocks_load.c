@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -24,9 +25,8 @@
 /* The clock is read once for so many bytes. */
 #define LOOK_SIZE 4096
 
-#define PREFETCH_AHEAD  4
-#define PREFETCH_SIZE   256
-#define CACHE_LINE_SIZE 64
+#define PREFETCH_AHEAD 4
+#define PREFETCH_SIZE  256
 
 /* Compactions are behind when so many files wait in level 0 (they begin at 4), or so many bytes. */
 #define BEHIND_FILES 7
@@ -40,7 +40,6 @@
 
 /* Of one thread. */
 struct pacer {
-    const atomic_bool *is_urgent;
     size_t size; /* Since the clock was read. */
     uint64_t slice_ends_at_us;
     uint64_t work;          /* Of the owner, when it was last seen to change, ... */
@@ -50,6 +49,7 @@ struct pacer {
 struct rocks_loader {
     const rocksdb_options_t *options;
     rocksdb_compactionfilter_t *filter; /* Owned. */
+    const atomic_bool *is_urgent;       /* Of a flush. */
     struct pacer loading;
     struct pacer compacting; /* One compaction runs at a time. */
     _Atomic uint64_t reads;  /* Of the owner. */
@@ -61,14 +61,14 @@ struct rocks_loader {
 };
 
 /* Counts work that was done. True when the slice is over. */
-static bool must_pause(struct pacer *pacer, size_t size)
+static bool must_pause(struct pacer *pacer, const atomic_bool *is_urgent, size_t size)
 {
     pacer->size += size;
     if (pacer->size < LOOK_SIZE) {
         return false;
     }
     pacer->size = 0;
-    return !atomic_load(pacer->is_urgent) && clock_monotonic_us() >= pacer->slice_ends_at_us;
+    return !atomic_load(is_urgent) && clock_monotonic_us() >= pacer->slice_ends_at_us;
 }
 
 static void pause_work(struct rocks_loader *loader, struct pacer *pacer, bool has_time)
@@ -100,7 +100,7 @@ static unsigned char pace_compaction(void *context,
     (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
     struct rocks_loader *loader = context;
     if (!atomic_load(&loader->is_hurried) &&
-        must_pause(&loader->compacting, key_size + value_size)) {
+        must_pause(&loader->compacting, &loader->is_behind, key_size + value_size)) {
         pause_work(loader, &loader->compacting, !atomic_load(&loader->is_late));
     }
     *out_is_changed = 0;
@@ -146,10 +146,9 @@ static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
 /* Rows lie in the order in which they came, so each is a miss of the processor's cache. */
 static void prefetch(const struct engine_operation *operation)
 {
-    __builtin_prefetch(operation->key.data);
-    for (size_t at = 0; at < operation->value.size && at < PREFETCH_SIZE; at += CACHE_LINE_SIZE) {
-        __builtin_prefetch(operation->value.data + at);
-    }
+    const struct bytes value = operation->value;
+    prefetch_memory(operation->key.data, 1);
+    prefetch_memory(value.data, value.size < PREFETCH_SIZE ? value.size : PREFETCH_SIZE);
 }
 
 static uint64_t flush_within(const struct engine_operation *operations, size_t count)
@@ -189,7 +188,7 @@ static char *write_file(struct rocks_loader *loader,
                                                &error);
             break;
         }
-        if (must_pause(&loader->loading, o->key.size + o->value.size)) {
+        if (must_pause(&loader->loading, loader->is_urgent, o->key.size + o->value.size)) {
             pause_work(loader, &loader->loading,
                        atomic_load(&loader->written) - written <= within * i / count);
         }
@@ -211,7 +210,7 @@ static void read_into_cache(struct rocks_loader *loader)
     }
     uint8_t piece[16 * LOOK_SIZE];
     while (read(fd, piece, sizeof piece) > 0) {
-        if (must_pause(&loader->loading, sizeof piece)) {
+        if (must_pause(&loader->loading, loader->is_urgent, sizeof piece)) {
             pause_work(loader, &loader->loading, false);
         }
     }
@@ -251,8 +250,7 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     struct rocks_loader *loader = heap_alloc(sizeof *loader + path_size);
     (void)snprintf(loader->path, path_size, "%s" FILE_NAME, directory);
     loader->options = options;
-    loader->loading.is_urgent = is_urgent;
-    loader->compacting.is_urgent = &loader->is_behind;
+    loader->is_urgent = is_urgent;
     loader->filter =
         rocksdb_compactionfilter_create(loader, filter_gone, pace_compaction, filter_name);
     rocksdb_options_set_compaction_filter(options, loader->filter);

@@ -2,11 +2,11 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 
 #include <endian.h>
 
-#define CACHE_LINE_SIZE 64
-#define LEAF_ITEMS      63 /* With the count 1.5 KiB, a size that allocators have. */
+#define LEAF_ITEMS 63 /* With the count 1.5 KiB, a size that allocators have. */
 
 struct order_item {
     uint64_t prefix[2]; /* Compares as the first bytes of the key do; zeros behind a short one. */
@@ -73,9 +73,7 @@ static struct order_position locate(const struct row_order *order,
     }
     const struct order_leaf *leaf = order->leaves[below - 1];
     /* The leaf is seldom in a cache: all of it at once costs less than six lines one by one. */
-    for (size_t at = 0; at < sizeof *leaf; at += CACHE_LINE_SIZE) {
-        __builtin_prefetch((const char *)leaf + at);
-    }
+    prefetch_memory(leaf, sizeof *leaf);
     return (struct order_position){below - 1, count_below(leaf->items, leaf->count, wanted, key)};
 }
 

@@ -2,13 +2,13 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 
 #define HEADER_SIZE       2 /* The level and the number of cells. */
 #define VARINT_SIZE_MAX   (PAGE_NUMBER_BITS / 7)
 #define LEAF_CELL_WEIGHT  2
 #define INNER_CELL_WEIGHT 8
 #define ROOM_SPARE        128
-#define CACHE_LINE_SIZE   64
 
 /* ---- fields ---- */
 
@@ -160,9 +160,7 @@ struct page *page_new(uint8_t level)
 
 struct page *page_read(struct bytes in, uint64_t *out_entries)
 {
-    for (size_t at = 0; at < in.size && at <= PAGE_WEIGHT_MAX; at += CACHE_LINE_SIZE) {
-        __builtin_prefetch(in.data + at);
-    }
+    prefetch_memory(in.data, in.size < PAGE_WEIGHT_MAX ? in.size : PAGE_WEIGHT_MAX);
     struct reader r = reader_of(in);
     const uint8_t level = read_u8(&r);
     const size_t count = read_u8(&r);

@@ -1,0 +1,19 @@
+/* Starts loading memory into the processor's cache, so that several misses overlap. */
+#ifndef Q_BASE_PREFETCH_H
+#define Q_BASE_PREFETCH_H
+
+#include <stddef.h>
+
+#define CACHE_LINE_SIZE 64
+
+/* The memory need not be readable. */
+static inline void prefetch_memory(const void *memory, size_t size)
+{
+    for (size_t at = 0; at < size; at += CACHE_LINE_SIZE) {
+        __builtin_prefetch((const char *)memory + at);
+    }
+    /* Without a side effect, GCC removes the calls of a function that only prefetches. */
+    __asm__ volatile("");
+}
+
+#endif
