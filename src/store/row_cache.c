@@ -3,21 +3,30 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 
 #define SLOTS_MIN 16
 /* The hand jumps between groups of slots. In sequence it would leave all free slots behind itself,
  * and long runs of full ones before it. */
 #define HAND_SLOTS  16
 #define HAND_STRIDE UINT64_C(0x9e3779b97f4a7c15)
-#define SWEEP_SLOTS 1024
-#define DEAD_ROWS   128
+/* A miss costs about the same whatever the row's size, so memory is better spent on small rows. A
+ * second hand, which is up to so many times as fast, takes only large ones. */
+#define LARGE_ROW_SIZE   2048
+#define LARGE_HAND_SPEED 16
+#define SWEEP_SLOTS      1024
+#define DEAD_ROWS        128
 
-#define ROW_PREFETCH_SIZE 256
-#define CACHE_LINE_SIZE   64
+#define ROW_PREFETCH_MAX 1280 /* A page of a collection. */
 
 static struct row_slot *slot_at(const struct row_cache *cache, uint64_t at)
 {
     return &cache->slots[at & (cache->slot_count - 1)];
+}
+
+static bool is_large(const struct row_slot *slot)
+{
+    return slot->size >= LARGE_ROW_SIZE;
 }
 
 /* Empties a slot, and closes the gap with later rows of its run. */
@@ -25,6 +34,7 @@ static void remove_at(struct row_cache *cache, size_t gap)
 {
     const size_t mask = cache->slot_count - 1;
     cache->key_count--;
+    cache->large_count -= is_large(&cache->slots[gap]);
     for (size_t at = (gap + 1) & mask; cache->slots[at].row != NULL; at = (at + 1) & mask) {
         if (((at - cache->slots[at].hash) & mask) >= ((at - gap) & mask)) {
             cache->slots[gap] = cache->slots[at];
@@ -34,7 +44,12 @@ static void remove_at(struct row_cache *cache, size_t gap)
             gap = at;
         }
     }
-    cache->slots[gap].row = NULL;
+    cache->slots[gap] = (struct row_slot){0};
+}
+
+static void prefetch_row(const struct row_slot *slot)
+{
+    prefetch_memory(slot->row, slot->size < ROW_PREFETCH_MAX ? slot->size : ROW_PREFETCH_MAX);
 }
 
 static void prefetch_heads(const struct row_cache *cache, size_t from, size_t to)
@@ -148,8 +163,14 @@ struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, st
 {
     for (uint64_t at = hash;; at++) {
         struct row_slot *slot = slot_at(cache, at);
-        if (slot->row == NULL || (slot->hash == hash && bytes_equal(row_key(slot->row), key))) {
+        if (slot->row == NULL) {
             return slot;
+        }
+        if (slot->hash == (uint32_t)hash) {
+            prefetch_row(slot); /* The value, while the comparison waits for the key. */
+            if (bytes_equal(row_key(slot->row), key)) {
+                return slot;
+            }
         }
     }
 }
@@ -183,7 +204,9 @@ void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash
 {
     cache->key_count += slot->row == NULL;
     Q_CHECK(!row_cache_is_crowded(cache, 0));
-    *slot = (struct row_slot){.hash = hash, .row = row};
+    cache->large_count -= is_large(slot);
+    *slot = (struct row_slot){.hash = (uint32_t)hash, .size = (uint32_t)row_size(row), .row = row};
+    cache->large_count += is_large(slot);
 }
 
 void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
@@ -193,13 +216,11 @@ void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, s
     }
     for (size_t i = 0; i < count; i++) {
         uint64_t at = hashes[i];
-        while (slot_at(cache, at)->row != NULL && slot_at(cache, at)->hash != hashes[i]) {
+        while (slot_at(cache, at)->row != NULL && slot_at(cache, at)->hash != (uint32_t)hashes[i]) {
             at++;
         }
-        const char *row = (const char *)slot_at(cache, at)->row;
-        for (size_t offset = 0; row != NULL && offset < ROW_PREFETCH_SIZE;
-             offset += CACHE_LINE_SIZE) {
-            __builtin_prefetch(row + offset);
+        if (slot_at(cache, at)->row != NULL) {
+            prefetch_row(slot_at(cache, at));
         }
     }
 }
@@ -209,23 +230,46 @@ size_t row_cache_hash_size(const struct row_cache *cache)
     return cache->slot_count * sizeof *cache->slots;
 }
 
+/* The first slot of the hand's next group. */
+static size_t move_hand(const struct row_cache *cache, size_t *hand)
+{
+    *hand += HAND_STRIDE * HAND_SLOTS; /* The stride is odd, so each group has its turn. */
+    return *hand & (cache->slot_count - 1);
+}
+
+static void evict_if_unused(struct row_cache *cache,
+                            size_t at,
+                            row_test_fn must_stay,
+                            void *context)
+{
+    struct row *row = cache->slots[at].row;
+    if (row == NULL || must_stay(context, row)) {
+        return;
+    }
+    if (row->is_used) {
+        row->is_used = false;
+    } else {
+        row_cache_free(cache, row);
+        remove_at(cache, at);
+    }
+}
+
+/* Groups are visited backwards, because a removal moves later rows. */
 void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context)
 {
-    cache->hand += HAND_STRIDE * HAND_SLOTS; /* The stride is odd, so each group has its turn. */
-    const size_t from = cache->hand & (cache->slot_count - 1);
+    const size_t from = move_hand(cache, &cache->hand);
     prefetch_heads(cache, from, from + HAND_SLOTS);
-    /* Backwards, because a removal moves later rows. */
+    const size_t large = cache->large_count; /* It stops once it has taken any. */
+    for (size_t i = 0; i < LARGE_HAND_SPEED && large > 0 && cache->large_count == large; i++) {
+        const size_t first = move_hand(cache, &cache->large_hand);
+        for (size_t at = first + HAND_SLOTS; at > first; at--) {
+            if (is_large(&cache->slots[at - 1])) {
+                evict_if_unused(cache, at - 1, must_stay, context);
+            }
+        }
+    }
     for (size_t at = from + HAND_SLOTS; at > from; at--) {
-        struct row *row = cache->slots[at - 1].row;
-        if (row == NULL || must_stay(context, row)) {
-            continue;
-        }
-        if (row->is_used) {
-            row->is_used = false;
-        } else {
-            row_cache_free(cache, row);
-            remove_at(cache, at - 1);
-        }
+        evict_if_unused(cache, at - 1, must_stay, context);
     }
 }
 

@@ -12,19 +12,22 @@
 #include "store/row.h"
 
 struct row_slot {
-    uint64_t hash;
-    struct row *row; /* NULL = free. */
+    uint32_t hash;   /* Its low bits. */
+    uint32_t size;   /* Of the row, which saves a look at it. */
+    struct row *row; /* NULL = free; all is 0 then. */
 };
 
 struct row_cache {
     struct row_slot *slots; /* Owned: open addressing, at most three quarters full. */
     size_t slot_count;      /* A power of two. */
     size_t key_count;
+    size_t large_count; /* Of those, the rows that are evicted sooner. */
     uint64_t hash_seed;
     size_t rows_size; /* Of all rows that are not freed, the dead ones too. */
     struct buf dead;  /* Owned: pointers to rows that wait to be freed. */
     size_t dead_size;
-    size_t hand;     /* Of eviction. */
+    size_t hand; /* Of eviction. */
+    size_t large_hand;
     size_t sweep_at; /* The slots below it have been swept. */
 };
 

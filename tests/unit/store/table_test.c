@@ -358,6 +358,27 @@ TEST(keys_that_fit_stay_in_memory_through_flushes_and_so_do_hot_ones_among_many)
     bench_close(&bench);
 }
 
+TEST(large_rows_that_are_not_read_again_do_not_push_out_small_ones)
+{
+    enum { SMALL = 400, ROUNDS = 10 };
+    static const uint8_t value[4000];
+    struct bench bench;
+    bench_open(&bench);
+    bench.may_flush = true;
+    for (uint64_t i = 0; i < SMALL; i++) {
+        REQUIRE(put(bench.table, i, 1) == Q_OK);
+    }
+    for (uint64_t i = 0; i < (uint64_t)ROUNDS * SMALL; i++) {
+        char key[KEY_SIZE];
+        const struct engine_operation large = {ENGINE_PUT, key_of(SMALL + i, key),
+                                               bytes_of(value, sizeof value)};
+        REQUIRE(i % 8 > 0 || bench.table->ops->write(bench.table, &large, 1) == Q_OK);
+        REQUIRE(get(bench.table, i % SMALL) == 1);
+    }
+    EXPECT(table_stats(bench.table).misses < ROUNDS * SMALL / 20);
+    bench_close(&bench);
+}
+
 TEST(a_value_stays_as_it_is_however_often_it_is_pinned_and_whatever_becomes_of_its_row)
 {
     struct bench bench;
@@ -434,6 +455,7 @@ TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flus
           CASE(one_key_that_is_written_with_every_other_does_not_put_off_a_flush),
           CASE(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written),
           CASE(keys_that_fit_stay_in_memory_through_flushes_and_so_do_hot_ones_among_many),
+          CASE(large_rows_that_are_not_read_again_do_not_push_out_small_ones),
           CASE(a_value_stays_as_it_is_however_often_it_is_pinned_and_whatever_becomes_of_its_row),
           CASE(a_row_that_grows_step_by_step_takes_memory_by_its_size),
           CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),
