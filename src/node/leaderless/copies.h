@@ -190,8 +190,9 @@ int copy_apply_recovered(struct copy *copy);
 /* Takes the next entry of the log, applies it unless the state has it, and drops it. */
 int copy_replay(struct copy *shadow, enum copy_entry_kind kind, struct bytes bytes);
 void copy_free_entries(struct copy *copy);
-/* The next record behind entry *at, which is not applied yet; false at the end of the log. */
+/* The key's next record behind entry *at, which is not applied yet; false if there is none. */
 bool copy_next_record(const struct copy *copy,
+                      struct bytes key,
                       raft_index *at,
                       struct leaderless_record *out_record);
 /* Something in the log that is not applied yet may change the key. */

@@ -29,7 +29,8 @@ struct copy_entry {
     struct payload *payload; /* One reference. */
     wal_ticket ticket;       /* Durable then. */
     enum copy_entry_kind kind;
-    struct dot dot; /* Of its record. */
+    uint32_t key_tag; /* A hash of its key, once a search has passed it; else 0. */
+    struct dot dot;   /* Of its record. */
     struct copy_return answer_to;
     /* What the key was when it was applied. */
     struct dot newest;

@@ -1,6 +1,7 @@
 /* A copy's log: what it holds of it, and how entries get into the state. */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/leaderless/write_round.h"
@@ -198,13 +199,26 @@ const struct vector *copy_had(const struct copy *copy)
     return copy->is_new ? &nothing : &copy->core.applied;
 }
 
-bool copy_next_record(const struct copy *copy, raft_index *at, struct leaderless_record *out_record)
+static uint32_t key_tag_of(struct bytes key)
 {
+    return (uint32_t)hash_bytes(key) | 1;
+}
+
+bool copy_next_record(const struct copy *copy,
+                      struct bytes key,
+                      raft_index *at,
+                      struct leaderless_record *out_record)
+{
+    const uint32_t tag = key_tag_of(key);
     while (*at < copy->last) {
-        const struct copy_entry *entry = copy_entry_at(copy, ++*at);
-        if (entry->kind != COPY_JUMP) {
-            const int err = leaderless_record_decode(payload_bytes(entry->payload), out_record);
-            Q_CHECK(err == Q_OK);
+        struct copy_entry *entry = copy_entry_at(copy, ++*at);
+        if (entry->kind == COPY_JUMP || (entry->key_tag != 0 && entry->key_tag != tag)) {
+            continue;
+        }
+        const int err = leaderless_record_decode(payload_bytes(entry->payload), out_record);
+        Q_CHECK(err == Q_OK);
+        entry->key_tag = key_tag_of(out_record->key);
+        if (bytes_equal(out_record->key, key)) {
             return true;
         }
     }
@@ -341,12 +355,7 @@ bool copy_is_writing(const struct copy *copy, struct bytes key)
 {
     struct leaderless_record record;
     raft_index at = copy->machine.meta.applied_index;
-    while (copy_next_record(copy, &at, &record)) {
-        if (bytes_equal(record.key, key)) {
-            return true;
-        }
-    }
-    return false;
+    return copy_next_record(copy, key, &at, &record);
 }
 
 /* Each entry reads its key's version first: the cache misses of the next few overlap. */

@@ -267,10 +267,7 @@ static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells
     stored_release(&copy->machine, &stored);
     struct leaderless_record record;
     raft_index at = copy->machine.meta.applied_index;
-    while (copy_next_record(copy, &at, &record)) {
-        if (!bytes_equal(record.key, key)) {
-            continue;
-        }
+    while (copy_next_record(copy, key, &at, &record)) {
         Q_MARK(LEADERLESS_FORESEEN);
         const struct cells news = cells_of(&record, &merging->news);
         (void)merge(copy, out_cells, &news);
