@@ -74,6 +74,11 @@ else()
   endif()
   target_link_options(q_flags INTERFACE -pie -Wl,-z,relro,-z,now,-z,noexecstack)
 endif()
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU"
+    AND CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64)$")
+  # GCC would clear and copy structs with `rep stos` and `rep movs`, which are slow to start.
+  target_compile_options(q_flags INTERFACE -mstringop-strategy=libcall)
+endif()
 if(QUORATE_SANITIZE AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   # Instrumented code gets false positives from these; the release build keeps them.
   target_compile_options(q_flags INTERFACE -Wno-maybe-uninitialized -Wno-format-truncation)

@@ -17,6 +17,7 @@ import hashlib
 import json
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -30,6 +31,7 @@ JOBS = 2
 CHANGED_MAX = 300
 # For a file that the compilation database does not know yet.
 DEFAULT_FLAGS = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Iinclude", "-I.", "-Itests"]
+GCC_ONLY = "-mstringop-strategy="
 
 
 def c_files(*suffixes):
@@ -59,7 +61,7 @@ def commands():
         database = ROOT / "build" / preset / "compile_commands.json"
         if database.exists():
             for entry in json.loads(database.read_text()):
-                found[pathlib.Path(entry["file"])] = (database.parent, entry["command"])
+                found[pathlib.Path(entry["file"])] = entry["command"]
     return found
 
 
@@ -93,13 +95,19 @@ def stamp_of(path, command):
     return digest.hexdigest()
 
 
-def tidy_one(path, database, command):
+def clang_flags(command: str) -> list[str]:
+    """Of `CC FLAG... -o OBJECT -c SOURCE`, without what only GCC knows."""
+    words = shlex.split(command)
+    return [word for word in words[1:words.index("-o")] if not word.startswith(GCC_ONLY)]
+
+
+def tidy_one(path, command):
     stamp = STAMPS / (path.relative_to(ROOT).as_posix().replace("/", "-") + ".stamp")
     wanted = stamp_of(path, command)
     if stamp.exists() and stamp.read_text() == wanted:
         return path, None, ""
-    how = ["-p", database, path] if database else [path, "--", *DEFAULT_FLAGS]
-    done = run("clang-tidy", "-quiet", *how)
+    flags = clang_flags(command) if command else DEFAULT_FLAGS
+    done = run("clang-tidy", "-quiet", path, "--", *flags)
     if done.returncode == 0:
         stamp.write_text(wanted)
     return path, done.returncode, done.stdout
@@ -111,7 +119,7 @@ def tidy_files(files):
         print("no compilation database: run scripts/build.sh release first")
         return 1
     STAMPS.mkdir(parents=True, exist_ok=True)
-    work = [(path, *known.get(path, (None, ""))) for path in files if path.suffix == ".c"]
+    work = [(path, known.get(path, "")) for path in files if path.suffix == ".c"]
     looked = failed = 0
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
         for path, code, output in pool.map(lambda job: tidy_one(*job), work):
