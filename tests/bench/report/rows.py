@@ -45,9 +45,10 @@ SYSTEMS = {
 }
 
 
-def closed_loop(title, names, value_size=128, **flags):
+def closed_loop(title, names, value_size=128, length=1.0, **flags):
     """A row in which the generator drives these of SYSTEMS."""
-    return Row(title, [Entry(name, label, kind, under(loads.generator(**flags, **own_flags), at))
+    return Row(title, [Entry(name, label, kind,
+                             under(loads.generator(**flags, **own_flags), at, length))
                        for name in names.split() for label, kind, at, own_flags in [SYSTEMS[name]]],
                value_size)
 
@@ -71,7 +72,9 @@ WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
 
 SECTIONS = {
     "main": {
-        "set": closed_loop("SET", "quorate redis floor follower shards quorum tls delay", **SET),
+        # Long enough to fill the log that is kept, so that a turn holds a flush.
+        "set": closed_loop("SET", "quorate redis floor follower shards quorum tls delay",
+                           length=1.6, **SET),
         "set-p16": closed_loop("SET, pipeline 16", "quorate redis reqid", **SET, pipeline=16),
         "get": closed_loop("GET", "quorate redis follower", **GET),
         "redis-benchmark": same_turn("redis-benchmark GET, pipeline 16",

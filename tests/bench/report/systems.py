@@ -13,6 +13,8 @@ from tls_harness import Authority, TlsServe, context
 
 START_LIMIT_S = 300
 IDLE_SHARE = 0.15  # Of one processor, for all nodes.
+BACKGROUND_THREADS = ("flush", "rocksdb:low")
+PACING_PAUSE_S = 0.02  # Longer than any pause of those threads.
 PROBE_KEY = "bench:0000000000"
 ELEMENTS = 20  # Of each collection.
 DAY_S = 86400
@@ -199,6 +201,12 @@ class Quorate(System):
 
     def thread_seconds(self, prefix):
         return sum(probes.thread_seconds(pid, prefix) for pid in self.pids().values())
+
+    def has_hidden_work(self):
+        """A paced flush or compaction can take less than IDLE_SHARE."""
+        before = self.thread_seconds(BACKGROUND_THREADS)
+        time.sleep(PACING_PAUSE_S)
+        return self.thread_seconds(BACKGROUND_THREADS) != before
 
     def counters(self):
         return {"syncs": self.total("quorate_log_syncs_total"),
