@@ -10,8 +10,10 @@
  * and long runs of full ones before it. */
 #define HAND_SLOTS  16
 #define HAND_STRIDE UINT64_C(0x9e3779b97f4a7c15)
-/* A miss costs about the same whatever the row's size, so memory is better spent on small rows. A
- * second hand, which is up to so many times as fast, takes only large ones. */
+/* A miss costs about the same whatever the row's size, so memory is better spent on small rows.
+ * Large ones have their own hand. While they take over a LARGE_PART of the memory, it is up to
+ * LARGE_HAND_SPEED times as fast. */
+#define LARGE_PART       32
 #define LARGE_ROW_SIZE   2048
 #define LARGE_HAND_SPEED 16
 #define SWEEP_SLOTS      1024
@@ -29,12 +31,17 @@ static bool is_large(const struct row_slot *slot)
     return slot->size >= LARGE_ROW_SIZE;
 }
 
+static size_t large_size_of(const struct row_slot *slot)
+{
+    return is_large(slot) ? slot->size : 0;
+}
+
 /* Empties a slot, and closes the gap with later rows of its run. */
 static void remove_at(struct row_cache *cache, size_t gap)
 {
     const size_t mask = cache->slot_count - 1;
     cache->key_count--;
-    cache->large_count -= is_large(&cache->slots[gap]);
+    cache->large_size -= large_size_of(&cache->slots[gap]);
     for (size_t at = (gap + 1) & mask; cache->slots[at].row != NULL; at = (at + 1) & mask) {
         if (((at - cache->slots[at].hash) & mask) >= ((at - gap) & mask)) {
             cache->slots[gap] = cache->slots[at];
@@ -204,9 +211,9 @@ void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash
 {
     cache->key_count += slot->row == NULL;
     Q_CHECK(!row_cache_is_crowded(cache, 0));
-    cache->large_count -= is_large(slot);
+    cache->large_size -= large_size_of(slot);
     *slot = (struct row_slot){.hash = (uint32_t)hash, .size = (uint32_t)row_size(row), .row = row};
-    cache->large_count += is_large(slot);
+    cache->large_size += large_size_of(slot);
 }
 
 void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
@@ -230,47 +237,38 @@ size_t row_cache_hash_size(const struct row_cache *cache)
     return cache->slot_count * sizeof *cache->slots;
 }
 
-/* The first slot of the hand's next group. */
-static size_t move_hand(const struct row_cache *cache, size_t *hand)
+/* Moves the hand of the large rows, or that of the small ones, over one group. */
+static void move_hand(struct row_cache *cache, bool of_large, row_test_fn must_stay, void *context)
 {
+    size_t *hand = of_large ? &cache->large_hand : &cache->hand;
     *hand += HAND_STRIDE * HAND_SLOTS; /* The stride is odd, so each group has its turn. */
-    return *hand & (cache->slot_count - 1);
-}
-
-static void evict_if_unused(struct row_cache *cache,
-                            size_t at,
-                            row_test_fn must_stay,
-                            void *context)
-{
-    struct row *row = cache->slots[at].row;
-    if (row == NULL || must_stay(context, row)) {
-        return;
+    const size_t from = *hand & (cache->slot_count - 1);
+    if (!of_large) {
+        prefetch_heads(cache, from, from + HAND_SLOTS);
     }
-    if (row->is_used) {
-        row->is_used = false;
-    } else {
-        row_cache_free(cache, row);
-        remove_at(cache, at);
-    }
-}
-
-/* Groups are visited backwards, because a removal moves later rows. */
-void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context)
-{
-    const size_t from = move_hand(cache, &cache->hand);
-    prefetch_heads(cache, from, from + HAND_SLOTS);
-    const size_t large = cache->large_count; /* It stops once it has taken any. */
-    for (size_t i = 0; i < LARGE_HAND_SPEED && large > 0 && cache->large_count == large; i++) {
-        const size_t first = move_hand(cache, &cache->large_hand);
-        for (size_t at = first + HAND_SLOTS; at > first; at--) {
-            if (is_large(&cache->slots[at - 1])) {
-                evict_if_unused(cache, at - 1, must_stay, context);
-            }
+    /* Backwards, because a removal moves later rows. */
+    for (size_t at = from + HAND_SLOTS; at > from; at--) {
+        struct row *row = cache->slots[at - 1].row;
+        if (is_large(&cache->slots[at - 1]) != of_large || row == NULL || must_stay(context, row)) {
+            continue;
+        }
+        if (row->is_used) {
+            row->is_used = false;
+        } else {
+            row_cache_free(cache, row);
+            remove_at(cache, at - 1);
         }
     }
-    for (size_t at = from + HAND_SLOTS; at > from; at--) {
-        evict_if_unused(cache, at - 1, must_stay, context);
+}
+
+void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context)
+{
+    const size_t large_size = cache->large_size;
+    const size_t moves = large_size > cache->rows_size / LARGE_PART ? LARGE_HAND_SPEED : 1;
+    for (size_t i = 0; i < moves && large_size > 0 && cache->large_size == large_size; i++) {
+        move_hand(cache, true, must_stay, context);
     }
+    move_hand(cache, false, must_stay, context);
 }
 
 bool row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context)

@@ -21,7 +21,7 @@ struct row_cache {
     struct row_slot *slots; /* Owned: open addressing, at most three quarters full. */
     size_t slot_count;      /* A power of two. */
     size_t key_count;
-    size_t large_count; /* Of those, the rows that are evicted sooner. */
+    size_t large_size; /* Of those rows in the hash that are evicted sooner. */
     uint64_t hash_seed;
     size_t rows_size; /* Of all rows that are not freed, the dead ones too. */
     struct buf dead;  /* Owned: pointers to rows that wait to be freed. */
