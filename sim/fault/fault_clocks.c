@@ -13,13 +13,15 @@ static void set_wrong(struct host *host, int64_t wrong_ms)
     }
 }
 
-/* All follow one time server, which is wrong for a while. */
-static void step_all(struct world *world)
+/* All follow one time server, which is wrong for a while. A brief step goes forward, and ends while
+ * the keys that it has expired are still being purged. */
+static void step_all(struct world *world, bool is_brief)
 {
     struct prng *prng = &world->prng;
     const int64_t size_ms = (int64_t)draw_log_uniform(prng, 2000, HOUR_MS);
-    const int64_t wrong_ms = prng_chance(prng, 2, 3) ? size_ms : -size_ms;
-    const uint64_t takes_us = fault_draw_length(world);
+    const int64_t wrong_ms = is_brief || prng_chance(prng, 2, 3) ? size_ms : -size_ms;
+    const uint64_t takes_us =
+        is_brief ? prng_between(prng, 20, 200) * MILLISECOND : fault_draw_length(world);
     world_trace(world, "all wall clocks are %lld ms ahead for %llu ms", (long long)wrong_ms,
                 (unsigned long long)(takes_us / MILLISECOND));
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -43,7 +45,9 @@ void fault_clock(struct world *world)
         set_wrong(host, prng_chance(&world->prng, 1, 2) ? HOUR_MS : -HOUR_MS);
         fault_ends_after(world, FAULT_CLOCK, fault_draw_length(world), host->id);
     } else if (prng_chance(&world->prng, 1, 6)) {
-        step_all(world);
+        step_all(world, false);
+    } else if (world->options.purge_max > 0 && prng_chance(&world->prng, 1, 3)) {
+        step_all(world, true);
     } else {
         clock->wall_offset_ms += step_ms;
     }

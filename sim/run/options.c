@@ -449,6 +449,9 @@ static void draw_expiring(struct sim_options *out, uint64_t seed, bool may_fade)
     }
     out->ttl_max_ms = (uint32_t)draw_log_uniform(&prng, 200, 30000);
     out->purge_max = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 1, 2) : 0;
+    if (out->purge_max > 0 && out->filler_size == 0) {
+        out->filler_size = 16; /* For the number of keys that expire. */
+    }
     if (may_fade && prng_chance(&prng, 1, 4)) {
         make_fading(out, &prng);
     }

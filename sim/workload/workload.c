@@ -50,6 +50,7 @@ void workload_init(struct workload *workload, uint64_t seed, const struct sim_op
     workload->keys_per_class = options->keys_per_class;
     workload->padding_max = options->value_padding_max;
     workload->filler_size = options->filler_size;
+    workload->filler_ttl_ms = options->purge_max > 0 ? options->ttl_max_ms : 0;
     workload->odd_percent = options->odd_percent;
     workload->odd_more = options->odd_more;
     workload->many_percent = options->many_percent;
@@ -189,6 +190,10 @@ static void draw_filler(struct workload *workload, struct operation *out)
 {
     out->kind = HISTORY_WRITE;
     out->filler_size = workload->filler_size;
+    if (workload->filler_ttl_ms > 0) {
+        out->form = FORM_PX;
+        out->ttl_ms = workload->filler_ttl_ms;
+    }
     (void)snprintf(out->key, sizeof out->key, "f%u",
                    (unsigned)prng_below(&workload->prng, WORKLOAD_FILLER_KEYS));
     draw_value(workload, out);

@@ -93,7 +93,8 @@ struct workload {
     bool odd_more;
     uint32_t many_percent;
     bool ids_lag;
-    uint32_t ttl_max_ms;       /* Of keys that expire; 0 = none do. */
+    uint32_t filler_ttl_ms; /* So that a step of the clocks leaves a backlog to purge; 0 = none. */
+    uint32_t ttl_max_ms;    /* Of keys that expire; 0 = none do. */
     uint32_t ttl_read_percent; /* Of what is asked of them. */
     uint32_t class_count;
     uint32_t class_weight[WORKLOAD_CLASSES];
