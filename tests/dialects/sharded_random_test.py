@@ -14,6 +14,10 @@ SHARD_SIZE_MAX = 7
 
 
 class ShardedModel(Model):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.held_by = {}  # A deleted node keeps its address while one of these is down.
+
     def check_view(self, is_at_once):
         """Nodes that are down may still be listed."""
         def look():
@@ -38,6 +42,8 @@ class ShardedModel(Model):
         if len(self.members) == MEMBERS_MAX:
             return False
         node = self.random.choice(self.outsiders()[:3])
+        if self.held_by.get(node, set()) & self.down:
+            return False
         is_idle = node in self.cluster.processes and self.cluster.processes[node].is_running()
         is_asked_first = is_idle or self.random.random() < 0.4
         is_empty = self.random.random() < 0.5
@@ -78,6 +84,7 @@ class ShardedModel(Model):
         status, _, is_at_once = self.change(self.cluster.remove, self.any_running(), node)
         equal(status, wanted)
         if status == 200:
+            self.held_by[node] = others
             self.forget({node})
         self.check_all(is_at_once)
         return True

@@ -73,6 +73,21 @@ def delete_dead():
         client.read_back(1, keys)
 
 
+@case("sharded: a deleted node's address is free once its shard has no silent replica",
+      long_only=True)
+def add_while_leaving():
+    with Sharded(range(1, 7), 2) as cluster:
+        filled(cluster)
+        cluster.kill(5, 6)
+        equal(cluster.remove(1, 5), DELETED)
+        status, answer = cluster.add(1, 5)
+        equal(status, 503)
+        contains(answer["error"], "has not left its shard yet")
+        contains(answer["error"], cluster.address(6))
+        equal(cluster.remove(1, 6), DELETED)
+        equal(cluster.add(1, 5), ADDED)
+
+
 @case("sharded: a new member takes the place of a dead one in a shard of two", long_only=True)
 def member_after_failure():
     with Sharded(range(1, 5), 2) as cluster:

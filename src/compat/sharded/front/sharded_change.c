@@ -116,9 +116,16 @@ static int plan_addition(struct view_change *change, struct seating *seating)
     if (change->node != NODE_NONE) {
         return sharded_plan_addition(front->node, change->node, seating);
     }
-    (void)snprintf(seating->text, sizeof seating->text, "%s",
-                   change->reservation.change.result != Q_OK ? change->reservation.change.text
-                                                             : "No node has joined from there");
+    const struct cluster_node *former =
+        cluster_map_node_by_peer(node_map(front->node), bytes_of_text(change->peer));
+    const char *text = "No node has joined from there";
+    if (former != NULL && former->state == CLUSTER_NODE_REMOVING) {
+        text = "The replica that was deleted there has not left its shard yet; delete or restart "
+               "the silent ones first";
+    } else if (change->reservation.change.result != Q_OK) {
+        text = change->reservation.change.text;
+    }
+    (void)snprintf(seating->text, sizeof seating->text, "%s", text);
     return Q_EAGAIN;
 }
 
