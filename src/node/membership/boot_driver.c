@@ -273,7 +273,8 @@ static void store_vote(struct node *node)
     const int err = founding_file_store(node->files, boot->config.nonce, &boot->config.list,
                                         founding_own(&boot->founding));
     if (err != Q_OK) {
-        node_fail(node, err, "storing the vote on the first cluster map failed");
+        node_fail(node, err, "storing the vote on the first cluster map in the file %s failed",
+                  FOUNDING_PATH);
     }
 }
 
