@@ -92,6 +92,7 @@ static bool read_page(struct listing *listing, node_id at, int64_t count)
                                     .level = listing->level,
                                     .a = (int64_t)listing->cursor,
                                     .b = count};
+    loose_node(at)->args[0] = (struct bytes){0}; /* As in a node that has decoded no request yet. */
     answer_ask(&world, at, &answer, request, 5000);
     answer_wait(&world, &answer);
     size_t found = 0;

@@ -186,15 +186,15 @@ static struct round *round_new(struct node *node, struct node_request *request)
     round->node = node;
     round->request = request;
     round->number = ++rounds->last_number;
+    /* A SCAN reads any key, to find replicas that suffice. */
+    round->key = decoded.op == OP_SCAN ? bytes_of("", 1) : decoded.args[0];
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
      * for it. */
-    round->level = decoded.args[0].size > 0 ? level_of(node, request) : LEADERLESS_ONE;
+    round->level = round->key.size > 0 ? level_of(node, request) : LEADERLESS_ONE;
     round->is_write = op_writes(decoded.op);
     if (node->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
         round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
     }
-    /* A SCAN reads any key, to find replicas that suffice. */
-    round->key = decoded.op == OP_SCAN ? bytes_of("", 1) : decoded.args[0];
     if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_RESTORE) {
         round->value = decoded.args[1];
     }
