@@ -123,15 +123,27 @@ def majority():
         wait_until_healed(nodes, 3)
 
 
+def damage_first_cell(nodes):
+    equal(nodes.processes[3].stop(limit_s=LIMIT_S), 0)
+    (nodes.data_directory(3) / "db" / "CURRENT").write_text("damaged")
+    nodes.start(3)
+    wait_until_healed(nodes, 3)
+
+
 @case("a process of two cells is refilled as a whole when its first is damaged", long_only=True)
 def cells():
     with Serve(3, [*OPTIONS, "--cells", "2"]) as nodes:
         fill(nodes)
-        equal(nodes.processes[3].stop(limit_s=LIMIT_S), 0)
-        (nodes.data_directory(3) / "db" / "CURRENT").write_text("damaged")
-        nodes.start(3)
-        wait_until_healed(nodes, 3)
+        wait_until((nodes.data_directory(3) / "cell-2" / "map").exists, LIMIT_S, "the cell joins")
+        damage_first_cell(nodes)
         expect(list(nodes.data_directory(3).glob("cell-2/damaged-*")), "the second cell goes, too")
+
+
+@case("a second cell that has not joined yet does not keep the first from healing", long_only=True)
+def cell_without_cluster():
+    with Serve(3, [*OPTIONS, "--cells", "2"]) as nodes:
+        fill(nodes)  # Nearly always sooner than the cell joins.
+        damage_first_cell(nodes)
 
 
 main()

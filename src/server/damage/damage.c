@@ -67,6 +67,19 @@ static bool read_member(const char *directory, node_id *out_self, struct view *o
     return is_known;
 }
 
+/* It has an identity but no cluster yet, and so no data. */
+static bool is_waiting_to_join(const char *directory)
+{
+    struct files *files = os_files_new(directory);
+    if (files == NULL) {
+        return false;
+    }
+    struct identity identity;
+    const bool is_waiting = identity_load(files, &identity) == Q_OK && identity.cluster_id == 0;
+    os_files_free(files);
+    return is_waiting;
+}
+
 /* In seconds since 1970; 0 = nothing was set aside there. */
 static int64_t last_set_aside(const char *directory)
 {
@@ -242,7 +255,7 @@ static bool can_heal(const struct config *config, const char *directory, char *o
                        last);
         return false;
     }
-    return is_dispensable(directory, out_why, size);
+    return is_waiting_to_join(directory) || is_dispensable(directory, out_why, size);
 }
 
 bool damage_can_heal(const struct config *config, char out_why[DAMAGE_TEXT_SIZE])
