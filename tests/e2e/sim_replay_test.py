@@ -12,7 +12,7 @@ from harness import ROOT, case, equal, expect, main, note
 
 SIM = "build/release/quorate-sim"
 PLANTS = "build/plants/quorate-sim"
-SHRINK_LIMIT_S = 20
+SHRINK_LIMIT_S = 100  # It ends sooner when nothing shrinks any more.
 
 
 def run(*arguments):

@@ -7,7 +7,7 @@ import signal
 import time
 
 from harness import (QUORATE, Process, Serve, case, contains, equal, expect, free_base_port,
-                     http_get, main, new_directory, resp, wait_until)
+                     http_get, main, new_directory, note, resp, wait_until)
 
 # A majority founds a cluster 2 s after it has met: absence has to be watched for longer.
 OBSERVE_S = 3
@@ -98,6 +98,10 @@ def sharded_restart(gap_s):
             wait_until(lambda address=address: ask(address, "GET", "/kvs/x", write) == 200, 30,
                        "the survivor's key at an empty node")
             contains(process.stderr().split("cluster_formed")[0], "event=invited")
+    except AssertionError:
+        for process in processes:
+            note(process.stderr()[-2000:])
+        raise
     finally:
         for process in processes:
             process.kill()
