@@ -17,16 +17,25 @@ const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_i
                                : cluster_map_keyspace(map, id);
 }
 
+/* A node that joins has the cluster's map one turn before node_map shows it. Callers that find any
+ * keyspace but the default one rely on node_map. */
+static const struct cluster_keyspace *if_shown(const struct node *node,
+                                               const struct cluster_keyspace *keyspace)
+{
+    return keyspace != NULL && (node->booted || keyspace->number == 0) ? keyspace : NULL;
+}
+
 const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number)
 {
-    return number == CLUSTER_NUMBER_NONE ? NULL
-                                         : cluster_map_keyspace_by_number(node->view.map, number);
+    return number == CLUSTER_NUMBER_NONE
+               ? NULL
+               : if_shown(node, cluster_map_keyspace_by_number(node->view.map, number));
 }
 
 const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
 {
     const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_name(node->view.map, name);
-    return keyspace != NULL && !keyspace->is_provisional ? keyspace : NULL;
+    return keyspace != NULL && !keyspace->is_provisional ? if_shown(node, keyspace) : NULL;
 }
 
 size_t node_keyspace_count(const struct node *node)

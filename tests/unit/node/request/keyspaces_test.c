@@ -159,6 +159,7 @@ TEST(keyspaces_are_found_by_id_number_and_name)
 {
     struct bench bench;
     bench_open(&bench);
+    bench.node->booted = true;
     struct node *node = bench.node;
     EXPECT(node_keyspace_count(node) == 6);
     for (size_t i = 0; i < 6; i++) {
@@ -198,6 +199,20 @@ static bool is_refused(struct bench *bench, struct request request, const char *
            memcmp(item.bytes.data, text, strlen(text)) == 0;
 }
 
+TEST(a_node_that_has_its_map_but_has_not_started_shows_only_the_default_keyspace)
+{
+    struct bench bench;
+    bench_open(&bench);
+    const struct cluster_keyspace *ring =
+        node_keyspace(bench.node, bench.of[CLUSTER_PLACEMENT_RING]);
+    EXPECT(node_map(bench.node) == NULL); /* As between its invitation and the next turn. */
+    EXPECT(node_keyspace_by_name(bench.node, cluster_name_bytes(&ring->name)) == NULL);
+    EXPECT(node_keyspace_by_number(bench.node, ring->number) == NULL);
+    EXPECT(node_keyspace_by_name(bench.node, bytes_of_text("default")) != NULL);
+    EXPECT(node_keyspace_by_number(bench.node, 0) != NULL);
+    bench_close(&bench);
+}
+
 TEST(requests_for_what_is_not_there_are_refused_at_once)
 {
     struct bench bench;
@@ -225,4 +240,5 @@ TEST_MAIN(CASE(every_key_has_a_group_of_its_keyspace_in_every_placement),
           CASE(cursors_lead_through_all_groups_of_a_keyspace_and_no_other),
           CASE(a_cursor_of_any_place_comes_back_as_that_place),
           CASE(keyspaces_are_found_by_id_number_and_name),
+          CASE(a_node_that_has_its_map_but_has_not_started_shows_only_the_default_keyspace),
           CASE(requests_for_what_is_not_there_are_refused_at_once))
