@@ -292,7 +292,7 @@ def wrong_environment():
              "SHARD_COUNT is '2'"),
             (("K=2", "ip_port=10.0.0.20:8080", "VIEW=here"), "'here' is no address"),
             (("QUORATE_LISTEN=0.0.0.0:7480",), "others can reach"),
-            (("QUORATE_CLUSTER=node1",), "QUORATE_CLUSTER")):
+            (("QUORATE_CLUSTER=node1:x",), "QUORATE_CLUSTER")):
         words = [word for variable in variables for word in ("--env", variable)]
         code, _, err = run(["podman", "run", "--rm", *words, IMAGE])
         equal(code, 2, f"{variables}: {err}")
