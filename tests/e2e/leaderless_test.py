@@ -108,6 +108,8 @@ def tokens_over_http():
 @case("with two of three nodes standing still the third one takes writes, and no quorum is claimed")
 def alone():
     equal(at(1, "SET", "before", "1", "LEVEL", "all"), "OK")
+    # The backlog follows the peers' reports, which can arrive after a write's acknowledgement.
+    wait_until(lambda: "has still to get" not in quorate("status"), 20, "no backlog is left")
     for node in (2, 3):
         cluster.processes[node].send_signal(signal.SIGSTOP)
     try:
