@@ -32,15 +32,16 @@ LIMIT_S = 60
 
 cluster = Serve(3, ["--shards", 4])
 programs = []
+home = []  # The node that the clients connect to.
 
 
-def start_clients():
+def start_clients(port):
     missing = []
     for client, modes, protocols in CLIENTS:
         try:
             for mode in modes:
                 for protocol in protocols:
-                    programs.append(client_programs.Program(client, mode, protocol, cluster.resp(1),
+                    programs.append(client_programs.Program(client, mode, protocol, port,
                                                             cluster.directory))
         except Skip as why:
             missing.append(f"{client}: {why}")
@@ -79,7 +80,8 @@ def wait_for_writes(what):
 @case("each client sets and gets, keeps bytes, pipelines, runs transactions, scans, tells errors")
 def basics():
     cluster.start_all()
-    for text in start_clients():
+    home.append(wait_until(leader_of_most, 30, "all nodes name the same leaders"))
+    for text in start_clients(cluster.resp(home[0])):
         note(text)
     expect(programs, "no client at all")
     wait_for_writes("every client writes")
@@ -94,8 +96,9 @@ def basics():
 
 @case("the node that leads is killed: every client goes on, and what was acknowledged is there")
 def killed():
-    for _ in range(KILLS):
-        node = wait_until(leader_of_most, 30, "all nodes name the same leaders")
+    for kill in range(KILLS):
+        leader = wait_until(leader_of_most, 30, "all nodes name the same leaders")
+        node = home[0] if kill == 0 else leader
         cluster.processes[node].send_signal(signal.SIGKILL)
         cluster.processes[node].wait()
         time.sleep(1)  # The others elect; clients of this node knock in vain.

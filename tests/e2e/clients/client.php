@@ -68,12 +68,16 @@ check('errors', function () use ($client, $tag) {
 
 for ($number = 1; ; $number++) {
     try {
+        $client ??= connect($mode, $port);
         $client->clearLastError();
         $done = $client->set("$prefix:$number", $number);
         $why = $client->getLastError();
     } catch (RedisException | RedisClusterException $problem) {
         $done = false;
         $why = get_class($problem) . ': ' . $problem->getMessage();
+        if ($mode === 'alone') {
+            $client = null; // After a failed reconnection, a Redis object never tries again.
+        }
     }
     echo $done ? "acked $number\n" : "failed $number " . str_replace("\n", ' ', (string)$why) . "\n";
     usleep(5000);
