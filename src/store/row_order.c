@@ -6,10 +6,13 @@
 
 #include <endian.h>
 
-#define LEAF_ITEMS 63 /* With the count 1.5 KiB, a size that allocators have. */
+#define LEAF_ITEMS 63 /* With the count 2 KiB, a size that allocators have. */
+/* Equal prefixes cost a cache miss for the row. The keys of a collection's pages have 21 bytes, and
+ * differ only in the last ones. */
+#define PREFIX_WORDS 3
 
 struct order_item {
-    uint64_t prefix[2]; /* Compares as the first bytes of the key do; zeros behind a short one. */
+    uint64_t prefix[PREFIX_WORDS]; /* Compares as the key's first bytes do, padded with zeros. */
     const struct row *row;
 };
 
@@ -20,13 +23,14 @@ struct order_leaf {
 
 static struct order_item item_of(struct bytes key, const struct row *row)
 {
-    uint64_t words[2] = {0};
+    uint64_t words[PREFIX_WORDS] = {0};
     if (key.size >= sizeof words) {
         memcpy(words, key.data, sizeof words);
     } else if (key.size > 0) {
         memcpy(words, key.data, key.size);
     }
-    return (struct order_item){.prefix = {be64toh(words[0]), be64toh(words[1])}, .row = row};
+    return (struct order_item){.prefix = {be64toh(words[0]), be64toh(words[1]), be64toh(words[2])},
+                               .row = row};
 }
 
 /* An item against `key`, whose prefix is that of `wanted`: <0, 0, >0. */
@@ -34,11 +38,10 @@ static inline int compare(const struct order_item *item,
                           const struct order_item *wanted,
                           struct bytes key)
 {
-    if (item->prefix[0] != wanted->prefix[0]) {
-        return item->prefix[0] < wanted->prefix[0] ? -1 : 1;
-    }
-    if (item->prefix[1] != wanted->prefix[1]) {
-        return item->prefix[1] < wanted->prefix[1] ? -1 : 1;
+    for (size_t i = 0; i < PREFIX_WORDS; i++) {
+        if (item->prefix[i] != wanted->prefix[i]) {
+            return item->prefix[i] < wanted->prefix[i] ? -1 : 1;
+        }
     }
     return bytes_compare(row_key(item->row), key);
 }
