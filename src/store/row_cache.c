@@ -63,7 +63,7 @@ static void prefetch_heads(const struct row_cache *cache, size_t from, size_t to
 {
     for (size_t at = from; at < to; at++) {
         if (cache->slots[at].row != NULL) {
-            __builtin_prefetch(cache->slots[at].row);
+            prefetch_memory(cache->slots[at].row, 1);
         }
     }
 }
@@ -170,14 +170,9 @@ struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, st
 {
     for (uint64_t at = hash;; at++) {
         struct row_slot *slot = slot_at(cache, at);
-        if (slot->row == NULL) {
+        if (slot->row == NULL ||
+            (slot->hash == (uint32_t)hash && bytes_equal(row_key(slot->row), key))) {
             return slot;
-        }
-        if (slot->hash == (uint32_t)hash) {
-            prefetch_row(slot); /* The value, while the comparison waits for the key. */
-            if (bytes_equal(row_key(slot->row), key)) {
-                return slot;
-            }
         }
     }
 }
