@@ -43,9 +43,9 @@ static void check_collection(struct bytes in)
     const struct bytes contents = read_bytes(&r, read_u8(&r));
     struct machine machine = {.engine = memory_engine_new(), .purge_max = 4};
     for (uint64_t number = 1; number < 8 && !r.failed; number++) {
-        struct storage_key key;
-        storage_key_page(&key, machine.group, collection_id(contents), number);
-        overlay_put(&machine.overlay, storage_key_bytes(&key), read_bytes(&r, read_u8(&r)));
+        uint8_t room[STORAGE_KEY_PAGE_SIZE];
+        const struct bytes key = storage_key_page(room, machine.group, collection_id(contents), number);
+        overlay_put(&machine.overlay, key, read_bytes(&r, read_u8(&r)));
     }
     struct collection collection;
     collection_open_contents(&collection, &machine, contents);

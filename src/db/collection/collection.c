@@ -4,6 +4,11 @@
 #include "base/os/heap.h"
 #include "db/collection/private.h"
 
+/* Page numbers of two bytes are skipped: an inner page is decoded faster when all its numbers have
+ * one size (page.c), and in a large collection they would be mixed with longer ones. */
+#define ONE_BYTE_NUMBER_MAX   ((UINT64_C(1) << 7) - 1)
+#define THREE_BYTE_NUMBER_MIN (UINT64_C(1) << 14)
+
 static void fail(struct collection *collection, int err)
 {
     collection->err = collection->err == Q_OK ? err : collection->err;
@@ -44,13 +49,12 @@ void collection_drop_page(struct collection *collection, struct page *page)
 /* A snapshot is only read through iterators. The row is a copy, which is also its pin. */
 static int read_from_snapshot(struct collection *collection, uint64_t number, struct value *out_row)
 {
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_page(&from, collection->group, collection->id, number);
-    storage_key_page(&to, collection->group, collection->id, number + 1);
+    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
+    const struct bytes from = storage_key_page(rooms[0], collection->group, collection->id, number);
+    const struct bytes to = storage_key_page(rooms[1], collection->group, collection->id, number + 1);
     const struct engine_ops *ops = collection->engine->ops;
     struct engine_iterator *iterator = ops->iterator_new(
-        collection->engine, collection->snapshot, storage_key_bytes(&from), storage_key_bytes(&to));
+        collection->engine, collection->snapshot, from, to);
     if (ops->iterator_next(iterator) && ops->iterator_value(iterator).size > 0) {
         const struct bytes row = ops->iterator_value(iterator);
         out_row->pinned.pin = memcpy(heap_alloc_raw(row.size), row.data, row.size);
@@ -68,12 +72,12 @@ static int read_row(struct collection *collection, uint64_t number, struct value
     if (collection->snapshot != NULL) {
         return read_from_snapshot(collection, number, out_row);
     }
-    struct storage_key key;
-    storage_key_page(&key, collection->group, collection->id, number);
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    const struct bytes key = storage_key_page(room, collection->group, collection->id, number);
     if (collection->machine != NULL) {
-        return row_read(collection->machine, storage_key_bytes(&key), out_row);
+        return row_read(collection->machine, key, out_row);
     }
-    const int err = engine_get(collection->engine, storage_key_bytes(&key), &out_row->pinned);
+    const int err = engine_get(collection->engine, key, &out_row->pinned);
     out_row->is_pinned = err == Q_OK;
     out_row->contents = out_row->pinned.bytes;
     return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
@@ -100,6 +104,8 @@ struct page *collection_child(struct collection *collection, struct page *parent
     page->is_pinned = row.is_pinned;
     page->number = number;
     child->page = adopt(collection, page);
+    parent->loaded_from = index < parent->loaded_from ? (uint8_t)index : parent->loaded_from;
+    parent->loaded_end = index < parent->loaded_end ? parent->loaded_end : (uint8_t)(index + 1);
     return page;
 }
 
@@ -229,25 +235,27 @@ static void write_page(struct collection *collection, struct page *page)
         collection->id = ++machine->meta.layout.last_id;
     }
     if (page->number == 0) {
-        page->number = ++collection->last_page;
+        const uint64_t last = collection->last_page;
+        page->number = last == ONE_BYTE_NUMBER_MAX ? THREE_BYTE_NUMBER_MIN : last + 1;
+        collection->last_page = page->number;
     }
-    struct storage_key key;
-    storage_key_page(&key, collection->group, collection->id, page->number);
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    const struct bytes key = storage_key_page(room, collection->group, collection->id, page->number);
     Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
-    overlay_put(&machine->overlay, storage_key_bytes(&key), page->bytes);
+    overlay_put(&machine->overlay, key, page->bytes);
     page->is_dirty = false;
 }
 
 /* The first loaded child from `index` on; the count if there is none. */
 static size_t next_loaded(const struct page *page, size_t index)
 {
-    if (page->level == 0) {
-        return page->count;
+    const size_t end = page->loaded_end < page->count ? page->loaded_end : page->count;
+    for (index = index > page->loaded_from ? index : page->loaded_from; index < end; index++) {
+        if (page->children[index].page != NULL) {
+            return index;
+        }
     }
-    while (index < page->count && page->children[index].page == NULL) {
-        index++;
-    }
-    return index;
+    return page->count;
 }
 
 /* Children first: a new page gets its number when it is written. A parent is written only if that
@@ -295,8 +303,10 @@ void collection_write_pages(struct collection *collection, struct buf *out_conte
             write_below(collection, collection->trees[i].root);
         }
     }
-    garbage_add(machine, collection->id, buf_bytes(&collection->freed));
-    buf_clear(&collection->freed);
+    if (buf_size(&collection->freed) > 0) {
+        garbage_add(machine, collection->id, buf_bytes(&collection->freed));
+        buf_clear(&collection->freed);
+    }
     static const uint8_t zeros[8] = {0};
     size_t header_size = COLLECTION_HEADER_SIZE;
     while (header_size > 0 &&

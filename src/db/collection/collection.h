@@ -28,7 +28,8 @@ struct tree {
     struct page *root; /* NULL = it is empty. */
     uint64_t count;
     struct page *leaf; /* That was read last; NULL after a change. */
-    uint64_t leaf_rank;
+    uint64_t leaf_rank; /* Of its first entry, or above all ranks if that was not counted. */
+    size_t leaf_index;  /* Where that read ended in it. */
     struct child *passing; /* It was loaded for a read, and goes when the next one is. */
 };
 

@@ -58,12 +58,12 @@ static int delete_page(struct machine *machine, struct buf *row)
     (void)read_bytes(&last, all.size - REFERENCE_SIZE);
     const uint64_t number = read_uint(&last, PAGE_NUMBER_BITS / 8);
     const uint8_t level = read_u8(&last);
-    struct storage_key key;
-    storage_key_page(&key, machine->group, read_u64(&first), number);
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    const struct bytes key = storage_key_page(room, machine->group, read_u64(&first), number);
     buf_chop_to(row, all.size - REFERENCE_SIZE);
     const int err =
-        level > 0 ? append_children(machine, storage_key_bytes(&key), level, row) : Q_OK;
-    overlay_delete(&machine->overlay, storage_key_bytes(&key));
+        level > 0 ? append_children(machine, key, level, row) : Q_OK;
+    overlay_delete(&machine->overlay, key);
     return err;
 }
 

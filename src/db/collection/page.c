@@ -2,7 +2,8 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "base/prefetch.h"
+
+#include <endian.h>
 
 #define HEADER_SIZE       2 /* The level and the number of cells. */
 #define VARINT_SIZE_MAX   (PAGE_NUMBER_BITS / 7)
@@ -96,6 +97,7 @@ static struct page *allocate(uint8_t level, size_t count, struct bytes bytes)
     struct page *page = heap_alloc_raw(sizeof *page + children * sizeof(struct child));
     memset(page, 0, offsetof(struct page, starts));
     page->level = level;
+    page->loaded_from = PAGE_CELLS_ROOM;
     page->count = count;
     page->bytes = bytes;
     page->starts[count] = (uint32_t)bytes.size;
@@ -128,28 +130,84 @@ static bool find_entries(struct page *page)
     return at == end;
 }
 
+/* Where the decoding of an inner page is. */
+struct decoding {
+    size_t at;
+    size_t index;
+    uint64_t entries;
+};
+
+/* Decodes further cells as long as their number and count have these sizes, which are constants.
+ * Both are then checked and read as one word. */
+__attribute__((always_inline)) static inline void find_children_of_size(struct page *page,
+                                                                        struct decoding *decoding,
+                                                                        unsigned number_size,
+                                                                        unsigned count_size)
+{
+    const unsigned size = number_size + count_size;
+    const uint64_t flags = UINT64_C(0x8080808080808080) >> (64 - 8 * size);
+    const uint64_t lasts = UINT64_C(1) << 8 * (number_size - 1) | UINT64_C(1) << 8 * (size - 1);
+    const uint8_t *data = page->bytes.data;
+    const size_t end = page->bytes.size;
+    const size_t cells = page->count;
+    struct decoding now = *decoding;
+    while (now.index < cells && data[now.at] < 0x80 && now.at + data[now.at] + 8 < end) {
+        const size_t key_size = data[now.at];
+        uint64_t word = 0;
+        memcpy(&word, data + now.at + 1 + key_size, sizeof word);
+        word = le64toh(word);
+        /* Only the last byte of a varint lacks the flag. Adding 0x7f sets it, unless that is 0. */
+        if (((word ^ 0x80 * lasts) & (word + 0x7f * lasts) & flags) != flags) {
+            break;
+        }
+        const uint64_t bits = word >> 8 * number_size;
+        const uint64_t count = (bits & 0x7f) | (count_size > 1 ? bits >> 1 & 0x3f80 : 0);
+        page->starts[now.index] = (uint32_t)now.at;
+        page->children[now.index] = (struct child){.count = count};
+        now = (struct decoding){now.at + 1 + key_size + size, now.index + 1, now.entries + count};
+    }
+    *decoding = now;
+}
+
+/* Most neighbours have numbers and counts of the same sizes. These are the common ones. */
+static inline void find_like_children(struct page *page,
+                                      struct decoding *decoding,
+                                      ptrdiff_t number_size,
+                                      ptrdiff_t count_size)
+{
+    if (number_size == 3 && count_size == 1) {
+        find_children_of_size(page, decoding, 3, 1);
+    } else if (number_size == 3 && count_size == 2) {
+        find_children_of_size(page, decoding, 3, 2);
+    } else if (number_size == 1 && count_size == 1) {
+        find_children_of_size(page, decoding, 1, 1);
+    }
+}
+
 /* Returns the entries below them; 0 if they are malformed. */
 static uint64_t find_children(struct page *page)
 {
     const uint8_t *data = page->bytes.data;
     const uint8_t *end = data + page->bytes.size;
-    const uint8_t *at = data + HEADER_SIZE;
-    const size_t cells = page->count;
-    uint64_t entries = 0;
-    for (size_t i = 0; i < cells; i++) {
+    struct decoding decoding = {.at = HEADER_SIZE};
+    while (decoding.index < page->count) {
         uint64_t number = 0;
         uint64_t count = 0;
-        page->starts[i] = (uint32_t)(at - data);
-        at = skip_sized(at, end);
-        at = at != NULL ? take_varint(at, end, &number) : NULL;
-        at = at != NULL ? take_varint(at, end, &count) : NULL;
-        if (at == NULL || number == 0 || count == 0) {
+        const uint8_t *number_at = skip_sized(data + decoding.at, end);
+        const uint8_t *count_at = number_at != NULL ? take_varint(number_at, end, &number) : NULL;
+        const uint8_t *next = count_at != NULL ? take_varint(count_at, end, &count) : NULL;
+        if (next == NULL || number == 0 || count == 0) {
             return 0;
         }
-        page->children[i] = (struct child){.count = count};
-        entries += count;
+        page->starts[decoding.index] = (uint32_t)decoding.at;
+        page->children[decoding.index] = (struct child){.count = count};
+        decoding =
+            (struct decoding){(size_t)(next - data), decoding.index + 1, decoding.entries + count};
+        if (next < end) {
+            find_like_children(page, &decoding, count_at - number_at, next - count_at);
+        }
     }
-    return at == end && data[HEADER_SIZE] == 0 ? entries : 0;
+    return data + decoding.at == end && data[HEADER_SIZE] == 0 ? decoding.entries : 0;
 }
 
 struct page *page_new(uint8_t level)
@@ -160,7 +218,6 @@ struct page *page_new(uint8_t level)
 
 struct page *page_read(struct bytes in, uint64_t *out_entries)
 {
-    prefetch_memory(in.data, in.size < PAGE_WEIGHT_MAX ? in.size : PAGE_WEIGHT_MAX);
     struct reader r = reader_of(in);
     const uint8_t level = read_u8(&r);
     const size_t count = read_u8(&r);
@@ -315,6 +372,8 @@ static void renumber(struct page *page, size_t from, size_t to)
     memmove(&page->starts[to], &page->starts[from], (moved + 1) * sizeof *page->starts);
     if (page->level > 0) {
         memmove(&page->children[to], &page->children[from], moved * sizeof *page->children);
+        page->loaded_from = 0;
+        page->loaded_end = PAGE_CELLS_ROOM;
     }
     page->count = to + moved;
     page->room[0] = page->level;

@@ -38,6 +38,8 @@ struct page {
     uint64_t number;         /* Of its row; 0 = it has none. */
     size_t count;            /* Of cells. */
     uint8_t level;           /* 0 = a leaf. */
+    uint8_t loaded_from;     /* No child before this one is loaded, ... */
+    uint8_t loaded_end;      /* ... and none from this one on. */
     bool is_pinned;          /* `row` is to be released. */
     bool is_dirty;
     bool is_lent;

@@ -13,7 +13,6 @@ struct step {
 struct path {
     struct step steps[PAGE_LEVELS_MAX]; /* From the root down. */
     size_t depth;
-    uint64_t rank; /* Of the place where it ends. */
     bool has_loaded_leaf;
 };
 
@@ -30,6 +29,8 @@ struct page *collection_child(struct collection *collection, struct page *parent
 bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t whole);
 /* To the place in a leaf where the key is, or would be. */
 bool path_to_key(struct path *path, struct tree *tree, struct bytes key);
+/* Of the place in a leaf where it ends. */
+uint64_t path_rank(const struct path *path);
 /* Whether it ends at a cell with that key. */
 bool path_has_key(const struct path *path, struct bytes key);
 

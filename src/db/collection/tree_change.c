@@ -1,7 +1,7 @@
 /* Changing a tree in memory: insertions with splits, removals with merges.
  *
  * No page is empty. A page below a quarter of the limits is merged with a neighbour if both fit in
- * one; cells are not redistributed.
+ * one, except at the ends of a large tree; cells are not redistributed.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -197,14 +197,10 @@ static void free_subtree(struct tree *tree, struct page *parent, size_t index)
     } while (depth > 1);
 }
 
-/* Removes up to `most` entries from `rank` on, by removing cells of one page. Returns how many. */
-static uint64_t remove_cells(struct tree *tree, uint64_t rank, uint64_t most)
+/* Removes up to `most` entries, by removing cells where the path ends. Returns how many. */
+static uint64_t remove_cells(struct tree *tree, const struct path *path, uint64_t most)
 {
-    struct path path;
-    if (!path_to_rank(&path, tree, rank, most)) {
-        return most;
-    }
-    const struct step *last = &path.steps[path.depth - 1];
+    const struct step *last = &path->steps[path->depth - 1];
     struct page *page = last->page;
     uint64_t removed = 0;
     size_t end = last->index;
@@ -219,7 +215,7 @@ static uint64_t remove_cells(struct tree *tree, uint64_t rank, uint64_t most)
         }
     }
     page_remove(page, last->index, end - last->index);
-    note_change(tree, &path, -(int64_t)removed);
+    note_change(tree, path, -(int64_t)removed);
     return removed;
 }
 
@@ -246,13 +242,41 @@ static bool merge(struct tree *tree, struct page *parent, size_t index)
     return true;
 }
 
+static bool is_underfull(const struct tree *tree, const struct page *page)
+{
+    return page->count <= cells_max(tree) / 4 && page_weight(page) <= PAGE_WEIGHT_MAX / 4;
+}
+
+/* Whether it leads to the first leaf or the last. */
+static bool is_at_edge(const struct path *path)
+{
+    bool is_first = true;
+    bool is_last = true;
+    for (size_t i = 0; i + 1 < path->depth; i++) {
+        is_first = is_first && path->steps[i].index == 0;
+        is_last = is_last && path->steps[i].index + 1 == path->steps[i].page->count;
+    }
+    return is_first || is_last;
+}
+
+/* After cells were removed at the end of the path, and nowhere else. The end of a long queue is
+ * left alone: its leaf will soon be gone. */
+static bool needs_rebalance(const struct tree *tree, const struct path *path)
+{
+    const struct page *page = path->steps[path->depth - 1].page;
+    if (page->level > 0 || page->count == 0) {
+        return true;
+    }
+    const bool is_queue_end = tree->count > 2 * cells_max(tree) && is_at_edge(path);
+    return path->depth > 1 && !is_queue_end && is_underfull(tree, page);
+}
+
 /* Merges the lowest underfull page of the path that can be. False: there is none. */
 static bool merge_on_path(struct tree *tree, const struct path *path)
 {
     for (size_t i = path->depth - 1; i > 0; i--) {
-        const struct page *page = path->steps[i].page;
         const struct step *parent = &path->steps[i - 1];
-        if (page->count > cells_max(tree) / 4 || page_weight(page) > PAGE_WEIGHT_MAX / 4) {
+        if (!is_underfull(tree, path->steps[i].page)) {
             continue;
         }
         if ((parent->index > 0 && merge(tree, parent->page, parent->index - 1)) ||
@@ -301,14 +325,32 @@ static void replace(struct tree *tree, const struct path *path, struct bytes val
     if (value.size > before.size) {
         split_upwards(tree, path);
     } else if (value.size < before.size) {
-        rebalance(tree, path->rank + 1);
+        rebalance(tree, path_rank(path) + 1);
     }
+}
+
+/* Saves a second search when a value that was just read is replaced by one of its size. */
+static bool replace_last_read(struct tree *tree, struct bytes key, struct bytes value)
+{
+    struct page *leaf = tree->leaf;
+    const size_t index = tree->leaf_index;
+    if (leaf == NULL || index == leaf->count || !bytes_equal(page_key(leaf, index), key) ||
+        page_value(leaf, index).size != value.size) {
+        return false;
+    }
+    if (begin_change(tree) && !bytes_equal(page_value(leaf, index), value)) {
+        page_set_value(leaf, index, value);
+    }
+    return true;
 }
 
 /* ---- the interface ---- */
 
 bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
 {
+    if (replace_last_read(tree, key, value)) {
+        return false;
+    }
     struct path path;
     if (!begin_insertion(tree) || !path_to_key(&path, tree, key)) {
         return false;
@@ -327,7 +369,15 @@ bool tree_remove(struct tree *tree, struct bytes key)
     if (!begin_change(tree) || !path_to_key(&path, tree, key) || !path_has_key(&path, key)) {
         return false;
     }
-    tree_remove_range(tree, path.rank, path.rank + 1);
+    if (path.steps[path.depth - 1].page->count == 1) { /* The leaf goes with it. */
+        const uint64_t rank = path_rank(&path);
+        tree_remove_range(tree, rank, rank + 1);
+        return true;
+    }
+    (void)remove_cells(tree, &path, 1);
+    if (needs_rebalance(tree, &path)) {
+        rebalance(tree, path_rank(&path));
+    }
     return true;
 }
 
@@ -362,8 +412,13 @@ void tree_remove_range(struct tree *tree, uint64_t from, uint64_t end)
         return;
     }
     /* Without merges in between, each level is visited at most twice. */
-    for (uint64_t left = end - from; left > 0;) {
-        left -= remove_cells(tree, from, left);
+    struct path path;
+    for (uint64_t left = end - from; left > 0 && path_to_rank(&path, tree, from, left);) {
+        const uint64_t removed = remove_cells(tree, &path, left);
+        if (removed == end - from && !needs_rebalance(tree, &path)) {
+            return;
+        }
+        left -= removed;
     }
     rebalance(tree, from);
 }

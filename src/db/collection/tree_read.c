@@ -2,6 +2,8 @@
 #include "base/err.h"
 #include "db/collection/private.h"
 
+#define RANK_UNKNOWN (UINT64_C(1) << 62) /* Far above all ranks. */
+
 /* Follows the last step. */
 static struct page *descend(struct path *path, struct tree *tree)
 {
@@ -14,7 +16,6 @@ static struct page *descend(struct path *path, struct tree *tree)
 bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t whole)
 {
     path->depth = 0;
-    path->rank = rank;
     path->has_loaded_leaf = false;
     for (struct page *page = tree->root; page != NULL; page = descend(path, tree)) {
         if (page->level == 0) {
@@ -36,20 +37,26 @@ bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t 
 bool path_to_key(struct path *path, struct tree *tree, struct bytes key)
 {
     path->depth = 0;
-    path->rank = 0;
     path->has_loaded_leaf = false;
     for (struct page *page = tree->root; page != NULL; page = descend(path, tree)) {
-        const size_t index = page_search(page, key);
-        path->steps[path->depth++] = (struct step){page, index};
+        path->steps[path->depth++] = (struct step){page, page_search(page, key)};
         if (page->level == 0) {
-            path->rank += index;
             return true;
-        }
-        for (size_t i = 0; i < index; i++) {
-            path->rank += page->children[i].count;
         }
     }
     return false;
+}
+
+uint64_t path_rank(const struct path *path)
+{
+    uint64_t rank = path->steps[path->depth - 1].index;
+    for (size_t level = 0; level + 1 < path->depth; level++) {
+        const struct step *step = &path->steps[level];
+        for (size_t i = 0; i < step->index; i++) {
+            rank += step->page->children[i].count;
+        }
+    }
+    return rank;
 }
 
 bool path_has_key(const struct path *path, struct bytes key)
@@ -59,11 +66,12 @@ bool path_has_key(const struct path *path, struct bytes key)
 }
 
 /* Reads keep one leaf that nobody has changed, so that a long walk takes little memory. */
-static void note_read(struct tree *tree, const struct path *path)
+static void note_read(struct tree *tree, const struct path *path, uint64_t rank)
 {
     const struct step *last = &path->steps[path->depth - 1];
     tree->leaf = last->page;
-    tree->leaf_rank = path->rank - last->index;
+    tree->leaf_rank = rank - last->index;
+    tree->leaf_index = last->index;
     if (!path->has_loaded_leaf) {
         return;
     }
@@ -90,7 +98,7 @@ bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry)
         if (!path_to_rank(&path, tree, rank, 0)) {
             return false;
         }
-        note_read(tree, &path);
+        note_read(tree, &path, rank);
     }
     *out_entry = page_lend(tree->leaf, rank - tree->leaf_rank);
     return true;
@@ -104,13 +112,14 @@ bool tree_find(struct tree *tree,
     struct path path;
     const bool has_path = tree_count(tree) > 0 && path_to_key(&path, tree, key);
     if (out_rank != NULL) {
-        *out_rank = has_path ? path.rank : 0;
+        *out_rank = has_path ? path_rank(&path) : 0;
     }
     if (!has_path) {
         return false;
     }
     const bool exists = path_has_key(&path, key);
-    note_read(tree, &path); /* Last: the key may be in the leaf that it drops. */
+    /* Last: the key may be in the leaf that it drops. */
+    note_read(tree, &path, out_rank != NULL ? *out_rank : RANK_UNKNOWN);
     if (exists && out_entry != NULL) {
         *out_entry = page_lend(tree->leaf, path.steps[path.depth - 1].index);
     }
@@ -135,6 +144,6 @@ uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit,
     for (size_t i = first; i < path.depth; i++) {
         visit(context, path.steps[i].page->number, path.steps[i].page->row.bytes);
     }
-    note_read(tree, &path);
+    note_read(tree, &path, rank);
     return tree->leaf_rank + tree->leaf->count;
 }

@@ -305,9 +305,9 @@ static int take_page(struct machine *machine, struct bytes name, struct bytes pa
     struct value value;
     const int err = value_read_stored(machine, read_bytes(&r, reader_left(&r)), &value);
     if (value_is_tree(value.type)) {
-        struct storage_key row;
-        storage_key_page(&row, machine->group, collection_id(value.contents), number);
-        overlay_put(&machine->overlay, storage_key_bytes(&row), page);
+        uint8_t room[STORAGE_KEY_PAGE_SIZE];
+        const uint64_t id = collection_id(value.contents);
+        overlay_put(&machine->overlay, storage_key_page(room, machine->group, id, number), page);
     }
     value_release(machine, &value);
     return err;

@@ -4,6 +4,8 @@
 #include "base/hash.h"
 #include "core/cluster/slot.h"
 
+#include <endian.h>
+
 static inline void add(struct storage_key *out, struct bytes bytes)
 {
     Q_CHECK(out->size + bytes.size <= sizeof out->data);
@@ -89,11 +91,18 @@ void storage_key_of(struct storage_key *out, group_id group, struct bytes key)
     storage_key_placed(out, group, key_place(key), key);
 }
 
-void storage_key_page(struct storage_key *out, group_id group, uint64_t id, uint64_t number)
+struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
+                              group_id group,
+                              uint64_t id,
+                              uint64_t number)
 {
-    storage_key_space(out, group, SPACE_PAGE);
-    add_uint(out, id, 8);
-    add_uint(out, number, 8);
+    const uint32_t head = htobe32(group);
+    const uint64_t tail[] = {htobe64(id), htobe64(number)};
+    memcpy(room, &head, sizeof head);
+    room[sizeof head] = SPACE_PAGE;
+    memcpy(room + sizeof head + 1, &tail[0], sizeof tail[0]);
+    memcpy(room + sizeof head + 1 + sizeof tail[0], &tail[1], sizeof tail[1]);
+    return bytes_of(room, STORAGE_KEY_PAGE_SIZE);
 }
 
 void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth)

@@ -72,7 +72,13 @@ void storage_key_placed(struct storage_key *out, group_id group, uint64_t place,
 /* The first possible storage key at a place. */
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq);
-void storage_key_page(struct storage_key *out, group_id group, uint64_t id, uint64_t number);
+/* A command builds many of these, and each struct storage_key costs a probe for every page of stack
+ * that it takes. The result borrows `room`. */
+#define STORAGE_KEY_PAGE_SIZE 21
+struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
+                              group_id group,
+                              uint64_t id,
+                              uint64_t number);
 /* A row of the garbage stack, from 0 at the bottom. */
 void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth);
 void storage_key_conversion(struct storage_key *out, group_id group);

@@ -9,6 +9,7 @@
 #define BLOCK_SIZE       ((size_t)64 * 1024)
 #define OPERATIONS_FIRST 256
 #define TABLE_FIRST      1024
+#define TABLE_SPARSE     128 /* Slots for each operation. */
 
 #define NO_FAMILY UINT32_MAX /* In `older`. */
 
@@ -135,6 +136,17 @@ static void forget_families(struct overlay *overlay)
     }
 }
 
+static void resize(struct overlay *overlay, size_t table_size)
+{
+    overlay->table_size = table_size;
+    heap_free(overlay->table);
+    heap_free(overlay->families);
+    overlay->families = NULL;
+    overlay->family_count = 0;
+    overlay->table = heap_alloc(overlay->table_size * sizeof *overlay->table);
+    fill_tables(overlay);
+}
+
 static void grow(struct overlay *overlay)
 {
     if (overlay->operation_count == overlay->operation_capacity) {
@@ -145,16 +157,9 @@ static void grow(struct overlay *overlay)
         overlay->notes = heap_realloc(overlay->notes, capacity * sizeof *overlay->notes);
         overlay->operation_capacity = capacity;
     }
-    if ((overlay->operation_count + 1) * 2 <= overlay->table_size) {
-        return;
+    if ((overlay->operation_count + 1) * 2 > overlay->table_size) {
+        resize(overlay, overlay->table_size > 0 ? overlay->table_size * 2 : TABLE_FIRST);
     }
-    overlay->table_size = overlay->table_size > 0 ? overlay->table_size * 2 : TABLE_FIRST;
-    heap_free(overlay->table);
-    heap_free(overlay->families);
-    overlay->families = NULL;
-    overlay->family_count = 0;
-    overlay->table = heap_alloc(overlay->table_size * sizeof *overlay->table);
-    fill_tables(overlay);
 }
 
 static void add(struct overlay *overlay,
@@ -199,6 +204,11 @@ void overlay_clear(struct overlay *overlay)
     overlay->blocks = kept;
     memset((void *)overlay->spares, 0, sizeof overlay->spares);
     overlay->bytes = 0;
+    /* Every batch clears the whole table, so it must not stay as large as one batch once made it. */
+    if (overlay->table_size > TABLE_FIRST && overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
+        overlay->operation_count = 0;
+        resize(overlay, overlay->table_size / 2);
+    }
     overlay_rewind(overlay, 0);
 }
 

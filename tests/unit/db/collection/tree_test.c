@@ -297,9 +297,8 @@ TEST(a_missing_page_is_corruption)
     struct bench b;
     bench_open(&b);
     fill_tree(&b, "k", 1000);
-    struct storage_key page;
-    storage_key_page(&page, b.machine.group, 1, 1);
-    overlay_delete(&b.machine.overlay, storage_key_bytes(&page));
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    overlay_delete(&b.machine.overlay, storage_key_page(room, b.machine.group, 1, 1));
     struct collection c;
     struct tree_entry entry;
     open_tree(&b, "k", &c);
