@@ -44,7 +44,8 @@ static void check_collection(struct bytes in)
     struct machine machine = {.engine = memory_engine_new(), .purge_max = 4};
     for (uint64_t number = 1; number < 8 && !r.failed; number++) {
         uint8_t room[STORAGE_KEY_PAGE_SIZE];
-        const struct bytes key = storage_key_page(room, machine.group, collection_id(contents), number);
+        const struct bytes key =
+            storage_key_page(room, machine.group, collection_id(contents), number);
         overlay_put(&machine.overlay, key, read_bytes(&r, read_u8(&r)));
     }
     struct collection collection;
@@ -56,8 +57,9 @@ static void check_collection(struct bytes in)
     }
     tree_remove_range(tree, 1, 3);
     (void)collection_close(&collection);
-    machine.engine->ops->close(machine.engine);
+    struct engine *engine = machine.engine;
     machine_deinit(&machine);
+    engine->ops->close(engine);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -51,10 +51,11 @@ static int read_from_snapshot(struct collection *collection, uint64_t number, st
 {
     uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
     const struct bytes from = storage_key_page(rooms[0], collection->group, collection->id, number);
-    const struct bytes to = storage_key_page(rooms[1], collection->group, collection->id, number + 1);
+    const struct bytes to =
+        storage_key_page(rooms[1], collection->group, collection->id, number + 1);
     const struct engine_ops *ops = collection->engine->ops;
-    struct engine_iterator *iterator = ops->iterator_new(
-        collection->engine, collection->snapshot, from, to);
+    struct engine_iterator *iterator =
+        ops->iterator_new(collection->engine, collection->snapshot, from, to);
     if (ops->iterator_next(iterator) && ops->iterator_value(iterator).size > 0) {
         const struct bytes row = ops->iterator_value(iterator);
         out_row->pinned.pin = memcpy(heap_alloc_raw(row.size), row.data, row.size);
@@ -83,6 +84,27 @@ static int read_row(struct collection *collection, uint64_t number, struct value
     return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
 }
 
+/* NULL: it is malformed, or the read failed. */
+static struct page *read_page(struct collection *collection, uint64_t number)
+{
+    struct value row;
+    fail(collection, read_row(collection, number, &row));
+    uint64_t entries = 0;
+    struct page *page = collection->err == Q_OK ? page_read(row.contents, &entries) : NULL;
+    if (page == NULL) {
+        release_row(collection, &row.pinned, row.is_pinned);
+        return NULL;
+    }
+    page->row = (struct engine_value){.bytes = row.contents, .pin = row.pinned.pin};
+    page->is_pinned = row.is_pinned;
+    page->number = number;
+    page->entries = entries;
+    if (collection->machine != NULL) {
+        page->mark = overlay_mark(&collection->machine->overlay);
+    }
+    return page;
+}
+
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index)
 {
     struct child *child = &parent->children[index];
@@ -90,20 +112,18 @@ struct page *collection_child(struct collection *collection, struct page *parent
         return child->page;
     }
     const uint64_t number = page_child_number(parent, index);
-    struct value row;
-    uint64_t entries = 0;
-    fail(collection, read_row(collection, number, &row));
-    struct page *page = collection->err == Q_OK ? page_read(row.contents, &entries) : NULL;
-    if (page == NULL || page->level + 1 != parent->level || entries != child->count) {
-        page_free(page);
-        release_row(collection, &row.pinned, row.is_pinned);
+    struct page *page = collection->machine != NULL && collection->err == Q_OK
+                            ? page_cache_take(collection->machine, collection->id, number)
+                            : NULL;
+    page = page != NULL ? page : read_page(collection, number);
+    if (page != NULL) {
+        adopt(collection, page)->saved_changes = 0;
+    }
+    if (page == NULL || page->level + 1 != parent->level || page->entries != child->count) {
         fail(collection, Q_ECORRUPT);
         return NULL;
     }
-    page->row = (struct engine_value){.bytes = row.contents, .pin = row.pinned.pin};
-    page->is_pinned = row.is_pinned;
-    page->number = number;
-    child->page = adopt(collection, page);
+    child->page = page;
     parent->loaded_from = index < parent->loaded_from ? (uint8_t)index : parent->loaded_from;
     parent->loaded_end = index < parent->loaded_end ? parent->loaded_end : (uint8_t)(index + 1);
     return page;
@@ -208,6 +228,15 @@ void collection_open_contents(struct collection *collection,
     collection->machine = machine;
 }
 
+/* Not after changes that were abandoned, nor if they have detached it. A batch that has written
+ * nothing may be a read, which no commit follows. */
+static bool may_be_cached(const struct collection *collection, const struct page *page)
+{
+    return page->number != 0 && page->saved_changes == collection->changes &&
+           collection->err == Q_OK && collection->machine != NULL &&
+           collection->machine->overlay.operation_count > 0;
+}
+
 int collection_close(struct collection *collection)
 {
     const int err = collection->err;
@@ -216,7 +245,13 @@ int collection_close(struct collection *collection)
     }
     for (struct list *link = list_first(&collection->pages); link != NULL;
          link = list_first(&collection->pages)) {
-        collection_drop_page(collection, LIST_ITEM(link, struct page, link));
+        struct page *page = LIST_ITEM(link, struct page, link);
+        if (may_be_cached(collection, page)) {
+            list_remove(link);
+            page_cache_put(collection->machine, collection->id, page);
+        } else {
+            collection_drop_page(collection, page);
+        }
     }
     buf_deinit(&collection->freed);
     if (collection->machine != NULL) {
@@ -240,10 +275,12 @@ static void write_page(struct collection *collection, struct page *page)
         collection->last_page = page->number;
     }
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
-    const struct bytes key = storage_key_page(room, collection->group, collection->id, page->number);
+    const struct bytes key =
+        storage_key_page(room, collection->group, collection->id, page->number);
     Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
     overlay_put(&machine->overlay, key, page->bytes);
     page->is_dirty = false;
+    page->mark = overlay_mark(&machine->overlay);
 }
 
 /* The first loaded child from `index` on; the count if there is none. */
@@ -278,7 +315,10 @@ static void write_below(struct collection *collection, struct page *root)
         if (page->is_dirty || page->number == 0) {
             write_page(collection, page);
         }
-        page_update_child(steps[depth - 1].page, steps[depth - 1].index++);
+        struct step *parent = &steps[depth - 1];
+        page->entries = parent->page->children[parent->index].count;
+        page->saved_changes = collection->changes;
+        page_update_child(parent->page, parent->index++);
     }
 }
 

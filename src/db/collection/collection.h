@@ -27,9 +27,9 @@ struct tree {
     struct collection *collection;
     struct page *root; /* NULL = it is empty. */
     uint64_t count;
-    struct page *leaf; /* That was read last; NULL after a change. */
-    uint64_t leaf_rank; /* Of its first entry, or above all ranks if that was not counted. */
-    size_t leaf_index;  /* Where that read ended in it. */
+    struct page *leaf;     /* That was read last; NULL after a change. */
+    uint64_t leaf_rank;    /* Of its first entry, or above all ranks if that was not counted. */
+    size_t leaf_index;     /* Where that read ended in it. */
     struct child *passing; /* It was loaded for a read, and goes when the next one is. */
 };
 
@@ -52,6 +52,7 @@ struct collection {
     struct value row;
     uint64_t id;        /* 0 = it never had a page outside the key's row. */
     uint64_t last_page; /* Page numbers are not reused. */
+    uint64_t changes;   /* How many were begun since it was opened. */
     struct list pages;  /* Owned: those that are loaded. */
     struct buf freed;   /* Owned: page references, to be deleted once it is saved. */
     group_id group;

@@ -61,8 +61,7 @@ static int delete_page(struct machine *machine, struct buf *row)
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
     const struct bytes key = storage_key_page(room, machine->group, read_u64(&first), number);
     buf_chop_to(row, all.size - REFERENCE_SIZE);
-    const int err =
-        level > 0 ? append_children(machine, key, level, row) : Q_OK;
+    const int err = level > 0 ? append_children(machine, key, level, row) : Q_OK;
     overlay_delete(&machine->overlay, key);
     return err;
 }

@@ -25,6 +25,10 @@ static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, 
         *out_value = (at[0] & 0x7fU) | (uint64_t)at[1] << 7;
         return at[1] != 0 ? at + 2 : NULL;
     }
+    if (end - at >= 3 && at[2] < 0x80) {
+        *out_value = (at[0] & 0x7fU) | (at[1] & 0x7fU) << 7 | (uint64_t)at[2] << 14;
+        return at[2] != 0 ? at + 3 : NULL;
+    }
     uint64_t value = 0;
     for (unsigned shift = 0; shift < PAGE_NUMBER_BITS && at < end; shift += 7) {
         const uint8_t byte = *at++;
@@ -161,7 +165,8 @@ __attribute__((always_inline)) static inline void find_children_of_size(struct p
             break;
         }
         const uint64_t bits = word >> 8 * number_size;
-        const uint64_t count = (bits & 0x7f) | (count_size > 1 ? bits >> 1 & 0x3f80 : 0);
+        const uint64_t count = (bits & 0x7f) | (count_size > 1 ? bits >> 1 & 0x3f80 : 0) |
+                               (count_size > 2 ? bits >> 2 & 0x1fc000 : 0);
         page->starts[now.index] = (uint32_t)now.at;
         page->children[now.index] = (struct child){.count = count};
         now = (struct decoding){now.at + 1 + key_size + size, now.index + 1, now.entries + count};
@@ -179,6 +184,8 @@ static inline void find_like_children(struct page *page,
         find_children_of_size(page, decoding, 3, 1);
     } else if (number_size == 3 && count_size == 2) {
         find_children_of_size(page, decoding, 3, 2);
+    } else if (number_size == 3 && count_size == 3) {
+        find_children_of_size(page, decoding, 3, 3);
     } else if (number_size == 1 && count_size == 1) {
         find_children_of_size(page, decoding, 1, 1);
     }
@@ -243,6 +250,15 @@ void page_free(struct page *page)
         heap_free(page->old_room);
     }
     heap_free(page);
+}
+
+void page_unload_children(struct page *page)
+{
+    for (size_t i = page->loaded_from; i < page->loaded_end && i < page->count; i++) {
+        page->children[i].page = NULL;
+    }
+    page->loaded_from = PAGE_CELLS_ROOM;
+    page->loaded_end = 0;
 }
 
 static inline struct bytes key_at(const struct page *page, size_t index)

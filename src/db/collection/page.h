@@ -33,14 +33,18 @@ struct page {
     struct bytes bytes; /* Borrowed, or in `room`. */
     uint8_t *room;      /* Owned; NULL until it is changed. */
     size_t room_size;
-    uint8_t *old_room;       /* Owned: an entry that page_lend returned may still be in it. */
-    struct engine_value row; /* What it was read from, unless it is a root or new. */
-    uint64_t number;         /* Of its row; 0 = it has none. */
-    size_t count;            /* Of cells. */
-    uint8_t level;           /* 0 = a leaf. */
-    uint8_t loaded_from;     /* No child before this one is loaded, ... */
-    uint8_t loaded_end;      /* ... and none from this one on. */
-    bool is_pinned;          /* `row` is to be released. */
+    uint8_t *old_room;        /* Owned: an entry that page_lend returned may still be in it. */
+    struct engine_value row;  /* What it was read from, unless it is a root or new. */
+    uint64_t number;          /* Of its row; 0 = it has none. */
+    size_t count;             /* Of cells. */
+    uint64_t collection_id;   /* Only while it is in the cache. */
+    uint64_t entries;         /* In it or below it, when it was last read or saved, ... */
+    struct overlay_mark mark; /* ... and the overlay then. */
+    uint64_t saved_changes;   /* The changes of its collection when it was last saved. */
+    uint8_t level;            /* 0 = a leaf. */
+    uint8_t loaded_from;      /* No child before this one is loaded, ... */
+    uint8_t loaded_end;       /* ... and none from this one on. */
+    bool is_pinned;           /* `row` is to be released. */
     bool is_dirty;
     bool is_lent;
     uint32_t starts[PAGE_CELLS_ROOM + 1]; /* Of each cell in `bytes`, and then their size. */
@@ -59,6 +63,9 @@ struct page *page_new(uint8_t level);
 struct page *page_read(struct bytes in, uint64_t *out_entries);
 /* Not its children. NULL is fine. */
 void page_free(struct page *page);
+
+/* Forgets which children are loaded; its bytes are up to date with them. */
+void page_unload_children(struct page *page);
 
 /* In an inner page: a lower bound of the child's keys, and empty for the first child. Borrowed
  * until the page is changed. */

@@ -22,6 +22,11 @@ void collection_drop_page(struct collection *collection, struct page *page);
 /* Loads it if need be. NULL after an error. */
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index);
 
+/* The caller owns the result. NULL: it has to be read. */
+struct page *page_cache_take(struct machine *machine, uint64_t id, uint64_t number);
+/* Takes over a page that was equal to its row at its mark. The overlay is not empty. */
+void page_cache_put(struct machine *machine, uint64_t id, struct page *page);
+
 /* Each needs a tree with a root, and returns false after an error. */
 
 /* To the entry, or behind the last one for a rank equal to the count. Stops early at a child that

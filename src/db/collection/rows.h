@@ -27,6 +27,9 @@ bool tree_is_in_key_row(const struct tree *tree);
 typedef void (*page_visit_fn)(void *context, uint64_t number, struct bytes row);
 uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit, void *context);
 
+/* Frees the pages that commands have left decoded, before the overlay is written or dropped. */
+void page_cache_clear(struct machine *machine);
+
 /* ---- background deletion (garbage.c) ---- */
 
 /* `references` are page references (page.h), u64 each. */

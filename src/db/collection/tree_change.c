@@ -20,6 +20,7 @@ static bool begin_change(struct tree *tree)
 {
     tree->leaf = NULL;
     tree->passing = NULL;
+    tree->collection->changes++;
     return tree->collection->err == Q_OK;
 }
 

@@ -13,21 +13,40 @@ static struct page *descend(struct path *path, struct tree *tree)
     return collection_child(tree->collection, step->page, step->index);
 }
 
+/* Finds the child with that rank of the page's `entries`, from the nearer end. Leaves the rank
+ * within the child. */
+static size_t child_at_rank(const struct page *page, uint64_t entries, uint64_t *rank)
+{
+    size_t index = 0;
+    uint64_t first = 0;
+    if (*rank <= entries / 2) {
+        while (index + 1 < page->count && *rank - first >= page->children[index].count) {
+            first += page->children[index++].count;
+        }
+    } else {
+        for (index = page->count, first = entries;
+             index > 0 && (first > *rank || first == entries);) {
+            first -= page->children[--index].count;
+        }
+    }
+    *rank -= first;
+    return index;
+}
+
 bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t whole)
 {
     path->depth = 0;
     path->has_loaded_leaf = false;
+    uint64_t entries = tree->count;
     for (struct page *page = tree->root; page != NULL; page = descend(path, tree)) {
         if (page->level == 0) {
             path->steps[path->depth++] = (struct step){page, (size_t)rank};
             return true;
         }
-        size_t index = 0;
-        while (index + 1 < page->count && rank >= page->children[index].count) {
-            rank -= page->children[index++].count;
-        }
+        const size_t index = child_at_rank(page, entries, &rank);
+        entries = page->children[index].count;
         path->steps[path->depth++] = (struct step){page, index};
-        if (rank == 0 && page->children[index].count <= whole) {
+        if (rank == 0 && entries <= whole) {
             return true;
         }
     }
@@ -142,7 +161,7 @@ uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit,
         first--;
     }
     for (size_t i = first; i < path.depth; i++) {
-        visit(context, path.steps[i].page->number, path.steps[i].page->row.bytes);
+        visit(context, path.steps[i].page->number, path.steps[i].page->bytes);
     }
     note_read(tree, &path, rank);
     return tree->leaf_rank + tree->leaf->count;

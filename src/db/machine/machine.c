@@ -110,6 +110,7 @@ int machine_init(struct machine *machine, struct engine *engine, group_id group)
 
 void machine_deinit(struct machine *machine)
 {
+    page_cache_clear(machine);
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
     buf_deinit(&machine->oldest_ids.rows);
@@ -430,6 +431,7 @@ bool machine_next_change(const struct machine *machine,
 static int write_overlay(struct machine *machine)
 {
     struct overlay *overlay = &machine->overlay;
+    page_cache_clear(machine); /* A pinned row cannot be overwritten in place. */
     overlay_compact(overlay);
     const int err =
         machine->engine->ops->write(machine->engine, overlay->operations, overlay->operation_count);

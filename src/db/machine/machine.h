@@ -104,6 +104,7 @@ struct machine {
     struct id_store ids;
     struct oldest_ids oldest_ids;
     struct overlay overlay;
+    struct page_cache *pages; /* Owned: decoded by this batch; NULL = none. */
     bool overlay_has_ids;     /* Rows of request ids are among what is not committed yet. */
     bool past_has_grown;      /* ... and `past` is not, since it was stored. */
     struct bytes *args;       /* Scratch of REQUEST_ARGS_MAX for decoding ... */

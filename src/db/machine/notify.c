@@ -20,7 +20,7 @@ enum {
 };
 
 static const struct event {
-    const char *name;
+    char name[sizeof "xgroup-createconsumer"];
     char class;
     bool precedes_del; /* It is also sent when the command leaves the key empty. */
 } EVENTS[] = {
@@ -112,8 +112,8 @@ struct notifications {
 
 static uint8_t find_event(struct bytes name)
 {
-    for (size_t i = EVENT_SET; i < EVENT_COUNT; i++) {
-        const bool may_be = name.size > 0 && name.data[0] == (uint8_t)EVENTS[i].name[0];
+    for (size_t i = EVENT_SET; i < EVENT_COUNT && name.size >= 2; i++) {
+        const bool may_be = memcmp(name.data, EVENTS[i].name, 2) == 0;
         if (may_be && bytes_equal(name, bytes_of_text(EVENTS[i].name))) {
             return (uint8_t)i;
         }

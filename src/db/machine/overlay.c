@@ -204,8 +204,10 @@ void overlay_clear(struct overlay *overlay)
     overlay->blocks = kept;
     memset((void *)overlay->spares, 0, sizeof overlay->spares);
     overlay->bytes = 0;
-    /* Every batch clears the whole table, so it must not stay as large as one batch once made it. */
-    if (overlay->table_size > TABLE_FIRST && overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
+    /* Every batch clears the whole table, so it must not stay as large as one batch once made it.
+     */
+    if (overlay->table_size > TABLE_FIRST &&
+        overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
         overlay->operation_count = 0;
         resize(overlay, overlay->table_size / 2);
     }
@@ -216,6 +218,7 @@ void overlay_rewind(struct overlay *overlay, size_t operation_count)
 {
     Q_CHECK(operation_count <= overlay->operation_count);
     overlay->operation_count = operation_count;
+    overlay->rewind_count++;
     overlay->recycled_to = 0;
     overlay->recycled_inner_to = 0;
     memset(overlay->hidden, 0, sizeof overlay->hidden);
@@ -364,6 +367,16 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
     const uint32_t found = overlay->table[slot_of(overlay, key)];
     const uint32_t deleted = find_family(overlay, key)->deleted;
     return deleted > found ? OVERLAY_DELETED : say(overlay, found, out_value);
+}
+
+bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct overlay_mark mark)
+{
+    bool has_changed = overlay->rewind_count != mark.rewind_count;
+    for (size_t i = 0; i < OVERLAY_HIDDEN_MAX; i++) {
+        has_changed = has_changed || overlay->hidden[i] > mark.operation_count;
+    }
+    return has_changed || (overlay->operation_count > mark.operation_count &&
+                           overlay->table[slot_of(overlay, key)] > mark.operation_count);
 }
 
 bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag)

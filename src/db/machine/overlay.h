@@ -45,7 +45,8 @@ struct overlay {
     size_t recycled_inner_to;            /* ... or was looked at for a `first` above 0. */
     uint32_t hidden[OVERLAY_HIDDEN_MAX]; /* The newest overlay_hide_range of each range, + 1. */
     size_t bytes;
-    uint16_t tag; /* What the writer says of the operations to come: for overlay_tag. */
+    uint64_t rewind_count; /* Clearing counts as one. */
+    uint16_t tag;          /* What the writer says of the operations to come: for overlay_tag. */
 };
 
 /* A zeroed struct is an empty overlay. */
@@ -94,6 +95,20 @@ enum overlay_found overlay_get(const struct overlay *overlay,
 enum overlay_found overlay_get_member(const struct overlay *overlay,
                                       struct bytes key,
                                       struct bytes *out_value);
+
+/* A point in the overlay's history. */
+struct overlay_mark {
+    uint64_t rewind_count;
+    size_t operation_count;
+};
+
+static inline struct overlay_mark overlay_mark(const struct overlay *overlay)
+{
+    return (struct overlay_mark){overlay->rewind_count, overlay->operation_count};
+}
+
+/* Whether overlay_get may answer otherwise than it did then. Not for a key of a family. */
+bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct overlay_mark mark);
 
 /* The tag of an operation that is the newest one on its key; false: another one has followed. */
 bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag);

@@ -75,16 +75,21 @@ static void step_by_key(struct run *run)
 {
     struct model *model = &run->models[0];
     struct tree *tree = &run->collection.trees[0];
-    const struct item item = draw_item(run);
+    struct item item = draw_item(run);
     const struct bytes key = key_of(run, &item, 0);
     size_t at = 0;
     while (at < model->count && bytes_compare(key_of(run, &model->items[at], 1), key) < 0) {
         at++;
     }
     const bool exists = at < model->count && bytes_equal(key_of(run, &model->items[at], 1), key);
-    uint64_t rank = 0;
-    REQUIRE(tree_find(tree, key, &rank, NULL) == exists && rank == at);
+    uint64_t rank = at;
+    struct tree_entry first;
+    REQUIRE(tree_find(tree, key, below(run, 2) == 0 ? &rank : NULL, NULL) == exists && rank == at);
+    if (below(run, 4) == 0 && tree_at(tree, 0, &first)) {
+        REQUIRE(bytes_equal(first.key, key_of(run, &model->items[0], 1)));
+    }
     if (exists) {
+        item.value_size = below(run, 2) == 0 ? model->items[at].value_size : item.value_size;
         model_remove(model, at, at + 1);
     }
     if (below(run, 4) == 0 || model->count == MODEL_MAX) {
@@ -244,6 +249,22 @@ TEST(an_operation_touches_at_most_one_row_on_each_level)
     bench_close(&b);
 }
 
+TEST(a_pop_from_a_long_queue_reads_no_neighbour)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_tree(&b, "k", 1000);
+    struct collection c;
+    for (uint64_t i = 0; i < 100; i++) {
+        const uint64_t before = b.machine.rows_read;
+        open_tree(&b, "k", &c);
+        tree_remove_range(&c.trees[0], 0, 1);
+        EXPECT(b.machine.rows_read - before == 2);
+        (void)save_tree(&b, &c);
+    }
+    bench_close(&b);
+}
+
 TEST(pushing_beside_a_large_value_does_not_write_it_again)
 {
     static const uint8_t large[100000];
@@ -354,6 +375,7 @@ TEST(an_entry_that_was_read_outlasts_changes_of_its_page)
 TEST_MAIN(CASE(trees_agree_with_a_sorted_array_and_leak_no_page),
           CASE(a_small_collection_is_one_row_also_after_it_was_large),
           CASE(an_operation_touches_at_most_one_row_on_each_level),
+          CASE(a_pop_from_a_long_queue_reads_no_neighbour),
           CASE(pushing_beside_a_large_value_does_not_write_it_again),
           CASE(pages_that_a_batch_rewrites_do_not_pile_up),
           CASE(closing_without_saving_changes_nothing),

@@ -1,0 +1,164 @@
+/* The pages that a batch keeps decoded must not show in what commands read or write. */
+#include "base/hash.h"
+#include "base/prng.h"
+#include "db/collection/page.h"
+#include "unit/db/collection/rows.h"
+
+#include <stdlib.h>
+
+static const char *const KEYS[] = {"a", "b"};
+
+struct replica {
+    struct bench bench;
+    struct prng prng;
+    uint64_t read_hash; /* Of all entries that it has read. */
+    bool has_cache;
+};
+
+/* Mostly at an end, so that commands meet each other's pages. */
+static uint64_t draw_rank(struct replica *replica, const struct tree *tree)
+{
+    const uint64_t ranks[] = {0, tree_count(tree),
+                              prng_below(&replica->prng, tree_count(tree) + 1)};
+    return ranks[prng_below(&replica->prng, 3)];
+}
+
+static void read_some(struct replica *replica, struct tree *tree)
+{
+    struct tree_entry entry;
+    const uint64_t from = draw_rank(replica, tree) / 2 * 2;
+    for (uint64_t rank = from; rank < from + 6 && tree_at(tree, rank, &entry); rank++) {
+        replica->read_hash = hash_bytes_seeded(entry.value, replica->read_hash);
+    }
+}
+
+static void change_some(struct replica *replica, struct tree *tree)
+{
+    for (uint64_t left = prng_below(&replica->prng, 5); left > 0; left--) {
+        const uint64_t value = prng_next(&replica->prng);
+        const uint64_t rank = draw_rank(replica, tree);
+        if (value % 8 == 0) {
+            tree_remove_range(tree, rank,
+                              rank + prng_below(&replica->prng, value % 64 == 0 ? 25 : 3));
+        } else if (value % 8 < 3 && rank < tree_count(tree)) {
+            tree_set_at(tree, rank, bytes_of(&value, sizeof value));
+        } else {
+            tree_insert_at(tree, rank, bytes_of(&value, sizeof value));
+        }
+    }
+}
+
+static void close_tree(struct replica *replica, struct collection *collection)
+{
+    REQUIRE(collection_close(collection) == Q_OK);
+    if (!replica->has_cache) {
+        page_cache_clear(&replica->bench.machine);
+    }
+}
+
+/* Some commands abandon their changes, or the last of them; others have the key open twice. */
+static void run_command(struct replica *replica)
+{
+    const char *key = KEYS[prng_below(&replica->prng, 2)];
+    const uint64_t kind = prng_below(&replica->prng, 8);
+    struct collection reader = {0};
+    if (kind == 0) {
+        open_tree(&replica->bench, key, &reader);
+        read_some(replica, &reader.trees[0]);
+    }
+    struct collection writer;
+    open_tree(&replica->bench, key, &writer);
+    read_some(replica, &writer.trees[0]);
+    change_some(replica, &writer.trees[0]);
+    if (kind != 1) {
+        collection_save(&writer);
+    }
+    if (kind == 2) {
+        change_some(replica, &writer.trees[0]);
+    }
+    close_tree(replica, &writer);
+    close_tree(replica, &reader);
+}
+
+static void run_transaction(struct replica *replica)
+{
+    struct machine *machine = &replica->bench.machine;
+    const struct shard_meta meta = machine->meta;
+    const size_t operations = machine->overlay.operation_count;
+    for (uint64_t left = 1 + prng_below(&replica->prng, 3); left > 0; left--) {
+        run_command(replica);
+        overlay_recycle(&machine->overlay, operations);
+    }
+    if (prng_below(&replica->prng, 8) == 0) {
+        machine->meta = meta;
+        overlay_rewind(&machine->overlay, operations);
+    }
+    overlay_recycle(&machine->overlay, 0);
+    REQUIRE(garbage_sweep(machine, 2) == Q_OK);
+    if (prng_below(&replica->prng, 20) == 0) {
+        REQUIRE(machine_commit(machine) == Q_OK);
+    }
+}
+
+TEST(a_replica_with_the_cache_reads_and_stores_what_one_without_does)
+{
+    const uint64_t seeds = getenv("QUORATE_LONG") != NULL ? 400 : 16;
+    for (uint64_t seed = 0; seed < seeds; seed++) {
+        struct replica replicas[2] = {{.has_cache = true}, {.has_cache = false}};
+        for (struct replica *replica = replicas; replica < replicas + 2; replica++) {
+            bench_open(&replica->bench);
+            prng_init(&replica->prng, seed);
+            replica->bench.machine.purge_max = seed % 4 == 0 ? 0 : 4;
+            replica->bench.machine.is_speculative = seed % 2 == 0;
+            for (int i = 0; i < 400; i++) {
+                run_transaction(replica);
+            }
+            REQUIRE(machine_commit(&replica->bench.machine) == Q_OK);
+        }
+        EXPECT(replicas[0].read_hash == replicas[1].read_hash);
+        EXPECT(replicas[0].bench.machine.rows_read == replicas[1].bench.machine.rows_read);
+        EXPECT(machine_hash(&replicas[0].bench.machine) ==
+               machine_hash(&replicas[1].bench.machine));
+        bench_close(&replicas[0].bench);
+        bench_close(&replicas[1].bench);
+    }
+}
+
+/* Whether the first leaf has its own copy of its bytes, as a page that was just read has not. */
+static bool rewrite_first_entry(struct bench *bench, uint64_t value)
+{
+    struct collection collection;
+    struct tree_entry entry;
+    open_tree(bench, "k", &collection);
+    REQUIRE(tree_at(&collection.trees[0], 0, &entry));
+    const bool was_cached = collection.trees[0].leaf->room != NULL;
+    tree_set_at(&collection.trees[0], 0, bytes_of(&value, sizeof value));
+    collection_save(&collection);
+    REQUIRE(collection_close(&collection) == Q_OK);
+    return was_cached;
+}
+
+TEST(a_leaf_stays_decoded_from_its_second_use_until_the_commit)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_tree(&b, "k", 1000);
+    EXPECT(!rewrite_first_entry(&b, 1) && !rewrite_first_entry(&b, 2));
+    EXPECT(rewrite_first_entry(&b, 3) && rewrite_first_entry(&b, 4));
+    REQUIRE(machine_commit(&b.machine) == Q_OK);
+    EXPECT(b.machine.pages == NULL && !rewrite_first_entry(&b, 5));
+    bench_close(&b);
+}
+
+TEST(a_read_leaves_no_page_behind)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_tree(&b, "k", 1000);
+    EXPECT(holds_numbers(&b, "k", 1000) && b.machine.pages == NULL);
+    bench_close(&b);
+}
+
+TEST_MAIN(CASE(a_replica_with_the_cache_reads_and_stores_what_one_without_does),
+          CASE(a_leaf_stays_decoded_from_its_second_use_until_the_commit),
+          CASE(a_read_leaves_no_page_behind))
