@@ -255,6 +255,9 @@ static int decode(struct bytes in, struct request *out_request, struct bytes *ar
     if (r.failed || count > args_max) {
         return Q_EPROTO;
     }
+    if (args_max > 0) {
+        args[0] = (struct bytes){0}; /* Without arguments, not the key of an earlier request. */
+    }
     for (uint32_t i = 0; i < count && !r.failed; i++) {
         args[i] = read_sized(&r);
     }

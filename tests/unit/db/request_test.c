@@ -52,6 +52,16 @@ TEST(a_request_comes_back_as_it_was)
 }
 
 /* The encoding is what logs on disk hold: it is pinned. */
+TEST(a_request_without_arguments_shows_none_of_an_earlier_one)
+{
+    uint8_t memory[32];
+    const size_t size = encoded(&(struct request){.op = OP_SCAN}, memory, sizeof memory);
+    struct request request;
+    args_out[0] = bytes_of_text("earlier");
+    REQUIRE(request_decode(bytes_of(memory, size), &request, args_out) == Q_OK);
+    EXPECT(request.arg_count == 0 && request.args[0].size == 0);
+}
+
 TEST(the_plain_request_has_its_documented_bytes)
 {
     args_in[0] = bytes_of_text("k");
@@ -169,7 +179,7 @@ TEST(a_slot_that_does_not_exist_is_refused)
         struct writer w = writer_of(memory, sizeof memory);
         request_encode(&request, &w);
         struct request back;
-        EXPECT(request_decode(bytes_of(memory, writer_size(&w)), &back, NULL) ==
+        EXPECT(request_decode(bytes_of(memory, writer_size(&w)), &back, args_out) ==
                (i < 2 ? Q_OK : Q_EPROTO));
     }
 }
@@ -259,6 +269,7 @@ TEST(a_malformed_reply_is_noticed)
 }
 
 TEST_MAIN(CASE(a_request_comes_back_as_it_was),
+          CASE(a_request_without_arguments_shows_none_of_an_earlier_one),
           CASE(the_plain_request_has_its_documented_bytes),
           CASE(every_proper_prefix_and_every_extension_is_refused),
           CASE(unknown_operations_levels_and_flags_are_refused),
