@@ -46,17 +46,25 @@ static bool is_marked(const char *directory)
     return has_entry(directory, MARK_NAME) || has_entry(directory, MOVING_NAME);
 }
 
-/* Who it is, and the newest map that it has. False: it is of no cluster, or that cannot be read.
- * The caller deinitializes the view in either case. */
-static bool read_member(const char *directory, node_id *out_self, struct view *out_view)
+enum standing {
+    STANDING_UNREADABLE,
+    STANDING_WAITING, /* It has an identity but no cluster yet, and so no data. */
+    STANDING_MEMBER
+};
+
+/* Who a member is, and the newest map that it has. The caller deinitializes the view in any case.
+ */
+static enum standing read_standing(const char *directory, node_id *out_self, struct view *out_view)
 {
     view_init(out_view);
     struct files *files = os_files_new(directory);
     if (files == NULL) {
-        return false;
+        return STANDING_UNREADABLE;
     }
     struct identity identity;
-    bool is_known = identity_load(files, &identity) == Q_OK && identity.cluster_id != 0;
+    bool is_known = identity_load(files, &identity) == Q_OK;
+    const bool is_waiting = is_known && identity.cluster_id == 0;
+    is_known = is_known && !is_waiting;
     if (is_known && identity.map.version > 0) {
         view_start(out_view, &identity.map);
     }
@@ -64,20 +72,7 @@ static bool read_member(const char *directory, node_id *out_self, struct view *o
                out_view->map->cluster_id == identity.cluster_id;
     os_files_free(files);
     *out_self = is_known ? identity.self : NODE_NONE;
-    return is_known;
-}
-
-/* It has an identity but no cluster yet, and so no data. */
-static bool is_waiting_to_join(const char *directory)
-{
-    struct files *files = os_files_new(directory);
-    if (files == NULL) {
-        return false;
-    }
-    struct identity identity;
-    const bool is_waiting = identity_load(files, &identity) == Q_OK && identity.cluster_id == 0;
-    os_files_free(files);
-    return is_waiting;
+    return is_known ? STANDING_MEMBER : is_waiting ? STANDING_WAITING : STANDING_UNREADABLE;
 }
 
 /* In seconds since 1970; 0 = nothing was set aside there. */
@@ -118,7 +113,7 @@ bool damage_mark(const char *directory, const char *reason)
 {
     node_id self = NODE_NONE;
     struct view view;
-    const bool is_member = read_member(directory, &self, &view);
+    const bool is_member = read_standing(directory, &self, &view) == STANDING_MEMBER;
     view_deinit(&view);
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" MARK_NAME, directory);
@@ -219,8 +214,8 @@ static bool is_dispensable(const char *directory, char *out_why, size_t size)
     node_id self = NODE_NONE;
     struct view view;
     const char *lack = NULL;
-    const bool is_member = read_member(directory, &self, &view);
-    if (is_member) {
+    const enum standing standing = read_standing(directory, &self, &view);
+    if (standing == STANDING_MEMBER) {
         const struct cluster_map *map = view.map;
         bool is_sound[CLUSTER_NODES_MAX];
         find_sound(map, self, is_sound);
@@ -229,11 +224,11 @@ static bool is_dispensable(const char *directory, char *out_why, size_t size)
             lack = shard_lacks(map, shard, self, is_sound);
             (void)snprintf(out_why, size, "shard %u %s", shard->group, lack != NULL ? lack : "");
         }
-    } else {
+    } else if (standing == STANDING_UNREADABLE) {
         (void)snprintf(out_why, size, "its identity or map cannot be read. Replace the directory");
     }
     view_deinit(&view);
-    return is_member && lack == NULL;
+    return standing != STANDING_UNREADABLE && lack == NULL;
 }
 
 static bool can_heal(const struct config *config, const char *directory, char *out_why, size_t size)
@@ -255,7 +250,7 @@ static bool can_heal(const struct config *config, const char *directory, char *o
                        last);
         return false;
     }
-    return is_waiting_to_join(directory) || is_dispensable(directory, out_why, size);
+    return is_dispensable(directory, out_why, size);
 }
 
 bool damage_can_heal(const struct config *config, char out_why[DAMAGE_TEXT_SIZE])
@@ -372,12 +367,12 @@ void damage_choose_contacts(struct config *config)
     }
     node_id self = NODE_NONE;
     struct view view;
-    const bool has_joined = read_member(config->data_directory, &self, &view);
+    const bool has_joined = read_standing(config->data_directory, &self, &view) == STANDING_MEMBER;
     view_deinit(&view);
     char aside[PATH_MAX];
     (void)snprintf(aside, sizeof aside, "%s/" ASIDE_PREFIX "%" PRId64, config->data_directory,
                    last);
-    if (read_member(aside, &self, &view) && !has_joined &&
+    if (read_standing(aside, &self, &view) == STANDING_MEMBER && !has_joined &&
         cluster_map_node(view.map, self) != NULL) {
         take_contacts(view.map, self, &config->node);
     }
