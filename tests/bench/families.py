@@ -5,7 +5,7 @@ usage: tests/bench/families.py [--sizes N,N] [--requests N] [--rounds N]
 
 redis-benchmark sends each command from 50 clients to the leader, on a key with that many elements.
 Redis has `appendfsync always`. The two take turns, each waits until the other's background work has
-ended, and the rates are medians. Prints Markdown.
+ended, and the rates are medians. The first round finds the least in the cache. Prints Markdown.
 """
 import argparse
 import pathlib
@@ -71,10 +71,10 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--sizes", default="1000,1000000")
     parser.add_argument("--requests", type=int, default=100000)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     arguments = parser.parse_args()
     print(f"{machine()}; median of {arguments.rounds}\n\n"
-          "| command | elements | Quorate | Redis | ratio |\n|---|---|---|---|---|")
+          "| command | elements | Quorate | Redis | ratio | by round |\n|---|---|---|---|---|---|")
     for size in map(int, arguments.sizes.split(",")):
         with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
             # Otherwise the leader moves after 5 s, and the clients are at a follower from then on.
@@ -87,8 +87,9 @@ def main():
                 rounds = [[rate(system, size, arguments.requests, command) for system in systems]
                           for _ in range(arguments.rounds)]
                 ours, theirs = map(statistics.median, zip(*rounds))
+                by_round = " ".join(f"{pair[0] / pair[1]:.2f}" for pair in rounds)
                 print(f"| {command[0]} | {size:,} | {ours:,.0f} | {theirs:,.0f} | "
-                      f"{ours / theirs:.2f} |", flush=True)
+                      f"{ours / theirs:.2f} | {by_round} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -72,7 +72,7 @@ WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
 
 SECTIONS = {
     "main": {
-        # Long enough to fill the log that is kept, so that a turn holds a flush.
+        # Long enough to fill the log that is kept, which starts a flush.
         "set": closed_loop("SET", "quorate redis floor follower shards quorum tls delay",
                            length=1.6, **SET),
         "set-p16": closed_loop("SET, pipeline 16", "quorate redis reqid", **SET, pipeline=16),
