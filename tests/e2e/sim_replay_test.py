@@ -12,13 +12,13 @@ from harness import ROOT, case, equal, expect, main, note
 
 SIM = "build/release/quorate-sim"
 PLANTS = "build/plants/quorate-sim"
-SHRINK_LIMIT_S = 100  # It ends sooner when nothing shrinks any more.
+SHRINK_LIMIT_S = 100
 
 
 def run(*arguments):
     """(exit status, stdout, stderr)"""
     done = subprocess.run([str(word) for word in arguments], cwd=ROOT, stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=120, check=False)
+                          capture_output=True, text=True, timeout=2 * SHRINK_LIMIT_S, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
