@@ -228,8 +228,8 @@ void collection_open_contents(struct collection *collection,
     collection->machine = machine;
 }
 
-/* Not after changes that were abandoned, nor if they have detached it. A batch that has written
- * nothing may be a read, which no commit follows. */
+/* Only if no change has begun since it was read, or saved as part of the tree. With an empty
+ * overlay this may be a read, which no commit follows. */
 static bool may_be_cached(const struct collection *collection, const struct page *page)
 {
     return page->number != 0 && page->saved_changes == collection->changes &&

@@ -90,7 +90,8 @@ void collection_save(struct collection *collection);
 int collection_close(struct collection *collection);
 
 uint64_t tree_count(const struct tree *tree);
-/* False: there is no such rank. Takes constant time for a rank in the leaf that was read last. */
+/* False: there is no such rank. Takes constant time for a rank in the leaf of the last read that
+ * had one. */
 bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry);
 /* *out_rank is the number of smaller keys, also when the key is absent. Outputs may be NULL. */
 bool tree_find(struct tree *tree,

@@ -252,8 +252,13 @@ void page_free(struct page *page)
     heap_free(page);
 }
 
-void page_unload_children(struct page *page)
+void page_end_use(struct page *page)
 {
+    if (page->old_room != NULL) {
+        heap_free(page->old_room);
+        page->old_room = NULL;
+    }
+    page->is_lent = false;
     for (size_t i = page->loaded_from; i < page->loaded_end && i < page->count; i++) {
         page->children[i].page = NULL;
     }

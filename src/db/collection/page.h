@@ -17,6 +17,7 @@
 #define PAGE_CELLS_MAX  64
 /* Until it is split: a full page, one of whose children was split into single cells. */
 #define PAGE_CELLS_ROOM (2 * PAGE_CELLS_MAX + 1)
+_Static_assert(PAGE_CELLS_ROOM <= UINT8_MAX, "an index fits into a byte");
 /* An inner page splits into halves of at least two children, so no tree reaches this height. */
 #define PAGE_LEVELS_MAX 64
 /* Page numbers and counts are below 2^56. */
@@ -38,8 +39,8 @@ struct page {
     uint64_t number;          /* Of its row; 0 = it has none. */
     size_t count;             /* Of cells. */
     uint64_t collection_id;   /* Only while it is in the cache. */
-    uint64_t entries;         /* In it or below it, when it was last read or saved, ... */
-    struct overlay_mark mark; /* ... and the overlay then. */
+    uint64_t entries;         /* In it or below it, when it was last read or saved. */
+    struct overlay_mark mark; /* When its row was last read or written. */
     uint64_t saved_changes;   /* The changes of its collection when it was last saved. */
     uint8_t level;            /* 0 = a leaf. */
     uint8_t loaded_from;      /* No child before this one is loaded, ... */
@@ -64,8 +65,8 @@ struct page *page_read(struct bytes in, uint64_t *out_entries);
 /* Not its children. NULL is fine. */
 void page_free(struct page *page);
 
-/* Forgets which children are loaded; its bytes are up to date with them. */
-void page_unload_children(struct page *page);
+/* Forgets what it has lent, and which children are loaded; its bytes are up to date with them. */
+void page_end_use(struct page *page);
 
 /* In an inner page: a lower bound of the child's keys, and empty for the first child. Borrowed
  * until the page is changed. */

@@ -7,6 +7,8 @@
 #include "db/collection/private.h"
 
 #define SLOT_BITS 7
+/* Bounds the memory. A larger page has few cells, and is quickly decoded. */
+#define PAGE_SIZE_MAX ((size_t)8 * 1024)
 /* Below this level a large tree has too many pages for one to be used again by chance. */
 #define SHARED_LEVEL_MIN 2
 
@@ -67,11 +69,11 @@ void page_cache_put(struct machine *machine, uint64_t id, struct page *page)
     const bool stays =
         page->level >= SHARED_LEVEL_MIN || slot->offered == hash || machine->is_speculative;
     slot->offered = hash;
-    if (!stays) {
+    if (!stays || page->row.bytes.size > PAGE_SIZE_MAX || page->room_size > PAGE_SIZE_MAX) {
         drop(machine, page);
         return;
     }
-    page_unload_children(page);
+    page_end_use(page);
     page->collection_id = id;
     drop(machine, slot->page);
     slot->page = page;

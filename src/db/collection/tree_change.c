@@ -1,7 +1,8 @@
 /* Changing a tree in memory: insertions with splits, removals with merges.
  *
  * No page is empty. A page below a quarter of the limits is merged with a neighbour if both fit in
- * one, except at the ends of a large tree; cells are not redistributed.
+ * one; cells are not redistributed. A removal within one leaf looks for merges only if that leaf is
+ * such a page.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -260,16 +261,16 @@ static bool is_at_edge(const struct path *path)
     return is_first || is_last;
 }
 
-/* After cells were removed at the end of the path, and nowhere else. The end of a long queue is
- * left alone: its leaf will soon be gone. */
+/* After cells were removed at the end of the path, and nowhere else. The two end leaves of a large
+ * tree may stay underfull, as those of a queue often are. */
 static bool needs_rebalance(const struct tree *tree, const struct path *path)
 {
     const struct page *page = path->steps[path->depth - 1].page;
     if (page->level > 0 || page->count == 0) {
         return true;
     }
-    const bool is_queue_end = tree->count > 2 * cells_max(tree) && is_at_edge(path);
-    return path->depth > 1 && !is_queue_end && is_underfull(tree, page);
+    const bool is_exempt = tree->count > 2 * cells_max(tree) && is_at_edge(path);
+    return path->depth > 1 && !is_exempt && is_underfull(tree, page);
 }
 
 /* Merges the lowest underfull page of the path that can be. False: there is none. */

@@ -127,6 +127,7 @@ void machine_deinit(struct machine *machine)
 void machine_borrow(struct machine *machine, struct machine_scratch *scratch)
 {
     Q_CHECK(machine->overlay.operation_count == 0 && scratch->overlay.operation_count == 0);
+    Q_CHECK(machine->pages == NULL); /* Their marks are those of one overlay. */
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
     machine->overlay = scratch->overlay;
@@ -136,7 +137,7 @@ void machine_borrow(struct machine *machine, struct machine_scratch *scratch)
 
 void machine_give_back(struct machine *machine, struct machine_scratch *scratch)
 {
-    Q_CHECK(machine->overlay.operation_count == 0);
+    Q_CHECK(machine->overlay.operation_count == 0 && machine->pages == NULL);
     scratch->overlay = machine->overlay;
     scratch->value = machine->value;
     machine->overlay = (struct overlay){0};

@@ -20,7 +20,7 @@ enum {
 };
 
 static const struct event {
-    char name[sizeof "xgroup-createconsumer"];
+    char name[30];
     char class;
     bool precedes_del; /* It is also sent when the command leaves the key empty. */
 } EVENTS[] = {

@@ -204,13 +204,6 @@ void overlay_clear(struct overlay *overlay)
     overlay->blocks = kept;
     memset((void *)overlay->spares, 0, sizeof overlay->spares);
     overlay->bytes = 0;
-    /* Every batch clears the whole table, so it must not stay as large as one batch once made it.
-     */
-    if (overlay->table_size > TABLE_FIRST &&
-        overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
-        overlay->operation_count = 0;
-        resize(overlay, overlay->table_size / 2);
-    }
     overlay_rewind(overlay, 0);
 }
 
@@ -248,6 +241,11 @@ void overlay_recycle(struct overlay *overlay, size_t first)
 
 void overlay_compact(struct overlay *overlay)
 {
+    /* Every batch clears the whole table, so it must not keep the size that a large one gave it. */
+    if (overlay->table_size > TABLE_FIRST &&
+        overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
+        resize(overlay, overlay->table_size / 2);
+    }
     size_t kept = 0;
     for (size_t i = 0; i < overlay->operation_count; i++) {
         if (overlay->notes[i].replaces > 0) {

@@ -125,14 +125,16 @@ TEST(a_replica_with_the_cache_reads_and_stores_what_one_without_does)
 }
 
 /* Whether the first leaf has its own copy of its bytes, as a page that was just read has not. */
-static bool rewrite_first_entry(struct bench *bench, uint64_t value)
+static bool rewrite_first_entry(struct bench *bench, uint8_t letter, size_t size)
 {
+    static uint8_t value[100000];
+    memset(value, letter, size);
     struct collection collection;
     struct tree_entry entry;
     open_tree(bench, "k", &collection);
     REQUIRE(tree_at(&collection.trees[0], 0, &entry));
     const bool was_cached = collection.trees[0].leaf->room != NULL;
-    tree_set_at(&collection.trees[0], 0, bytes_of(&value, sizeof value));
+    tree_set_at(&collection.trees[0], 0, bytes_of(value, size));
     collection_save(&collection);
     REQUIRE(collection_close(&collection) == Q_OK);
     return was_cached;
@@ -143,10 +145,21 @@ TEST(a_leaf_stays_decoded_from_its_second_use_until_the_commit)
     struct bench b;
     bench_open(&b);
     fill_tree(&b, "k", 1000);
-    EXPECT(!rewrite_first_entry(&b, 1) && !rewrite_first_entry(&b, 2));
-    EXPECT(rewrite_first_entry(&b, 3) && rewrite_first_entry(&b, 4));
+    EXPECT(!rewrite_first_entry(&b, 1, 8) && !rewrite_first_entry(&b, 2, 8));
+    EXPECT(rewrite_first_entry(&b, 3, 8) && rewrite_first_entry(&b, 4, 8));
     REQUIRE(machine_commit(&b.machine) == Q_OK);
-    EXPECT(b.machine.pages == NULL && !rewrite_first_entry(&b, 5));
+    EXPECT(b.machine.pages == NULL && !rewrite_first_entry(&b, 5, 8));
+    bench_close(&b);
+}
+
+TEST(a_large_leaf_is_not_kept)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_tree(&b, "k", 1000);
+    for (uint8_t letter = 0; letter < 5; letter++) {
+        EXPECT(!rewrite_first_entry(&b, letter, 100000));
+    }
     bench_close(&b);
 }
 
@@ -161,4 +174,5 @@ TEST(a_read_leaves_no_page_behind)
 
 TEST_MAIN(CASE(a_replica_with_the_cache_reads_and_stores_what_one_without_does),
           CASE(a_leaf_stays_decoded_from_its_second_use_until_the_commit),
+          CASE(a_large_leaf_is_not_kept),
           CASE(a_read_leaves_no_page_behind))
