@@ -6,13 +6,17 @@
 
 #include <endian.h>
 
-#define LEAF_ITEMS 63 /* With the count 2 KiB, a size that allocators have. */
-/* Equal prefixes cost a cache miss for the row. The keys of a collection's pages have 21 bytes, and
- * differ only in the last ones. */
-#define PREFIX_WORDS 3
+#define LEAF_ITEMS 63 /* With the count 1.5 KiB, a size that allocators have. */
+
+/* A prefix has the first bytes of a key, padded with zeros, and its next eight bytes compressed.
+ * Equal prefixes cost a cache miss for the row, and those eight are a small number that tells the
+ * pages of a collection apart (db/machine/keys.h). */
+#define HEAD_SIZE     13
+#define TAIL_BITS     (8 * (16 - HEAD_SIZE))
+#define MANTISSA_BITS (TAIL_BITS - 6)
 
 struct order_item {
-    uint64_t prefix[PREFIX_WORDS]; /* Compares as the key's first bytes do, padded with zeros. */
+    uint64_t prefix[2]; /* Keys whose prefixes differ are ordered as those. */
     const struct row *row;
 };
 
@@ -21,16 +25,27 @@ struct order_leaf {
     struct order_item items[LEAF_ITEMS];
 };
 
+/* As a floating-point number of TAIL_BITS: small values are exact, and the order is kept. */
+static uint64_t compress_tail(uint64_t tail)
+{
+    const unsigned size = 64 - (unsigned)__builtin_clzll(tail | 1);
+    const unsigned shift = size > MANTISSA_BITS + 1 ? size - (MANTISSA_BITS + 1) : 0;
+    return ((uint64_t)shift << MANTISSA_BITS) + (tail >> shift);
+}
+
 static struct order_item item_of(struct bytes key, const struct row *row)
 {
-    uint64_t words[PREFIX_WORDS] = {0};
-    if (key.size >= sizeof words) {
-        memcpy(words, key.data, sizeof words);
-    } else if (key.size > 0) {
-        memcpy(words, key.data, key.size);
+    uint8_t padded[HEAD_SIZE + sizeof(uint64_t)] = {0};
+    const uint8_t *from = key.data;
+    if (key.size < sizeof padded) {
+        from = key.size > 0 ? memcpy(padded, key.data, key.size) : padded;
     }
-    return (struct order_item){.prefix = {be64toh(words[0]), be64toh(words[1]), be64toh(words[2])},
-                               .row = row};
+    uint64_t words[3];
+    memcpy(words, from, 2 * sizeof *words);
+    memcpy(&words[2], from + HEAD_SIZE, sizeof *words);
+    const uint64_t second =
+        be64toh(words[1]) >> TAIL_BITS << TAIL_BITS | compress_tail(be64toh(words[2]));
+    return (struct order_item){.prefix = {be64toh(words[0]), second}, .row = row};
 }
 
 /* An item against `key`, whose prefix is that of `wanted`: <0, 0, >0. */
@@ -38,10 +53,11 @@ static inline int compare(const struct order_item *item,
                           const struct order_item *wanted,
                           struct bytes key)
 {
-    for (size_t i = 0; i < PREFIX_WORDS; i++) {
-        if (item->prefix[i] != wanted->prefix[i]) {
-            return item->prefix[i] < wanted->prefix[i] ? -1 : 1;
-        }
+    if (item->prefix[0] != wanted->prefix[0]) {
+        return item->prefix[0] < wanted->prefix[0] ? -1 : 1;
+    }
+    if (item->prefix[1] != wanted->prefix[1]) {
+        return item->prefix[1] < wanted->prefix[1] ? -1 : 1;
     }
     return bytes_compare(row_key(item->row), key);
 }
