@@ -70,54 +70,46 @@ const struct command *commands_all(size_t *out_count)
     return command_rows;
 }
 
-/* Compares a name of any case with a lower-case one: <0, 0, >0. */
-static int compare_name(struct bytes name, const char *lower)
+/* In any case. */
+static bool has_name(const struct command *command, struct bytes name)
 {
     for (size_t i = 0; i < name.size; i++) {
         const uint8_t c = name.data[i];
-        const int given = c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
-        const int wanted = (uint8_t)lower[i];
-        if (given != wanted || wanted == 0) {
-            return wanted == 0 ? 1 : given - wanted;
+        const int lower = c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+        if (lower != (uint8_t)command->name[i] || lower == 0) {
+            return false;
         }
     }
-    return lower[name.size] == '\0' ? 0 : -1;
+    return command->name[name.size] == '\0';
 }
 
-static const struct command *find_between(size_t low, size_t high, struct bytes name)
+/* Few names share their size and their first and last letters, whatever the case. */
+#define SIGNATURE(name, size)                                                                      \
+    ((uint32_t)(size) << 16 | ((uint32_t)(name)[0] & 0x1f) << 8 |                                  \
+     ((uint32_t)(name)[(size)-1] & 0x1f))
+
+const struct command *commands_find(struct bytes name)
 {
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const int order = compare_name(name, command_rows[middle].name);
-        if (order == 0) {
-            return &command_rows[middle];
-        }
-        if (order > 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
+    static const uint32_t signatures[CMD_LIMIT] = {
+#define COMMAND(id, name, ...) SIGNATURE(name, sizeof(name) - 1),
+#define ENCODED                COMMAND
+#define SERVER                 COMMAND
+#define PARENT                 COMMAND
+#include "db/commands.def"
+    };
+    const uint32_t wanted = name.size > 0 ? SIGNATURE(name.data, name.size) : 0;
+    for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
+        if (signatures[i] == wanted && has_name(&command_rows[i], name)) {
+            return &command_rows[i];
         }
     }
     return NULL;
 }
 
-const struct command *commands_find(struct bytes name)
-{
-    static const uint16_t starts[] = {
-#define GROUP(id) CMD_GROUP_##id,
-#include "db/commands.def"
-    };
-    const struct command *found = NULL;
-    for (size_t i = 0; found == NULL && starts[i] < CMD_GROUP_END; i++) {
-        found = find_between(starts[i], starts[i + 1], name);
-    }
-    return found;
-}
-
 const struct command *commands_find_sub(const struct command *command, struct bytes name)
 {
     for (size_t i = 0; i < command->subcommand_count; i++) {
-        if (compare_name(name, command->subcommands[i].name) == 0) {
+        if (has_name(&command->subcommands[i], name)) {
             return &command->subcommands[i];
         }
     }

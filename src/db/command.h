@@ -17,10 +17,9 @@ enum command_id {
 #define SERVER(id, ...)  CMD_##id,
 #define PARENT(id, ...)  CMD_##id,
 /* The place of the next row; the second name makes the count go back by one. */
-#define GROUP(id) CMD_GROUP_##id, CMD_BEFORE_##id = CMD_GROUP_##id - 1,
+#define END_OF_COMMANDS CMD_FIRST_SUBCOMMAND, CMD_LAST_COMMAND = CMD_FIRST_SUBCOMMAND - 1,
 #include "db/commands.def"
-    CMD_LIMIT,
-    CMD_FIRST_SUBCOMMAND = CMD_GROUP_END
+    CMD_LIMIT
 };
 
 struct command {
