@@ -54,6 +54,8 @@ struct env {
     /* Messages and a job that would wait for the end of the turn leave now. It may call
      * node_peer_changed. */
     void (*flush)(void *context);
+    /* Lets whatever else waits for this processor run first. May be NULL. */
+    void (*yield)(void *context);
 };
 
 #endif

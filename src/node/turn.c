@@ -170,6 +170,7 @@ static uint64_t proposal_deadline(struct replica *replica)
 static void collect(struct node *node)
 {
     bool in_time = true;
+    node->has_requests = requests_load(node).count > 0;
     while (schedule_has_work(node) && map_rebuild_holds_raft(node)) {
         (void)schedule_take(node); /* All are touched again when the hold ends. */
     }

@@ -19,6 +19,7 @@
 #include "server/notify.h"
 #include "server/server_private.h"
 
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -47,6 +48,12 @@ static void flush(void *context)
 {
     const struct server *server = context;
     loop_flush(server->loop, LOOP_PEERS);
+}
+
+static void yield(void *context)
+{
+    (void)context;
+    (void)sched_yield(); /* It cannot fail on Linux. */
 }
 
 /* In the log thread. */
@@ -275,6 +282,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .peer_end = server_peer_end,
         .log_start = log_start,
         .flush = flush,
+        .yield = yield,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);

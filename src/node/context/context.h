@@ -65,6 +65,7 @@ struct node {
     struct groups *groups;
     struct disk_space *disk_space;
     struct requests *requests;
+    bool has_requests; /* When this turn began to apply entries. */
     struct metadata *metadata;
     struct copies *copies;
     struct health *health;

@@ -8,6 +8,9 @@
 
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
+/* A spare follower yields after so many rows, unless it is so many entries behind. */
+#define YIELD_ROWS        64
+#define YIELD_BACKLOG_MAX 512
 
 static size_t apply_size(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -73,6 +76,19 @@ static bool serve_reads_before(struct replica *replica,
     return node->failure == Q_OK;
 }
 
+/* Nobody waits for a spare follower that has no requests, so it lets a leader on the same processor
+ * go first (docs/decisions/0089). */
+static void yield_if_spare(const struct replica *replica, raft_index next, uint64_t *at_rows)
+{
+    const struct node *node = replica->node;
+    if (replica->is_spare && replica->machine.rows_read >= *at_rows &&
+        replica->raft.role == RAFT_FOLLOWER && !node->has_requests &&
+        replica->raft.commit_index - next < YIELD_BACKLOG_MAX && node->env->yield != NULL) {
+        node->env->yield(node->env->context);
+        *at_rows = replica->machine.rows_read + YIELD_ROWS;
+    }
+}
+
 /* Stops early when its time is up. False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
@@ -80,7 +96,9 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     buf_clear(&node->groups->replies);
     const uint64_t until_ms = node->env->monotonic_ms(node->env->context) + APPLY_MS_MAX;
     uint64_t began_us = apply_timer_begin(&node->apply_timer);
+    uint64_t yield_at_rows = 0;
     for (raft_index i = first; i <= last; i++) {
+        yield_if_spare(replica, i, &yield_at_rows);
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
             prefetch_entries(replica, i, last);
         }

@@ -505,6 +505,7 @@ void replica_log_done(struct replica *replica)
         const uint64_t number = replica->saves[replica->save_first].number;
         replica->save_first = (replica->save_first + 1) % RAFT_SAVES_MAX;
         replica->save_count--;
+        replica->is_spare = replica->raft.commit_index > replica->raft.stable_index;
         raft_persisted(&replica->raft, node->now_ms, number);
         replica->state_durable = true; /* The first save of all has the term. */
         replica_touch(replica);

@@ -1,0 +1,66 @@
+/* node: only a follower that nobody waits for yields the processor while it applies entries. */
+#include "harness/node_world.h"
+#include "harness/test.h"
+
+#define WRITES 200
+
+static size_t yields[4]; /* By node. */
+
+static void count_yield(void *context)
+{
+    const struct world_place *place = context;
+    yields[place->id]++;
+}
+
+/* One write each millisecond, at the leader and, if asked, at the followers too. Returns the
+ * leader. */
+static node_id write_steadily(bool at_all_nodes)
+{
+    static struct world world;
+    static struct answer answers[WRITES][3];
+    world_prepare(&world, 3);
+    world.options.linger_ms = 3;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    const node_id leader = world_settle(&world);
+    for (node_id id = 1; id <= 3; id++) {
+        world.places[id].env.yield = count_yield;
+        yields[id] = 0;
+    }
+    for (size_t i = 0; i < WRITES; i++) {
+        for (node_id id = 1; id <= 3; id++) {
+            answer_set(&world, at_all_nodes ? id : leader, &answers[i][id - 1], "key", "value");
+        }
+        world_step(&world);
+    }
+    for (node_id id = 1; id <= 3; id++) {
+        world.places[id].env.yield = NULL;
+    }
+    for (size_t i = 0; i < (size_t)WRITES * 3; i++) {
+        struct answer *answer = &answers[i / 3][i % 3];
+        answer_wait(&world, answer);
+        REQUIRE(answer_starts(answer, "OK"));
+        answer_deinit(answer);
+    }
+    world_close(&world);
+    return leader;
+}
+
+TEST(the_spare_follower_yields_and_the_others_do_not)
+{
+    const node_id leader = write_steadily(false);
+    const size_t first = yields[leader % 3 + 1];
+    const size_t second = yields[(leader + 1) % 3 + 1];
+    EXPECT(yields[leader] == 0);
+    EXPECT((first > 0) != (second > 0));
+}
+
+TEST(a_follower_with_requests_of_its_own_does_not_yield)
+{
+    (void)write_steadily(true);
+    EXPECT(yields[1] + yields[2] + yields[3] == 0);
+}
+
+TEST_MAIN(CASE(the_spare_follower_yields_and_the_others_do_not),
+          CASE(a_follower_with_requests_of_its_own_does_not_yield))
