@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 
-#define BASE_SIZE ((size_t)512 * 1024)
+#define BASE_SIZE    ((size_t)512 * 1024)
+#define RESTORE_STEP ((size_t)1024)
 /* Larger allocations get a block of their own. */
 #define CHUNK_SIZE_MAX ((size_t)64 * 1024)
 /* Size classes: steps of 16 bytes up to 256, then four for each doubling. */
@@ -134,5 +135,11 @@ void arena_restore(struct arena *arena, struct bytes image)
 {
     Q_CHECK(image.size >= sizeof(struct allocator) && image.size <= BASE_SIZE);
     arena_discard(arena);
-    memcpy(arena->base, image.data, image.size);
+    /* A script changes few parts of its state, and comparing is faster than copying. */
+    for (size_t at = 0; at < image.size; at += RESTORE_STEP) {
+        const size_t size = image.size - at < RESTORE_STEP ? image.size - at : RESTORE_STEP;
+        if (memcmp(arena->base + at, image.data + at, size) != 0) {
+            memcpy(arena->base + at, image.data + at, size);
+        }
+    }
 }
