@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # takes: 40 s
-"""Stock clients, unchanged, while the node that they talk to and that leads their keys is killed.
+"""Stock clients, unchanged, while the node that they talk to is killed, and then the leader.
 
 Each client is a program in its own language (client_programs.py), by itself and as a client of a
 cluster, with RESP2 and RESP3 where it knows both, all of them at a time. What they are set to, and

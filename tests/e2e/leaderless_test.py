@@ -107,7 +107,7 @@ def tokens_over_http():
 
 @case("with two of three nodes standing still the third one takes writes, and no quorum is claimed")
 def alone():
-    equal(at(1, "SET", "before", "1", "LEVEL", "all"), "OK")
+    wait_until(lambda: at(1, "SET", "before", "1", "LEVEL", "all") == "OK", 20, "all have a write")
     # The backlog follows the peers' reports, which can arrive after a write's acknowledgement.
     wait_until(lambda: "has still to get" not in quorate("status"), 20, "no backlog is left")
     for node in (2, 3):
@@ -243,6 +243,9 @@ def siblings():
                    "the node knows the keyspace")
     apart(1, lambda: equal(ask(1, "Q.REPLACE", "cart", "", "apples"), "OK"))
     apart(2, lambda: equal(ask(2, "Q.REPLACE", "cart", "", "pears"), "OK"))
+    for node in (1, 2, 3):
+        wait_until(lambda node=node: not isinstance(ask(node, "GET", "none", "LEVEL", "all"), Error),
+                   20, "all hear each other again")
     context, *texts = ask(3, "Q.SIBLINGS", "cart", "LEVEL", "all")
     equal(sorted(texts), [b"apples", b"pears"])
     equal(ask(3, "GET", "cart"), texts[0], "the newest")

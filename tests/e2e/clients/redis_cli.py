@@ -5,7 +5,6 @@ Speaks as tests/e2e/client_programs.py wants it.
 import itertools
 import os
 import re
-import select
 import subprocess
 import sys
 import time
@@ -47,18 +46,19 @@ cli = subprocess.Popen(COMMAND, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                        stderr=subprocess.STDOUT, bufsize=0)
 
 
-def answer():
-    """What it says to one command. A problem may have a second line, which must not be taken for
-    the answer to the next command: all is read until it is silent."""
-    said = os.read(cli.stdout.fileno(), 4096)
-    while not DONE.fullmatch(said) and select.select([cli.stdout], [], [], 0.1)[0]:
-        said += os.read(cli.stdout.fileno(), 4096)
-    return said
+def ask(line):
+    """What it says to one command, which can be several lines. A line that redis-cli refuses by
+    itself marks their end."""
+    end = b"Invalid argument(s)\n"
+    cli.stdin.write(f'{line}\n"\n'.encode())
+    said = b""
+    while not said.endswith(end):
+        said += os.read(cli.stdout.fileno(), 4096) or sys.exit(f"redis-cli has ended: {said}")
+    return said.removesuffix(end)
 
 
 for number in itertools.count(1):
-    cli.stdin.write(f"SET {prefix}:{number} {number}\n".encode())
-    said = answer()
+    said = ask(f"SET {prefix}:{number} {number}")
     if DONE.fullmatch(said):
         print(f"acked {number}", flush=True)
     else:
