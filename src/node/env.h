@@ -1,7 +1,7 @@
 /* The world as a node sees it. The server supplies one, the simulator another.
  *
  * Whatever is not behind this table is not tested under faults, so the table stays small. All calls
- * come from the node's own thread and return at once.
+ * come from the node's own thread, and all but `yield` return at once.
  */
 #ifndef Q_NODE_ENV_H
 #define Q_NODE_ENV_H

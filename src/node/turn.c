@@ -7,6 +7,7 @@
 #include "node/health/reachability.h"
 #include "node/health/sight.h"
 #include "node/leaderless/copies.h"
+#include "node/leaderless/copy_status.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/lifecycle/lifecycle.h"
 #include "node/map/map_change.h"
@@ -33,6 +34,7 @@
 #include "node/replica/maintenance.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
+#include "node/replica/yielding.h"
 #include "node/request/blocking/blocking.h"
 #include "node/request/requests.h"
 #include "node/request/scripting.h"
@@ -170,7 +172,9 @@ static uint64_t proposal_deadline(struct replica *replica)
 static void collect(struct node *node)
 {
     bool in_time = true;
-    node->has_requests = requests_load(node).count > 0;
+    if (requests_load(node).count > 0 || node_copy_count(node) > 0) {
+        yielding_pause(node, 1);
+    }
     while (schedule_has_work(node) && map_rebuild_holds_raft(node)) {
         (void)schedule_take(node); /* All are touched again when the hold ends. */
     }

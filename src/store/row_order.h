@@ -1,7 +1,7 @@
 /* Rows in the order of their keys: a B+-tree of two levels, which only grows.
  *
- * Leaves and their directory hold the first 16 bytes of each key beside the pointer. Storage keys
- * differ within those, so a search touches a few cache lines and no row.
+ * Leaves and their directory hold a 16-byte prefix of each key beside the pointer. Storage keys
+ * differ within it, so a search touches a few cache lines and no row.
  */
 #ifndef Q_STORE_ROW_ORDER_H
 #define Q_STORE_ROW_ORDER_H

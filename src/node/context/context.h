@@ -65,7 +65,7 @@ struct node {
     struct groups *groups;
     struct disk_space *disk_space;
     struct requests *requests;
-    bool has_requests; /* When this turn began to apply entries. */
+    uint64_t yields_from_ms; /* No spare follower yields the processor before (yielding.h). */
     struct metadata *metadata;
     struct copies *copies;
     struct health *health;

@@ -5,12 +5,10 @@
 #include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/private.h"
+#include "node/replica/yielding.h"
 
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
-/* A spare follower yields after so many rows, unless it is so many entries behind. */
-#define YIELD_ROWS        64
-#define YIELD_BACKLOG_MAX 512
 
 static size_t apply_size(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -76,19 +74,6 @@ static bool serve_reads_before(struct replica *replica,
     return node->failure == Q_OK;
 }
 
-/* Nobody waits for a spare follower that has no requests, so it lets a leader on the same processor
- * go first (docs/decisions/0089). */
-static void yield_if_spare(const struct replica *replica, raft_index next, uint64_t *at_rows)
-{
-    const struct node *node = replica->node;
-    if (replica->is_spare && replica->machine.rows_read >= *at_rows &&
-        replica->raft.role == RAFT_FOLLOWER && !node->has_requests &&
-        replica->raft.commit_index - next < YIELD_BACKLOG_MAX && node->env->yield != NULL) {
-        node->env->yield(node->env->context);
-        *at_rows = replica->machine.rows_read + YIELD_ROWS;
-    }
-}
-
 /* Stops early when its time is up. False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
@@ -98,7 +83,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     uint64_t began_us = apply_timer_begin(&node->apply_timer);
     uint64_t yield_at_rows = 0;
     for (raft_index i = first; i <= last; i++) {
-        yield_if_spare(replica, i, &yield_at_rows);
+        yielding_step(replica, i, &yield_at_rows);
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
             prefetch_entries(replica, i, last);
         }

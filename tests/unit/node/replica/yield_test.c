@@ -6,10 +6,13 @@
 
 static size_t yields[4]; /* By node. */
 
+static uint64_t yield_ms;
+
 static void count_yield(void *context)
 {
     const struct world_place *place = context;
     yields[place->id]++;
+    place->world->now_ms += yield_ms;
 }
 
 /* One write each millisecond, at the leader and, if asked, at the followers too. Returns the
@@ -56,6 +59,15 @@ TEST(the_spare_follower_yields_and_the_others_do_not)
     EXPECT((first > 0) != (second > 0));
 }
 
+TEST(after_a_slow_yield_there_is_a_pause)
+{
+    yield_ms = 6;
+    (void)write_steadily(false);
+    yield_ms = 0;
+    EXPECT(yields[1] <= 1 && yields[2] <= 1 && yields[3] <= 1 &&
+           yields[1] + yields[2] + yields[3] > 0);
+}
+
 TEST(a_follower_with_requests_of_its_own_does_not_yield)
 {
     (void)write_steadily(true);
@@ -63,4 +75,5 @@ TEST(a_follower_with_requests_of_its_own_does_not_yield)
 }
 
 TEST_MAIN(CASE(the_spare_follower_yields_and_the_others_do_not),
+          CASE(after_a_slow_yield_there_is_a_pause),
           CASE(a_follower_with_requests_of_its_own_does_not_yield))
