@@ -16,17 +16,18 @@ static void count_yield(void *context)
 }
 
 /* One write each millisecond, at the leader and, if asked, at the followers too. Returns the
- * leader. */
+ * follower with the slower disk. */
 static node_id write_steadily(bool at_all_nodes)
 {
     static struct world world;
     static struct answer answers[WRITES][3];
     world_prepare(&world, 3);
-    world.options.linger_ms = 3;
+    world.options.linger_ms = 10; /* Longer than a commit takes here. */
     for (node_id id = 1; id <= 3; id++) {
         world_start(&world, id);
     }
     const node_id leader = world_settle(&world);
+    const node_id slow = leader % 3 + 1;
     for (node_id id = 1; id <= 3; id++) {
         world.places[id].env.yield = count_yield;
         yields[id] = 0;
@@ -35,8 +36,10 @@ static node_id write_steadily(bool at_all_nodes)
         for (node_id id = 1; id <= 3; id++) {
             answer_set(&world, at_all_nodes ? id : leader, &answers[i][id - 1], "key", "value");
         }
+        world.places[slow].disk_holds = i % 3 != 0;
         world_step(&world);
     }
+    world.places[slow].disk_holds = false;
     for (node_id id = 1; id <= 3; id++) {
         world.places[id].env.yield = NULL;
     }
@@ -47,16 +50,13 @@ static node_id write_steadily(bool at_all_nodes)
         answer_deinit(answer);
     }
     world_close(&world);
-    return leader;
+    return slow;
 }
 
 TEST(the_spare_follower_yields_and_the_others_do_not)
 {
-    const node_id leader = write_steadily(false);
-    const size_t first = yields[leader % 3 + 1];
-    const size_t second = yields[(leader + 1) % 3 + 1];
-    EXPECT(yields[leader] == 0);
-    EXPECT((first > 0) != (second > 0));
+    const node_id slow = write_steadily(false);
+    EXPECT(yields[slow] > 1 && yields[1] + yields[2] + yields[3] == yields[slow]);
 }
 
 TEST(after_a_slow_yield_there_is_a_pause)
@@ -64,8 +64,7 @@ TEST(after_a_slow_yield_there_is_a_pause)
     yield_ms = 6;
     (void)write_steadily(false);
     yield_ms = 0;
-    EXPECT(yields[1] <= 1 && yields[2] <= 1 && yields[3] <= 1 &&
-           yields[1] + yields[2] + yields[3] > 0);
+    EXPECT(yields[1] + yields[2] + yields[3] == 1);
 }
 
 TEST(a_follower_with_requests_of_its_own_does_not_yield)
