@@ -244,8 +244,8 @@ def siblings():
     apart(1, lambda: equal(ask(1, "Q.REPLACE", "cart", "", "apples"), "OK"))
     apart(2, lambda: equal(ask(2, "Q.REPLACE", "cart", "", "pears"), "OK"))
     for node in (1, 2, 3):
-        wait_until(lambda node=node: not isinstance(ask(node, "GET", "none", "LEVEL", "all"), Error),
-                   20, "all hear each other again")
+        wait_until(lambda node=node: ask(node, "GET", "none", "LEVEL", "all") is None, 20,
+                   "all hear each other again")
     context, *texts = ask(3, "Q.SIBLINGS", "cart", "LEVEL", "all")
     equal(sorted(texts), [b"apples", b"pears"])
     equal(ask(3, "GET", "cart"), texts[0], "the newest")

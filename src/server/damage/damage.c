@@ -52,8 +52,7 @@ enum standing {
     STANDING_MEMBER
 };
 
-/* Who a member is, and the newest map that it has. The caller deinitializes the view in any case.
- */
+/* Of a member also its id and its newest map. The caller deinitializes the view in any case. */
 static enum standing read_standing(const char *directory, node_id *out_self, struct view *out_view)
 {
     view_init(out_view);

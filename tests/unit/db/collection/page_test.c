@@ -69,7 +69,7 @@ static void draw_page(struct prng *prng, size_t count, struct buf *out)
 /* Returns whether it is well-formed. */
 static bool compare_decodings(struct bytes in, size_t count)
 {
-    struct cell cells[PAGE_CELLS_MAX];
+    struct cell cells[PAGE_CELLS_MAX] = {0};
     uint64_t entries = 0;
     struct page *page = page_read(in, &entries);
     const bool is_sound = page != NULL;
