@@ -1,4 +1,4 @@
-# The image of one node. `make image` builds it, docs/guide/operations.md tells how it is run.
+# The image of one node. `make image` builds it, docs/guide/containers.md tells how it is run.
 # The Dockerfile in the repository's root is a link to this one, so `docker build .` works there.
 #
 # The first stage has the compiler, the second one what the program needs to run. Names of packages

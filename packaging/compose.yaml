@@ -1,4 +1,4 @@
-# Three durable nodes: any one of them may fail. docs/guide/operations.md says more.
+# Three durable nodes: any one of them may fail. docs/guide/containers.md says more.
 #
 #   docker compose -f packaging/compose.yaml up --detach --wait
 #   redis-cli -p 7480 set greeting hello

@@ -21,6 +21,8 @@ STATUS_LIMIT_S = 15
 LINE_LIMIT_S = 60
 # deployment_test.py and package_test.py cover these.
 NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md")
+WITHOUT_SHELL_BLOCKS = ("containers.md", "import.md", "load-balancers.md", "recovery.md",
+                        "troubleshooting.md")
 
 
 class Page:
@@ -117,7 +119,7 @@ def register(path):
 
 
 for document in [ROOT / "README.md", *sorted((ROOT / "docs" / "guide").glob("*.md"))]:
-    if document.name not in NEED_OTHER_HOSTS:
+    if document.name not in NEED_OTHER_HOSTS + WITHOUT_SHELL_BLOCKS:
         register(document)
 
 if __name__ == "__main__":
