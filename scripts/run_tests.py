@@ -314,10 +314,12 @@ def setup_suites(suites, is_long):
     groups = {suite.group for suite in suites}
     if "e2e" in groups and is_long:
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
-    if any(suite.name == "upgrade_test.py" for suite in suites):
+    if any(suite.name.startswith("upgrade_") for suite in suites):
         # If it cannot be built, the upgrade test alone fails, and says why.
-        yield Suite("build", "release 0.1.0", ["bash", "-c", "scripts/build_released.sh || true"],
-                    judge_exit(), lane=Lane.FIRST)
+        for release in ("0.1.0", "0.2.0"):
+            yield Suite("build", f"release {release}",
+                        ["bash", "-c", f"scripts/build_released.sh {release} || true"],
+                        judge_exit(), lane=Lane.FIRST)
     if "e2e" in groups:
         # The tests themselves are in networks that lead nowhere.
         yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],

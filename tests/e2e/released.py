@@ -1,10 +1,10 @@
-"""Release 0.1.0 for tests: its program, and what its fixtures in tests/fixtures/0.1.0 contain."""
+"""Earlier releases for tests: their programs, and what all fixtures in tests/fixtures contain."""
 import functools
 import subprocess
 
 from harness import ROOT, Error, Process, Resp, Serve, equal, expect
 
-FIXTURES = ROOT / "tests" / "fixtures" / "0.1.0"
+FIXTURES = ROOT / "tests" / "fixtures"
 BUILD_LIMIT_S = 900
 
 EXPIRES_AT_MS = 4102444800000  # The year 2100.
@@ -19,19 +19,21 @@ GENERATIONS = ("flushed", "logged")
 
 
 @functools.cache
-def program():
+def program(release="0.1.0"):
     """The path of the released `quorate`, which is built on first use."""
-    done = subprocess.run([ROOT / "scripts" / "build_released.sh"], capture_output=True, text=True,
-                          timeout=BUILD_LIMIT_S)
-    expect(done.returncode == 0, f"release 0.1.0 cannot be built: {done.stderr[-3000:]}")
+    done = subprocess.run([ROOT / "scripts" / "build_released.sh", release], capture_output=True,
+                          text=True, timeout=BUILD_LIMIT_S)
+    expect(done.returncode == 0, f"release {release} cannot be built: {done.stderr[-3000:]}")
     return done.stdout.strip()
 
 
 class Mixed(Serve):
     """Nodes of which each runs the released program or the current one."""
 
+    release = "0.1.0"
+
     def start_released(self, node, **changes):
-        command = [program(), *self.command(node, **changes)[1:]]
+        command = [program(self.release), *self.command(node, **changes)[1:]]
         self.processes[node] = Process(command, self.directory, f"node{node}")
         return self.processes[node]
 
@@ -39,7 +41,7 @@ class Mixed(Serve):
         return (self.data_directory(node) / "VERSION").read_text().strip()
 
 
-def fill(port, generation):
+def fill(port, generation, release="0.1.0"):
     """Writes keys of every type into every keyspace."""
     with Resp(port) as client:
         for number in (*RAFT, *LEADERLESS):
@@ -60,6 +62,8 @@ def fill(port, generation):
             client.ok("HDEL", f"{generation}:hash", "g")
             if number in RAFT:
                 _fill_raft(client, generation)
+            if number in RAFT and release == "0.1.0":
+                _commit_void_transaction(client, generation)
         client.ok("SELECT", 3)
         for value in ("one", "two"):
             client.ok("Q.REPLACE", f"{generation}:siblings", "", value)
@@ -73,7 +77,11 @@ def _fill_raft(client, generation):
     key = f"{generation}:transaction"
     for words in (["MULTI"], ["SET", key, "a"], ["APPEND", key, "b"], ["EXEC"]):
         client.ok(*words)
-    # 0.1.0 commits this transaction although it cannot decode it, and skips it.
+
+
+def _commit_void_transaction(client, generation):
+    """0.1.0 commits this transaction although it cannot decode it, and skips it."""
+    key = f"{generation}:transaction"
     for words in (["MULTI"], ["APPEND", key, "c"], ["Q.INSPECT", key]):
         client.ok(*words)
     expect("could not be understood" in str(client.command("EXEC")), "the entry was not skipped")

@@ -9,7 +9,7 @@ from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect,
                      new_directory, run, wait_until)
 
 # Made by release 0.1.0; the README beside it has the commands.
-RELEASED_BACKUP = released.FIXTURES / "siblings" / "backup"
+RELEASED_BACKUP = released.FIXTURES / "0.1.0" / "siblings" / "backup"
 YEAR_2200_MS = 7258118400000
 LWW, SIBLINGS = 1, 2
 
