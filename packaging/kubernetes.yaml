@@ -74,7 +74,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: quorate
-          image: quorate:0.2.0
+          image: quorate:0.3.0
           args: [serve]
           env:
             - name: POD

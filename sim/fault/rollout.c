@@ -10,7 +10,7 @@ uint16_t rollout_version_max(const struct host *host)
 {
     const struct world *world = host->world;
     const bool is_old = world->options.upgrades && !world->steward.rollout.is_upgraded[host->id];
-    return is_old ? CLUSTER_VERSION_1 : CLUSTER_VERSION_MAX;
+    return is_old ? (uint16_t)world->options.upgrades_from : CLUSTER_VERSION_MAX;
 }
 
 static void install(struct world *world, node_id id, bool is_upgraded)

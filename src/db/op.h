@@ -6,6 +6,7 @@
 #ifndef Q_DB_OP_H
 #define Q_DB_OP_H
 
+#include "core/cluster/version.h"
 #include "db/key_spec.h"
 
 enum command_flag {
@@ -32,6 +33,7 @@ enum command_flag {
     COMMAND_NO_SCRIPT = 1 << 16, /* Scripts cannot call it. */
     COMMAND_DANGEROUS = 1 << 17, /* In the ACL category of that name, like all of COMMAND_ADMIN. */
     COMMAND_FREES = 1 << 18,     /* A write that adds no data: accepted on a full disk. */
+    COMMAND_SINCE_0_3 = 1 << 19, /* With COMMAND_SINCE_0_2: not in 0.2.0 either; needs version 3. */
     COMMAND_IN_MULTI = 1 << 20   /* Names no keys, but can be part of a transaction or script. */
 };
 
@@ -45,7 +47,7 @@ enum op {
 };
 
 /* Every number is below it. */
-#define OP_LIMIT ((size_t)320)
+#define OP_LIMIT ((size_t)416)
 /* From this number on, the arguments of an operation are the words of a command after its name. */
 #define OP_FIRST_COMMAND 128
 
@@ -64,6 +66,16 @@ extern const struct op_info op_infos[OP_LIMIT];
 static inline bool op_writes(enum op op)
 {
     return (op_infos[op].flags & COMMAND_WRITE) != 0;
+}
+
+/* The cluster version that the operation needs. */
+static inline uint16_t op_cluster_version(enum op op)
+{
+    const unsigned flags = op_infos[op].flags;
+    if ((flags & COMMAND_SINCE_0_3) != 0) {
+        return CLUSTER_VERSION_3;
+    }
+    return (flags & COMMAND_SINCE_0_2) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
 }
 
 #endif

@@ -364,8 +364,7 @@ bool request_splits(const struct request *request)
 
 static uint16_t version_of(size_t op)
 {
-    const bool is_new = op_is_known(op) && (op_infos[op].flags & COMMAND_SINCE_0_2) != 0;
-    return is_new ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
+    return op_is_known(op) ? op_cluster_version((enum op)op) : CLUSTER_VERSION_1;
 }
 
 uint16_t request_cluster_version(const struct request *request, enum op *out_op)

@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""A data directory and a backup made by release 0.1.0 open and restore with all their data."""
+"""Each earlier release's data directory and backup open and restore with all their data."""
 import signal
 import tarfile
 
 import released
+import released_0_2
 from harness import QUORATE, Serve, case, equal, main, run, settled, wait_until
 
 
-def unpack(name, directory):
-    with tarfile.open(released.FIXTURES / f"{name}.tar.xz") as archive:
+def unpack(release, name, directory):
+    with tarfile.open(released.FIXTURES / release / f"{name}.tar.xz") as archive:
         archive.extractall(directory)
     return directory / name
 
@@ -27,7 +28,7 @@ def collection_sizes(server):
 @case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
 def data_directory():
     with released.Mixed(1) as server:
-        unpack("data", server.directory).rename(server.data_directory(1))
+        unpack("0.1.0", "data", server.directory).rename(server.data_directory(1))
         server.start_all()
         released.check(server.resp(1))
         equal(server.data_version(1), "quorate-data 1")
@@ -35,7 +36,7 @@ def data_directory():
         quorate(server, "upgrade", "finalize")
         wait_until(lambda: all(new < old for new, old in zip(collection_sizes(server), before)),
                    60, "the collections are converted")
-        equal(server.data_version(1), "quorate-data 2")
+        equal(server.data_version(1), "quorate-data 3")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):
             server.processes[1].stop(how)
@@ -48,10 +49,43 @@ def data_directory():
 def backup():
     with Serve(1, ["--shards", "2"]) as server:
         server.start_all()
-        directory = unpack("backup", server.directory)
+        directory = unpack("0.1.0", "backup", server.directory)
         quorate(server, "restore", directory, "--verify-only")
         quorate(server, "restore", directory, "--port", server.resp(1))
         released.check(server.resp(1))
+
+
+def check_0_2(server):
+    released.check(server.resp(1))
+    released_0_2.check(server.resp(1))
+
+
+@case("a data directory of 0.2.0 opens with all its data, before and after finalizing")
+def data_directory_0_2():
+    with released.Mixed(1) as server:
+        unpack("0.2.0", "data", server.directory).rename(server.data_directory(1))
+        server.start_all()
+        check_0_2(server)
+        equal(server.data_version(1), "quorate-data 2")
+        quorate(server, "upgrade", "finalize")
+        wait_until(lambda: server.data_version(1) == "quorate-data 3", 30, "it is finalized")
+        check_0_2(server)
+        for how in (signal.SIGKILL, signal.SIGTERM):
+            server.processes[1].stop(how)
+            server.start_all()
+            check_0_2(server)
+        released_0_2.check_script(server.resp(1))
+        released.check_user(server.resp(1))
+
+
+@case("a backup of 0.2.0 verifies, and restores with all its data")
+def backup_0_2():
+    with Serve(1, ["--shards", "2"]) as server:
+        server.start_all()
+        directory = unpack("0.2.0", "backup", server.directory)
+        quorate(server, "restore", directory, "--verify-only")
+        quorate(server, "restore", directory, "--port", server.resp(1))
+        check_0_2(server)
 
 
 if __name__ == "__main__":

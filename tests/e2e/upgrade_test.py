@@ -5,80 +5,25 @@
 
 The first cases build on each other. The released program comes from scripts/build_released.sh.
 """
-import json
 import os
 import shutil
 import signal
 
 import released
-from harness import (QUORATE, Process, case, contains, equal, expect, free_base_port, http_get,
-                     main, new_directory, note, resp, run, wait_until)
-from upgrade_load import LEADERLESS, Load
+from harness import (QUORATE, Process, case, contains, equal, expect, free_base_port, main,
+                     new_directory, note, run, wait_until)
+from upgrade_cluster import (NODES, SPARE, cluster, expect_refusal, expect_same_replicas, metric,
+                             quorate, replace, start_released_cluster, versions, wait_announced,
+                             wait_finalized)
+from upgrade_load import Load
 
-NODES = (1, 2, 3, 4)
-SPARE = 5
-# Replicas compare their states often, so that one which applies an entry differently is found.
-OPTIONS = ["--shards", "4", "--replication", "3", "--checksum-every-ms", "200",
-           "--wal-segment-size", "1M", "--drain-ms", "200"]
 ROUNDS = 5 if os.environ.get("QUORATE_LONG") == "1" else 1
-
-cluster = released.Mixed(len(NODES), OPTIONS, free_base_port(SPARE))
-
-
-def quorate(server, node, *words, program=QUORATE):
-    return run([program, *words, "--http", f"127.0.0.1:{server.http(node)}"])
-
-
-def versions(server, node):
-    status, _, body = http_get(server.http(node), "/v1/cluster/upgrade")
-    return json.loads(body) if status == 200 else {}
-
-
-def wait_announced(server, node, wanted):
-    """`wanted`: the version that each member supports, None for one that announces none."""
-    def announced():
-        return sorted((one["address"], one["supported_version"])
-                      for one in versions(server, node).get("nodes", []))
-    rows = sorted((f"127.0.0.1:{server.peer(place)}", version)
-                  for place, version in enumerate(wanted, 1))
-    wait_until(lambda: announced() == rows, 30, f"node {node} sees {wanted}")
-
-
-def wait_finalized(server, nodes):
-    for node in nodes:
-        wait_until(lambda: versions(server, node).get("finalized"), 30, f"node {node} finalized")
-        equal(server.data_version(node), "quorate-data 2")
-
-
-def metric(node, name):
-    page = http_get(cluster.http(node), "/metrics")[2].decode()
-    return float(next(line for line in page.splitlines() if line.startswith(f"{name} ")).split()[1])
-
-
-def expect_same_replicas(node):
-    for name in ("quorate_fences_total", "quorate_copy_repairs_total", "quorate_copy_differing"):
-        equal(metric(node, name), 0, f"{name} of node {node}")
-
-
-def replace(load, node, start, how=signal.SIGTERM):
-    expect_same_replicas(node)
-    cluster.processes[node].stop(how)
-    start(node)
-    cluster.wait_ready([node])
-    load.wait_served()
-
-
-def expect_refusal(node, missing):
-    code, _, errors = quorate(cluster, node, "upgrade", "finalize")
-    equal(code, 1, errors)
-    named = [other for other in NODES if f"127.0.0.1:{cluster.peer(other)}" in errors]
-    equal(named, missing, errors)
 
 
 def upgrade_and_roll_back(load):
     for node in (1, 2):
         replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [2, 2, None, None])
+    wait_announced(cluster, 1, [3, 3, None, None])
     expect_refusal(1, [3, 4])
     contains(quorate(cluster, 1, "status")[1], "not finalized")
     contains(quorate(cluster, 1, "keyspace", "alter", "default", "--order", "full")[2],
@@ -87,7 +32,7 @@ def upgrade_and_roll_back(load):
     equal(metric(1, "quorate_cluster_version"), 1)
     for node in (3, 4):
         replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [2, 2, 2, 2])
+    wait_announced(cluster, 1, [3, 3, 3, 3])
     load.check(3)
 
     # After a kill, the released program replays the log that the current one wrote.
@@ -102,32 +47,24 @@ def upgrade_and_roll_back(load):
 
 @case("under load: a rolling upgrade, a rollback, the upgrade again, and finalizing lose nothing")
 def rolling_upgrade():
-    for node in NODES:
-        cluster.start_released(node)
-    cluster.wait_ready()
-    code, _, errors = quorate(cluster, 1, "keyspace", "create", "carts", "--engine", "leaderless",
-                              "--rf", 3, "--shards", 4, "--level", "quorum", "--number", LEADERLESS,
-                              program=released.program())
-    equal(code, 0, errors)
-    for node in NODES:
-        wait_until(lambda: resp(cluster.resp(node), "SELECT", LEADERLESS) == "OK", 30, "a keyspace")
+    start_released_cluster()
     with Load(cluster) as load:
         load.wait_served()
         for _ in range(ROUNDS):
             upgrade_and_roll_back(load)
         for node in NODES:
             replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [2, 2, 2, 2])
+        wait_announced(cluster, 2, [3, 3, 3, 3])
         code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
         equal(code, 0, errors)
-        contains(output, "finalized at version 2")
+        contains(output, "finalized at version 3")
         wait_finalized(cluster, NODES)
         load.wait_served()
         replace(load, 1, cluster.start, signal.SIGKILL)
     for node in NODES:
         load.check(node)
         expect_same_replicas(node)
-        equal(metric(node, "quorate_cluster_version"), 2)
+        equal(metric(node, "quorate_cluster_version"), 3)
     equal(quorate(cluster, 3, "upgrade", "finalize")[0], 0, "finalizing again")
     note("acknowledged rounds of writes: " + ", ".join(
         f"{len(writer.acknowledged)} of {writer.attempted}" for writer in load.writers))
@@ -137,7 +74,7 @@ def rolling_upgrade():
 def old_joiner():
     flags = {"cluster": None, "join": f"127.0.0.1:{cluster.peer(1)}"}
     process = cluster.start_released(SPARE, **flags)
-    wait_until(lambda: "finalized at version 2" in process.stderr(), 30, "the reason is logged")
+    wait_until(lambda: "finalized at version 3" in process.stderr(), 30, "the reason is logged")
     equal(len(cluster.status(1)["nodes"]), len(NODES))
     process.stop()
     cluster.start(SPARE, **flags)
@@ -149,7 +86,7 @@ def old_program_on_finalized_directory():
     cluster.processes[2].stop()
     process = cluster.start_released(2)
     expect(process.wait() != 0)
-    contains(process.stderr(), "has format version 'quorate-data 2'")
+    contains(process.stderr(), "has format version 'quorate-data 3'")
     for process in cluster.processes.values():
         process.kill()
 
@@ -161,13 +98,13 @@ def mixed_founders():
         server.start(2)
         server.start_released(3)
         server.wait_ready()
-        wait_announced(server, 1, [2, 2, None])
+        wait_announced(server, 1, [3, 3, None])
         equal(versions(server, 1)["cluster_version"], 1)
 
         server.processes[3].stop()
         copy = shutil.copytree(server.data_directory(3), server.directory / "copy")
         server.start(3)
-        wait_announced(server, 1, [2, 2, 2])
+        wait_announced(server, 1, [3, 3, 3])
         equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
         wait_finalized(server, [1, 2, 3])
 
@@ -189,7 +126,7 @@ def new_clusters():
         server.start_all()
         wait_finalized(server, [1])
         wait_until(lambda: [one["supported_version"] for one in versions(server, 1)["nodes"]]
-                   == [2, 2], 30, "the second cell has joined")
+                   == [3, 3], 30, "the second cell has joined")
     with released.Mixed(3, ["--shards", "1"]) as server:
         server.start_all()
         wait_finalized(server, [1, 2, 3])
@@ -228,7 +165,7 @@ def profiles():
             for process in processes:
                 expect(process.is_running(), process.stderr)
             found = [(path.parent / "VERSION").read_text() for path in directory.rglob("identity")]
-            return found == ["quorate-data 2\n"] * len(nodes)
+            return found == ["quorate-data 3\n"] * len(nodes)
         wait_until(is_finalized, 30, f"{profile} is finalized")
         for process in processes:
             process.kill()

@@ -21,15 +21,18 @@ static void add_nodes(struct cluster_map *map, const struct cluster_genesis *gen
     }
 }
 
-/* The newest version that all founders support. */
+/* The founders' version if they all have the same, else version 1 (core/cluster/version.h). A
+ * vacant seat has no founder. */
 static uint16_t founding_version(const struct cluster_genesis *genesis)
 {
-    uint16_t version = CLUSTER_VERSION_MAX;
+    uint16_t version = 0;
     for (size_t i = 0; i < genesis->list.count; i++) {
-        const uint16_t supported = cluster_nonce_version(genesis->nonces[i]);
-        version = supported < version ? supported : version;
+        if (genesis->nonces[i] != cluster_vacant_nonce((node_id)(i + 1))) {
+            const uint16_t tagged = cluster_nonce_version(genesis->nonces[i]);
+            version = version == 0 || version == tagged ? tagged : CLUSTER_VERSION_1;
+        }
     }
-    return version;
+    return version != 0 ? version : CLUSTER_VERSION_2;
 }
 
 static void add_root(struct cluster_map *map)

@@ -3,9 +3,10 @@
  * The cluster map holds the version at which the cluster is finalized. It only grows, and only when
  * every member supports the new one (docs/decisions/0039-cluster-versions.md).
  *
- * A new cluster starts at the newest version that all its founders support. They agree on nothing
- * but each other's nonces, so a nonce carries a tag for the version of the program that drew it.
- * Release 0.1.0 treats a nonce as opaque and draws it at random, which reads as version 1.
+ * A new cluster starts at its founders' version if they all run one release, and else at version 1.
+ * They agree on nothing but each other's nonces, so a nonce carries a tag for the version of the
+ * program that drew it. Every release reads a tag that it does not know as version 1, so all
+ * founders compute the same version. Release 0.1.0 draws its nonces at random, without a tag.
  *
  * Pure.
  */
@@ -16,8 +17,9 @@
 
 #define CLUSTER_VERSION_1 ((uint16_t)1) /* Release 0.1.0. */
 #define CLUSTER_VERSION_2 ((uint16_t)2) /* Release 0.2.0. */
+#define CLUSTER_VERSION_3 ((uint16_t)3) /* Release 0.3.0. */
 /* The newest version that this program supports. */
-#define CLUSTER_VERSION_MAX CLUSTER_VERSION_2
+#define CLUSTER_VERSION_MAX CLUSTER_VERSION_3
 
 /* A nonce made from `random` and tagged with `version`, in 1..CLUSTER_VERSION_MAX. Never 0. */
 uint64_t cluster_nonce_new(uint64_t random, uint16_t version);

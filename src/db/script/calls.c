@@ -54,6 +54,14 @@ static bool is_callable(struct calls *calls, const struct command *command, size
         (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0 || always_blocks)) {
         return refuse(calls, "This Redis command is not allowed from script");
     }
+    /* Scripts themselves need version 2. */
+    const uint16_t version = op_cluster_version(command->op);
+    if (version > CLUSTER_VERSION_2 && version > calls->evaluation->host->cluster_version) {
+        reply_error(&calls->reply, "ERR",
+                    "%s needs cluster version %u: run `quorate upgrade finalize` first",
+                    op_infos[command->op].name, (unsigned)version);
+        return false;
+    }
     return true;
 }
 

@@ -31,7 +31,8 @@ struct evaluation_host {
     bool (*has_watch_failed)(void *context, const struct request *exec);
     void (*log)(void *context, int level, struct bytes text);
     void *context;
-    raft_term term; /* Of the entry that a write becomes. */
+    raft_term term;           /* Of the entry that a write becomes. */
+    uint16_t cluster_version; /* A script cannot call commands that need a later one. */
     uint64_t value_size_max;
     const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
 };

@@ -8,6 +8,7 @@
 #include "db/script/registry.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
+#include "node/peer/upgrade.h"
 #include "node/replica/groups.h"
 #include "node/replica/speculation.h"
 #include "node/request/private.h"
@@ -205,6 +206,7 @@ static struct evaluation_host host_of(struct asking *asking)
                                    .log = log_line,
                                    .context = asking,
                                    .term = asking->replica->raft.hard.term,
+                                   .cluster_version = node_cluster_version(asking->replica->node),
                                    .value_size_max = node->options.value_size_max};
     if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
         keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);

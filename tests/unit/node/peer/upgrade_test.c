@@ -114,6 +114,31 @@ TEST(one_old_founder_keeps_messages_and_directories_at_version_1)
     world_close(&world);
 }
 
+TEST(founders_of_versions_2_and_3_start_at_version_1_which_both_compute)
+{
+    open_with(3, 3, 2);
+    for (node_id id = 1; id <= 3; id++) {
+        EXPECT(takes_writes(id) && node_cluster_version(node_at(id)) == CLUSTER_VERSION_1);
+    }
+    world_close(&world);
+}
+
+TEST(a_cluster_of_version_2_is_finalized_at_3_once_every_member_supports_it)
+{
+    open_with(2, 2, 2);
+    restart_with(1, 3);
+    restart_with(2, 3);
+    EXPECT(is_refused("node 3", "node 2") && takes_writes(3) && directory_version(1) == 2);
+    restart_with(3, 3);
+    const struct cluster_command command = finalize_command();
+    EXPECT(root_change(&world, 1, &command) == Q_OK);
+    world_run_for(&world, 1000);
+    for (node_id id = 1; id <= 3; id++) {
+        EXPECT(node_has_version(node_at(id), CLUSTER_VERSION_3) && directory_version(id) == 3);
+    }
+    world_close(&world);
+}
+
 TEST(a_rollback_or_silence_withdraws_an_announcement)
 {
     open_with(2, 1, 1);
@@ -178,7 +203,7 @@ TEST(a_node_rolled_back_during_finalizing_is_refused_until_it_is_upgraded_again)
 
 TEST(a_cluster_finalized_at_an_unsupported_version_stops_the_node)
 {
-    open_with(2, 2, 2);
+    open_with(CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX);
     uint8_t body[PEER_HEADER_SIZE];
     struct writer w = writer_of(body, sizeof body);
     peer_header_write(&w,
@@ -224,6 +249,7 @@ TEST(a_nonce_tells_the_version_that_it_was_made_for)
     for (int i = 0; i < 1000; i++) {
         const uint64_t tagged = cluster_nonce_new(prng_next(&prng), CLUSTER_VERSION_2);
         EXPECT(cluster_nonce_version(tagged) == CLUSTER_VERSION_2);
+        EXPECT(cluster_nonce_version(cluster_nonce_new(tagged, CLUSTER_VERSION_3)) == 3);
         EXPECT(cluster_nonce_version(cluster_nonce_new(tagged, CLUSTER_VERSION_1)) == 1);
     }
     EXPECT(cluster_nonce_new(0, CLUSTER_VERSION_1) != 0);
@@ -231,6 +257,8 @@ TEST(a_nonce_tells_the_version_that_it_was_made_for)
 
 TEST_MAIN(CASE(a_cluster_of_new_nodes_starts_finalized_and_announces_nothing),
           CASE(one_old_founder_keeps_messages_and_directories_at_version_1),
+          CASE(founders_of_versions_2_and_3_start_at_version_1_which_both_compute),
+          CASE(a_cluster_of_version_2_is_finalized_at_3_once_every_member_supports_it),
           CASE(a_rollback_or_silence_withdraws_an_announcement),
           CASE(a_member_that_changed_since_the_check_makes_finalizing_stale),
           CASE(a_node_that_missed_the_finalization_catches_up),

@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+# takes: 15 s
+# time limit: 1200 s
+"""A rolling upgrade from release 0.2.0 under load, its rollback, and finalizing.
+
+The cases build on each other. The released program comes from scripts/build_released.sh.
+"""
+import signal
+
+import released
+import released_0_2
+from harness import case, contains, equal, expect, main
+from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, metric, quorate,
+                             replace, start_released_cluster, versions, wait_announced,
+                             wait_finalized)
+from upgrade_load import Load
+
+cluster.release = "0.2.0"
+
+
+@case("under load: upgrading from 0.2.0, a rollback, upgrading again and finalizing lose nothing")
+def rolling_upgrade():
+    start_released_cluster()
+    released_0_2.fill(cluster.resp(1), "flushed")
+    with Load(cluster) as load:
+        load.wait_served()
+        for node in (1, 2):
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 1, [3, 3, 2, 2])
+        expect_refusal(1, [3, 4])
+        released_0_2.fill(cluster.resp(1), "logged")
+        # After a kill, the released program replays the log that the current one wrote.
+        replace(load, 1, cluster.start_released, signal.SIGKILL)
+        equal(cluster.data_version(1), "quorate-data 2")
+        load.check(1)
+        released_0_2.check(cluster.resp(1))
+        for node in (1, 3, 4):
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 2, [3, 3, 3, 3])
+        code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
+        equal(code, 0, errors)
+        contains(output, "finalized at version 3")
+        wait_finalized(cluster, NODES)
+        load.wait_served()
+    for node in NODES:
+        load.check(node)
+        expect_same_replicas(node)
+        equal(metric(node, "quorate_cluster_version"), 3)
+    released_0_2.check(cluster.resp(3))
+
+
+@case("0.2.0 refuses to open a directory of version 3")
+def old_program_on_finalized_directory():
+    cluster.processes[2].stop()
+    process = cluster.start_released(2)
+    expect(process.wait() != 0)
+    contains(process.stderr(), "has format version 'quorate-data 3'")
+    for process in cluster.processes.values():
+        process.kill()
+
+
+@case("founders of 0.2.0 and of this release form one cluster, which can be finalized")
+def mixed_founders():
+    with released.Mixed(3, ["--shards", "1"]) as server:
+        server.release = cluster.release
+        server.start(1)
+        server.start(2)
+        server.start_released(3)
+        server.wait_ready()
+        equal([versions(server, node)["cluster_version"] for node in (1, 2, 3)], [1, 1, 1])
+        server.processes[3].stop()
+        server.start(3)
+        wait_announced(server, 1, [3, 3, 3])
+        equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
+        wait_finalized(server, [1, 2, 3])
+
+
+if __name__ == "__main__":
+    main()
