@@ -1,7 +1,7 @@
 # Three durable nodes: any one of them may fail. docs/guide/containers.md says more.
 #
 #   docker compose -f packaging/compose.yaml up --detach --wait
-#   redis-cli -p 7480 set greeting hello
+#   redis-cli -p 7483 set greeting hello
 #
 # Whoever reaches the network of these containers can read and change everything (SECURITY.md); of
 # this machine only loopback is opened.
@@ -21,32 +21,42 @@ x-environment: &environment
   QUORATE_HTTP: 0.0.0.0:7481
   QUORATE_INSECURE: "true"
 
-# Clients in other containers find node1:7480 and so on. Those on this machine come in by a listener
-# of their own, so that a cluster-aware one is told addresses that it can reach.
+# Applications in other containers use node1:7483 and so on, and Redis Cluster clients node1:7480.
+# Those on this machine come in by listeners of their own, so that they are told addresses that they
+# can reach.
 services:
   node1:
     <<: *node
     environment:
       <<: *environment
       QUORATE_ADVERTISE: node1:7482
-      QUORATE_LISTENER: name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7480
-    ports: ["127.0.0.1:7480:7479", "127.0.0.1:7481:7481"]
+      QUORATE_LISTENER: >-
+        name=standalone,listen=0.0.0.0:7483,mode=standalone
+        name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7480
+        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7483,mode=standalone
+    ports: ["127.0.0.1:7480:7479", "127.0.0.1:7481:7481", "127.0.0.1:7483:7478"]
     volumes: ["node1:/var/lib/quorate"]
   node2:
     <<: *node
     environment:
       <<: *environment
       QUORATE_ADVERTISE: node2:7482
-      QUORATE_LISTENER: name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7490
-    ports: ["127.0.0.1:7490:7479", "127.0.0.1:7491:7481"]
+      QUORATE_LISTENER: >-
+        name=standalone,listen=0.0.0.0:7483,mode=standalone
+        name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7490
+        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7493,mode=standalone
+    ports: ["127.0.0.1:7490:7479", "127.0.0.1:7491:7481", "127.0.0.1:7493:7478"]
     volumes: ["node2:/var/lib/quorate"]
   node3:
     <<: *node
     environment:
       <<: *environment
       QUORATE_ADVERTISE: node3:7482
-      QUORATE_LISTENER: name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7500
-    ports: ["127.0.0.1:7500:7479", "127.0.0.1:7501:7481"]
+      QUORATE_LISTENER: >-
+        name=standalone,listen=0.0.0.0:7483,mode=standalone
+        name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7500
+        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7503,mode=standalone
+    ports: ["127.0.0.1:7500:7479", "127.0.0.1:7501:7481", "127.0.0.1:7503:7478"]
     volumes: ["node3:/var/lib/quorate"]
 
 volumes:

@@ -15,6 +15,7 @@ spec:
     - {name: redis, port: 7480}
     - {name: https, port: 7481}
     - {name: peer, port: 7482}
+    - {name: standalone, port: 7483}
 ---
 # For clients: the nodes that are ready.
 apiVersion: v1
@@ -27,6 +28,7 @@ spec:
   ports:
     - {name: redis, port: 7480}
     - {name: https, port: 7481}
+    - {name: standalone, port: 7483}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -86,6 +88,7 @@ spec:
               value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)
             - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
             - {name: QUORATE_LISTEN, value: "0.0.0.0:7480"}
+            - {name: QUORATE_LISTENER, value: "name=standalone,listen=0.0.0.0:7483,mode=standalone"}
             - {name: QUORATE_HTTP, value: "0.0.0.0:7481"}
             - {name: QUORATE_PEER, value: "0.0.0.0:7482"}
             - {name: QUORATE_TLS_CA, value: /etc/quorate/tls/ca.crt}
@@ -97,6 +100,7 @@ spec:
             - {name: redis, containerPort: 7480}
             - {name: https, containerPort: 7481}
             - {name: peer, containerPort: 7482}
+            - {name: standalone, containerPort: 7483}
           # Liveness must not depend on a majority: restarts would not bring one back.
           startupProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}

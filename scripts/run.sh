@@ -8,12 +8,12 @@ cd "$(dirname "$0")/.."
 nodes=$1
 port=$2
 cat <<HINT
-Quorate: $nodes nodes on 127.0.0.1. Node i serves Redis clients on port $port + 10 (i - 1), HTTP on
-the port after it, and its peers on the one after that. Once "ready" is printed, open the
-console at http://127.0.0.1:$((port + 1))/ or try elsewhere:
+Quorate: $nodes nodes on 127.0.0.1. Node i serves applications, as one Redis server, on port
+$((port + 3)) + 10 (i - 1). The three ports below are for Redis Cluster clients, HTTP and peers.
+Once "ready" is printed, open the console at http://127.0.0.1:$((port + 1))/ or try elsewhere:
 
-  redis-cli -p $port set greeting hello
-  redis-cli -p $((port + 10 * (nodes - 1))) get greeting
+  redis-cli -p $((port + 3)) set greeting hello
+  redis-cli -p $((port + 3 + 10 * (nodes - 1))) get greeting
   curl http://127.0.0.1:$((port + 1))/status
   build/release/quorate status --http 127.0.0.1:$((port + 1))
 

@@ -6,7 +6,7 @@
 // NODES lists the nodes. With only one, the client connects to it as to any Redis server.
 const { Queue, Worker } = require('bullmq');
 
-const nodes = (process.env.NODES || '127.0.0.1:7480,127.0.0.1:7490,127.0.0.1:7500')
+const nodes = (process.env.NODES || '127.0.0.1:7483,127.0.0.1:7493,127.0.0.1:7503')
   .split(',')
   .map((node) => ({ host: node.split(':')[0], port: Number(node.split(':')[1]) }));
 const connection = nodes.length > 1 ? { sentinels: nodes, name: 'mymaster' } : nodes[0];

@@ -10,7 +10,7 @@ import sys
 
 from celery import Celery  # type: ignore[import]
 
-NODES = os.environ.get("NODES", "127.0.0.1:7480,127.0.0.1:7490,127.0.0.1:7500").split(",")
+NODES = os.environ.get("NODES", "127.0.0.1:7483,127.0.0.1:7493,127.0.0.1:7503").split(",")
 SCHEME = "sentinel" if len(NODES) > 1 else "redis"
 
 app = Celery("example", broker=";".join(f"{SCHEME}://{node}/0" for node in NODES))

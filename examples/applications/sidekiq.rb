@@ -6,7 +6,7 @@
 # NODES lists the nodes. With only one, the client connects to it as to any Redis server.
 require "sidekiq"
 
-nodes = ENV.fetch("NODES", "127.0.0.1:7480,127.0.0.1:7490,127.0.0.1:7500").split(",").map do |node|
+nodes = ENV.fetch("NODES", "127.0.0.1:7483,127.0.0.1:7493,127.0.0.1:7503").split(",").map do |node|
   host, port = node.split(":")
   { host: host, port: port.to_i }
 end

@@ -99,7 +99,7 @@ class Load:
     def connect(self, host, user="shop", keyspace=1):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(self.files / "trusted.crt")
-        connection = Resp(7480, host=self.network.addresses[host])
+        connection = Resp(7483, host=self.network.addresses[host])
         connection.file.close()
         connection.socket = context.wrap_socket(connection.socket, server_hostname=host)
         connection.file = connection.socket.makefile("rb")

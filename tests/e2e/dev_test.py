@@ -3,6 +3,7 @@
 import os
 import pathlib
 import signal
+import socket
 import time
 
 from harness import (QUORATE, Dev, Process, case, contains, equal, expect, free_base_port, main,
@@ -34,6 +35,25 @@ def ready_line():
             equal(pathlib.Path(f"/proc/{dev.pid_of(node)}/comm").read_text().strip(), "quorate")
         equal(resp(dev.resp(1), "SET", "a", "1"), "OK")
         equal(resp(dev.resp(3), "GET", "a"), b"1")
+
+
+@case("each node has a stand-alone port, and its first port still announces a cluster")
+def standalone_ports():
+    with Dev(2) as dev:
+        for node in dev.all_nodes():
+            contains(dev.process.stdout(), f"redis://127.0.0.1:{dev.standalone(node)}")
+            contains(resp(dev.standalone(node), "INFO", "server"), "redis_mode:standalone")
+            contains(resp(dev.resp(node), "INFO", "server"), "redis_mode:cluster")
+        equal(resp(dev.standalone(1), "SET", "a", "1"), "OK")
+        equal(resp(dev.standalone(2), "GET", "a"), b"1")
+
+
+@case("a cluster whose stand-alone port is taken says so, and runs without")
+def standalone_port_taken():
+    dev = Dev(1)
+    with socket.create_server(("127.0.0.1", dev.standalone(1))), dev:
+        contains(dev.process.stderr(), f"no stand-alone ports, because port {dev.standalone(1)}")
+        equal(resp(dev.resp(1), "SET", "a", "1"), "OK")
 
 
 @case("a killed node is started again under a new pid and has its data")

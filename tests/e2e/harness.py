@@ -277,14 +277,14 @@ def is_free(port, host="127.0.0.1"):
 
 
 def free_base_port(nodes=3):
-    """A port P such that P + 10 i + {0, 1, 2} are free, and the ports 10,000 above them, which
+    """A port P such that P + 10 i + {0, ..., 4} are free, and the ports 10,000 above them, which
     profiles use between nodes. All are below the ephemeral range: a client's socket there, also a
     closed one, makes a bind fail."""
     for _ in range(200):
         # Not from the seed: tests that run at the same time would pick the same ports.
         base = random.SystemRandom().randrange(11000, 21000, 10)
         if all(is_free(base + 10 * node + k + above)
-               for node in range(nodes) for k in range(3) for above in (0, 10000)):
+               for node in range(nodes) for k in range(5) for above in (0, 10000)):
             return base
     raise AssertionError("no free ports")
 
@@ -466,6 +466,9 @@ class Ports:
 
     def peer(self, node):
         return self.resp(node) + 2
+
+    def standalone(self, node):
+        return self.resp(node) + 3
 
     def all_nodes(self):
         return range(1, self.nodes + 1)

@@ -10,15 +10,11 @@ NODES = 4
 cluster = Serve(NODES, options=[DEFAULT_SHARDS])
 
 
-def standalone_port(node):
-    return cluster.resp(node) + 3
-
-
 def started():
     if not cluster.processes:
         for node in cluster.all_nodes():
-            cluster.start(node, listener=f"name=plain,listen=127.0.0.1:{standalone_port(node)},"
-                                         "mode=standalone")
+            cluster.start(node, listener="name=plain,mode=standalone,"
+                                         f"listen=127.0.0.1:{cluster.standalone(node)}")
         cluster.wait_ready()
     return cluster
 
@@ -87,7 +83,7 @@ def take_number():
 @case("a stand-alone listener says so and has no cluster commands")
 def standalone():
     started()
-    with Resp(standalone_port(2)) as client:
+    with Resp(cluster.standalone(2)) as client:
         contains(client.command("INFO").decode(), "redis_mode:standalone")
         contains(client.command("INFO", "cluster").decode(), "cluster_enabled:0")
         contains(str(client.command("CLUSTER", "SLOTS")), "cluster support disabled")

@@ -42,7 +42,7 @@ static const struct option_spec specs[] = {
      PROCESS_CELLS_MAX, NULL},
     {"dir", OPTION_PATH, false, "./quorate-dev", "where data, logs and pid files go", 0, 0, NULL},
     {"base-port", OPTION_NUMBER, false, "7480",
-     "node i: RESP at base + 10 (i - 1), HTTP one up, peers two up", 1,
+     "node i: RESP at base + 10 (i - 1), HTTP one up, peers two up, stand-alone RESP three up", 1,
      65535 - DEV_PORTS_PER_NODE *NODES_MAX, NULL},
     {"profile", OPTION_CHOICE, false, "",
      "run the servers of an older system instead; ring: the four of " RING_NODES_FILE, 0, 0,
@@ -194,6 +194,42 @@ static bool check_ports(const struct dev *dev)
     return true;
 }
 
+/* A flag for the stand-alone listener would override listeners from the environment or a file, and
+ * conflict with one of the same name. */
+static bool has_own_listeners(const struct dev_launch *launch)
+{
+    bool has_own = getenv("QUORATE_LISTENER") != NULL || getenv("QUORATE_CONFIG") != NULL;
+    for (size_t i = 0; i < launch->flag_count; i++) {
+        has_own |= strncmp(launch->flags[i], "--config", strlen("--config")) == 0 ||
+                   strstr(launch->flags[i], "name=standalone") != NULL;
+    }
+    return has_own;
+}
+
+/* The cluster runs without stand-alone ports if it cannot have them, as earlier releases did. */
+static bool can_open_standalone(const struct dev *dev)
+{
+    if (dev->launch.profile != NULL) {
+        return false;
+    }
+    if (has_own_listeners(&dev->launch)) {
+        (void)fprintf(stderr, "quorate dev: no stand-alone ports are added to the listeners of "
+                              "your configuration\n");
+        return false;
+    }
+    for (size_t i = 0; i < dev->count; i++) {
+        const uint16_t port = (uint16_t)(dev->children[i].port + DEV_STANDALONE_OFFSET);
+        if (!port_is_free(port)) {
+            (void)fprintf(stderr,
+                          "quorate dev: there will be no stand-alone ports, because port %u is in "
+                          "use; --base-port chooses other ports\n",
+                          port);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* What is in the place of --nodes and --base-port. */
 static bool read_profile(struct dev *dev, const struct options *options)
 {
@@ -259,7 +295,11 @@ static bool plan(struct dev *dev, const struct options *options)
                                       .profile = dev->launch.profile,
                                       .flags = options->rest,
                                       .flag_count = options->rest_count};
-    return check_ports(dev);
+    if (!check_ports(dev)) {
+        return false;
+    }
+    dev->launch.has_standalone = can_open_standalone(dev);
+    return true;
 }
 
 /* After plan. */
@@ -348,9 +388,24 @@ static bool look_after_children(struct dev *dev)
     return true;
 }
 
+static void announce_standalone(const struct dev *dev)
+{
+    (void)printf("for applications, as one Redis server:");
+    for (size_t i = 0; i < dev->count; i++) {
+        if (!dev->children[i].has_left) {
+            (void)printf(" %s://127.0.0.1:%u", dev->launch.certs != NULL ? "rediss" : "redis",
+                         dev->children[i].port + DEV_STANDALONE_OFFSET);
+        }
+    }
+    (void)printf("\n");
+}
+
 static void announce(struct dev *dev)
 {
     (void)printf("ready\n");
+    if (dev->launch.has_standalone) {
+        announce_standalone(dev);
+    }
     for (size_t i = 0; i < dev->count; i++) {
         const unsigned port = dev->children[i].port;
         if (dev->children[i].has_left) {

@@ -176,6 +176,13 @@ bool dev_child_start(struct dev_child *child,
     for (size_t i = 0; i < own_count; i++) {
         words[count++] = own[i];
     }
+    char standalone[96];
+    if (launch->has_standalone) {
+        (void)snprintf(standalone, sizeof standalone,
+                       "--listener=name=standalone,listen=127.0.0.1:%u,mode=standalone",
+                       child->port + DEV_STANDALONE_OFFSET);
+        words[count++] = standalone;
+    }
     char cells[32];
     if (launch->cell_count > 1) {
         (void)snprintf(cells, sizeof cells, "--cells=%zu", launch->cell_count);

@@ -10,6 +10,8 @@
 #include <sys/types.h>
 
 #define DEV_PORTS_PER_NODE 10 /* Node i: RESP at base + 10 (i - 1), HTTP one up, peers two up. */
+/* From a node's RESP port to its stand-alone port. */
+#define DEV_STANDALONE_OFFSET 3U
 
 /* What the lab has done to it. */
 enum dev_fault { DEV_FAULT_NONE, DEV_FAULT_PAUSED, DEV_FAULT_KILLED, DEV_FAULT_RESTARTING };
@@ -39,6 +41,7 @@ struct dev_launch {
     size_t flag_count;
     size_t memory_split; /* Nodes that share the memory budget; 0 = `flags` say it. */
     size_t cell_count;
+    bool has_standalone; /* Each node opens a stand-alone port. */
 };
 
 /* Makes the child's directories. False: `error` says why not. */
