@@ -14,7 +14,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 pure='memcpy|memmove|memset|memcmp|memchr|bcmp|strlen|__mem(cpy|move|set)_chk'
-pure+='|check_failed|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__udivti3|__popcountdi2'
+pure+='|lzf_decompress|check_failed|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__udivti3|__popcountdi2'
 llhttp='abort|fprintf|__fprintf_chk|stderr'
 # Variables that may be written: reachability marks, and which planted bug is on.
 variables='mark_table|plant_active'

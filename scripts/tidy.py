@@ -58,6 +58,7 @@ LIBRARIES = {
     r"uv\.h": r"src/(net|server)/",
     r"rocksdb/.*": r"src/store/rocks\w*\.[ch]$",
     r"llhttp\.h": r"src/wire/http\w*\.[ch]$",
+    r"lzf\.h": r"(src/wire/rdb/read\.c$|tests/)",
     r"jansson\.h": r"(src/(front|cli|server)|tests)/",
     r"ini\.h": r"src/(server|cli)/",
     r"editline/.*": r"src/cli/shell/shell_line\.c$",

@@ -1,0 +1,86 @@
+/* Reads values in every encoding that Redis 5 to 8 and Valkey 7 to 9 write, except those of modules
+ * and Redis's arrays.
+ *
+ * The reader pulls its input and pushes one item at a time, so it holds no more than a few strings
+ * of a value, in memory that the caller lends. It checks the structure. Duplicates, order, the text
+ * of scores and references between the parts of a stream are for the visitor to check.
+ *
+ * RESTORE runs this code on log entries: accepting more input changes what old entries do, and so
+ * needs a new cluster version.
+ */
+#ifndef Q_WIRE_RDB_READ_H
+#define Q_WIRE_RDB_READ_H
+
+#include "wire/rdb/rdb.h"
+
+enum rdb_kind { RDB_UNSUPPORTED, RDB_STRING, RDB_LIST, RDB_SET, RDB_ZSET, RDB_HASH, RDB_STREAM };
+
+/* A stream is its entries, its state, and its groups. A group is followed by its pending entries
+ * and its consumers, and a consumer by the ids of the pending entries that it owns. */
+enum rdb_item_kind {
+    RDB_ITEM_ELEMENT, /* A string, an element of a list, or a member of a set. */
+    RDB_ITEM_MEMBER,  /* Of a sorted set. */
+    RDB_ITEM_FIELD,
+    RDB_ITEM_ENTRY,
+    RDB_ITEM_STATE,
+    RDB_ITEM_GROUP,
+    RDB_ITEM_PENDING,
+    RDB_ITEM_CONSUMER,
+    RDB_ITEM_OWNED
+};
+
+struct rdb_member {
+    struct bytes name;
+    struct bytes score_text; /* Empty: `score` has it. */
+    double score;
+};
+
+/* Its bytes are borrowed until the visitor returns. */
+struct rdb_item {
+    enum rdb_item_kind kind;
+    union {
+        struct bytes element;
+        struct rdb_member member;
+        struct rdb_field field;
+        struct rdb_entry entry;
+        struct rdb_stream_state state;
+        struct rdb_group group;
+        struct rdb_pending pending;
+        struct rdb_consumer consumer;
+        struct rdb_id owned;
+    };
+};
+
+enum rdb_room { RDB_ROOM_FIRST, RDB_ROOM_SECOND, RDB_ROOM_COMPRESSED, RDB_ROOM_COUNT };
+
+/* Errors are sticky: after the first one, reads return zeros and nothing is visited. */
+struct rdb_reader {
+    /* Fills `out` with the next `size` bytes. Q_OK, or an error such as Q_EPROTO at the end. */
+    int (*read)(void *context, uint8_t *out, size_t size);
+    /* Lends `size` bytes, at least 1, until the next call for the same room. The input chooses the
+     * size, so the caller must limit it: NULL fails the reader with Q_ETOOBIG. */
+    uint8_t *(*room)(void *context, enum rdb_room room, size_t size);
+    /* Q_OK, or an error that fails the reader. */
+    int (*visit)(void *context, const struct rdb_item *item);
+    void *context;
+    uint32_t version; /* Of the file or payload. */
+    int err;          /* Q_EPROTO: the input is malformed. */
+};
+
+enum rdb_kind rdb_kind_of(uint8_t type, uint32_t version);
+/* Visits the value that follows its type (and, in a file, its key). Returns reader->err. */
+int rdb_read_value(struct rdb_reader *reader, uint8_t type);
+
+/* A little-endian integer of up to 8 bytes. */
+uint64_t rdb_read_uint(struct rdb_reader *reader, size_t width);
+uint64_t rdb_read_length(struct rdb_reader *reader);
+/* Into RDB_ROOM_FIRST or RDB_ROOM_SECOND. */
+struct bytes rdb_read_string(struct rdb_reader *reader, enum rdb_room room);
+
+/* Takes a DUMP payload apart; *out_value borrows from it. False: its checksum is wrong. */
+bool rdb_open_payload(struct bytes payload,
+                      uint8_t *out_type,
+                      uint32_t *out_version,
+                      struct bytes *out_value);
+
+#endif

@@ -1,0 +1,108 @@
+#include "harness/rdb_text.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+
+#include <inttypes.h>
+
+#define ROOM_MAX ((size_t)1024 * 1024)
+#define TEXT_MAX (16 * ROOM_MAX)
+
+struct printing {
+    struct reader input;
+    uint8_t *rooms[RDB_ROOM_COUNT];
+    struct buf *out;
+};
+
+static void print_word(struct buf *out, struct bytes word)
+{
+    buf_append(out, word);
+    buf_append_text(out, " ");
+}
+
+static void print_id(struct buf *out, const char *label, struct rdb_id id)
+{
+    buf_append_format(out, "%s %" PRIu64 "-%" PRIu64 " ", label, id.ms, id.sequence);
+}
+
+void rdb_item_print(const struct rdb_item *item, struct buf *out)
+{
+    switch (item->kind) {
+    case RDB_ITEM_ELEMENT: buf_append(out, item->element); break;
+    case RDB_ITEM_MEMBER:
+        print_word(out, item->member.name);
+        buf_append(out, item->member.score_text);
+        if (item->member.score_text.size == 0) {
+            buf_append_format(out, "%.17g", item->member.score);
+        }
+        break;
+    case RDB_ITEM_FIELD:
+        print_word(out, item->field.name);
+        print_word(out, item->field.value);
+        buf_append_format(out, "%" PRIu64, item->field.expires_ms);
+        break;
+    case RDB_ITEM_ENTRY:
+        print_id(out, "entry", item->entry.id);
+        for (struct reader r = reader_of(item->entry.fields); reader_left(&r) > 0 && !r.failed;) {
+            print_word(out, read_sized(&r));
+        }
+        break;
+    case RDB_ITEM_STATE:
+        print_id(out, "last", item->state.last_id);
+        print_id(out, "deleted", item->state.max_deleted_id);
+        buf_append_format(out, "%" PRIu64 " of %" PRIu64, item->state.length,
+                          item->state.entries_added);
+        break;
+    case RDB_ITEM_GROUP:
+        print_word(out, item->group.name);
+        print_id(out, "at", item->group.last_id);
+        buf_append_format(out, "%" PRId64, item->group.entries_read);
+        break;
+    case RDB_ITEM_PENDING:
+        print_id(out, "pending", item->pending.id);
+        buf_append_format(out, "%" PRId64 " %" PRIu64, item->pending.delivered_ms,
+                          item->pending.deliveries);
+        break;
+    case RDB_ITEM_CONSUMER:
+        print_word(out, item->consumer.name);
+        buf_append_format(out, "%" PRId64, item->consumer.seen_ms);
+        break;
+    case RDB_ITEM_OWNED: print_id(out, "owns", item->owned); break;
+    }
+    buf_append_text(out, ";");
+}
+
+static int read_input(void *context, uint8_t *out, size_t size)
+{
+    struct printing *printing = context;
+    const struct bytes next = read_bytes(&printing->input, size);
+    memcpy(out, next.data, next.size);
+    return printing->input.failed ? Q_EPROTO : Q_OK;
+}
+
+/* New memory of the exact size each time, so that a sanitizer sees overruns and stale strings. */
+static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
+{
+    struct printing *printing = context;
+    heap_free(printing->rooms[room]);
+    printing->rooms[room] = size <= ROOM_MAX ? heap_alloc_raw(size) : NULL;
+    return printing->rooms[room];
+}
+
+static int print_item(void *context, const struct rdb_item *item)
+{
+    const struct printing *printing = context;
+    rdb_item_print(item, printing->out);
+    return buf_size(printing->out) <= TEXT_MAX ? Q_OK : Q_ETOOBIG;
+}
+
+int rdb_value_print(uint8_t type, uint32_t version, struct bytes value, struct buf *out)
+{
+    struct printing printing = {.input = reader_of(value), .out = out};
+    struct rdb_reader reader = {read_input, lend_room, print_item, &printing, .version = version};
+    const int err = rdb_read_value(&reader, type);
+    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
+        heap_free(printing.rooms[i]);
+    }
+    return err == Q_OK && !reader_is_done(&printing.input) ? Q_EPROTO : err;
+}

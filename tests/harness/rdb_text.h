@@ -1,0 +1,13 @@
+/* Reads an RDB value from memory and describes its items as text, for tests and the fuzz target. */
+#ifndef Q_TESTS_HARNESS_RDB_TEXT_H
+#define Q_TESTS_HARNESS_RDB_TEXT_H
+
+#include "base/os/buf.h"
+#include "wire/rdb/read.h"
+
+/* Appends the item and a ';'. */
+void rdb_item_print(const struct rdb_item *item, struct buf *out);
+/* Q_OK; Q_EPROTO, also when bytes are left over; Q_ETOOBIG for a string of more than 1 MiB. */
+int rdb_value_print(uint8_t type, uint32_t version, struct bytes value, struct buf *out);
+
+#endif
