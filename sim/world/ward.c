@@ -42,11 +42,9 @@ static struct ward_place *find_place(const struct ward_place *from, node_id link
         struct node_link link;
         node_link_at(from->node, i, &link);
         for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
-            char address[NODE_ADDRESS_SIZE_MAX];
-            ward_address(from->ward, id, address);
-            if (strcmp(address, link.address) == 0) {
-                struct ward_place *place = &from->ward->places[id];
-                return place->node != NULL ? place : NULL;
+            struct ward_place *place = &from->ward->places[id];
+            if (place->node != NULL && strcmp(place->address, link.address) == 0) {
+                return place;
             }
         }
     }
@@ -75,12 +73,16 @@ static void peer_end(void *context, node_id to)
     if (ward->loss_percent > 0 && prng_chance(&ward->prng, ward->loss_percent, 100)) {
         return;
     }
+    const struct ward_place *receiver = find_place(place, to);
+    if (place->is_isolated || receiver->is_isolated) {
+        return;
+    }
     const struct bytes body = buf_bytes(&place->out);
     struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
     const node_id from_id = number_of(place->node);
     *letter =
         (struct letter){.from_id = from_id,
-                        .to = find_place(place, to)->id,
+                        .to = receiver->id,
                         .to_id = from_id == NODE_NONE || to >= LINK_STRANGER_FIRST ? NODE_NONE : to,
                         .cluster_id = node_cluster_id(place->node),
                         .at_ms = place->ward->now_ms + 1,
@@ -148,6 +150,7 @@ static void renew_links(struct ward *ward)
 {
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         ward->places[id].links_version = 0;
+        ward_touch(ward, id);
     }
 }
 
@@ -171,6 +174,7 @@ int ward_start(struct ward *ward,
     Q_CHECK(place->node == NULL);
     struct node_options options = ward->options;
     ward_address(ward, place_id, options.self);
+    ward_address(ward, place_id, place->address);
     options.seed = ward->options.seed + place_id;
     renew_links(ward);
     place->files = files;
@@ -208,6 +212,7 @@ static void deliver(struct ward *ward)
             (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE)) {
             node_receive(to, letter->from_id, letter->cluster_id,
                          bytes_of(letter->body, letter->size));
+            ward_touch(ward, letter->to);
         }
         heap_free(letter);
     }
@@ -233,7 +238,11 @@ static void tell_links(struct ward_place *place)
     for (size_t i = 0; i < node_link_count(place->node); i++) {
         struct node_link link;
         node_link_at(place->node, i, &link);
-        node_peer_changed(place->node, link.id, find_place(place, link.id) != NULL);
+        const bool is_up = find_place(place, link.id) != NULL;
+        node_peer_changed(place->node, link.id, is_up);
+        if (!is_up && place->ward->is_event_driven) {
+            node_peer_refused(place->node, link.id);
+        }
     }
 }
 
@@ -248,6 +257,9 @@ static void take_turn(struct ward_place *place)
         node_turn(place->node);
     }
     tell_links(place);
+    if (place->ward->is_event_driven) {
+        place->turn_at_ms = node_next_deadline(place->node);
+    }
 }
 
 void ward_step(struct ward *ward)
@@ -255,8 +267,9 @@ void ward_step(struct ward *ward)
     ward->now_ms++;
     deliver(ward);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        if (ward->places[id].node != NULL && !is_paused(&ward->places[id])) {
-            take_turn(&ward->places[id]);
+        struct ward_place *place = &ward->places[id];
+        if (place->node != NULL && !is_paused(place) && ward->now_ms >= place->turn_at_ms) {
+            take_turn(place);
         }
     }
 }

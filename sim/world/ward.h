@@ -17,15 +17,18 @@ struct ward;
 struct ward_place {
     struct ward *ward;
     node_id id;
-    uint8_t network;       /* May be changed while no node runs there. */
-    struct files *files;   /* Borrowed. */
-    struct engine *engine; /* Borrowed. */
+    uint8_t network;                     /* May be changed while no node runs there. */
+    char address[NODE_ADDRESS_SIZE_MAX]; /* Of the node that runs there. */
+    struct files *files;                 /* Borrowed. */
+    struct engine *engine;               /* Borrowed. */
     struct env env;
     struct node *node; /* Owned; NULL = none runs there. */
     struct buf out;
     bool has_job;
     uint64_t links_version;
     uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
+    bool is_isolated;    /* Its connections stay open, and all messages to and from it vanish. */
+    uint64_t turn_at_ms; /* With ward.is_event_driven: its next turn. */
     /* By place: what it sends there arrives no sooner. WARD_PARKED: at ward_release. */
     uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
 };
@@ -38,12 +41,21 @@ struct ward {
     struct list mail;
     uint32_t loss_percent; /* Of all messages. */
     struct prng prng;      /* For that. */
+    /* As in the server, a node has a turn only after an event or at its deadline, and is told of
+     * refused connections. The caller uses ward_touch after calling into a node. */
+    bool is_event_driven;
 };
 
 /* NULL when none runs there. */
 static inline struct node *ward_node(const struct ward *ward, node_id place_id)
 {
     return ward->places[place_id].node;
+}
+
+/* The node there gets a turn in the next step. */
+static inline void ward_touch(struct ward *ward, node_id place_id)
+{
+    ward->places[place_id].turn_at_ms = 0;
 }
 
 /* Timeouts and sizes for a ward; the caller adds what its scenario is about. */
