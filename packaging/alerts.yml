@@ -26,6 +26,11 @@ groups:
         for: 15s
         annotations:
           summary: "Shard {{ $labels.shard }} has no leader: a majority of its replicas is away."
+      - alert: QuorateKeyspaceUnavailable
+        expr: min by (job, keyspace) (quorate_keyspace_unavailable_shards) > 0
+        for: 15s
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has shards with too few running replicas, and requests for their keys fail."
       - alert: QuorateDiskFull
         expr: quorate_disk_low == 1
         annotations:

@@ -45,7 +45,7 @@ class Plant:
             return f"{TWICE_SEEDS}, twice"
         if self.tool == "crash":
             return "crash states"
-        if self.tool != "sim":
+        if self.tool not in ("sim", "partitions"):
             return f"test_{self.tool}"
         return str(self.seeds) if self.is_caught else "escaped"
 
@@ -62,7 +62,7 @@ def plants():
 
 def build(chosen):
     tests = sorted({f"test_{plant.tool}" for plant in chosen
-                    if plant.tool not in ("sim", "twice", "crash")})
+                    if plant.tool not in ("sim", "partitions", "twice", "crash")})
     subprocess.run([ROOT / "scripts" / "build.sh", "plants", "quorate-sim", *tests],
                    check=True, stdout=subprocess.DEVNULL)
 
@@ -73,8 +73,10 @@ def failed_check(errors):
 
 
 def run_simulator(plant, seeds):
-    done = subprocess.run([BUILD / "quorate-sim", "--plant", plant.name, "--seeds", str(seeds),
-                           "--start", "1", "--jobs", "1", "--stop"],
+    runs = ["--partitions", "3"] if plant.tool == "partitions" else ["--seeds", str(seeds),
+                                                                     "--start", "1"]
+    done = subprocess.run([BUILD / "quorate-sim", "--plant", plant.name, *runs, "--jobs", "1",
+                           "--stop"],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, check=False)
     output = done.stdout.decode("utf-8", "replace")
     found = re.search(r"^VIOLATION seed=(\d+) checker=(\w+)", output, re.MULTILINE)
@@ -130,7 +132,7 @@ def run_test(plant):
 
 def run(plant, seeds):
     started = time.monotonic()
-    if plant.tool == "sim":
+    if plant.tool in ("sim", "partitions"):
         run_simulator(plant, seeds)
     elif plant.tool == "twice":
         run_twice(plant)

@@ -224,6 +224,9 @@ static void cut(struct world *world)
 static void make_leader(struct world *world)
 {
     struct partition_watch *watch = &world->partition_watch;
+    if (!readiness_audit_prepare(world)) {
+        return;
+    }
     const node_id leader = agreed_leader(world);
     if (leader != world->options.partition_leader) {
         watch->steady_us = 0;
@@ -332,6 +335,7 @@ void partitions_step(struct world *world)
     }
     look_at_pause(world);
     look_at_leaders(world);
+    readiness_audit_step(world);
 }
 
 /* ---- after the cut ---- */
@@ -347,6 +351,7 @@ void partitions_end(struct world *world)
     struct link_map links;
     partitions_links(world->options.node_count, world->options.partition_pattern, &links);
     health_check(world, &links);
+    readiness_audit_check(world, &links);
 }
 
 void partitions_step_healed(struct world *world)

@@ -19,6 +19,7 @@
 #define Q_SIM_RUN_PARTITIONS_H
 
 #include "base/ids.h"
+#include "sim/audit/readiness.h"
 #include "sim/world/limits.h"
 
 #include <stdbool.h>
@@ -47,6 +48,7 @@ struct partition_figures {
 /* State of a run under way. */
 struct partition_watch {
     struct partition_figures figures;
+    struct readiness_audit readiness;
     uint64_t steady_us; /* Since when the wanted leader leads all; 0 = it does not. */
     uint64_t cut_at_us; /* 0 = not yet. */
     uint64_t healed_at_us;

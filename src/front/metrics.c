@@ -3,6 +3,7 @@
 #include "db/reply.h"
 #include "front/metrics_time.h"
 #include "front/session.h"
+#include "node/health/availability.h"
 #include "node/health/sight.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
@@ -285,6 +286,20 @@ static void print_shards(struct buf *out, const struct front *front)
     }
 }
 
+static void print_availability(struct buf *out, const struct node *node)
+{
+    const struct cluster_map *map = node_map(node);
+    metrics_family(out, "quorate_keyspace_unavailable_shards", "gauge",
+                   "Shards of the keyspace with too few running replicas for its default level.");
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        const struct cluster_keyspace *keyspace = &map->keyspaces[i];
+        if (keyspace->succeeds == KEYSPACE_NONE) {
+            buf_append_format(out, "quorate_keyspace_unavailable_shards{keyspace=\"%s\"} %zu\n",
+                              keyspace->name.text, keyspace_unavailable_count(node, keyspace->id));
+        }
+    }
+}
+
 static void print_shard_requests(struct buf *out, const struct front *front)
 {
     group_id shard = 0;
@@ -358,6 +373,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_peers(out, front);
     print_lags(out, front);
     print_shards(out, front);
+    print_availability(out, front->node);
     metrics_print_time(out, front->node);
     print_shard_requests(out, front);
     print_copies(out, front);

@@ -225,7 +225,7 @@ def commands():
 
 # A route that is in none of these must be for administrators alone.
 OPEN_ROUTES = {"/livez", "/readyz", "/health", "/healthz", "/version", "/openapi.json", "/",
-               "/console/{file}"}
+               "/console/{file}", "/readyz/{keyspace}"}
 INFO_ROUTES = {"/status", "/metrics", "/v1/cluster", "/v1/cluster/events", "/v1/cluster/upgrade",
                "/v1/cluster/doctor", "/v1/cluster/lag", "/v1/cluster/shards/{shard}"}
 KEYSPACE_INFO_ROUTES = {"/v1/cluster/keyspaces/{name}/placement",

@@ -62,6 +62,14 @@ def jobs():
     expect_firing(files | node("kv", 1) | node("postgres", 1, DOWN, None), ("FilesRunOut", "kv"))
 
 
+@case("a keyspace raises an alert when no node can serve all of it")
+def keyspaces():
+    expect_firing({f'quorate_keyspace_unavailable_shards{{job="{job}", instance="db{number}", '
+                   'keyspace="cache"}': f"{count}x30"
+                   for job, counts in (("down", (1, 1)), ("one-cut-off", (0, 2)))
+                   for number, count in enumerate(counts)}, ("KeyspaceUnavailable", "down"))
+
+
 @case("a certificate raises an alert 14 days before it expires, and when it cannot be reloaded")
 def certificates():
     series = {f'quorate_tls_expiry_timestamp_seconds{{job="in-{days}", certificate="node"}}':

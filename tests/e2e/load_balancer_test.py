@@ -15,8 +15,8 @@ import threading
 import time
 import urllib.parse
 
-from harness import (LONG, ROOT, Process, Serve, Skip, case, equal, expect, free_base_port,
-                     http_get, main, note, resp, wait_until)
+from harness import (LONG, QUORATE, ROOT, Process, Serve, Skip, case, equal, expect,
+                     free_base_port, http_get, main, note, resp, run, wait_until)
 
 ROUNDS = 10 if LONG else 1
 LIMIT_S = 60
@@ -220,6 +220,12 @@ def check_requests_pass_unchanged(cluster, port):
                "the key is as the client wrote it")
 
 
+def probe_count(cluster, node):
+    """Rounds of HAProxy's probes: each of its two listeners sends one."""
+    metrics = http_get(cluster.http(node), "/metrics")[2].decode()
+    return int(re.search(r'_count{op="nothing",level="linearizable"} (\d+)', metrics)[1]) // 2
+
+
 def run_behind(start_proxy, also=lambda port: None):
     with Serve(3, ["--shards", "2"]) as cluster:
         cluster.start_all()
@@ -245,6 +251,33 @@ def behind_haproxy():
     def redis_port(port):
         wait_until(lambda: resp(port + 1, "GET", "key/0") == b"0", LIMIT_S, "Redis clients pass")
     run_behind(start_haproxy, redis_port)
+
+
+@case("HAProxy keeps serving the default keyspace while a one-replica keyspace has lost its node")
+def single_replica():
+    with Serve(3, ["--shards", "2"]) as cluster:
+        cluster.start_all()
+        code, out, err = run([QUORATE, "keyspace", "create", "cache", "--rf", 1, "--shards", 3,
+                              "--http", f"127.0.0.1:{cluster.http(1)}"])
+        equal(code, 0, out + err)
+        port = free_base_port(1)
+        proxy = start_haproxy(cluster, port)
+        try:
+            wait_until(lambda: http_get(port, "/livez")[0] == 200, LIMIT_S, "the proxy serves")
+            counter = Counter(port)
+            counter.start()
+            cluster.processes[3].kill()
+            # By its third failed probe of a node HAProxy would have taken it out.
+            probes = probe_count(cluster, 1) + 3, probe_count(cluster, 2) + 3
+            wait_until(lambda: all(probe_count(cluster, node) >= probes[node - 1]
+                                   for node in (1, 2)), LIMIT_S, "HAProxy probes")
+            expect(not re.search(r"node[12] is DOWN", proxy.stderr()), proxy.stderr)
+            wait_for_progress([counter])
+            counter.finish()
+            equal(resp(port + 1, "GET", "counter"), str(counter.steps).encode())
+            equal(http_get(port, "/readyz/cache")[0], 503)
+        finally:
+            proxy.kill()
 
 
 if __name__ == "__main__":

@@ -46,6 +46,9 @@ def pages():
     ask(200, "GET", "/metrics")
     ask(200, "GET", "/readyz")
     ask(400, "GET", "/readyz?level=quorum")
+    ask(200, "GET", "/readyz/default")
+    ask(400, "GET", "/readyz/default?level=quorum")
+    ask(404, "GET", "/readyz/none")
     ask(200, "GET", "/health")
     ask(200, "GET", "/healthz")
     expect(ask(200, "GET", "/openapi.json") == API.document, "built from another file")
@@ -294,7 +297,8 @@ def users():
     set_user(200, "default", "off")
     for template, item in API.document["paths"].items():
         here = re.sub(r"{\w+}", "1", re.sub(r"{(keyspace|name)}", "default", template))
-        if template in ("/livez", "/readyz", "/health", "/healthz", "/version", "/openapi.json"):
+        if template in ("/livez", "/readyz", "/readyz/{keyspace}", "/health", "/healthz",
+                        "/version", "/openapi.json"):
             ask(200, "GET", here)
             continue
         headers = basic(b"guest") | (BYTES if "{key}" in template else {})

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """An operator who waits for /readyz between replacements and restarts keeps every majority."""
 # time limit: 400 s
-# takes: 20 s
+# takes: 30 s
 import json
 import shutil
 
@@ -109,6 +109,61 @@ def doctor():
                         if entry["node"] == node and entry["check"] == "answers"]
             equal(finding["result"], "wrong", finding["text"])
             contains(finding["text"], "data directory was lost")
+
+
+def create(cluster, name, *options):
+    code, out, err = quorate(cluster, 1, "keyspace", "create", name, "--shards", 3, *options)
+    equal(code, 0, out + err)
+    for node in cluster.all_nodes():
+        wait_until(lambda node=node: probe(cluster, node, f"/{name}") == 200, 20, name)
+
+
+def probe(cluster, node, rest=""):
+    return http_get(cluster.http(node), f"/readyz{rest}")[0]
+
+
+@case("shards that are down everywhere fail their keyspace's probe, and no node's")
+def shards_down():
+    with Serve(3, options=["--shards", "2"]) as cluster:
+        cluster.start_all()
+        create(cluster, "one", "--rf", 1)
+        create(cluster, "two", "--rf", 2)
+        create(cluster, "copy", "--rf", 1, "--engine", "leaderless")
+        create(cluster, "all", "--rf", 3, "--engine", "leaderless", "--level", "all")
+        code, out, _ = quorate(cluster, 1, "doctor")
+        contains(out, "keyspace one has one replica in a cluster of 3 nodes")
+        expect("Nothing is wrong" not in out and "keyspace two has one" not in out, out)
+        cluster.processes[3].kill()
+        wait_until(lambda: cluster.status(1)["verdict"].startswith("2/3"), 20, "node 3 is missed")
+        cluster.wait_ready([1, 2])
+        equal([probe(cluster, 2, rest) for rest in ("?level=local", "/default", "/none")],
+              [200, 200, 404])
+        equal([probe(cluster, 1, f"/{name}") for name in ("one", "two", "copy", "all")], [503] * 4)
+        equal([probe(cluster, 1, f"/{name}?level=local") for name in ("one", "all")], [503, 200])
+
+        status, doctor = quorate(cluster, 1, "status")[1], quorate(cluster, 1, "doctor")[1]
+        metrics = http_get(cluster.http(1), "/metrics")[2]
+        for name, count in (("one", 1), ("two", 2), ("copy", 1), ("all", 3)):
+            contains(status, f"keyspace {name}: {count} of 3 shards unavailable")
+            contains(doctor, f"{count} of 3 shards of keyspace {name} have too few")
+            contains(metrics, f'unavailable_shards{{keyspace="{name}"}} {count}')
+        contains(metrics, 'unavailable_shards{keyspace="default"} 0')
+        expect("every shard has a leader" not in status, status)
+
+        cluster.processes[2].kill()
+        wait_until(lambda: probe(cluster, 1) == 503, 20, "a node without a majority is not ready")
+        cluster.start(2)
+        cluster.wait_ready([1, 2])
+
+
+@case("a replacement becomes ready although a shard was lost with its predecessor")
+def lost_shard():
+    with Serve(3, options=OPTIONS) as cluster:
+        cluster.start_all()
+        create(cluster, "one", "--rf", 1)
+        wipe(cluster, 3)
+        cluster.wait_ready()
+        equal([probe(cluster, 3, rest) for rest in ("/default", "/one")], [200, 503])
 
 
 @case("all of three and of five nodes are replaced, then restarted, one after the other",

@@ -12,6 +12,7 @@
 #include "db/transaction.h"
 #include "front/session.h"
 #include "harness/cluster_maps.h"
+#include "harness/fake_probe.h"
 #include "node/backup/cut.h"
 #include "node/broadcast/broadcast.h"
 #include "node/health/readiness.h"

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/admin/doctor_time.h"
+#include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"
 #include "cli/admin/user.h"
 #include "cli/credentials.h"
@@ -28,12 +29,14 @@
 /* As in packaging/alerts.yml. */
 #define EXPIRY_DAYS 14
 
-enum severity { FINE, WORTH_KNOWING, WRONG };
+/* AT_RISK is a note that the verdict mentions: it may be intended, so the exit code stays 0. */
+enum severity { FINE, WORTH_KNOWING, AT_RISK, WRONG };
 
 struct doctor {
     const struct cluster_client *client; /* NULL inside a node, which asks nobody. */
     json_t *findings;                    /* Owned: objects {node, check, severity, text}. */
     size_t wrong;
+    size_t at_risk;
 };
 
 /* What a node's page says, and how it came. */
@@ -50,7 +53,7 @@ __attribute__((format(printf, 5, 6))) static void find(struct doctor *doctor,
                                                        const char *format,
                                                        ...)
 {
-    static const char *const WORDS[] = {"fine", "note", "wrong"};
+    static const char *const WORDS[] = {"fine", "note", "note", "wrong"};
     char text[FINDING_SIZE];
     va_list arguments;
     va_start(arguments, format);
@@ -63,6 +66,7 @@ __attribute__((format(printf, 5, 6))) static void find(struct doctor *doctor,
     (void)json_object_set_new(finding, "text", json_string(text));
     (void)json_array_append_new(doctor->findings, finding);
     doctor->wrong += severity == WRONG ? 1 : 0;
+    doctor->at_risk += severity == AT_RISK ? 1 : 0;
 }
 
 /* ---- a node's page ---- */
@@ -527,6 +531,40 @@ static void check_cluster(struct doctor *doctor, json_t *status)
     }
 }
 
+static size_t count_processes(const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        count += json_object_get(json_array_get(nodes, i), "first_cell") == NULL;
+    }
+    return count;
+}
+
+static void check_keyspaces(struct doctor *doctor, const json_t *status)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    const size_t nodes = count_processes(status);
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        char scratch[24];
+        const char *name = cluster_field(keyspace, "name", scratch);
+        const size_t unavailable = status_unavailable_count(status, keyspace);
+        if (unavailable > 0) {
+            find(doctor, 0, "keyspace", WRONG,
+                 "%zu of %lld shards of keyspace %.63s have too few running replicas, and requests "
+                 "for their keys fail: start the nodes that hold them",
+                 unavailable, (long long)cluster_number(keyspace, "shards"), name);
+        }
+        if (cluster_number(keyspace, "rf") == 1 && nodes > 1) {
+            find(doctor, 0, "keyspace", AT_RISK,
+                 "keyspace %.63s has one replica in a cluster of %zu nodes, so one lost disk loses "
+                 "its data: quorate keyspace alter %.63s --rf %d",
+                 name, nodes, name, nodes > 2 ? 3 : 2);
+        }
+    }
+}
+
 /* A Raft keyspace with one shard uses as many nodes as it has replicas, and one leader. */
 static void check_sharding(struct doctor *doctor, const json_t *status)
 {
@@ -599,6 +637,7 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     struct page page = {0};
     buf_append(&page.text, bytes_of(metrics, strlen(metrics) + 1));
     check_cluster(&doctor, status);
+    check_keyspaces(&doctor, status);
     check_sharding(&doctor, status);
     check_upgrade(&doctor, status);
     check_access(&doctor, is_open);
@@ -618,6 +657,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");
     check_cluster(&doctor, status);
+    check_keyspaces(&doctor, status);
     check_sharding(&doctor, status);
     check_upgrade(&doctor, status);
     check_access(&doctor, user_default_is_open(client));
@@ -626,7 +666,9 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     }
     char verdict[FINDING_SIZE + 100];
     (void)snprintf(verdict, sizeof verdict, "%s: %.300s",
-                   doctor.wrong == 0 ? "Nothing is wrong" : "Something is wrong",
+                   doctor.wrong > 0     ? "Something is wrong"
+                   : doctor.at_risk > 0 ? "Data is at risk"
+                                        : "Nothing is wrong",
                    said != NULL ? said : "the node gives no verdict of the cluster");
     print_findings(&doctor, verdict);
     const bool is_well = doctor.wrong == 0;

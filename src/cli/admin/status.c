@@ -5,7 +5,6 @@
 #include "cli/credentials.h"
 #include "cli/http_client.h"
 
-#include <jansson.h>
 #include <string.h>
 
 /* Some hundred shards; the rest is cut off. */
@@ -137,6 +136,33 @@ static void print_differences(const json_t *status, FILE *out)
     }
 }
 
+size_t status_unavailable_count(const json_t *status, const json_t *keyspace)
+{
+    const json_t *shards = json_object_get(status, "shards");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        count += json_is_false(json_object_get(shard, "available")) &&
+                 json_equal(json_object_get(shard, "keyspace"), json_object_get(keyspace, "name"));
+    }
+    return count;
+}
+
+static void print_unavailable(const json_t *status, FILE *out)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const size_t count = status_unavailable_count(status, keyspace);
+        char a[24];
+        char b[24];
+        if (count > 0) {
+            (void)fprintf(out, "keyspace %s: %zu of %s shards unavailable\n",
+                          field(keyspace, "name", a), count, field(keyspace, "shards", b));
+        }
+    }
+}
+
 static void print_table(const json_t *status, FILE *out)
 {
     char a[24];
@@ -149,6 +175,7 @@ static void print_table(const json_t *status, FILE *out)
     if (upgrade_summarize(json_object_get(status, "upgrade"), upgrade)) {
         (void)fprintf(out, "%s\n", upgrade);
     }
+    print_unavailable(status, out);
     print_progress(status, out);
     print_backlog(status, out);
     print_differences(status, out);

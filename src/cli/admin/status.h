@@ -4,6 +4,8 @@
 
 #include "cli/output.h"
 
+#include <jansson.h>
+
 struct status_request {
     const char *http; /* host:port */
     enum cli_output output;
@@ -13,5 +15,7 @@ struct status_request {
 /* Asks and prints. Returns 0, or 1 when the node cannot be reached or its answer makes no sense
  * (a sentence on `errors`). */
 int status_run(const struct status_request *request, FILE *out, FILE *errors);
+/* How many shards of a keyspace a status document calls unavailable. */
+size_t status_unavailable_count(const json_t *status, const json_t *keyspace);
 
 #endif

@@ -1,15 +1,14 @@
 /* The native interface: its table of routes, and the pages that say how the node is.
  *
- * GET or HEAD of /livez (the process and its loop run), /readyz?level=linearizable|local (this
- * level can be served here and now, and the node has caught up: node/health/readiness.h), /status
- * (the cluster as this node sees it), /metrics and /version.
+ * GET or HEAD of /livez (the process and its loop run), /status (the cluster as this node sees it),
+ * /metrics and /version.
  */
-#include "db/reply.h"
 #include "front/acl/directory.h"
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
+#include "front/http/admin/http_readiness.h"
 #include "front/http/console/http_console.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_openapi.h"
@@ -21,11 +20,7 @@
 #include "front/http/keys/http_keys.h"
 #include "front/http/keys/http_scan.h"
 #include "front/metrics.h"
-#include "node/health/readiness.h"
 #include "node/health/sight.h"
-
-/* A probe must hear quickly that a node is not ready, sooner than orchestrators give up. */
-#define HTTP_READY_TIMEOUT_MS 1000
 
 static void serve_livez(struct http_session *http, const struct http_words *words)
 {
@@ -58,63 +53,6 @@ static void serve_status(struct http_session *http, const struct http_words *wor
     buf_deinit(&body);
 }
 
-static void answer_not_ready(struct http_session *http, const char *message, struct bytes detail)
-{
-    http_answer_error(http, 503, "not_ready", message, detail);
-}
-
-static void on_ready(struct node_request *request, struct bytes reply)
-{
-    struct http_session *http = http_node_answered(request);
-    struct reader r = reader_of(reply);
-    struct reply_item item;
-    const bool read = reply_read(&r, &item);
-    const bool local = http->level == LEVEL_LOCAL;
-    const bool serves = read && item.kind == REPLY_STATUS;
-    char reason[READINESS_TEXT_SIZE];
-    if (serves && !node_is_ready(http->session->front->node, local, reason)) {
-        answer_not_ready(http, "catching up", bytes_of_text(reason));
-    } else if (serves) {
-        http_answer(http, 200,
-                    bytes_of_text(local ? "{\"ready\":true,\"level\":\"local\"}\n"
-                                        : "{\"ready\":true,\"level\":\"linearizable\"}\n"));
-    } else {
-        const bool told = read && item.kind == REPLY_ERROR;
-        answer_not_ready(http, "this level cannot be served here now",
-                         told ? item.bytes : bytes_of_text("the node gave no reason"));
-    }
-    session_wake(http->session);
-}
-
-static void serve_readyz(struct http_session *http, const struct http_words *words)
-{
-    (void)words;
-    struct bytes level = bytes_of_text("linearizable");
-    (void)http_query_find(http->request.query, "level", &level);
-    if (bytes_equal_word(level, "LINEARIZABLE")) {
-        http->level = LEVEL_LINEARIZABLE;
-    } else if (bytes_equal_word(level, "LOCAL")) {
-        http->level = LEVEL_LOCAL;
-    } else {
-        http_answer_error(http, 400, "bad_level", "possible levels are: linearizable, local",
-                          level);
-        return;
-    }
-    struct node_status status;
-    node_status(http->session->front->node, &status);
-    if (!status.booted) {
-        answer_not_ready(http, "starting", bytes_of_text(status.waiting_for));
-        return;
-    }
-    if (front_awaits_users(http->session->front)) {
-        answer_not_ready(http, "starting", bytes_of_text("the administrator is being created"));
-        return;
-    }
-    http->node_request = (struct node_request){.request = {.op = OP_NOTHING, .level = http->level},
-                                               .timeout_ms = HTTP_READY_TIMEOUT_MS};
-    http_ask_node(http, on_ready);
-}
-
 static void serve_openapi(struct http_session *http, const struct http_words *words)
 {
     (void)words;
@@ -142,12 +80,16 @@ static void serve_openapi(struct http_session *http, const struct http_words *wo
 
 /* The first one that fits counts: what has words of its own stands above what takes any. */
 static const struct http_route routes[] = {
-    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/health", serve_readyz, PAGE | HTTP_TAKES(READY_LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/health", http_readiness_of_node,
+     PAGE | HTTP_TAKES(READY_LEVEL)},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/healthz", serve_livez, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/livez", serve_livez, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/metrics", serve_metrics, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/openapi.json", serve_openapi, PAGE},
-    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz", serve_readyz, PAGE | HTTP_TAKES(READY_LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz", http_readiness_of_node,
+     PAGE | HTTP_TAKES(READY_LEVEL)},
+    {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/readyz/{keyspace}", http_readiness_of_keyspace,
+     PAGE | HTTP_TAKES(READY_LEVEL)},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/status", serve_status, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map, PAGE},

@@ -16,7 +16,9 @@ static bool is_probe(struct bytes path)
             return true;
         }
     }
-    return false;
+    const struct bytes of_keyspace = bytes_of_text("/readyz/");
+    return path.size > of_keyspace.size &&
+           bytes_equal(bytes_of(path.data, of_keyspace.size), of_keyspace);
 }
 
 static bool refuse(struct http_session *http)

@@ -49,7 +49,6 @@ struct http_session {
     bool is_overflow;           /* front/http/http_overflow.h */
     bool is_overflow_counted;   /* In front->overflow_requests. */
     bool is_older;              /* The dialect `sharded`: the request is in older words. */
-    enum level level;           /* The probe asked for. */
     uint64_t began_us;          /* By metrics_begin. */
 };
 

@@ -20,7 +20,8 @@ void link_report_read(struct reader *r, struct link_report *out_report)
     for (size_t i = 0; i < count && !r->failed; i++) {
         const node_id id = read_u32(r);
         const uint8_t faults = read_u8(r);
-        if (id <= previous || faults == 0 || faults > (LINK_NO_CONNECTION | LINK_SILENT)) {
+        if (id <= previous || faults == 0 ||
+            faults > (LINK_NO_CONNECTION | LINK_SILENT | LINK_UNHEARD)) {
             r->failed = true;
         }
         out_report->rows[i] = (struct link_fault){id, faults};

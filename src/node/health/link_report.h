@@ -11,6 +11,8 @@
 
 #define LINK_NO_CONNECTION 1U /* The sender cannot connect to it. */
 #define LINK_SILENT        2U /* The sender's questions to it go unanswered. */
+/* Since cluster version 3. It has reported the sender as silent, but others may not hear that. */
+#define LINK_UNHEARD 4U
 
 #define LINK_REPORT_SIZE_MAX (1 + (size_t)5 * CLUSTER_NODES_MAX)
 

@@ -18,6 +18,8 @@
 #define UNANSWERED_MAX (REACHABILITY_SILENT_MS / REPEAT_MS)
 /* A peer that is heard after so long was away: even one that hears nobody asks more often. */
 #define AWAY_MS 3000
+/* After so long without a report of a fault, another member's link is taken to work. */
+#define WITNESS_TICKS ((REACHABILITY_SILENT_MS + 2 * REPEAT_MS) / TICK_MS)
 
 struct member {
     node_id id;
@@ -26,6 +28,7 @@ struct member {
     uint64_t asked_at_ms;
     uint32_t unanswered;
     uint32_t unconnected_ticks;
+    uint32_t witnessed_ticks; /* Its link with this node is broken, and that with another is not. */
     /* It has just started or come back: until then connections to and from it are being made. */
     uint64_t settles_at_ms;
     uint64_t report_until_ms;
@@ -81,10 +84,16 @@ static void follow_peers(struct node *node)
     watch->peers_version = node_peers_version(node);
 }
 
-/* What its current report says of that node. */
-static uint8_t said_of(const struct node *node, const struct member *member, node_id id)
+/* All that its current report says of that node. */
+static uint8_t reported_of(const struct node *node, const struct member *member, node_id id)
 {
     return node->now_ms < member->report_until_ms ? link_report_faults(&member->report, id) : 0;
+}
+
+/* The faults among them that it has found itself. */
+static uint8_t said_of(const struct node *node, const struct member *member, node_id id)
+{
+    return reported_of(node, member, id) & (LINK_NO_CONNECTION | LINK_SILENT);
 }
 
 /* One that cannot reach this node is not heard, and shows that it runs by a report that says
@@ -129,7 +138,10 @@ static uint8_t check_link(struct node *node, struct member *member, const struct
         member->unanswered += member->unanswered < UNANSWERED_MAX;
         liveness_ask(node, peer->id);
     }
-    return (uint8_t)((member->unconnected_ticks == CONNECT_TICKS ? LINK_NO_CONNECTION : 0) |
+    const bool is_unheard = (said_of(node, member, node->self) & LINK_SILENT) != 0 &&
+                            node_has_version(node, CLUSTER_VERSION_3);
+    return (uint8_t)((is_unheard ? LINK_UNHEARD : 0) |
+                     (member->unconnected_ticks == CONNECT_TICKS ? LINK_NO_CONNECTION : 0) |
                      (member->unanswered == UNANSWERED_MAX ? LINK_SILENT : 0));
 }
 
@@ -233,6 +245,41 @@ static void judge(struct node *node)
     }
 }
 
+static bool are_linked(const struct node *node, const struct member *a, const struct member *b)
+{
+    return reported_of(node, a, b->id) == 0 && reported_of(node, b, a->id) == 0;
+}
+
+static bool has_witness(const struct node *node,
+                        const struct member *self,
+                        const struct member *member)
+{
+    const struct reachability *watch = node->health->reachability;
+    for (size_t i = 0; i < watch->member_count; i++) {
+        const struct member *other = &watch->members[i];
+        if (other != self && other != member && node_silent_ms(node, other->id) < AWAY_MS &&
+            are_linked(node, self, other) && are_linked(node, other, member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Before cluster version 2 nobody reports, so the lack of a report shows nothing. */
+static void count_witnesses(struct node *node, const struct member *self)
+{
+    struct reachability *watch = node->health->reachability;
+    for (size_t i = 0; i < watch->member_count; i++) {
+        struct member *member = &watch->members[i];
+        if (are_linked(node, self, member) || !node_has_version(node, CLUSTER_VERSION_2) ||
+            !has_witness(node, self, member)) {
+            member->witnessed_ticks = 0;
+        } else if (member->witnessed_ticks < WITNESS_TICKS) {
+            member->witnessed_ticks++;
+        }
+    }
+}
+
 /* ---- what others call ---- */
 
 void node_watch_links(struct node *node, send_back_fn send_back)
@@ -256,6 +303,12 @@ bool node_is_cut_off(const struct node *node, node_id id)
 {
     const struct member *member = find(node->health->reachability, id);
     return member != NULL && member->is_cut_off;
+}
+
+bool node_is_reached_by_others_only(const struct node *node, node_id id)
+{
+    const struct member *member = find(node->health->reachability, id);
+    return member != NULL && member->witnessed_ticks == WITNESS_TICKS;
 }
 
 size_t node_broken_links(const struct node *node, const struct broken_link **out_links)
@@ -300,6 +353,7 @@ void reachability_tick(struct node *node)
     if (self != NULL) {
         send_reports(node, self, check_links(node, self));
         judge(node);
+        count_witnesses(node, self);
     }
 }
 

@@ -41,6 +41,9 @@ void node_watch_links(struct node *node, send_back_fn send_back);
 bool node_is_up(const struct node *node, node_id id);
 /* It runs, but is left out because of broken links. That can be this node. */
 bool node_is_cut_off(const struct node *node, node_id id);
+/* This node's link with it has been broken for some seconds, during which another member's worked.
+ */
+bool node_is_reached_by_others_only(const struct node *node, node_id id);
 /* The first BROKEN_LINKS_MAX, in order of `to` and then `from`. Borrowed until the next turn. */
 size_t node_broken_links(const struct node *node, const struct broken_link **out_links);
 

@@ -2,6 +2,7 @@
 
 #include "core/cluster/processes.h"
 #include "node/context/context.h"
+#include "node/health/availability.h"
 #include "node/health/private.h"
 #include "node/health/sight.h"
 #include "node/leaderless/copies.h"
@@ -14,6 +15,14 @@
 static const struct cluster_shard *group_at(const struct cluster_map *map, size_t place)
 {
     return place == 0 ? &map->root : &map->shards[place - 1];
+}
+
+/* Too few of its replicas run for it to elect a leader, or to fill another replica. */
+static bool is_stalled(const struct node *node, const struct cluster_shard *shard)
+{
+    return cluster_shard_is_leaderless(node->view.map, shard)
+               ? shard_replicas_running(node, shard) == 0
+               : shard->group != CLUSTER_GROUP_ROOT && !shard_is_available(node, shard);
 }
 
 /* ---- replacement ---- */
@@ -31,10 +40,11 @@ static bool relies_on(const struct cluster_map *map, const struct cluster_shard 
     return false;
 }
 
-static bool has_taken_over(const struct cluster_map *map,
+static bool has_taken_over(const struct node *node,
                            const struct cluster_node *cell,
                            char *out_reason)
 {
+    const struct cluster_map *map = node->view.map;
     if (cell->state == CLUSTER_NODE_JOINING) {
         (void)snprintf(out_reason, READINESS_TEXT_SIZE, "node %u is still joining", cell->id);
         return false;
@@ -44,7 +54,7 @@ static bool has_taken_over(const struct cluster_map *map,
     node_id old = cell->replaces;
     while (old != NODE_NONE) {
         for (size_t i = 0; i <= map->shard_count; i++) {
-            left += relies_on(map, group_at(map, i), old);
+            left += relies_on(map, group_at(map, i), old) && !is_stalled(node, group_at(map, i));
         }
         const struct cluster_node *before = cluster_map_node(map, old);
         old = before != NULL && before->replaces < old ? before->replaces : NODE_NONE;
@@ -64,8 +74,8 @@ static bool process_has_taken_over(const struct node *node, char *out_reason)
     const struct cluster_node *self = cluster_map_node(map, node->self);
     const struct cluster_node *first =
         self != NULL ? cluster_map_node_by_nonce(map, cluster_node_process(self)) : NULL;
-    return (self == NULL || has_taken_over(map, self, out_reason)) &&
-           (first == NULL || first == self || has_taken_over(map, first, out_reason));
+    return (self == NULL || has_taken_over(node, self, out_reason)) &&
+           (first == NULL || first == self || has_taken_over(node, first, out_reason));
 }
 
 /* ---- full strength ---- */
@@ -121,7 +131,7 @@ static bool has_full_strength(const struct node *node, char *out_reason)
 
 static bool is_behind(const struct node *node, const struct cluster_shard *shard)
 {
-    if (!cluster_members_have(&shard->replicas, node->self)) {
+    if (!cluster_members_have(&shard->replicas, node->self) || is_stalled(node, shard)) {
         return false;
     }
     if (shard->group == CLUSTER_GROUP_ROOT && !node_sees_majority(node)) {

@@ -8,7 +8,7 @@
  *   - groups that shrank meanwhile (the map's, and keyspaces on all nodes) have grown back;
  *   - each of its replicas has caught up with its leader since the start.
  *
- * The last two are latched: later moves and failures of other nodes do not make it unready. Neither
+ * The last two are latched: later moves and failures of other nodes do not make it unready. None
  * waits for what only a node that is down could do.
  */
 #ifndef Q_NODE_HEALTH_READINESS_H

@@ -8,7 +8,6 @@
  *   MGET MSET DEL EXISTS VERSIONS   keys by group; answers put together in the order of the keys
  *   DBSIZE                          every group of the keyspace; the sum
  *   FLUSHDB                         every group of the keyspace
- *   the empty request               every group of keys; OK when all could be asked
  *   INSPECT                         every replica of the key's group; what each says
  *
  * A write of which one part was done and another one not, or may not have been, says
@@ -354,7 +353,7 @@ static bool has_many_keys(enum op op)
 
 static bool asks_all(enum op op)
 {
-    return op == OP_DBSIZE || op == OP_NOTHING || op == flush_op();
+    return op == OP_DBSIZE || op == flush_op();
 }
 
 static void show_key(char *out, size_t size, struct bytes key)
@@ -417,17 +416,14 @@ static void plan_keys(struct scatter *scatter, const struct request *request)
     heap_free(of_route);
 }
 
-/* All groups of the keyspace. A probe asks for those of all keyspaces; not for group 0, for data
- * are served without it. */
+/* All groups of the keyspace. */
 static void plan_all(struct scatter *scatter, const struct request *request)
 {
     const struct cluster_map *map = scatter->node->view.map;
     const struct cluster_keyspace *keyspace = node_keyspace(scatter->node, request->keyspace);
     scatter->parts = heap_alloc((map->shard_count + 1) * sizeof *scatter->parts);
     for (size_t i = 0; i < map->shard_count; i++) {
-        const keyspace_id of = map->shards[i].keyspace;
-        const bool is_used = cluster_map_keyspace(map, of)->succeeds == KEYSPACE_NONE;
-        if ((request->op == OP_NOTHING && is_used) || of == keyspace->id) {
+        if (map->shards[i].keyspace == keyspace->id) {
             scatter->parts[scatter->part_count++].group = map->shards[i].group;
         }
     }
@@ -513,7 +509,7 @@ static bool has_room(const struct scatter *scatter)
 /* All keys that it may be about. */
 static bool is_in_one_group(const struct node *node, const struct request *request)
 {
-    return request->op != OP_NOTHING && !view_is_resharded(&node->view, request->keyspace) &&
+    return !view_is_resharded(&node->view, request->keyspace) &&
            view_placement(&node->view, request->keyspace)->shard_count == 1;
 }
 

@@ -2,6 +2,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_upgrade.h"
 #include "front/http/http_answer.h"
+#include "node/health/availability.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
 #include "node/map/events.h"
@@ -18,6 +19,7 @@ struct overview {
     size_t leaderless; /* Groups that are here, and have no leader that this node knows. */
     group_id leaderless_first;
     size_t moving;
+    size_t unavailable; /* Shards with too few running replicas. */
     /* How many more nodes the group that can bear the fewest can bear; below 0: no majority. */
     int spare;
     group_id spare_group;
@@ -47,6 +49,8 @@ static void look_at_group(struct overview *overview, const struct cluster_shard 
     if (spare < 0 && shard->group != CLUSTER_GROUP_ROOT && overview->stalled_shard == NULL) {
         overview->stalled_shard = shard;
     }
+    overview->unavailable +=
+        shard->group != CLUSTER_GROUP_ROOT && !shard_is_available(overview->front->node, shard);
     overview->moving += cluster_shard_is_moving(shard) ? 1 : 0;
     const struct cluster_node *leader =
         cluster_map_node(overview->map, node_group_leader(overview->front->node, shard->group));
@@ -111,6 +115,9 @@ static const char *what_is_left(const struct overview *overview, group_id group)
         return "members and keyspaces stay as they are";
     }
     const struct cluster_shard *shard = cluster_map_shard(overview->map, group);
+    if (shard_replicas_running(overview->front->node, shard) == 0) {
+        return "none of its keys is served";
+    }
     return cluster_shard_is_leaderless(overview->map, shard)
                ? "only LEVEL one and causal are served"
                : "only LEVEL local reads are served";
@@ -144,7 +151,10 @@ static void print_spare(struct buf *out, const struct overview *overview)
 
 static void print_leaders(struct buf *out, const struct overview *overview)
 {
-    if (overview->leaderless == 0) {
+    if (overview->leaderless == 0 && overview->unavailable > 0) {
+        buf_append_format(out, "%zu %s unavailable", overview->unavailable,
+                          overview->unavailable == 1 ? "shard is" : "shards are");
+    } else if (overview->leaderless == 0) {
         buf_append_text(out, "every shard has a leader");
     } else if (overview->leaderless == 1) {
         print_group(out, overview->leaderless_first);
@@ -257,6 +267,10 @@ static json_t *make_member(const struct overview *overview, size_t at)
     json_t *json = make_node(overview, node->id, node->peer.text);
     (void)json_object_set_new(json, "state", json_string(state_text(overview, node)));
     (void)json_object_set_new(json, "member", json_string(cluster_node_state_text(node->state)));
+    const struct cluster_node *first = cluster_map_node_by_nonce(overview->map, node->first_cell);
+    if (first != NULL) {
+        (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
+    }
     (void)json_object_set_new(json, "leads", overview->led[at]);
     (void)json_object_set_new(
         json, "lag", overview->has_lag[at] ? http_json_of_count(overview->lags[at]) : json_null());
@@ -338,6 +352,8 @@ static json_t *make_shard(const struct overview *overview,
         (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
     }
     (void)json_object_set_new(json, "replicas", replicas);
+    (void)json_object_set_new(json, "available",
+                              json_boolean(shard_is_available(overview->front->node, shard)));
     (void)json_object_set_new(json, "term", make_known(here->term, here->term > 0));
     (void)json_object_set_new(json, "commit", make_known(here->commit_index, here->term > 0));
     (void)json_object_set_new(json, "applied", make_known(here->applied_index, here->term > 0));

@@ -238,7 +238,7 @@ TEST(a_report_reads_back_and_a_cut_unordered_or_unknown_one_is_refused)
     }
     struct link_report report;
     EXPECT(!is_read((const uint8_t[]){2, 7, 0, 0, 0, 1, 7, 0, 0, 0, 1}, 11, &report));
-    EXPECT(!is_read((const uint8_t[]){1, 7, 0, 0, 0, 4}, 6, &report));
+    EXPECT(!is_read((const uint8_t[]){1, 7, 0, 0, 0, 8}, 6, &report));
     EXPECT(!is_read((const uint8_t[]){1, 7, 0, 0, 0, 0}, 6, &report));
     EXPECT(!is_read((const uint8_t[]){255}, 1, &report));
 }

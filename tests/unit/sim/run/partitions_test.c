@@ -145,6 +145,7 @@ static struct world *new_world(bool is_owed)
     world->group_end = GROUP_FIRST + 1;
     oracle_init(&world->oracles[GROUP_FIRST], 3, &world->violation);
     world->now_us = 40 * SECOND;
+    world->phase_until_us = 70 * SECOND;
     world->partition_watch = (struct partition_watch){.figures.is_owed = is_owed,
                                                       .cut_at_us = 10 * SECOND,
                                                       .cut_term = 5,

@@ -1,0 +1,37 @@
+/* node/health/probe.h for tests that replace the node: a probe is one empty request to it. */
+#ifndef Q_TESTS_HARNESS_FAKE_PROBE_H
+#define Q_TESTS_HARNESS_FAKE_PROBE_H
+
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/health/probe.h"
+
+struct probe_run {
+    struct node_request request;
+};
+
+static void fake_probe_done(struct node_request *request, struct bytes reply)
+{
+    struct node_probe *probe = request->owner;
+    heap_free(probe->run);
+    probe->done(probe, reply_error_text(reply));
+}
+
+void node_probe_start(struct node *node, struct node_probe *probe)
+{
+    probe->run = heap_alloc(sizeof *probe->run);
+    probe->run->request = (struct node_request){
+        .request = {.op = OP_NOTHING, .level = probe->level, .keyspace = probe->keyspace},
+        .timeout_ms = PROBE_TIMEOUT_MS,
+        .done = fake_probe_done,
+        .owner = probe};
+    node_submit(node, &probe->run->request);
+}
+
+void node_probe_cancel(struct node *node, struct node_probe *probe)
+{
+    node_cancel(node, &probe->run->request);
+    heap_free(probe->run);
+}
+
+#endif
