@@ -211,7 +211,7 @@ def verdicts():
              "memory": {"quorate": runs("resident_bytes", 348 << 20)}}
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
-          [(0.8, "met"), (0.99, "missed"), (0.5, ""),
+          [(0.8, "not established"), (0.99, "missed"), (0.5, ""),
            (90, "missed (a compaction in only 1 of 5 turns)"), (0.1, "met (only 1 of 5 rounds)"),
            (348, "missed")])
 

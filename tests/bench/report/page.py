@@ -23,10 +23,12 @@ def render(saved, directory, link):
     verdicts = targets.judge(saved)
     (directory / "report.json").write_text(results.to_json({"targets": verdicts, **saved}))
     counts = collections.Counter(each.get("is_met") for each in verdicts if each["goal"])
+    met = sum(each.get("is_established", False) for each in verdicts)
+    doubtful = f", {counts[True] - met} not established" if counts[True] > met else ""
     unmeasured = f", {counts[None]} not measured" if counts[None] else ""
     return (f"{tables.of_verdicts(verdicts)}\n\n"
-            f"Of {counts.total()} targets: {counts[True]} met, {counts[False]} missed{unmeasured}."
-            f"\n\n{settings(saved)}\n\n## Rates and costs\n\n"
+            f"Of {counts.total()} targets: {met} met{doubtful}, {counts[False]} missed"
+            f"{unmeasured}.\n\n{settings(saved)}\n\n## Rates and costs\n\n"
             f"CPU is in µs per operation. [report.json]({link}report.json) has every turn.\n\n"
             f"{tables.of_cells(saved)}\n")
 

@@ -58,7 +58,11 @@ class Comparison:
         if self.goal:
             relation, bound = self.goal.split()
             said["is_met"] = HOLDS[relation](value, float(bound))
-            verdict = "met" if said["is_met"] else "missed"
+            # A median that passes proves little if single rounds fail.
+            said["is_established"] = all(HOLDS[relation](each, float(bound))
+                                         for each in [value, *samples])
+            verdict = ("met" if said["is_established"] else
+                       "not established" if said["is_met"] else "missed")
         return {**said, "value": value, "samples": samples,
                 "verdict": f"{verdict} ({caveat})".strip() if caveat else verdict}
 
