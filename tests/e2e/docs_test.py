@@ -4,10 +4,12 @@
 Pages made from tables (commands.md, configuration.md) are compared by unit tests, shell lines are
 run by readme_test.py; this is the rest that can be checked by machine.
 """
+import functools
 import json
 import re
 
-from harness import ROOT, Serve, case, equal, expect, http_get, main, wait_until
+from harness import (ROOT, Serve, case, equal, expect, http_get, main, new_directory, run,
+                     wait_until)
 
 DOCS = ROOT / "docs"
 PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md")])
@@ -80,21 +82,44 @@ def limits():
         expect(re.search(rf"\b{name}\b", everything), f"no such name in the source: {name}")
 
 
-@case("links between documents lead somewhere, and the index names every page")
-def links():
-    for page in PAGES:
+@functools.cache
+def anchors(page):
+    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
+            for title in re.findall(r"^#+ (.*)", page.read_text(), re.M)}
+
+
+def broken_links(top, pages):
+    """Links that lead to no file or heading below `top`."""
+    for page in pages:
         text = re.sub(r"```.*?```", "", page.read_text(), flags=re.S)
-        for target in re.findall(r"\]\(([^)\s]+)\)", text):
-            if re.match(r"https?:", target):
-                continue
+        for target in re.findall(r"\]\((?!https?:)([^)\s]+)\)", text):
             path, _, anchor = target.partition("#")
             there = (page.parent / path).resolve() if path else page
-            expect(there.exists(), f"{page.relative_to(ROOT)}: {target} does not exist")
-            if anchor and there.suffix == ".md":
-                titles = re.findall(r"^#+ (.*)", there.read_text(), re.M)
-                names = {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
-                         for title in titles}
-                expect(anchor in names, f"{page.relative_to(ROOT)}: {target}: no such heading")
+            if (not there.exists() or not there.is_relative_to(top.resolve())
+                    or (anchor and there.suffix == ".md" and anchor not in anchors(there))):
+                yield f"{page.relative_to(top)}: {target}"
+
+
+@case("the packaged manual has no broken link, and its guides need no checkout")
+def packaged():
+    top = new_directory().resolve() / "quorate"
+    code, _, err = run([ROOT / "scripts" / "install_docs.sh", top])
+    equal(code, 0, err)
+    pages = sorted(top.rglob("*.md"))
+    expect(len(pages) > len(list(DOCS.rglob("*.md"))), "the whole manual is installed")
+    equal(list(broken_links(top, pages)), [])
+    for page in pages:
+        for name in re.findall(r"/usr/share/doc/quorate/([\w./-]*\w)", page.read_text()):
+            expect((top / name).exists(), f"{page.name}: {name} is not installed")
+    checkout = re.compile(r"(?<![\w/.])(?:build|examples|packaging|scripts|src|tests)/\S+|make run")
+    for page in (top / "guide").glob("*.md"):
+        if page.name != "installing.md":  # It explains how to build from the source.
+            equal(checkout.findall(page.read_text()), [], page.name)
+
+
+@case("links between documents lead somewhere, and the index names every page")
+def links():
+    equal(list(broken_links(ROOT, PAGES)), [])
     index = (DOCS / "README.md").read_text()
     missing = [name for name in (str(page.relative_to(DOCS)) for page in PAGES
                                  if DOCS in page.parents) if name not in index + "README.md"]

@@ -133,6 +133,7 @@ def life_cycle():
         install(host, "quorate")
         equal(main_pid(), "0", "the service after installation")
         sh("cd /usr/share; ls man/man1/quorate.1.gz bash-completion/completions/quorate")
+        sh("cd /usr/share/doc/quorate; ls guide/backup.md reference/openapi/native.json")
         sh("systemd-analyze verify --man=no quorate.service; systemctl start quorate")
         sh("quorate put greeting hello")
         pid = main_pid()
