@@ -18,7 +18,9 @@
  * other. */
 #define CLUSTER_NODES_MAX 128
 
-/* Client data. 2 MiB is the default value limit of the design; 16 MiB what a setting may allow. */
+/* Client data. A new Raft keyspace takes values of VALUE_SIZE_MAX. VALUE_SIZE_DEFAULT is for
+ * dialects, for keyspaces of earlier releases, and for leaderless ones, which rewrite a whole set
+ * or hash at each change. */
 #define KEY_SIZE_MAX        ((size_t)16 * 1024)
 #define VALUE_SIZE_DEFAULT  ((size_t)2 * 1024 * 1024)
 #define VALUE_SIZE_MAX      ((size_t)16 * 1024 * 1024)
@@ -68,11 +70,6 @@
  * few bytes may append to the largest strings again and again. */
 #define TRANSACTION_WRITES_MAX ((size_t)128 * 1024 * 1024)
 #define TRANSACTION_POPS_MAX   1000
-/* What one connection may WATCH (each key is looked for among the others), and what MULTI may queue
- * besides REQUEST_SIZE_MAX: enough for any client library's largest pipeline, and together with
- * what is watched a part of REQUEST_ARGS_MAX. */
-#define WATCHES_MAX              1024
-#define TRANSACTION_COMMANDS_MAX 16384
 /* Log kept in memory and on disk behind the applied index for followers that lag. */
 #define LOG_KEEP_BYTES ((size_t)64 * 1024 * 1024)
 

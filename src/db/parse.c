@@ -70,7 +70,7 @@ static bool check_arguments(struct parse *parse)
 {
     static const struct engine_ops no_rows = {.get = refuse_read};
     struct engine engine = {.ops = &no_rows};
-    struct machine machine = {.engine = &engine};
+    struct machine machine = {.engine = &engine, .follows_version_3 = true};
     struct buf reply = {0};
     const int err = machine_operate(&machine, parse->request, &reply);
     const bool is_refused = err == Q_OK && reply_error_text(buf_bytes(&reply)).size > 0;

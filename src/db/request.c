@@ -11,7 +11,7 @@
  * u8 | if the level has HAS_ORIGIN, process u64 and sequence u64 | those fields that are present,
  * in the order of the bits below | argument count u32 | each argument as u32 size, bytes. Fields
  * that are zero are absent, so that the common request costs 8 bytes in the log besides its
- * arguments. */
+ * arguments. The level also holds FOLLOWS_VERSION_3. */
 enum present {
     PRESENT_MAX_STALE = 1,
     PRESENT_A = 2,
@@ -22,9 +22,10 @@ enum present {
     PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
-#define HAS_ORIGIN 0x40U
-#define FLAGS_ALL  0xffffffU
-#define HEAD_SIZE  8U
+#define HAS_ORIGIN        0x40U
+#define FOLLOWS_VERSION_3 0x80U
+#define FLAGS_ALL         0xffffffU
+#define HEAD_SIZE         8U
 
 _Static_assert(REQUEST_ID_SIZE_MAX <= UINT8_MAX, "the id's size is one byte");
 
@@ -96,7 +97,8 @@ void request_encode(const struct request *request, struct writer *w)
         write_u8(w, (uint8_t)(OP_WIDE | request->op >> 8));
     }
     write_u8(w, (uint8_t)request->op);
-    write_u8(w, (uint8_t)(request->level | (request->origin.process != 0 ? HAS_ORIGIN : 0)));
+    write_u8(w, (uint8_t)(request->level | (request->origin.process != 0 ? HAS_ORIGIN : 0) |
+                          (request->follows_version_3 ? FOLLOWS_VERSION_3 : 0)));
     write_u8(w, (uint8_t)request->flags);
     write_u8(w, present_of(request));
     if (request->origin.process != 0) {
@@ -244,12 +246,15 @@ static int decode(struct bytes in, struct request *out_request, struct bytes *ar
     struct reader r = reader_of(in);
     const size_t op = read_op(&r);
     const uint8_t second = read_u8(&r);
-    const uint8_t level = second & (uint8_t)~HAS_ORIGIN;
+    const uint8_t level = second & (uint8_t) ~(HAS_ORIGIN | FOLLOWS_VERSION_3);
     const uint8_t flags = read_u8(&r);
     if (!op_is_known(op) || level > LEVEL_ALL) {
         return Q_EPROTO;
     }
-    struct request request = {.op = (enum op)op, .level = (enum level)level, .flags = flags};
+    struct request request = {.op = (enum op)op,
+                              .level = (enum level)level,
+                              .follows_version_3 = (second & FOLLOWS_VERSION_3) != 0,
+                              .flags = flags};
     read_present(&r, &request, (second & HAS_ORIGIN) != 0);
     const uint32_t count = read_u32(&r);
     if (r.failed || count > args_max) {

@@ -102,6 +102,9 @@ struct request {
     enum op op;
     uint32_t flags;
     enum level level;
+    /* The node that took it knew of cluster version 3, so it has that version's limits, cursors and
+     * orders (docs/formats/storage.md). The commands inside a transaction or script follow it. */
+    bool follows_version_3;
     /* KEYSPACE_NONE = the one of number 0. Not encoded: it is found in the group, whose id is not
      * given twice, and a log entry or a forwarded request is one group's. */
     keyspace_id keyspace;

@@ -44,6 +44,8 @@ struct env {
     uint64_t (*monotonic_ms)(void *context);
     /* Milliseconds since 1970; may jump. Only hybrid logical clocks and request ids look at it. */
     uint64_t (*wall_ms)(void *context);
+    /* CPU time of the node's thread. May be NULL: then only steps limit a script. */
+    uint64_t (*cpu_ms)(void *context);
     /* Starts a message to a peer: append its body to the result, then call peer_end. NULL when the
      * peer cannot take it now (not connected, queue full): the message is lost, as in any network.
      */

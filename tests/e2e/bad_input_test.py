@@ -91,14 +91,17 @@ def giant():
     expect(resident < 600_000, f"{resident} KiB resident")
 
 
-@bad("a value on the limit of 2 MiB is kept, one byte more is refused by name")
+@bad("a value on the limit of 16 MiB is kept, one byte more is refused by name")
 def value_limit():
     with Resp(server.resp(1)) as connection:
-        equal(connection.ok("SET", "limit", b"x" * (2 << 20)), "OK")
-        equal(connection.ok("STRLEN", "limit"), 2 << 20)
-        reply = connection.command("SET", "limit", b"x" * ((2 << 20) + 1))
+        equal(connection.ok("SET", "limit", b"x" * (16 << 20)), "OK")
+        equal(connection.ok("STRLEN", "limit"), 16 << 20)
+        connection.send(b"*3\r\n$3\r\nSET\r\n$5\r\nlimit\r\n$%d\r\n" % ((16 << 20) + 1))
+        reply = connection.read()
         expect(isinstance(reply, Error) and str(reply).startswith("TOOBIG"), repr(reply))
-        equal(connection.ok("STRLEN", "limit"), 2 << 20, "unchanged")
+    with Resp(server.resp(1)) as connection:
+        equal(connection.ok("STRLEN", "limit"), 16 << 20, "unchanged")
+        connection.ok("DEL", "limit")
 
 
 @bad("APPEND stops at 16 MiB, whatever the limit of one argument is")

@@ -130,11 +130,9 @@ def http():
     for path, error in (("/v1/sorted/a%20b/c", "no_key"), ("/v1/nobody/key1", "no_keyspace")):
         status, _, body = http_get(port, path)
         equal((status, json.loads(body)["error"]), (404, error))
-    large = b"x" * (2 * 1024 * 1024)
+    large = b"x" * (3 * 1024 * 1024)
     equal(http_get(port, "/v1/default/large", "PUT", body=large)[0], 200)
     equal(http_get(port, "/v1/default/large")[::2], (200, large))
-    status, _, body = http_get(port, "/v1/default/large", "PUT", body=large + b"x")
-    equal((status, json.loads(body)["error"]), (413, "too_big"))
     equal(resp(cluster.resp(1), "DEL", "large"), 1)
 
 
@@ -149,6 +147,8 @@ def settings():
             equal(connection.command("SET", "a", "x" * 100), "OK")
             contains(str(connection.command("SET", "a", "x" * 101)),
                      "TOOBIG a value in keyspace 'strict' may have at most 100 bytes")
+        status, _, body = http_get(cluster.http(node), "/v1/strict/a", "PUT", body=b"x" * 101)
+        equal((status, json.loads(body)["error"]), (413, "too_big"))
     with selected(1, 8) as connection:
         contains(str(connection.command("INFO", "keyspace")), "db8:name=strict,engine=raft")
         equal(connection.command("CONFIG", "GET", "databases"), [b"databases", b"16"])

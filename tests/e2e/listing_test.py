@@ -61,7 +61,7 @@ class Listing:
                 cursor, keys = until_served(connection, "SCAN", self.cursor, "MATCH", "p/*",
                                             "COUNT", self.limit)
             self.cursor, self.is_over = cursor.decode(), cursor == b"0"
-            expect(0 <= int(cursor) < 1 << 63, cursor)
+            expect(0 <= int(cursor) < 1 << 53, cursor)
             self.keys += [key.decode() for key in keys]
             return
         query = {"prefix": "p/", "limit": self.limit}
@@ -70,6 +70,7 @@ class Listing:
         page, = get(node, f"/v1/{self.keyspace}?{urllib.parse.urlencode(query)}")
         self.cursor, self.is_over = page["cursor"], page["cursor"] is None
         expect(len(page["keys"]) <= self.limit and (page["keys"] or self.is_over), page)
+        expect(int(self.cursor or 0) < 1 << 53, page)
         self.keys += page["keys"]
 
     def finish(self):

@@ -78,6 +78,9 @@ void cluster_map_from_genesis(struct cluster_map *map,
                                         .shard_count = shard_count,
                                         .first_count = shard_count,
                                         .value_size_max = (uint32_t)VALUE_SIZE_DEFAULT};
+    if (map->cluster_version >= CLUSTER_VERSION_3) {
+        keyspace.value_size_max = (uint32_t)VALUE_SIZE_MAX;
+    }
     if (nodes < replication) {
         keyspace.replication = (uint8_t)nodes;
     }

@@ -118,7 +118,7 @@ static int run(struct machine *machine,
             progress->too_big = "the replies of the transaction would exceed 32 MiB";
         } else if (machine->overlay.bytes - written > TRANSACTION_WRITES_MAX) {
             progress->too_big = "the transaction would write more than 128 MiB";
-        } else if (machine->work_steps - steps > WORK_STEPS_MAX) {
+        } else if (machine->work_steps - steps > work_steps_max(machine)) {
             progress->too_big = "the transaction would go through too many elements";
         } else if (pops > TRANSACTION_POPS_MAX) {
             progress->too_big = "the transaction has more than 1000 SPOPs";

@@ -378,6 +378,7 @@ int machine_apply(struct machine *machine,
     machine->entry_start = machine->overlay.operation_count;
     machine->overlay.tag = OP_TICK;
     machine->rows_deleted = 0;
+    machine->follows_version_3 = request.follows_version_3;
     if (purges) {
         const bool is_tick = understood && request.op == OP_TICK;
         const size_t most = is_tick ? PURGE_PER_TICK : PURGE_PER_ENTRY;
@@ -475,6 +476,7 @@ int machine_read(struct machine *machine, const struct request *request, struct 
     Q_CHECK(machine->overlay.operation_count == 0);
     Q_CHECK(!op_writes(request->op));
     const size_t before = buf_size(reply);
+    machine->follows_version_3 = request->follows_version_3;
     if (request->op == OP_NOTHING && request->a == MACHINE_SAY_INDEX) {
         return say_index(machine, reply);
     }

@@ -130,8 +130,9 @@ struct machine {
      * shard, and rows of background work; 0 = as above. Pages are tiny, too. The state depends on
      * it. Set it after machine_init. */
     uint32_t purge_max;
-    bool is_applying;     /* What is met beyond its time is removed. */
-    uint64_t read_now_ms; /* Of machine_read_at; 0 = none. */
+    bool is_applying;       /* What is met beyond its time is removed. */
+    bool follows_version_3; /* Of the request that is being served. */
+    uint64_t read_now_ms;   /* Of machine_read_at; 0 = none. */
     uint64_t read_due_ms;
     /* Cache of machine_next_expiry, good for one applied index. */
     raft_index next_expiry_index;

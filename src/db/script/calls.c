@@ -132,7 +132,7 @@ static bool value_fits(struct calls *calls, uint64_t size)
 {
     const uint64_t limit = calls->evaluation->host->value_size_max;
     if (size > limit) {
-        reply_error(&calls->reply, "TOOBIG", "a value may have at most %llu bytes",
+        reply_error(&calls->reply, "TOOBIG", "a value may have at most %llu bytes (value-size-max)",
                     (unsigned long long)limit);
     }
     return size <= limit;

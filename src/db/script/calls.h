@@ -41,11 +41,11 @@ const char *script_rights_refusal(const struct request *script,
                                   const struct bytes *args,
                                   size_t arg_count);
 
-/* whole_shard.c: KEYS, RANDOMKEY and DBSIZE, and the SCAN that `scan` asks for. They see the
+/* whole_shard.c: KEYS, RANDOMKEY and DBSIZE, and the SCAN that is `asked` for. They see the
  * script's own writes. The reply goes to calls->reply. */
 void calls_list_keys(struct calls *calls, struct bytes pattern);
 void calls_random_key(struct calls *calls);
 void calls_count_keys(struct calls *calls);
-void calls_scan(struct calls *calls, const struct request *scan);
+void calls_scan(struct calls *calls, const struct request *asked);
 
 #endif

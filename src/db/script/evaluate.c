@@ -169,7 +169,7 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
                                              REQUEST_ARGS_MAX - exec->arg_count);
         Q_CHECK(err == Q_OK); /* request_decode has looked. */
         const size_t start = buf_size(reply);
-        if (machine->work_steps - work_before > WORK_STEPS_MAX) {
+        if (machine->work_steps - work_before > work_steps_max(machine)) {
             buf_clear(reply);
             reply_error(reply, "TOOBIG", "the transaction would take too long; nothing was done");
             return false;
@@ -213,6 +213,7 @@ int evaluate_write(struct evaluation *evaluation,
     machine->meta.shard_time = stamp;
     machine->entry_hlc = stamp;
     machine->entry_start = 0;
+    machine->follows_version_3 = request->follows_version_3;
     machine->meta.layout.is_on = true; /* As the entry will say. */
     effects_clear(&evaluation->writes);
     computed_begin(machine);
@@ -253,6 +254,7 @@ int evaluate_read(struct evaluation *evaluation,
     struct machine *machine = evaluation->machine;
     Q_CHECK(machine->overlay.operation_count == 0 && request->op == OP_SCRIPT_RO);
     struct calls calls = calls_of(evaluation, request);
+    machine->follows_version_3 = request->follows_version_3;
     machine->read_now_ms = now_ms;
     machine->read_due_ms = 0;
     if (machine_admits(machine, request, &evaluation->reply)) {

@@ -1,6 +1,7 @@
 /* Commands about all keys, inside a script. The front serves them with many requests; here the
  * shard is the whole keyspace, and is walked at once. */
 #include "base/err.h"
+#include "db/key_cursor.h"
 #include "db/machine/layered.h"
 #include "db/machine/machine_private.h"
 #include "db/script/calls.h"
@@ -46,12 +47,27 @@ static size_t read_page(struct calls *calls, struct request *scan, struct buf *k
     return has_keys ? (size_t)item.integer : 0;
 }
 
-void calls_scan(struct calls *calls, const struct request *scan)
+void calls_scan(struct calls *calls, const struct request *asked)
 {
+    struct request scan = *asked;
+    struct buf keys = {0};
+    if (key_cursor_is_short((uint64_t)scan.a)) {
+        scan.a = (int64_t)key_cursor_place((uint64_t)scan.a);
+    } else if ((uint64_t)scan.a >= KEY_PLACE_END) {
+        reply_error(&calls->reply, "ERR", "invalid cursor");
+        return;
+    }
     struct engine *engine = begin_walk(calls);
-    calls->err = machine_operate(calls->evaluation->machine, scan, &calls->reply);
-    calls->steps += KEY_STEPS * (uint64_t)scan->b;
+    const size_t count = read_page(calls, &scan, &keys);
     end_walk(calls, engine);
+    const bool is_short = scan.a != 0 && calls->evaluation->machine->follows_version_3;
+    const int64_t cursor = is_short ? (int64_t)key_cursor_of((uint64_t)scan.a) : scan.a;
+    uint8_t text[20];
+    reply_array(&calls->reply, 2);
+    reply_bulk(&calls->reply, bytes_of(text, bytes_from_int64(cursor, text)));
+    reply_array(&calls->reply, count);
+    buf_append(&calls->reply, buf_bytes(&keys));
+    buf_deinit(&keys);
 }
 
 void calls_list_keys(struct calls *calls, struct bytes pattern)

@@ -6,7 +6,8 @@
 #include "db/types/work.h"
 
 /* What one BITOP may read of its sources in sum. */
-#define BITOP_BYTES_MAX ((size_t)64 * 1024 * 1024)
+#define BITOP_BYTES_MAX       ((size_t)2 * 1024 * 1024 * 1024)
+#define BITOP_BYTES_VERSION_2 ((size_t)64 * 1024 * 1024)
 /* BITCOUNT and BITPOS read this much at a time. */
 #define WINDOW_SIZE ((size_t)64 * 1024)
 
@@ -280,11 +281,12 @@ static int add_source(struct machine *machine,
     struct string string;
     int err = string_open(machine, key, &string);
     all->bytes_read += string.size;
-    all->is_refused = err == Q_OK && (string.is_wrong_type || all->bytes_read > BITOP_BYTES_MAX);
+    const size_t bytes_max = machine->follows_version_3 ? BITOP_BYTES_MAX : BITOP_BYTES_VERSION_2;
+    all->is_refused = err == Q_OK && (string.is_wrong_type || all->bytes_read > bytes_max);
     if (all->is_refused && string.is_wrong_type) {
         reply_wrong_type(reply);
     } else if (all->is_refused) {
-        reply_error(reply, "TOOBIG", "the sources of BITOP exceed 64 MiB in sum");
+        reply_error(reply, "TOOBIG", "the sources of BITOP exceed %zu MiB in sum", bytes_max >> 20);
     } else if (err == Q_OK) {
         struct bytes source = {0};
         err = string_view(&string, 0, string.size, &source);

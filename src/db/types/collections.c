@@ -2,7 +2,9 @@
 #include "base/err.h"
 #include "base/glob.h"
 #include "base/mark.h"
+#include "db/types/field_cursor.h"
 #include "db/types/fields.h"
+#include "db/types/set_order.h"
 
 /* HSCAN and SSCAN end a page here, whatever COUNT says. */
 #define SCAN_PAGE_SIZE ((size_t)4 * 1024 * 1024)
@@ -62,6 +64,7 @@ struct listing {
     int64_t parts;      /* LIST_NAMES, LIST_VALUES. */
     const struct bytes *pattern;
     uint64_t looked_at;
+    uint64_t last_hash; /* Of the last field that was looked at, once there is no room for more. */
 };
 
 static bool list_field(void *context, struct bytes name, struct bytes value)
@@ -78,8 +81,51 @@ static bool list_field(void *context, struct bytes name, struct bytes value)
             listing->count++;
         }
     }
-    return listing->looked_at < listing->count_max &&
-           buf_size(listing->out) - listing->start <= listing->size_max;
+    const bool has_room = listing->looked_at < listing->count_max &&
+                          buf_size(listing->out) - listing->start <= listing->size_max;
+    listing->last_hash = has_room ? 0 : field_hash(name);
+    return has_room;
+}
+
+/* In Redis's order, where it has one. */
+static void list_all(struct fields *fields, struct listing *listing)
+{
+    if (!set_walk_integers(fields, list_field, listing)) {
+        fields_walk_all(fields, list_field, listing);
+    }
+}
+
+/* Lists a small collection in one page, as Redis does. False, and the page is empty: it is larger.
+ */
+static bool list_small(struct fields *fields, struct listing *page)
+{
+    struct listing whole = *page;
+    whole.count_max = UINT64_MAX;
+    if (fields_count(fields) <= ORDERED_FIELDS_MAX) {
+        list_all(fields, &whole);
+    } else {
+        (void)set_walk_integers(fields, list_field, &whole); /* Else nothing was looked at. */
+    }
+    if (whole.looked_at < fields_count(fields)) {
+        buf_clear(page->out);
+        return false;
+    }
+    *page = whole;
+    return true;
+}
+
+/* Returns the next cursor. */
+static uint64_t list_page(struct fields *fields, uint64_t cursor, struct listing *page)
+{
+    const struct machine *machine = fields->machine;
+    if (cursor == 0 && machine->follows_version_3 && list_small(fields, page)) {
+        return 0;
+    }
+    uint64_t next = field_cursor_hash(machine, cursor);
+    do {
+        next = fields_walk(fields, next, list_field, page);
+    } while (next != 0 && !field_cursor_separates(machine, page->last_hash, next));
+    return field_cursor_of(machine, next);
 }
 
 int fields_list(struct machine *machine, const struct request *request, struct buf *reply)
@@ -96,7 +142,7 @@ int fields_list(struct machine *machine, const struct request *request, struct b
                               .size_max = REPLY_SIZE_MAX, /* Then it becomes an error. */
                               .count_max = UINT64_MAX,
                               .parts = parts};
-    fields_walk_all(&fields, list_field, &listing);
+    list_all(&fields, &listing);
     const bool is_sound =
         listing.count == count || buf_size(reply) - listing.start > listing.size_max;
     const int err = fields_close(&fields);
@@ -121,7 +167,7 @@ int fields_scan(struct machine *machine, const struct request *request, struct b
                               .parts =
                                   request->op == OP_SSCAN ? LIST_NAMES : LIST_NAMES | LIST_VALUES,
                               .pattern = request->arg_count > 1 ? &request->args[1] : NULL};
-    const uint64_t next = fields_walk(&fields, (uint64_t)request->a, list_field, &listing);
+    const uint64_t next = list_page(&fields, (uint64_t)request->a, &listing);
     Q_MARK_IF(MACHINE_FIELDS_PAGE, next != 0);
     uint8_t text[20];
     reply_array(reply, 2);

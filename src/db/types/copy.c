@@ -15,6 +15,7 @@ struct copy {
 static void copy_tree(struct copy *copy, struct tree *from, struct tree *to)
 {
     struct tree_entry entry;
+    (void)work_expect(&copy->work, tree_count(from), WORK_WRITE); /* The loop checks. */
     for (uint64_t rank = 0;
          tree_at(from, rank, &entry) && work_write(&copy->work, entry.key.size + entry.value.size);
          rank++) {
@@ -160,7 +161,7 @@ int key_copy(struct machine *machine, const struct request *request, struct buf 
     err = copies ? copy_value(&copy, &value, reply) : Q_OK;
     value_release(machine, &value);
     if (work_is_spent(&copy.work)) {
-        work_refuse(reply);
+        work_refuse(&copy.work, reply);
     } else {
         reply_integer(reply, copies);
     }

@@ -7,7 +7,8 @@
 
 /* Key: the hash of the name, big endian, then the name. Value: that of the field. */
 #define BY_HASH 0
-/* Of a small hash: its names by position, in insertion order. Either all of them, or none. */
+/* Of a small hash or set: its names by position, in insertion order. Either all of them, or none.
+ */
 #define BY_AGE 1
 
 #define HASH_SIZE 8
@@ -112,7 +113,10 @@ bool fields_put(struct fields *fields, struct bytes name, struct bytes value)
     const uint64_t count = fields_count(fields);
     const struct bytes key = make_key(fields, field_hash(name), name);
     const bool is_new = tree_put(&fields->collection.trees[BY_HASH], key, value);
-    if (!is_new || fields->type != &type_hash || tree_count(by_age) != count) {
+    /* Only a set that was created at cluster version 3 has an insertion order. */
+    const bool keeps_order =
+        fields->type == &type_hash || count > 0 || fields->machine->follows_version_3;
+    if (!is_new || !keeps_order || tree_count(by_age) != count) {
         return is_new;
     }
     if (count < ORDERED_FIELDS_MAX && name.size <= ORDERED_NAME_SIZE_MAX) {
@@ -135,7 +139,7 @@ bool fields_remove(struct fields *fields, struct bytes name)
     struct tree *by_age = &fields->collection.trees[BY_AGE];
     struct tree_entry entry;
     for (uint64_t rank = 0; tree_at(by_age, rank, &entry); rank++) {
-        if (bytes_equal(entry.value, name)) {
+        if (bytes_equal(entry.value, name_in(key))) { /* `name` may have been in the tree. */
             tree_remove_range(by_age, rank, rank + 1);
             break;
         }

@@ -1,8 +1,8 @@
 /* What holds fields: a hash, whose fields have values, and a set, whose members have none.
  *
  * They are in a tree (db/collection/collection.h), or in the rows of release 0.1.0 until the key is
- * converted. Both layouts are ordered by the hash of a name, so a cursor of HSCAN or SSCAN is such
- * a hash, and outlasts changes and the conversion.
+ * converted. Both layouts are ordered by the hash of a name, so a cursor of HSCAN or SSCAN
+ * (field_cursor.h) outlasts changes and the conversion.
  *
  * Errors are sticky, as in a collection. Changes to rows are written at once, so a command must
  * save a key that it has changed, unless fields_open_new opened it.
@@ -12,7 +12,7 @@
 
 #include "db/collection/collection.h"
 
-/* A hash keeps its insertion order until it has had more fields, or a longer name. */
+/* A hash or set keeps its insertion order until it has had more fields, or a longer name. */
 #define ORDERED_FIELDS_MAX    128
 #define ORDERED_NAME_SIZE_MAX 64
 

@@ -8,7 +8,8 @@
 #include "db/types/work.h"
 
 /* Keys of one PFCOUNT or PFMERGE: each costs a pass over all registers. */
-#define HLL_KEYS_MAX 4096
+#define HLL_KEYS_MAX       65536
+#define HLL_KEYS_VERSION_2 4096
 /* Looking up more elements in a sparse sketch costs more than decoding it. */
 #define LOOKUPS_MAX 8
 
@@ -144,9 +145,9 @@ static int merge_keys(struct machine *machine,
                       struct sketch_union *all,
                       struct buf *reply)
 {
-    if (request->arg_count > HLL_KEYS_MAX) {
-        reply_error(reply, "TOOBIG", "at most %d HyperLogLogs can be merged at a time",
-                    HLL_KEYS_MAX);
+    const size_t keys_max = machine->follows_version_3 ? HLL_KEYS_MAX : HLL_KEYS_VERSION_2;
+    if (request->arg_count > keys_max) {
+        reply_error(reply, "TOOBIG", "at most %zu HyperLogLogs can be merged at a time", keys_max);
         all->is_answered = true;
     }
     const bool takes_cache = !op_writes(request->op) && request->arg_count == 1;

@@ -102,7 +102,7 @@ static void reply_positions(struct search *search,
         }
     }
     if (work_is_spent(&search->work)) {
-        work_refuse(reply);
+        work_refuse(&search->work, reply);
         buf_clear(&indexes);
     } else if (options->count >= 0) {
         reply_array(reply, found);
@@ -151,7 +151,7 @@ int list_insert_at_pivot(struct machine *machine, const struct request *request,
     struct tree *tree =
         search_next(&search, &index) ? list_store_tree(&search.list, &search.work) : NULL;
     if (work_is_spent(&search.work)) {
-        work_refuse(reply);
+        work_refuse(&search.work, reply);
     } else if (tree == NULL) {
         reply_integer(reply, search.list.exists ? -1 : 0);
     } else {
@@ -186,7 +186,7 @@ int list_remove_matches(struct machine *machine, const struct request *request, 
         removed++;
     }
     if (work_is_spent(&search.work)) {
-        work_refuse(reply);
+        work_refuse(&search.work, reply);
         return list_store_close(&search.list);
     }
     if (removed > 0) {

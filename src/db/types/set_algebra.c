@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "db/parse.h"
 #include "db/types/fields.h"
+#include "db/types/set_order.h"
 #include "db/types/work.h"
 
 struct algebra {
@@ -75,7 +76,7 @@ static bool add_if_common(void *context, struct bytes member, struct bytes value
 /* False: an operand could not be opened. */
 static bool intersect(struct algebra *algebra, struct buf *reply)
 {
-    const size_t room = WORK_STEPS_MAX / WORK_OPEN + 1;
+    const size_t room = work_steps_max(algebra->work.machine) / WORK_OPEN + 1;
     const size_t count = algebra->key_count < room ? algebra->key_count : room;
     algebra->operands = heap_alloc_raw(count * sizeof *algebra->operands);
     algebra->smallest = algebra->operands;
@@ -90,7 +91,7 @@ static bool intersect(struct algebra *algebra, struct buf *reply)
         }
     }
     if (is_good) {
-        (void)fields_walk(algebra->smallest, 0, add_if_common, algebra);
+        fields_walk_all(algebra->smallest, add_if_common, algebra);
     }
     for (size_t i = 0; i < opened; i++) {
         close_set(algebra, &algebra->operands[i]);
@@ -124,8 +125,8 @@ static bool combine(struct algebra *algebra, bool subtracts, struct buf *reply)
         is_good = open_operand(algebra, i, &set, reply);
         if (is_good && subtracts && i > 0) {
             subtract(algebra, &set);
-        } else if (is_good) {
-            (void)fields_walk(&set, 0, add_member, algebra);
+        } else if (is_good && work_expect(&algebra->work, fields_count(&set), WORK_WRITE)) {
+            fields_walk_all(&set, add_member, algebra);
         }
         close_set(algebra, &set);
     }
@@ -144,19 +145,31 @@ static bool compute(struct algebra *algebra, enum op op, struct buf *reply)
                                                   op == command_rows[CMD_SDIFFSTORE].op,
                                               reply);
     if (work_is_spent(&algebra->work)) {
-        work_refuse(reply);
+        work_refuse(&algebra->work, reply);
         return false;
     }
     return is_good && algebra->err == Q_OK;
 }
 
+struct members {
+    struct buf *reply;
+    size_t size_max; /* A larger reply becomes an error. */
+};
+
+static bool reply_member(void *context, struct bytes member, struct bytes value)
+{
+    const struct members *members = context;
+    (void)value;
+    reply_bulk(members->reply, member);
+    return buf_size(members->reply) <= members->size_max;
+}
+
 static void reply_members(struct fields *set, struct buf *reply)
 {
-    const size_t limit = buf_size(reply) + REPLY_SIZE_MAX; /* Then it becomes an error. */
-    struct tree_entry member;
+    struct members members = {reply, buf_size(reply) + REPLY_SIZE_MAX};
     reply_set(reply, fields_count(set));
-    for (uint64_t rank = 0; buf_size(reply) <= limit && fields_at(set, rank, &member); rank++) {
-        reply_bulk(reply, member.key);
+    if (!set_walk_integers(set, reply_member, &members)) {
+        fields_walk_all(set, reply_member, &members);
     }
 }
 

@@ -348,7 +348,7 @@ static void finish(struct sort *sort, struct buf *reply)
     if (sort->refusal != NULL) {
         reply_error(reply, "ERR", "%s", sort->refusal);
     } else if (!goes_on(sort)) {
-        work_refuse(reply); /* After an engine error no reply is used. */
+        work_refuse(&sort->work, reply); /* After an engine error no reply is used. */
     } else if (sort->options.store != NULL) {
         sort->err = store_items(machine, *sort->options.store, buf_bytes(&result));
         reply_integer(reply, (int64_t)count);

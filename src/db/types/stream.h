@@ -18,10 +18,12 @@
 #define STREAM_ENTRY_SIZE_MAX VALUE_SIZE_MAX
 /* Of a group or a consumer. Each pending entry repeats both. */
 #define STREAM_NAME_MAX 1024
-/* Entries that one command delivers or claims. */
+/* Entries that one command claims, or before cluster version 3 delivers. */
 #define STREAM_BATCH_MAX 10000
-/* A command that may return fewer entries than there are stops when its reply is this large. */
+/* XAUTOCLAIM stops when its reply is this large; before cluster version 3, so does a read. */
 #define STREAM_BATCH_BYTES ((size_t)8 * 1024 * 1024)
+/* XREADGROUP leaves the entries that would make its reply larger for the next call. */
+#define STREAM_DELIVERY_BYTES ((size_t)30 * 1024 * 1024)
 /* Groups, consumers and pending entries that one command lists or removes one by one. */
 #define STREAM_ITEMS_MAX 100000
 /* Pending entries that XPENDING looks at, idle or not. */

@@ -16,6 +16,8 @@ struct reading {
     size_t served_count;
     size_t delivered; /* To the group, from all streams. */
     bool is_for_group;
+    bool reads_batches; /* As before cluster version 3. */
+    bool is_full;       /* An entry had no room in the reply. */
     bool has_group;
     bool skips_pending; /* NOACK. */
 };
@@ -120,9 +122,32 @@ struct batch {
 
 static bool has_room(const struct reading *reading, const struct batch *batch)
 {
-    return (reading->count_max <= 0 || batch->count < (uint64_t)reading->count_max) &&
-           buf_size(&reading->served) + buf_size(&batch->entries) < STREAM_BATCH_BYTES &&
+    const size_t size = buf_size(&reading->served) + buf_size(&batch->entries);
+    if (reading->count_max > 0 && batch->count >= (uint64_t)reading->count_max) {
+        return false;
+    }
+    if (!reading->reads_batches) {
+        return !reading->is_full && size <= REPLY_SIZE_MAX; /* Then the reply becomes an error. */
+    }
+    return size < STREAM_BATCH_BYTES &&
            (!reading->is_for_group || reading->delivered + batch->count < STREAM_BATCH_MAX);
+}
+
+/* False when the entry has no room in the reply to a group. */
+static bool add_entry(struct stream *stream,
+                      struct reading *reading,
+                      const struct stream_entry *entry,
+                      struct batch *batch)
+{
+    const size_t before = buf_size(&batch->entries);
+    reply_stream_entry(stream, entry, &batch->entries);
+    reading->is_full =
+        reading->is_for_group && !reading->reads_batches &&
+        buf_size(&reading->served) + buf_size(&batch->entries) > STREAM_DELIVERY_BYTES;
+    if (reading->is_full) {
+        buf_chop_to(&batch->entries, before);
+    }
+    return !reading->is_full;
 }
 
 static void read_after(struct stream *stream,
@@ -150,8 +175,8 @@ static void deliver_new(struct stream *stream, struct reading *reading, struct b
     struct stream_pending pending = {
         .delivered_ms = stream_now_ms(stream), .deliveries = 1, .owner = reading->consumer};
     struct stream_entry entry;
-    while (has_room(reading, batch) && stream_entry_at(stream, ranks.from + batch->count, &entry)) {
-        reply_stream_entry(stream, &entry, &batch->entries);
+    while (has_room(reading, batch) && stream_entry_at(stream, ranks.from + batch->count, &entry) &&
+           add_entry(stream, reading, &entry, batch)) {
         batch->count++;
         stream_group_advance(stream, first_id, entry.id, group);
         if (!reading->skips_pending) {
@@ -164,7 +189,7 @@ static void deliver_new(struct stream *stream, struct reading *reading, struct b
 
 /* Delivers the consumer's pending entries again. */
 static void deliver_history(struct stream *stream,
-                            const struct reading *reading,
+                            struct reading *reading,
                             stream_id after,
                             struct batch *batch)
 {
@@ -176,7 +201,9 @@ static void deliver_history(struct stream *stream,
          batch->count++) {
         struct stream_entry entry;
         if (stream_entry_find(stream, pending.id, &entry)) {
-            reply_stream_entry(stream, &entry, &batch->entries);
+            if (!add_entry(stream, reading, &entry, batch)) {
+                return;
+            }
             pending.delivered_ms = stream_now_ms(stream);
             pending.deliveries += pending.deliveries < INT64_MAX ? 1 : 0;
             stream_pending_put(stream, &reading->group, &pending);
@@ -202,7 +229,7 @@ static void serve(struct stream *stream, struct reading *reading, stream_id afte
     } else {
         read_after(stream, reading, after, &batch);
     }
-    if (batch.count > 0 || is_history) {
+    if (batch.count > 0 || (is_history && !reading->is_full)) {
         reply_entry(&reading->served);
         reply_bulk(&reading->served, stream->key);
         reply_array(&reading->served, batch.count);
@@ -240,7 +267,8 @@ static int visit_streams(struct machine *machine,
 
 int stream_read(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct reading reading = {.is_for_group = op_writes(request->op)};
+    struct reading reading = {.is_for_group = op_writes(request->op),
+                              .reads_batches = !machine->follows_version_3};
     if (!parse_reading(request, &reading, reply)) {
         return Q_OK;
     }

@@ -9,7 +9,9 @@
 
 #include "db/machine/machine.h"
 
-#define WORK_STEPS_MAX ((uint64_t)1 << 25)
+/* A few seconds; and the limit of requests before cluster version 3. */
+#define WORK_STEPS_MAX       ((uint64_t)1 << 28)
+#define WORK_STEPS_VERSION_2 ((uint64_t)1 << 25)
 
 /* Steps for one element, besides those for its size. */
 #define WORK_READ   2   /* The next one in order. */
@@ -24,9 +26,14 @@ struct work {
     uint64_t steps;
 };
 
+static inline uint64_t work_steps_max(const struct machine *machine)
+{
+    return machine->follows_version_3 ? WORK_STEPS_MAX : WORK_STEPS_VERSION_2;
+}
+
 static inline bool work_is_spent(const struct work *work)
 {
-    return work->steps > WORK_STEPS_MAX;
+    return work->steps > work_steps_max(work->machine);
 }
 
 /* For a command that has limits of its own: counts toward that of a transaction or script only. */
@@ -49,10 +56,22 @@ static inline bool work_write(struct work *work, size_t size)
     return work_read(work, WORK_WRITE + size / 4, 0);
 }
 
-static inline void work_refuse(struct buf *reply)
+/* For a command that is certain to spend at least `steps` on each of `count` elements. If that
+ * would pass the limit, the work is spent at once, and the result is false. */
+static inline bool work_expect(struct work *work, uint64_t count, uint64_t steps)
+{
+    if (work->machine->follows_version_3 && work->steps + count * steps > WORK_STEPS_MAX) {
+        work->steps = WORK_STEPS_MAX + 1;
+    }
+    return !work_is_spent(work);
+}
+
+/* The older text is part of what an entry of cluster version 2 replies. */
+static inline void work_refuse(const struct work *work, struct buf *reply)
 {
     reply_error(reply, "TOOBIG",
-                "the command would go through too many elements at once; nothing was done");
+                "the command would go through too many elements at once%s; nothing was done",
+                work->machine->follows_version_3 ? " (the fixed limit WORK_STEPS_MAX)" : "");
 }
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "db/double.h"
+#include "db/types/field_cursor.h"
 #include "db/types/fields.h"
 
 #define PREFIX_SIZE 8
@@ -289,15 +290,16 @@ uint64_t zset_scan(
 {
     uint8_t room[PREFIX_SIZE];
     uint64_t first = 0;
-    (void)tree_find(index_of(zset), write_prefix(cursor, room), &first, NULL);
+    uint64_t hash = field_cursor_hash(zset->machine, cursor);
+    (void)tree_find(index_of(zset), write_prefix(hash, room), &first, NULL);
     bool goes_on = true;
     struct tree_entry entry;
     for (uint64_t i = 0; tree_at(index_of(zset), first + i, &entry); i++) {
-        /* Members with one hash stay in one page. */
-        if (prefix_of(entry.key) != cursor && (i >= count || !goes_on)) {
-            return prefix_of(entry.key);
+        const uint64_t next = prefix_of(entry.key);
+        if (field_cursor_separates(zset->machine, hash, next) && (i >= count || !goes_on)) {
+            return field_cursor_of(zset->machine, next);
         }
-        cursor = prefix_of(entry.key);
+        hash = next;
         const struct zset_member member = member_in_index(&entry);
         goes_on = (!is_live(zset, member) || visit(context, member)) && goes_on;
     }

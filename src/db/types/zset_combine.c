@@ -218,7 +218,8 @@ static int load(struct combination *c, size_t source_count)
     for (size_t i = 0; i < source_count; i++) {
         total += c->sources[i].count;
     }
-    const size_t most = c->limit > 0 ? c->sample_size : WORK_STEPS_MAX / ZSET_WORK_MEMBER;
+    const size_t most =
+        c->limit > 0 ? c->sample_size : work_steps_max(c->machine) / ZSET_WORK_MEMBER;
     if (total > most && c->limit == 0) {
         c->is_cut_short = true;
         return Q_OK;
@@ -293,6 +294,12 @@ static int compute(struct combination *c)
     if (c->algebra != DIFFERENCE) {
         qsort(c->sources, c->source_count, sizeof *c->sources, compare_sources);
     }
+    const uint64_t largest = c->sources[c->source_count - 1].count;
+    if (c->algebra == UNION && c->output == OUTPUT_STORE &&
+        !work_expect(&c->work, largest, ZSET_WORK_MEMBER + ZSET_WORK_STORE + WORK_WRITE)) {
+        c->is_cut_short = true;
+        return Q_OK;
+    }
     int err = load(c, c->algebra == UNION ? c->source_count : 1);
     if (c->algebra == UNION) {
         merge_equal_items(c);
@@ -341,7 +348,7 @@ static int deliver(struct combination *c, const struct request *request, struct 
                                         : work_read(&c->work, ZSET_WORK_MEMBER, 0));
     }
     if (c->is_cut_short) {
-        work_refuse(reply);
+        work_refuse(&c->work, reply);
         return Q_OK;
     }
     if (c->output != OUTPUT_LIST) {

@@ -242,14 +242,14 @@ static int store_span(struct zset *source,
     zset_open_new(&target, source->machine, key);
     struct work work = {.machine = source->machine};
     struct zset_member member;
-    bool fits = span.end - span.from <= WORK_STEPS_MAX / ZSET_WORK_STORE;
+    bool fits = span.end - span.from <= work_steps_max(source->machine) / ZSET_WORK_STORE;
     for (uint64_t rank = span.from; fits && rank < span.end && zset_at(source, rank, &member);
          rank++) {
         fits = zset_work_store(&work, member.name);
         zset_add(&target, member);
     }
     if (!fits) {
-        work_refuse(reply);
+        work_refuse(&work, reply);
     } else if (source->collection.err == Q_OK) {
         reply_integer(reply, (int64_t)zset_count(&target));
         zset_save(&target);

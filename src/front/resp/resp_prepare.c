@@ -42,11 +42,13 @@ static bool call_value_fits(struct call *call, uint64_t size, const char *lead)
     }
     Q_MARK(FRONT_VALUE_TOO_BIG);
     if (limit < here) {
-        resp_print_error_format(call->out, "TOOBIG",
-                                "%sa value in keyspace '%s' may have at most %llu bytes", lead,
-                                keyspace->name.text, (unsigned long long)limit);
+        resp_print_error_format(
+            call->out, "TOOBIG",
+            "%sa value in keyspace '%s' may have at most %llu bytes (value-size-max)", lead,
+            keyspace->name.text, (unsigned long long)limit);
     } else {
-        resp_print_error_format(call->out, "TOOBIG", "%sa value may have at most %llu bytes", lead,
+        resp_print_error_format(call->out, "TOOBIG",
+                                "%sa value may have at most %llu bytes (value-size-max)", lead,
                                 (unsigned long long)limit);
     }
     return false;

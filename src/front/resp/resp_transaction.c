@@ -1,6 +1,7 @@
 #include "front/resp/resp_transaction.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
@@ -23,6 +24,7 @@ void transaction_reset(struct transaction *transaction, struct front *front)
         heap_free((void *)(uintptr_t)transaction->watches[i].key.data);
     }
     heap_free(transaction->watches);
+    heap_free(transaction->watch_index);
     heap_free(transaction->queued);
     heap_free(transaction->args);
     buf_deinit(&transaction->key);
@@ -128,27 +130,65 @@ static bool take_room(struct transaction *transaction, struct call *call, size_t
     return true;
 }
 
+/* Arguments of EXEC: a key, two for each watched key, and the commands. */
+static size_t exec_arg_count(const struct transaction *transaction)
+{
+    return 1 + 2 * transaction->watch_count + transaction->queued_count;
+}
+
+/* Whether EXEC can be decoded with `more` arguments. False after printing why not. */
+static bool has_args_room(const struct transaction *transaction, struct call *call, size_t more)
+{
+    if (exec_arg_count(transaction) + more > REQUEST_ARGS_MAX) {
+        resp_print_error_format(call->out, "TOOBIG",
+                                "the commands of a transaction, twice its watched keys and the "
+                                "arguments of one command may be at most %zu in sum",
+                                REQUEST_ARGS_MAX);
+        return false;
+    }
+    return true;
+}
+
 /* --- WATCH --- */
+
+/* The key's cell in the index, or the free cell where it belongs. The capacity is not 0. */
+static uint32_t *index_cell(struct transaction *transaction, struct bytes key)
+{
+    const size_t mask = 2 * transaction->watch_capacity - 1;
+    uint32_t *index = transaction->watch_index;
+    size_t at = hash_bytes(key) & mask;
+    while (index[at] != 0 && !bytes_equal(transaction->watches[index[at] - 1].key, key)) {
+        at = (at + 1) & mask;
+    }
+    return &index[at];
+}
 
 static struct watch *find_watch(struct transaction *transaction, struct bytes key)
 {
+    const uint32_t found = transaction->watch_count > 0 ? *index_cell(transaction, key) : 0;
+    return found > 0 ? &transaction->watches[found - 1] : NULL;
+}
+
+static void grow_watches(struct transaction *transaction)
+{
+    const size_t capacity =
+        transaction->watch_capacity == 0 ? WATCHES_FIRST : transaction->watch_capacity * 2;
+    transaction->watches =
+        heap_realloc(transaction->watches, capacity * sizeof *transaction->watches);
+    transaction->watch_capacity = capacity;
+    heap_free(transaction->watch_index);
+    transaction->watch_index = heap_alloc(2 * capacity * sizeof *transaction->watch_index);
     for (size_t i = 0; i < transaction->watch_count; i++) {
-        if (bytes_equal(transaction->watches[i].key, key)) {
-            return &transaction->watches[i];
-        }
+        *index_cell(transaction, transaction->watches[i].key) = (uint32_t)i + 1;
     }
-    return NULL;
 }
 
 static struct watch *add_watch(struct transaction *transaction, struct bytes key)
 {
     if (transaction->watch_count == transaction->watch_capacity) {
-        const size_t capacity =
-            transaction->watch_capacity == 0 ? WATCHES_FIRST : transaction->watch_capacity * 2;
-        transaction->watches =
-            heap_realloc(transaction->watches, capacity * sizeof *transaction->watches);
-        transaction->watch_capacity = capacity;
+        grow_watches(transaction);
     }
+    *index_cell(transaction, key) = (uint32_t)transaction->watch_count + 1;
     uint8_t *copy = heap_alloc_raw(key.size + 1);
     if (key.size > 0) {
         memcpy(copy, key.data, key.size);
@@ -163,12 +203,8 @@ static bool watch_key(struct transaction *transaction, struct call *call, struct
 {
     struct watch *watch = find_watch(transaction, key);
     if (watch == NULL) {
-        if (transaction->watch_count == WATCHES_MAX) {
-            resp_print_error_format(call->out, "TOOBIG", "at most %d keys can be watched",
-                                    WATCHES_MAX);
-            return false;
-        }
-        if (!take_room(transaction, call, key.size + VERSION_SIZE + (size_t)2 * ARG_OVERHEAD)) {
+        if (!has_args_room(transaction, call, 2) ||
+            !take_room(transaction, call, key.size + VERSION_SIZE + (size_t)2 * ARG_OVERHEAD)) {
             return false;
         }
         watch = add_watch(transaction, key);
@@ -216,7 +252,7 @@ bool prepare_watch(struct call *call)
         return false;
     }
     size_t count = 0;
-    for (size_t i = 0; i < transaction->watch_count; i++) {
+    for (size_t i = transaction->first_open; i < transaction->watch_count; i++) {
         if (transaction->watches[i].asked == transaction->last_asked) {
             call->args[1 + count++] = transaction->watches[i].key;
         }
@@ -238,7 +274,7 @@ void transaction_watched_reply(struct transaction *transaction, uint64_t asked, 
     const bool has_versions = reply_read(&r, &item) && item.kind == REPLY_ARRAY;
     Q_MARK_IF(FRONT_WATCH_FAILED, !has_versions);
     /* Keys were asked for in this order. Those of a transaction that ended meanwhile are gone. */
-    for (size_t i = 0; i < transaction->watch_count; i++) {
+    for (size_t i = transaction->first_open; i < transaction->watch_count; i++) {
         struct watch *watch = &transaction->watches[i];
         if (watch->asked != asked) {
             continue;
@@ -249,6 +285,10 @@ void transaction_watched_reply(struct transaction *transaction, uint64_t asked, 
             write_u64(&w, (uint64_t)item.integer);
             watch->state = WATCH_KNOWN;
         }
+    }
+    while (transaction->first_open < transaction->watch_count &&
+           transaction->watches[transaction->first_open].state == WATCH_KNOWN) {
+        transaction->first_open++;
     }
 }
 
@@ -277,12 +317,6 @@ void answer_discard(struct call *call)
         return;
     }
     answer_unwatch(call);
-}
-
-/* Arguments of EXEC: a key, two for each watched key, and the commands. */
-static size_t exec_arg_count(const struct transaction *transaction)
-{
-    return 1 + 2 * transaction->watch_count + transaction->queued_count;
 }
 
 static void add_command(struct transaction *transaction, const struct call *call, size_t size)
@@ -323,12 +357,7 @@ static bool queue_request(struct transaction *transaction, struct call *call)
     transaction->writes_all_keys |= !has_keys && op_writes(request->op);
     size_t largest = transaction->args_largest;
     largest = request->arg_count > largest ? request->arg_count : largest;
-    if (transaction->queued_count == TRANSACTION_COMMANDS_MAX ||
-        exec_arg_count(transaction) + 1 + largest > REQUEST_ARGS_MAX) {
-        resp_print_error_format(call->out, "TOOBIG",
-                                "a transaction may have at most %d commands, and their number and "
-                                "the arguments of one at most %zu in sum",
-                                TRANSACTION_COMMANDS_MAX, REQUEST_ARGS_MAX);
+    if (!has_args_room(transaction, call, 1 + largest)) {
         return false;
     }
     const size_t size = request_encoded_size(request);
@@ -461,17 +490,6 @@ reply_adapter_fn *transaction_adapters(const struct transaction *transaction)
     return adapters;
 }
 
-/* Every WATCH was answered with a version. */
-static bool knows_versions(const struct transaction *transaction)
-{
-    for (size_t i = 0; i < transaction->watch_count; i++) {
-        if (transaction->watches[i].state != WATCH_KNOWN) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void fill_exec(struct transaction *transaction, struct request *request)
 {
     const size_t count = exec_arg_count(transaction);
@@ -526,7 +544,7 @@ bool prepare_exec(struct call *call)
         resp_print_error_format(call->out, "ERR", "EXEC without MULTI");
         return false;
     }
-    if (transaction->is_aborted || !knows_versions(transaction)) {
+    if (transaction->is_aborted || transaction->first_open < transaction->watch_count) {
         Q_MARK(FRONT_EXEC_ABORTED);
         resp_print_error_format(call->out, "EXECABORT",
                                 "Transaction discarded because of previous errors.");

@@ -49,9 +49,11 @@ struct transaction {
     struct watch *watches;
     size_t watch_count;
     size_t watch_capacity;
-    uint64_t last_asked; /* Counts on over all transactions of the connection. */
-    struct buf commands; /* Encoded, one behind the other. */
-    struct buf deferred; /* Lines of resp_deferred.h. */
+    uint32_t *watch_index; /* Open addressing, twice the capacity: a watch's place + 1, or 0. */
+    size_t first_open;     /* The watches before it are all WATCH_KNOWN. */
+    uint64_t last_asked;   /* Counts on over all transactions of the connection. */
+    struct buf commands;   /* Encoded, one behind the other. */
+    struct buf deferred;   /* Lines of resp_deferred.h. */
     struct queued *queued;
     size_t queued_count;
     size_t queued_capacity;

@@ -415,6 +415,7 @@ void node_submit(struct node *node, struct node_request *request)
         request_submit(node, request, request->only_group);
         return;
     }
+    request->request.follows_version_3 = node_has_version(node, CLUSTER_VERSION_3);
     if (scripting_submit(node, request)) {
         return;
     }

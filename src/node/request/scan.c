@@ -89,11 +89,31 @@ static void scan_free(struct scan *scan)
     heap_free(scan);
 }
 
+/* Takes over `reply`, and returns it with the cursor that clients get. */
+static struct buf for_client(const struct scan *scan, struct buf *reply)
+{
+    uint64_t cursor = 0;
+    size_t count = 0;
+    struct bytes keys;
+    if (!scan_reply_read(buf_bytes(reply), &cursor, &count, &keys)) {
+        return buf_take_spare(reply);
+    }
+    struct buf out = {0};
+    uint8_t text[20];
+    cursor = scan_cursor_for_client(node_cluster_version(scan->node), scan->order, cursor);
+    reply_array(&out, 2);
+    reply_bulk(&out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
+    reply_array(&out, count);
+    buf_append(&out, keys);
+    buf_deinit(reply);
+    return out;
+}
+
 /* Takes over `reply`. */
 static void scan_end(struct scan *scan, struct buf *reply)
 {
     struct node_request *whole = scan->whole;
-    struct buf taken = buf_take_spare(reply);
+    struct buf taken = for_client(scan, reply);
     scan_free(scan);
     whole->scan = NULL;
     whole->state = REQUEST_DONE;
@@ -389,7 +409,10 @@ bool scan_submit(struct node *node, struct node_request *whole)
     }
     const struct cluster_keyspace *keyspace = node_keyspace(node, request->keyspace);
     const bool is_by_place = scan_order_of(keyspace, CLUSTER_VERSION_2, 0) == SCAN_BY_PLACE;
-    if (is_by_place && keyspace->shard_count == 1 && keyspace->next_count == 0) {
+    const uint64_t cursor =
+        scan_cursor_from_client(node_cluster_version(node), (uint64_t)request->a);
+    if (is_by_place && keyspace->shard_count == 1 && keyspace->next_count == 0 &&
+        !request->follows_version_3 && cursor == (uint64_t)request->a) {
         return false; /* The group's own cursors will do. */
     }
     const size_t shard_count = is_by_place ? 1 : cluster_keyspace_shards(keyspace);
@@ -398,7 +421,7 @@ bool scan_submit(struct node *node, struct node_request *whole)
     scan->node = node;
     scan->whole = whole;
     scan->request = *request;
-    scan->cursor = (uint64_t)request->a;
+    scan->cursor = cursor;
     scan->part_count = part_count;
     scan->has_pattern = request->arg_count > 0;
     if (scan->has_pattern) {

@@ -1,5 +1,7 @@
 #include "node/request/scan_cursor.h"
 
+#include "db/key_cursor.h"
+
 #define MERGED_FIRST ((uint64_t)(CLUSTER_SHARDS_MAX - 1) << SCAN_PLACE_BITS)
 /* The very last place has no cursor of its own: INT64_MAX is refused, as in 0.1.0. */
 #define MERGED_LAST ((uint64_t)INT64_MAX - 1)
@@ -47,6 +49,30 @@ bool scan_merged_place(uint64_t cursor, uint64_t *out_place)
     }
     *out_place = cursor >= MERGED_FIRST ? (cursor - MERGED_FIRST) << KEY_PLACE_COARSE_BITS : 0;
     return true;
+}
+
+uint64_t scan_cursor_from_client(uint16_t cluster_version, uint64_t cursor)
+{
+    if (cluster_version < CLUSTER_VERSION_2 || !key_cursor_is_short(cursor)) {
+        return cursor;
+    }
+    const bool is_merged = (cursor & KEY_CURSOR_MERGED) != 0;
+    return scan_cursor_at(is_merged ? SCAN_MERGED : SCAN_BY_PLACE, 0, key_cursor_place(cursor));
+}
+
+uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order, uint64_t cursor)
+{
+    uint64_t place = 0;
+    if (order == SCAN_BY_SHARD && cursor > 1 && key_cursor_is_short(cursor)) {
+        return cursor - 1; /* One place earlier, so that it is not taken for a short one. */
+    }
+    if (cluster_version < CLUSTER_VERSION_3 || cursor == 0) {
+        return cursor;
+    }
+    if (cursor >= MERGED_FIRST && scan_merged_place(cursor, &place)) {
+        return key_cursor_of(place) | KEY_CURSOR_MERGED;
+    }
+    return order == SCAN_BY_PLACE && cursor < KEY_PLACE_END ? key_cursor_of(cursor) : cursor;
 }
 
 uint64_t scan_place_of(struct bytes key)

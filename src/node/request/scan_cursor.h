@@ -7,6 +7,9 @@
  * followed, and handed out until the cluster is finalized, while the keyspace is as it was created.
  * After any change such a scan starts over in the merged order. 0.1.0 refuses a merged cursor as
  * that of a shard which does not exist.
+ *
+ * These cursors have up to 63 bits. From cluster version 3 on clients get the short form of
+ * db/key_cursor.h instead, and may send either.
  */
 #ifndef Q_NODE_REQUEST_SCAN_CURSOR_H
 #define Q_NODE_REQUEST_SCAN_CURSOR_H
@@ -42,6 +45,12 @@ uint64_t scan_cursor_at(enum scan_order order, uint64_t shard, uint64_t place);
 /* Where a merged scan continues: at 0 when the cursor is of another order. False when no scan
  * returns that cursor. */
 bool scan_merged_place(uint64_t cursor, uint64_t *out_place);
+
+/* The cursor that a client's stands for. At cluster version 1 none is short, and any number may be
+ * one of SCAN_BY_SHARD. */
+uint64_t scan_cursor_from_client(uint16_t cluster_version, uint64_t cursor);
+/* The cursor as a client gets it; one of SCAN_BY_SHARD has no short form. */
+uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order, uint64_t cursor);
 
 /* The place of a key as far as cursors tell places apart. */
 uint64_t scan_place_of(struct bytes key);

@@ -235,7 +235,7 @@ TEST(keys_and_values_hold_on_their_limits_and_one_past_them)
     send_sized(bench, KEY_SIZE_MAX + 1, 1);
     EXPECT(bench_got(bench, "-TOOBIG a key may have at most 16384 bytes\r\n"));
     send_sized(bench, 1, VALUE_SIZE_DEFAULT + 1);
-    EXPECT(bench_got(bench, "-TOOBIG a value may have at most 2097152 bytes\r\n"));
+    EXPECT(bench_got(bench, "-TOOBIG a value may have at most 2097152 bytes (value-size-max)\r\n"));
     EXPECT(bench->node.submitted == 1);
     EXPECT(!session_wants_close(bench->session)); /* The stream is intact: nothing to close for. */
     bench_free(bench);

@@ -278,10 +278,12 @@ TEST(a_keyspace_has_a_limit_for_values_of_its_own)
     bench->node.keyspaces[1].value_size_max = 4;
     bench->node.answers_at_once = true;
     EXPECT(bench_says(bench, "set a 12345\r\nselect 1\r\nset a 1234\r\n", "+OK\r\n+OK\r\n+OK\r\n"));
-    EXPECT(bench_says(bench, "set a 12345\r\n",
-                      "-TOOBIG a value in keyspace 'carts' may have at most 4 bytes\r\n"));
+    EXPECT(bench_says(
+        bench, "set a 12345\r\n",
+        "-TOOBIG a value in keyspace 'carts' may have at most 4 bytes (value-size-max)\r\n"));
     EXPECT(bench_says(bench, "multi\r\nset a 12345\r\n",
-                      "+OK\r\n-TOOBIG a value in keyspace 'carts' may have at most 4 bytes\r\n"));
+                      "+OK\r\n-TOOBIG a value in keyspace 'carts' may have at most 4 bytes "
+                      "(value-size-max)\r\n"));
     EXPECT(bench->node.submitted == 2);
     bench_free(bench);
 }

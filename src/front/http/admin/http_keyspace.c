@@ -317,8 +317,9 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->floor = wanted->has_floor ? said->floor
                       : is_raft         ? CLUSTER_LEVEL_LOCAL
                                         : CLUSTER_LEVEL_ONE;
-    keyspace->value_size_max =
-        wanted->has_value_size ? said->value_size_max : (uint32_t)VALUE_SIZE_DEFAULT;
+    keyspace->value_size_max = wanted->has_value_size
+                                   ? said->value_size_max
+                                   : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
     keyspace->quota = said->quota;
     dead_nodes_name(front->node, map, out_command);
 }

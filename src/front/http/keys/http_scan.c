@@ -149,8 +149,15 @@ static void print_items(struct scan *scan, struct reader *r, int64_t count, stru
     }
 }
 
-static void print_cursor(struct buf *out, uint64_t cursor)
+static uint16_t cluster_version(const struct scan *scan)
 {
+    return node_cluster_version(scan->http->session->front->node);
+}
+
+static void print_cursor(struct buf *out, const struct scan *scan)
+{
+    const uint64_t cursor =
+        scan_cursor_for_client(cluster_version(scan), scan->order, scan->cursor);
     if (cursor == 0) {
         buf_append_text(out, "{\"cursor\":null");
     } else {
@@ -173,7 +180,7 @@ static void end(struct scan *scan)
 static void end_lines(struct scan *scan, const struct bytes *error)
 {
     struct buf line = {0};
-    print_cursor(&line, scan->cursor);
+    print_cursor(&line, scan);
     if (error != NULL) {
         const struct http_refusal refusal = http_refusal_of(*error);
         buf_append_format(&line, ",\"error\":\"%s\",\"message\":\"%s\",\"detail\":", refusal.error,
@@ -191,7 +198,7 @@ static void answer_page(struct scan *scan, struct bytes items)
 {
     struct buf body = {0};
     http_causal_tell(scan->http, &scan->ask);
-    print_cursor(&body, scan->cursor);
+    print_cursor(&body, scan);
     buf_append_text(&body, scan->has_values ? ",\"items\":[" : ",\"keys\":[");
     buf_append(&body, items);
     buf_append_text(&body, "]}\n");
@@ -263,7 +270,7 @@ static bool take_reply(struct scan *scan)
         return false;
     }
     struct buf items = {0};
-    scan->cursor = (uint64_t)cursor;
+    scan->cursor = scan_cursor_from_client(cluster_version(scan), (uint64_t)cursor);
     print_items(scan, &r, count, &items);
     scan->was_short = scan->left > 0;
     const bool goes_on = tell_items(scan, buf_bytes(&items));
@@ -409,7 +416,7 @@ static bool take_query(struct scan *scan)
         (cursor > 0 && scan->has_after)) {
         return false;
     }
-    scan->cursor = (uint64_t)cursor;
+    scan->cursor = scan_cursor_from_client(cluster_version(scan), (uint64_t)cursor);
     scan->has_values = values > 0;
     scan->wants_snapshot = snapshot > 0;
     scan->request.flags = scan->has_values ? REQUEST_SCAN_VALUES : 0;

@@ -5,7 +5,7 @@
 static const char TOO_MUCH[] =
     "-TOOBIG the command would go through too many elements at once; nothing was done";
 
-#define OPERANDS_MAX (WORK_STEPS_MAX / WORK_OPEN)
+#define OPERANDS_MAX (WORK_STEPS_VERSION_2 / WORK_OPEN)
 
 /* Runs a command whose arguments are `first` and then `word`, `count` in all. */
 static struct reply_item repeat(
@@ -37,6 +37,26 @@ TEST(set_algebra_stops_at_the_limit_and_keeps_the_destination)
         EXPECT(reply_prints(&bench, RESP2, NULL, TOO_MUCH));
         EXPECT(line_says(&bench, RESP2, "GET result", "$4 kept"));
     }
+    bench_close(&bench);
+}
+
+TEST(a_request_of_version_3_has_the_higher_limit)
+{
+    struct bench bench;
+    bench_open(&bench);
+    bench_use_trees(&bench);
+    bench.follows_version_3 = true;
+    const size_t most = WORK_STEPS_MAX / WORK_OPEN;
+    EXPECT(repeat(&bench, CMD_SUNIONSTORE, "to", "none", most + 1).kind == REPLY_INTEGER);
+    EXPECT(repeat(&bench, CMD_SUNION, "none", "none", most + 1).kind == REPLY_ERROR);
+    EXPECT(reply_prints(&bench, RESP2, NULL,
+                        "-TOOBIG the command would go through too many elements at once (the fixed "
+                        "limit WORK_STEPS_MAX); nothing was done"));
+    EXPECT(repeat(&bench, CMD_PFCOUNT, "none", "none", 65536).kind == REPLY_INTEGER);
+    EXPECT(repeat(&bench, CMD_PFCOUNT, "none", "none", 65537).kind == REPLY_ERROR);
+    bench.follows_version_3 = false;
+    EXPECT(repeat(&bench, CMD_SUNIONSTORE, "to", "none", most + 1).kind == REPLY_ERROR);
+    EXPECT(repeat(&bench, CMD_PFCOUNT, "none", "none", 4097).kind == REPLY_ERROR);
     bench_close(&bench);
 }
 
@@ -97,6 +117,7 @@ TEST(the_commands_of_a_transaction_share_the_limit)
     heap_free(keys);
 }
 
-TEST_MAIN(CASE(the_commands_of_a_transaction_share_the_limit),
+TEST_MAIN(CASE(a_request_of_version_3_has_the_higher_limit),
+          CASE(the_commands_of_a_transaction_share_the_limit),
           CASE(set_algebra_stops_at_the_limit_and_keeps_the_destination),
           CASE(searches_and_copies_count_the_elements_that_they_meet))

@@ -215,7 +215,7 @@ TEST(a_limit_ends_the_counting_of_an_intersection_early)
 /* One key named often enough is as much work as a large one. */
 TEST(work_past_the_limit_is_refused_and_changes_nothing)
 {
-    enum { SIZE = 1000, NAMED = WORK_STEPS_MAX / ZSET_WORK_MEMBER / SIZE + 1 };
+    enum { SIZE = 1000, NAMED = WORK_STEPS_VERSION_2 / ZSET_WORK_MEMBER / SIZE + 1 };
     struct bench bench;
     bench_open(&bench);
     fill(&bench, SIZE);

@@ -331,28 +331,30 @@ static size_t count_of(struct bench *b, const char *word)
     return count;
 }
 
-TEST(queue_and_watches_hold_their_limits_and_not_one_more)
+TEST(only_the_arguments_of_exec_limit_the_queue_and_the_watches)
 {
     struct bench *b = bench_new(SESSION_RESP);
     b->node.answers_at_once = true;
     bench_send(b, "multi\r\n");
+    const size_t most = REQUEST_ARGS_MAX - 2; /* EXEC has a key, and a GET one argument. */
     size_t queued = 0;
-    for (size_t i = 0; i < TRANSACTION_COMMANDS_MAX; i++) {
+    for (size_t i = 0; i < most; i++) {
         bench_send(b, "get k\r\n");
         queued += count_of(b, "+QUEUED");
     }
-    EXPECT(queued == TRANSACTION_COMMANDS_MAX);
+    EXPECT(queued == most);
     bench_send(b, "get k\r\n");
-    EXPECT(count_of(b, "-TOOBIG a transaction may have at most 16384 commands") == 1);
+    EXPECT(count_of(b, "-TOOBIG the commands of a transaction, twice its watched keys") == 1);
     EXPECT(bench_says(b, "exec\r\n", ABORTED));
-    char command[64];
-    for (int i = 0; i < WATCHES_MAX; i++) {
-        (void)snprintf(command, sizeof command, "watch {k}%d\r\n", i);
-        bench_send(b, command);
+    struct buf command = {0};
+    buf_append_text(&command, "watch");
+    for (int i = 0; i < 3000; i++) {
+        buf_append_format(&command, " {k}%d {k}%d", i, i / 2);
     }
-    EXPECT(count_of(b, "+OK") == WATCHES_MAX);
-    bench_send(b, "watch {k}x\r\n");
-    EXPECT(count_of(b, "-TOOBIG at most 1024 keys can be watched") == 1);
+    buf_append(&command, bytes_of("\r\n", 3));
+    bench_send(b, (const char *)buf_bytes(&command).data);
+    EXPECT(count_of(b, "+OK") == 1);
+    buf_deinit(&command);
     bench_free(b);
 }
 
@@ -433,7 +435,7 @@ TEST_MAIN(CASE(exec_is_one_request_with_all_that_was_queued),
           CASE(a_late_reply_to_watch_changes_nothing),
           CASE(a_connection_may_end_at_any_time),
           CASE(an_error_instead_of_the_array_is_passed_on),
-          CASE(queue_and_watches_hold_their_limits_and_not_one_more),
+          CASE(only_the_arguments_of_exec_limit_the_queue_and_the_watches),
           CASE(the_bytes_of_a_queue_are_limited_and_those_of_all_queues),
           CASE(replies_that_are_switched_off_are_off_for_transactions),
           CASE(msetnx_asks_for_one_slot))

@@ -425,7 +425,7 @@ TEST(a_keyspace_is_created_with_defaults_for_what_is_not_said)
     EXPECT(keyspace->number == CLUSTER_NUMBER_NONE && keyspace->replication == 3);
     EXPECT(keyspace->placement == CLUSTER_PLACEMENT_SLOTS && keyspace->shard_count == 16);
     EXPECT(keyspace->level == CLUSTER_LEVEL_LINEARIZABLE && keyspace->floor == CLUSTER_LEVEL_LOCAL);
-    EXPECT(keyspace->value_size_max == VALUE_SIZE_DEFAULT);
+    EXPECT(keyspace->value_size_max == VALUE_SIZE_MAX);
     bench_free(bench);
 }
 
