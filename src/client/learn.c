@@ -135,7 +135,8 @@ static void learn_keyspace(struct quorate *db,
         return;
     }
     if (count == 0) {
-        answer_connection_failed(db, scout, "it is not part of a cluster yet");
+        answer_connection_failed(
+            db, scout, "it is not part of a cluster yet, or this is its stand-alone port");
         return;
     }
     const uint64_t now_ms = clock_monotonic_ms();

@@ -1,6 +1,7 @@
 #include "front/command_stats.h"
 
 #include "db/command.h"
+#include "db/reply.h"
 
 #include <inttypes.h>
 
@@ -93,5 +94,35 @@ void command_stats_print_errors(const struct command_stats *stats, struct buf *o
     for (size_t i = 0; i < stats->error_count; i++) {
         buf_append_format(out, "errorstat_%s:count=%" PRIu64 "\r\n", stats->errors[i].prefix,
                           stats->errors[i].count);
+    }
+}
+
+void command_stats_count_read(struct command_stats *stats,
+                              const struct command *command,
+                              struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    if (!reply_read(&r, &item) || item.kind == REPLY_ERROR) {
+        return;
+    }
+    if (command->id == CMD_MGET) {
+        while (reply_read(&r, &item)) {
+            *(item.kind == REPLY_NIL ? &stats->misses : &stats->hits) += 1;
+        }
+        return;
+    }
+    const bool is_collection =
+        item.kind == REPLY_ARRAY || item.kind == REPLY_MAP || item.kind == REPLY_SET;
+    const bool is_miss = item.kind == REPLY_NIL || item.kind == REPLY_NIL_ARRAY ||
+                         ((is_collection || command->id == CMD_EXISTS) && item.integer == 0);
+    *(is_miss ? &stats->misses : &stats->hits) += 1;
+}
+
+void command_rate_sample(struct command_rate *rate, uint64_t total, uint64_t now_ms)
+{
+    if (now_ms >= rate->sampled_at_ms + 1000) {
+        const uint64_t count = total - rate->sampled_total;
+        *rate = (struct command_rate){now_ms, total, count * 1000 / (now_ms - rate->sampled_at_ms)};
     }
 }

@@ -25,14 +25,32 @@ struct error_count {
     uint64_t count;
 };
 
+/* Of the RESP listeners, since the start. */
+struct client_traffic {
+    uint64_t input_bytes;
+    uint64_t output_bytes;
+    uint64_t refused; /* Connections. */
+};
+
+/* Commands a second, between the last two samples. */
+struct command_rate {
+    uint64_t sampled_at_ms;
+    uint64_t sampled_total;
+    uint64_t per_second;
+};
+
 struct command_stats {
     struct command_counts commands[COMMAND_STATS_ROWS]; /* By id. */
     struct error_count errors[ERROR_STATS_ROWS];
     size_t error_count;
     uint64_t error_total;
+    uint64_t hits; /* Of reads, by their replies. */
+    uint64_t misses;
+    struct command_rate rate;
     /* Counters that are kept elsewhere, as they were at the last reset. */
     uint64_t connections_before;
     uint64_t expired_before;
+    struct client_traffic traffic_before;
 };
 
 /* Commands that took at least latency-monitor-threshold. Zeroed = none. */
@@ -50,6 +68,13 @@ void command_stats_add(struct command_stats *stats,
 void command_stats_reject(struct command_stats *stats,
                           const struct command *command,
                           struct bytes error);
+/* Counts a read of keys as a miss if its reply (db/reply.h) is nil or empty, else as a hit; MGET
+ * counts once for each key. */
+void command_stats_count_read(struct command_stats *stats,
+                              const struct command *command,
+                              struct bytes reply);
+/* Takes a sample if the last one is a second old. */
+void command_rate_sample(struct command_rate *rate, uint64_t total, uint64_t now_ms);
 /* The lines of the two sections. */
 void command_stats_print(const struct command_stats *stats, struct buf *out);
 void command_stats_print_errors(const struct command_stats *stats, struct buf *out);

@@ -1,6 +1,7 @@
 #include "front/commands.h"
 
 #include "base/mark.h"
+#include "front/resp/resp_client_admin.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_info.h"
 #include "front/resp/resp_publish.h"
@@ -22,6 +23,9 @@ start_fn call_start(const struct call *call)
     }
     if (command->id == CMD_INFO && info_counts_keys(call)) {
         return start_info;
+    }
+    if (command->id == CMD_CLIENT && client_admin_covers_cluster(call)) {
+        return start_client_admin;
     }
     if (command->id == CMD_PUBLISH || command->id == CMD_SPUBLISH) {
         return start_publish;

@@ -34,7 +34,8 @@ struct metrics {
     struct histogram applies;        /* By the node (node/context/apply_timer.h). */
     struct command_stats commands;
     struct latency_spikes spikes;
-    struct process_usage (*process_usage)(void); /* NULL = not known. */
+    struct process_usage (*process_usage)(void);            /* NULL = not known. */
+    struct client_traffic (*client_traffic)(void *context); /* Likewise. */
     /* Appends what only the process knows. */
     void (*print_process)(void *context, struct buf *out);
     void *context;

@@ -29,6 +29,16 @@ const char *moved_rule_text(enum moved_rule rule)
     return "";
 }
 
+const char *listener_mode_text(enum listener_mode mode)
+{
+    switch (mode) {
+    case LISTENER_CLUSTER: return "cluster";
+    case LISTENER_STANDALONE: return "standalone";
+    case LISTENER_SENTINEL: return "sentinel";
+    }
+    return "";
+}
+
 static void join_front(struct session *session, struct front *front)
 {
     if (front->sessions.next == NULL) {
@@ -62,6 +72,8 @@ struct session *session_new(struct front *front,
     session->kind = kind;
     list_init(&session->long_polls);
     session->started_at_ms = front->env->monotonic_ms(front->env->context);
+    session->heard_at_ms = session->started_at_ms;
+    session->fd = -1;
     (void)snprintf(session->peer, sizeof session->peer, "%s", peer);
     session->wake = wake;
     session->context = context;
@@ -76,6 +88,12 @@ struct session *session_new(struct front *front,
 void session_set_listener(struct session *session, struct front_listener *listener)
 {
     session->listener = listener;
+}
+
+void session_set_socket(struct session *session, const char *local, int fd)
+{
+    (void)snprintf(session->local, sizeof session->local, "%s", local);
+    session->fd = fd;
 }
 
 void session_set_dialect(struct session *session, const struct http_dialect *dialect)
@@ -161,6 +179,7 @@ void session_input_added(struct session *session, size_t size)
 {
     Q_CHECK(!session->is_reading);
     buf_added(&session->input, size);
+    session->heard_at_ms = session->front->env->monotonic_ms(session->front->env->context);
     session->is_reading = true;
     process(session);
     session->is_reading = false;
@@ -240,7 +259,7 @@ bool session_is_busy(const struct session *session)
     }
     switch (session->kind) {
     case SESSION_RESP:
-        return session->resp->slot_count > 0 ||
+        return session->resp->slot_count > 0 || session->resp->is_paused ||
                (!session->is_finishing &&
                 (subscriptions_are_there(session->resp) || monitor_is_on(session->resp)));
     case SESSION_HTTP: return session->http->is_waiting;
@@ -259,6 +278,7 @@ bool session_is_mid_command(const struct session *session)
 void session_probe(struct session *session)
 {
     if (session->kind == SESSION_RESP) {
+        session->has_ended = true;
         session_finish(session);
     } else if (session->kind != SESSION_HTTP || !http_session_probe(session->http)) {
         long_polls_end(session);

@@ -12,7 +12,9 @@
 #include "base/budget.h"
 #include "base/list.h"
 #include "base/os/buf.h"
+#include "front/failover.h"
 #include "front/fair_share.h"
+#include "front/hash_table.h"
 #include "front/http/console/console.h"
 #include "front/http/http_dialect.h"
 #include "front/settings.h"
@@ -46,19 +48,33 @@ enum moved_rule {
 /* "auto", "always", "never". */
 const char *moved_rule_text(enum moved_rule rule);
 
+/* What a listener presents the cluster as. */
+enum listener_mode { LISTENER_CLUSTER, LISTENER_STANDALONE, LISTENER_SENTINEL };
+
+/* "cluster", "standalone", "sentinel". */
+const char *listener_mode_text(enum listener_mode mode);
+
 /* A door for RESP clients. */
 struct front_listener {
     char name[LISTENER_NAME_SIZE];
     uint16_t port;
     uint16_t shared_port; /* Of a process with cells, which deals connections out; else 0. */
     enum moved_rule moved;
+    enum listener_mode mode;
+    /* LISTENER_SENTINEL: the listener whose address it gives for the master; else NULL. */
+    const struct front_listener *master;
     bool ignores_trailing;  /* trailing-options=off. */
-    bool is_standalone;     /* mode=standalone. */
     bool shows_two_masters; /* See CLUSTER_LENT_SLOT. */
     /* Since start. */
     uint64_t requests;  /* Handed to the node. */
     uint64_t forwarded; /* Of them, answered by way of another node. */
     uint64_t moved_answers;
+};
+
+/* CLIENT PAUSE. Zeroed = none. */
+struct client_pause {
+    uint64_t until_ms;
+    bool holds_all; /* Else only writes. */
 };
 
 /* What all sessions of a server share. The caller owns it and fills it before the first session. */
@@ -110,6 +126,10 @@ struct front {
     struct front_console console;
     struct channels *channels; /* Owned (front/pubsub/channels.h); NULL = nobody is subscribed. */
     struct list monitors;      /* Sessions in MONITOR; all zero before the first. */
+    struct hash_table clients; /* RESP sessions by id (front/resp/resp_client.h). */
+    struct failover failover;
+    struct client_pause pause;
+    struct tracking *tracking; /* Owned (front/tracking/tracking.h); NULL = nobody tracks keys. */
 };
 
 /* `wake` is called when output appeared outside session_input_added (a reply came later); it must
@@ -123,6 +143,8 @@ struct session *session_new(struct front *front,
 /* The client came in by that listener, of front->listeners; else it is taken for the first one's.
  */
 void session_set_listener(struct session *session, struct front_listener *listener);
+/* For CLIENT LIST: the address that the client connected to, as text, and its descriptor. */
+void session_set_socket(struct session *session, const char *local, int fd);
 /* An HTTP session speaks this one, from its first byte; else the native one. */
 void session_set_dialect(struct session *session, const struct http_dialect *dialect);
 /* Sessions may wait for memory: they are called if there is some. Call this now and then. True: it
@@ -151,7 +173,7 @@ bool session_wants_close(const struct session *session);
 bool session_is_mid_command(const struct session *session);
 /* The client sends no more. If it waits for an answer, and there are words that mean nothing to it,
  * they are in the output now: sent to one that has gone they bring a reset. Where there are no such
- * words, its long polls are answered. */
+ * words, its long polls are answered, and its blocking command ends without a reply. */
 void session_probe(struct session *session);
 /* The transport is to end soon. Long polls are answered, subscriptions are not waited for, and HTTP
  * answers the last request that it has read with `Connection: close`. */

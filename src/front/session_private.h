@@ -19,12 +19,16 @@ struct session {
     enum session_kind kind;
     uint64_t id;
     uint64_t started_at_ms;
+    uint64_t heard_at_ms; /* When its last input came. */
     char peer[SESSION_PEER_SIZE];
+    char local[SESSION_PEER_SIZE]; /* Empty, ... */
+    int fd;                        /* ... and -1, without session_set_socket. */
     void (*wake)(void *context, struct session *session);
     void *context;
     bool is_reading;   /* Inside session_input_added: the owner looks at the output by itself. */
     bool is_killed;    /* Close at once, whatever is in flight. */
     bool is_finishing; /* session_finish was called. */
+    bool has_ended;    /* The client has closed its side. */
     bool ends_long_polls;
     struct list long_polls; /* Feeds; borrowed (front/http/long_poll.h). */
     /* Owned. */

@@ -221,6 +221,17 @@ void connection_finish(struct connection *connection)
     connection_wake(connection);
 }
 
+/* Tells the owner, once, that the client sends no more. */
+static void tell_end(struct connection *connection)
+{
+    const struct connection_owner *owner = owner_of(connection);
+    if (owner->probe != NULL && !connection->is_probed) {
+        connection->is_probed = true;
+        owner->probe(connection->session);
+        connection_wake(connection);
+    }
+}
+
 /* Less is left than a turn of the loop may bring. */
 static bool is_short_of_memory(const struct connection *connection)
 {
@@ -264,6 +275,7 @@ static void catch_up(struct connection *connection)
 
 void connection_take_input(struct connection *connection, ssize_t size)
 {
+    connection->listener->stats.input_bytes += size > 0 ? (uint64_t)size : 0;
     if (size >= 0 && connection->session != NULL && reads_ahead(connection)) {
         on_read_ahead(connection, (size_t)size);
         return;
@@ -284,6 +296,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
         connection->is_finished = true;
         stop_reading(connection);
         if (limits_of(connection)->finishes_at_eof) {
+            tell_end(connection);
             connection_finish(connection);
         }
         connection_wake(connection);
@@ -377,6 +390,7 @@ static bool write_later(struct connection *connection, struct buf *output)
     const size_t size = buf_size(output) < PIECE_SIZE ? buf_size(output) : PIECE_SIZE;
     buf_append(&connection->writing, bytes_of(buf_bytes(output).data, size));
     buf_trim(output, size);
+    connection->listener->stats.output_bytes += size;
     const struct bytes rest = buf_bytes(&connection->writing);
     const uv_buf_t piece = {.base = (char *)(uintptr_t)rest.data, .len = rest.size};
     connection->is_writing = true;
@@ -402,6 +416,7 @@ static bool write_output(struct connection *connection, struct buf *output)
     admission_touch(connection);
     if (written > 0) {
         connection->has_moved = true;
+        connection->listener->stats.output_bytes += (uint64_t)written;
         buf_trim(output, (size_t)written);
     }
     if (buf_size(output) > 0) {
@@ -564,11 +579,8 @@ static bool has_ended(const struct connection *connection)
 /* A client that closed all looks like one that ended its side alone, until it is sent something. */
 static void probe(struct connection *connection)
 {
-    const struct connection_owner *owner = owner_of(connection);
-    if (owner->probe != NULL && !connection->is_probed && has_ended(connection)) {
-        connection->is_probed = true;
-        owner->probe(connection->session);
-        connection_wake(connection);
+    if (owner_of(connection)->probe != NULL && !connection->is_probed && has_ended(connection)) {
+        tell_end(connection);
     }
 }
 
@@ -679,6 +691,21 @@ void connection_print_peer(const struct connection *connection, char *out)
     int size = (int)sizeof from;
     (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size);
     address_print(&from, out);
+}
+
+void connection_print_local(const struct connection *connection, char *out)
+{
+    struct sockaddr_storage own = {0};
+    int size = (int)sizeof own;
+    (void)uv_tcp_getsockname(&connection->socket, (struct sockaddr *)&own, &size);
+    address_print(&own, out);
+}
+
+int connection_descriptor(const struct connection *connection)
+{
+    uv_os_fd_t fd = -1;
+    (void)uv_fileno((const uv_handle_t *)&connection->socket, &fd); /* Else it stays -1. */
+    return fd;
 }
 
 static bool attach(struct connection *connection, int fd)

@@ -79,5 +79,9 @@ void connection_accept(struct listener *listener, int fd);
 void connection_close(struct connection *connection);
 /* For the listener alone: enforces the time limits. */
 void connection_check_time(struct connection *connection, uint64_t now_ms);
+/* The address that the client connected to; `out` has ADDRESS_TEXT_SIZE_MAX bytes. */
+void connection_print_local(const struct connection *connection, char *out);
+/* For display only. */
+int connection_descriptor(const struct connection *connection);
 
 #endif

@@ -67,6 +67,8 @@ struct listener_stats {
     size_t open;    /* Sockets. */
     size_t serving; /* Of them, those that still have their owner's session. */
     uint64_t accepted;
+    uint64_t input_bytes;
+    uint64_t output_bytes;
     uint64_t refused;       /* One too many, or the owner did not want it. */
     uint64_t slow_closed;   /* Did not read its replies. */
     uint64_t silent_closed; /* Idle, or half a request. */

@@ -57,6 +57,9 @@ static void *opened(void *context, struct connection *connection, const char *pe
     struct session *session =
         session_new(&door->server->front, door->kind, peer, clients_wake, connection);
     session_set_listener(session, door->front);
+    char local[ADDRESS_TEXT_SIZE_MAX];
+    connection_print_local(connection, local);
+    session_set_socket(session, local, connection_descriptor(connection));
     return session;
 }
 
@@ -322,7 +325,9 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         door->connections_max = server->config.connections_max;
         door->front = &front->listeners[i];
         door->front->moved = config->moved;
-        door->front->is_standalone = config->is_standalone;
+        door->front->mode = config->mode;
+        door->front->master =
+            config->mode == LISTENER_SENTINEL ? &front->listeners[config->master] : NULL;
         door->front->shows_two_masters = server->config.has_default_shards;
         door->front->ignores_trailing = config->ignores_trailing;
         (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
@@ -384,4 +389,19 @@ size_t server_clients(const struct server *server)
         count += listener_stats(server->http[i].listener).serving;
     }
     return count;
+}
+
+struct client_traffic server_client_traffic(void *context)
+{
+    const struct server *server = context;
+    struct client_traffic traffic = {0};
+    for (size_t i = 0; i < server->config.listener_count; i++) {
+        if (server->resp[i].listener != NULL) {
+            const struct listener_stats stats = listener_stats(server->resp[i].listener);
+            traffic.input_bytes += stats.input_bytes;
+            traffic.output_bytes += stats.output_bytes;
+            traffic.refused += stats.refused;
+        }
+    }
+    return traffic;
 }

@@ -8,7 +8,8 @@
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
 #include "front/http/http_overflow.h"
-#include "front/pubsub/notifier.h"
+#include "front/receiver.h"
+#include "front/turn.h"
 #include "node/context/apply_timer.h"
 #include "node/membership/joining.h"
 #include "node/offline/rescue_alone.h"
@@ -87,8 +88,7 @@ static void turn(void *context)
     const uint64_t began_us = clock_monotonic_us();
     server_begin_turn(server);
     node_turn(server->node);
-    directory_turn(server->front.directory);
-    notifiers_turn(&server->front);
+    front_turn(&server->front);
     const struct table_stats table = table_stats(server->table);
     rocks_note_work(server->rocks, table.hits + table.misses, table.written);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
@@ -123,7 +123,9 @@ static uint64_t next_deadline(void *context)
     if (server->node == NULL) {
         return LOOP_NO_DEADLINE;
     }
-    const uint64_t node_ms = node_next_deadline(server->node);
+    const uint64_t inner_ms = node_next_deadline(server->node);
+    const uint64_t front_ms = front_deadline(&server->front);
+    const uint64_t node_ms = inner_ms < front_ms ? inner_ms : front_ms;
     const uint64_t stop_ms = server_stop_deadline(server);
     const uint64_t alone_ms = server_alone_deadline(server);
     const uint64_t own_ms = stop_ms < alone_ms ? stop_ms : alone_ms;
@@ -158,6 +160,7 @@ static void fill_front(struct server *server)
     struct front *front = &server->front;
     front->node = server->node;
     front->env = &server->env;
+    front_receive_broadcasts(front);
     uint8_t random[20];
     if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random) {
         log_event(LOG_WARN, "no_random", "run_id=0"); /* Only a label; nothing rests on it. */
@@ -177,6 +180,7 @@ static void fill_front(struct server *server)
     server->metrics.now_us = clock_monotonic_us;
     server->metrics.print_process = server_print_process;
     server->metrics.process_usage = allocator_process_usage;
+    server->metrics.client_traffic = server_client_traffic;
     server->metrics.context = server;
     front->metrics = &server->metrics;
     server->lab = lab_board_open();

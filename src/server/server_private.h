@@ -120,6 +120,8 @@ void server_close_doors(struct server *server);
 struct door *server_door_at(struct server *server, size_t place, const char **out_name);
 /* Connections that still have a session. */
 size_t server_clients(const struct server *server);
+/* For struct metrics; `context` is the server. */
+struct client_traffic server_client_traffic(void *context);
 
 /* peers.c: the node's messages. */
 /* With several cells; before anything that may fail, so that the others learn of its end. */

@@ -5,18 +5,21 @@
 Only the addresses of those files are replaced. Clients repeat a request, with its id, after an
 error, as the HTTP guide tells them to; how often they had to is reported.
 """
+import base64
 import collections
 import http.client
 import json
 import os
 import re
 import shutil
+import socket
 import threading
 import time
 import urllib.parse
 
-from harness import (LONG, QUORATE, ROOT, Process, Serve, Skip, case, equal, expect,
+from harness import (LONG, QUORATE, ROOT, Process, Resp, Serve, Skip, case, equal, expect,
                      free_base_port, http_get, main, note, resp, run, wait_until)
+from tls_harness import Authority, TlsServe, context
 
 ROUNDS = 10 if LONG else 1
 LIMIT_S = 60
@@ -35,32 +38,40 @@ def localized(name, cluster, port):
     """The packaged file with the test's addresses. The proxy gets `port` and the one after it."""
     def server(match):
         node = int(match[1])
-        own = cluster.http(node) if match[2] == "7481" else cluster.resp(node)
+        own = cluster.http(node) if match[2] == "7481" else cluster.standalone(node)
         return f"127.0.0.1:{own}" + (f" check port {cluster.http(node)}" if match[3] else "")
     text = (ROOT / "packaging" / name).read_text()
-    text = re.sub(r"10\.0\.0\.(\d):(748[01])( check port 7481)?", server, text)
-    text = re.sub(r"(listen|bind) :?8080", rf"\1 127.0.0.1:{port}", text)
+    text = re.sub(r"10\.0\.0\.(\d):(748[13])( check port 7481)?", server, text)
+    text = re.sub(r"(listen|bind) :?8(080|443)", rf"\1 127.0.0.1:{port}", text)
     text = text.replace("bind :6379", f"bind 127.0.0.1:{port + 1}")
     expect(not re.search(r"10\.0\.0|\b(748\d|8080|6379)\b", text), f"an address is left: {text}")
+    text = text.replace("/etc/quorate/", f"{cluster.directory}/")
     path = cluster.directory / name
     path.write_text(text)
     return path
 
 
-def start_nginx(cluster, port):
+def start_nginx(cluster, port, name="nginx.conf"):
     directory = cluster.directory
     temporary = "".join(f"{kind}_temp_path {directory}/{kind};"
                         for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     (directory / "main.conf").write_text(
         f"daemon off; master_process off; pid {directory}/nginx.pid; error_log stderr; events {{}}"
-        f"http {{ access_log off; {temporary} include {localized('nginx.conf', cluster, port)}; }}")
+        f"http {{ access_log off; {temporary} include {localized(name, cluster, port)}; }}")
     return Process([find_program("nginx"), "-e", "stderr", "-p", directory, "-c",
                     directory / "main.conf"], directory, "nginx")
 
 
-def start_haproxy(cluster, port):
-    return Process([find_program("haproxy"), "-db", "-f", localized("haproxy.cfg", cluster, port)],
+def start_haproxy(cluster, port, name="haproxy.cfg"):
+    return Process([find_program("haproxy"), "-db", "-f", localized(name, cluster, port)],
                    cluster.directory, "haproxy")
+
+
+def start_nodes(cluster, nodes):
+    for node in nodes:
+        cluster.start(node, listener="name=standalone,mode=standalone,"
+                                     f"listen=127.0.0.1:{cluster.standalone(node)}")
+    cluster.wait_ready(nodes)
 
 
 class Client(threading.Thread):
@@ -184,8 +195,7 @@ def restart_under_load(cluster, port):
         equal(cluster.processes[node].stop(limit_s=LIMIT_S), 0)
         wait_until(lambda: serves_without_errors(port), LIMIT_S, f"the proxy avoids node {node}")
         wait_for_progress(busy)
-        cluster.start(node)
-        cluster.wait_ready([node])
+        start_nodes(cluster, [node])
         wait_for_progress(busy)
     for client in busy:
         client.finish()
@@ -228,7 +238,7 @@ def probe_count(cluster, node):
 
 def run_behind(start_proxy, also=lambda port: None):
     with Serve(3, ["--shards", "2"]) as cluster:
-        cluster.start_all()
+        start_nodes(cluster, cluster.all_nodes())
         port = free_base_port(1)
         proxy = start_proxy(cluster, port)
         try:
@@ -256,7 +266,7 @@ def behind_haproxy():
 @case("HAProxy keeps serving the default keyspace while a one-replica keyspace has lost its node")
 def single_replica():
     with Serve(3, ["--shards", "2"]) as cluster:
-        cluster.start_all()
+        start_nodes(cluster, cluster.all_nodes())
         code, out, err = run([QUORATE, "keyspace", "create", "cache", "--rf", 1, "--shards", 3,
                               "--http", f"127.0.0.1:{cluster.http(1)}"])
         equal(code, 0, out + err)
@@ -278,6 +288,67 @@ def single_replica():
             equal(http_get(port, "/readyz/cache")[0], 503)
         finally:
             proxy.kill()
+
+
+def secure_socket(port, settings):
+    return settings.wrap_socket(socket.create_connection(("127.0.0.1", port), LIMIT_S),
+                                server_hostname="quorate.example")
+
+
+def secure_status(port, settings, method, login):
+    connection = http.client.HTTPConnection("quorate.example", port)
+    connection.sock = secure_socket(port, settings)
+    try:
+        headers = {"Authorization": "Basic " + base64.b64encode(login).decode()} if login else {}
+        connection.request(method, "/v1/default/k", "v" if method == "PUT" else None, headers)
+        return connection.getresponse().status
+    finally:
+        connection.close()
+
+
+def secure_get(port, settings):
+    with Resp.__new__(Resp) as client:
+        client.socket = secure_socket(port, settings)
+        client.file = client.socket.makefile("rb")
+        client.ok("AUTH", "shop", "secret")
+        return client.command("GET", "k")
+
+
+@case("the TLS configurations serve a user, refuse others, and survive the loss of a node")
+def with_tls():
+    authority = Authority()
+    authority.cert("node", "db", "quorate.example")
+    settings = context(authority.ca)
+    password = authority.directory / "password"
+    password.write_text("an administrator's password")
+    password.chmod(0o600)
+    options = [*authority.flags("db"), "--admin-password-file", password, "--shards", "1"]
+    with TlsServe(3, settings, options) as cluster:
+        start_nodes(cluster, cluster.all_nodes())
+        with cluster.client() as admin:
+            admin.ok("AUTH", "admin", password.read_text())
+            admin.ok("ACL", "SETUSER", "shop", "on", ">secret", "~*", "+@all", "-@admin")
+        shutil.copy(authority.ca, cluster.directory)
+        (cluster.directory / "balancer.pem").write_text(
+            "".join(path.read_text() for path in authority.pair("db")))
+        nginx, haproxy = free_base_port(1), free_base_port(1)
+        proxies = [start_nginx(cluster, nginx, "nginx-tls.conf"),
+                   start_haproxy(cluster, haproxy, "haproxy-tls.cfg")]
+
+        def serve():
+            for proxy in proxies:
+                expect(proxy.is_running(), proxy.stderr)
+            return all(secure_status(port, settings, "PUT", b"shop:secret") == 200 and
+                       secure_status(port, settings, "GET", None) == 401 and
+                       secure_get(haproxy + 1, settings) == b"v"
+                       for _ in range(3) for port in (nginx, haproxy))
+        try:
+            wait_until(serve, LIMIT_S, "both proxies serve")
+            cluster.processes[1].kill()
+            wait_until(serve, LIMIT_S, "both proxies avoid the lost node")
+        finally:
+            for proxy in proxies:
+                proxy.kill()
 
 
 if __name__ == "__main__":

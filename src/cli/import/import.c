@@ -196,10 +196,11 @@ bool import_keyspace_number(const struct cluster_client *client,
     }
     char error[IMPORT_READER_ERROR_SIZE] = "INFO keyspace was not answered";
     struct resp_connection *connection = NULL;
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
+                                  bytes_of_text("keyspaces")};
     const bool is_answered = resp_connection_open(resp, "0", client->timeout_ms, &connection, error,
                                                   sizeof error) == Q_OK &&
-                             resp_connection_ask(connection, words, 2, client->timeout_ms) == Q_OK;
+                             resp_connection_ask(connection, words, 3, client->timeout_ms) == Q_OK;
     struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
     struct bytes listed;
     struct bytes name;

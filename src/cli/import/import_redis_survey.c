@@ -178,9 +178,13 @@ int redis_survey(struct redis *redis)
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         const struct bytes info = redis_reply(redis)->bytes;
         is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
-        survey_databases(redis, info);
         redis->is_surveyed = true;
         result = judge_replication(redis, info);
+        if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
+            /* From release 0.3.0 on, a stand-alone port leaves out what it has not counted. */
+            result = try_command(redis, "INFO", "keyspaces");
+        }
+        survey_databases(redis, result == Q_OK ? redis_reply(redis)->bytes : bytes_of(NULL, 0));
     } else if (result == Q_OK && !resp_connection_failed(redis->connection, "NOAUTH")) {
         result = survey_without_info(redis);
     } else if (result == Q_OK) {

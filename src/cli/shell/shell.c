@@ -244,12 +244,13 @@ static enum cli_exit ask(struct talk *talk)
  */
 static struct bytes ask_keyspaces(struct talk *talk)
 {
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
+                                  bytes_of_text("keyspaces")};
     if (talk->is_in_multi || (talk->connection == NULL && !connect_again(talk))) {
         return bytes_of(NULL, 0);
     }
     Q_CHECK(talk->connection != NULL);
-    if (resp_connection_ask(talk->connection, words, 2, talk->shell->timeout_ms) != Q_OK) {
+    if (resp_connection_ask(talk->connection, words, 3, talk->shell->timeout_ms) != Q_OK) {
         hang_up(talk);
         return bytes_of(NULL, 0);
     }

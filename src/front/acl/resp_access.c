@@ -6,6 +6,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_select.h"
+#include "front/resp/resp_sentinel.h"
 
 #include <stdio.h>
 
@@ -191,6 +192,11 @@ static bool has_notified_keys(const struct user *user, struct bytes channel, boo
 static bool has_channel(const struct session *session, struct bytes channel, bool is_pattern)
 {
     const struct user *user = session_user(session);
+    /* Sentinel's events tell no more than the command SENTINEL. */
+    if (user != NULL &&
+        (session->listener->mode == LISTENER_SENTINEL || sentinel_reserves(channel))) {
+        return true;
+    }
     if (user == NULL || !user_has_channel(user, channel, is_pattern)) {
         return false;
     }
@@ -278,7 +284,9 @@ static enum access_verdict judge_without_map(struct call *call, bool logs_in)
     const struct command *sub =
         call->arg_count > 1 ? commands_find_sub(command, call->args[1]) : NULL;
     const bool changes_node =
-        sub != NULL && (sub->id == CMD_CONFIG_SET || sub->id == CMD_CLIENT_KILL);
+        sub != NULL &&
+        (sub->id == CMD_CONFIG_SET || sub->id == CMD_CLIENT_KILL || sub->id == CMD_CLIENT_PAUSE ||
+         sub->id == CMD_CLIENT_UNPAUSE || sub->id == CMD_CLIENT_TRACKING);
     const bool needs_map =
         logs_in || changes_node || command->id == CMD_MONITOR || command_takes_options(command) ||
         command_handlers[command->id].start != NULL || command->id == CMD_Q_EXPLAIN ||

@@ -5,26 +5,13 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "db/publication.h"
+#include "front/hash_table.h"
+#include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
-#include "node/broadcast/broadcast.h"
-
-#define BUCKETS_FIRST 16
-
-struct entry {
-    struct entry *next;
-    uint64_t hash;
-};
-
-/* A chained hash table. */
-struct table {
-    struct entry **buckets; /* Owned. */
-    size_t bucket_count;
-    size_t count;
-};
 
 /* A channel or pattern that has subscribers. */
 struct topic {
-    struct entry entry;
+    struct hash_entry entry;
     struct list link; /* Among those of its kind. */
     struct list subscriptions;
     size_t count;
@@ -34,7 +21,7 @@ struct topic {
 };
 
 struct subscription {
-    struct entry entry;
+    struct hash_entry entry;
     struct topic *topic;
     struct subscriber *subscriber;
     struct list topic_link;
@@ -42,59 +29,14 @@ struct subscription {
 };
 
 struct channels {
-    struct table topic_table;
-    struct table subscription_table;
+    struct hash_table topic_table;
+    struct hash_table subscription_table;
     struct list topics[TOPIC_KIND_COUNT];
     size_t topic_counts[TOPIC_KIND_COUNT];
     struct list subscribers;
     uint64_t map_version;
     uint64_t seed; /* Clients choose the names, so they must not know the hashes. */
 };
-
-/* ---- tables ---- */
-
-static struct entry **bucket_of(const struct table *table, uint64_t hash)
-{
-    return &table->buckets[hash & (table->bucket_count - 1)];
-}
-
-static void table_resize(struct table *table, size_t bucket_count)
-{
-    const struct table old = *table;
-    table->buckets = heap_alloc(bucket_count * sizeof(struct entry *));
-    table->bucket_count = bucket_count;
-    for (size_t i = 0; i < old.bucket_count; i++) {
-        while (old.buckets[i] != NULL) {
-            struct entry *entry = old.buckets[i];
-            old.buckets[i] = entry->next;
-            entry->next = *bucket_of(table, entry->hash);
-            *bucket_of(table, entry->hash) = entry;
-        }
-    }
-    heap_free(old.buckets);
-}
-
-static void table_add(struct table *table, struct entry *entry, uint64_t hash)
-{
-    if (table->count++ == table->bucket_count) {
-        table_resize(table, 2 * table->bucket_count);
-    }
-    *entry = (struct entry){*bucket_of(table, hash), hash};
-    *bucket_of(table, hash) = entry;
-}
-
-static void table_remove(struct table *table, const struct entry *entry)
-{
-    struct entry **at = bucket_of(table, entry->hash);
-    while (*at != entry) {
-        at = &(*at)->next;
-    }
-    *at = entry->next;
-    table->count--;
-    if (table->bucket_count > BUCKETS_FIRST && table->count < table->bucket_count / 8) {
-        table_resize(table, table->bucket_count / 2);
-    }
-}
 
 /* ---- topics ---- */
 
@@ -111,7 +53,8 @@ static uint64_t topic_hash(const struct channels *all, enum topic_kind kind, str
 static struct topic *find_topic(const struct channels *all, enum topic_kind kind, struct bytes name)
 {
     const uint64_t hash = topic_hash(all, kind, name);
-    for (struct entry *at = *bucket_of(&all->topic_table, hash); at != NULL; at = at->next) {
+    for (struct hash_entry *at = hash_table_chain(&all->topic_table, hash); at != NULL;
+         at = at->next) {
         struct topic *topic = LIST_ITEM(at, struct topic, entry);
         if (at->hash == hash && topic->kind == kind && bytes_equal(name_of(topic), name)) {
             return topic;
@@ -135,7 +78,7 @@ static struct topic *need_topic(struct channels *all, enum topic_kind kind, stru
     list_init(&topic->subscriptions);
     list_append(&all->topics[kind], &topic->link);
     all->topic_counts[kind]++;
-    table_add(&all->topic_table, &topic->entry, topic_hash(all, kind, name));
+    hash_table_add(&all->topic_table, &topic->entry, topic_hash(all, kind, name));
     return topic;
 }
 
@@ -181,7 +124,8 @@ struct subscription *subscription_find(const struct subscriber *subscriber,
     if (topic == NULL) {
         return NULL;
     }
-    struct entry *at = *bucket_of(&all->subscription_table, subscription_hash(subscriber, topic));
+    struct hash_entry *at =
+        hash_table_chain(&all->subscription_table, subscription_hash(subscriber, topic));
     for (; at != NULL; at = at->next) {
         struct subscription *subscription = LIST_ITEM(at, struct subscription, entry);
         if (subscription->topic == topic && subscription->subscriber == subscriber) {
@@ -202,7 +146,8 @@ struct subscription *subscription_add(struct subscriber *subscriber,
     subscription->subscriber = subscriber;
     list_append(&topic->subscriptions, &subscription->topic_link);
     list_append(&subscriber->subscriptions[kind], &subscription->subscriber_link);
-    table_add(&all->subscription_table, &subscription->entry, subscription_hash(subscriber, topic));
+    hash_table_add(&all->subscription_table, &subscription->entry,
+                   subscription_hash(subscriber, topic));
     topic->count++;
     subscriber->counts[kind]++;
     subscriber->bytes += memory_of(topic);
@@ -218,12 +163,12 @@ void subscription_remove(struct subscription *subscription)
     subscriber->bytes -= memory_of(topic);
     list_remove(&subscription->topic_link);
     list_remove(&subscription->subscriber_link);
-    table_remove(&all->subscription_table, &subscription->entry);
+    hash_table_remove(&all->subscription_table, &subscription->entry);
     heap_free(subscription);
     if (--topic->count == 0) {
         all->topic_counts[topic->kind]--;
         list_remove(&topic->link);
-        table_remove(&all->topic_table, &topic->entry);
+        hash_table_remove(&all->topic_table, &topic->entry);
         heap_free(topic);
     }
 }
@@ -232,6 +177,13 @@ struct subscription *subscription_first(const struct subscriber *subscriber, enu
 {
     const struct list *end = &subscriber->subscriptions[kind];
     return end->next != end ? LIST_ITEM(end->next, struct subscription, subscriber_link) : NULL;
+}
+
+struct subscription *subscription_next(const struct subscription *subscription)
+{
+    const struct list *end = &subscription->subscriber->subscriptions[subscription->topic->kind];
+    struct list *next = subscription->subscriber_link.next;
+    return next != end ? LIST_ITEM(next, struct subscription, subscriber_link) : NULL;
 }
 
 struct bytes subscription_name(const struct subscription *subscription)
@@ -290,14 +242,19 @@ static uint64_t deliver_to(const struct topic *topic, const struct publication *
 {
     uint64_t count = 0;
     for (struct list *at = topic->subscriptions.next; at != &topic->subscriptions; at = at->next) {
-        count += subscription_push(LIST_ITEM(at, struct subscription, topic_link),
-                                   publication->channel, publication->message);
+        const struct subscription *subscription = LIST_ITEM(at, struct subscription, topic_link);
+        if (subscription->subscriber->resp->session->listener->mode != LISTENER_SENTINEL) {
+            count += subscription_push(subscription, publication->channel, publication->message);
+        }
     }
     return count;
 }
 
 static uint64_t deliver(const struct channels *all, const struct publication *publication)
 {
+    if (sentinel_reserves(publication->channel)) {
+        return 0;
+    }
     const enum topic_kind kind = publication->is_sharded ? TOPIC_SHARD_CHANNEL : TOPIC_CHANNEL;
     const struct topic *topic = find_topic(all, kind, publication->channel);
     uint64_t count = topic != NULL ? deliver_to(topic, publication) : 0;
@@ -340,9 +297,15 @@ static void answer_names(const struct list *topics,
     }
 }
 
-static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
+void pubsub_receive(const struct front *front,
+                    struct bytes message,
+                    size_t room,
+                    struct buf *answer)
 {
-    const struct channels *all = context;
+    const struct channels *all = front->channels;
+    if (all == NULL) {
+        return;
+    }
     struct publication publication;
     if (publication_decode(message, &publication)) {
         buf_append_uint(answer, deliver(all, &publication), 8);
@@ -372,22 +335,16 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
 static void open_channels(struct front *front)
 {
     struct channels *all = heap_alloc(sizeof *all);
-    table_resize(&all->topic_table, BUCKETS_FIRST);
-    table_resize(&all->subscription_table, BUCKETS_FIRST);
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         list_init(&all->topics[kind]);
     }
     list_init(&all->subscribers);
     all->seed = hash_bytes_seeded(bytes_of_text(front->run_id), front->started_at_ms);
     front->channels = all;
-    node_set_receiver(front->node, receive, all);
 }
 
 static void close_channels(struct front *front)
 {
-    node_set_receiver(front->node, NULL, NULL);
-    heap_free(front->channels->topic_table.buckets);
-    heap_free(front->channels->subscription_table.buckets);
     heap_free(front->channels);
     front->channels = NULL;
 }

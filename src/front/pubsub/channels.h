@@ -57,6 +57,8 @@ struct subscription *subscription_add(struct subscriber *subscriber,
 void subscription_remove(struct subscription *subscription);
 /* Its oldest of that kind; NULL = none. */
 struct subscription *subscription_first(const struct subscriber *subscriber, enum topic_kind kind);
+/* The next newer one of its subscriber and kind; NULL = none. */
+struct subscription *subscription_next(const struct subscription *subscription);
 /* Borrowed until it is removed. */
 struct bytes subscription_name(const struct subscription *subscription);
 enum topic_kind subscription_kind(const struct subscription *subscription);
@@ -69,6 +71,12 @@ bool subscription_push(const struct subscription *subscription,
 /* Whether the connection can take more output that it has not asked for; if not, it is closed. */
 bool push_is_possible(struct resp_session *resp);
 void push_print_head(struct buf *out, int protocol, size_t count);
+
+/* Appends the answer to one of the messages above, of about `room` bytes at most. */
+void pubsub_receive(const struct front *front,
+                    struct bytes message,
+                    size_t room,
+                    struct buf *answer);
 
 /* Names with subscribers on this node. */
 size_t channels_count(const struct front *front, enum topic_kind kind);

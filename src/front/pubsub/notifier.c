@@ -18,10 +18,12 @@
 
 static const char PREFIX[] = "__key";
 
-/* A subscription that can match notifications. */
+/* The subscriptions that can match notifications of the same keyspaces, summed up. */
 struct candidate {
-    const struct subscription *subscription;
-    int64_t number; /* Of the keyspace that it names, or NUMBER_ANY. */
+    int64_t number;   /* Of the keyspace that they name, or NUMBER_ANY. */
+    bool is_explicit; /* They begin with PREFIX. */
+    size_t count;
+    struct buf prefix; /* Owned. All their keys begin with it; a removal does not lengthen it. */
 };
 
 /* A keyspace that a candidate can match. */
@@ -102,14 +104,15 @@ int64_t notification_database(struct bytes name, bool is_pattern)
 
 /* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after they
  * were asked for by CONFIG SET, and only if its user may see all keys. */
-static bool is_active(const struct subscriber *subscriber, const struct candidate *candidate)
+static bool is_active(const struct subscriber *subscriber, bool is_explicit)
 {
     const struct session *session = subscriber->resp->session;
     const struct settings *settings = &session->front->settings;
-    if (!settings_notify(settings, 'K') && !settings_notify(settings, 'E')) {
+    if ((!settings_notify(settings, 'K') && !settings_notify(settings, 'E')) ||
+        session->listener->mode == LISTENER_SENTINEL) {
         return false;
     }
-    if (is_notification_channel(subscription_name(candidate->subscription))) {
+    if (is_explicit) {
         return true;
     }
     const struct user *user = session->front->checks_access ? session_user(session) : NULL;
@@ -122,7 +125,7 @@ static bool is_about(const struct subscriber *subscriber,
                      uint16_t number)
 {
     return (candidate->number == NUMBER_ANY || candidate->number == number) &&
-           is_active(subscriber, candidate);
+           is_active(subscriber, candidate->is_explicit);
 }
 
 /* What all keys begin with that a subscription can be about. */
@@ -144,19 +147,21 @@ static void publish(const struct followed *followed,
                     struct bytes about,
                     struct bytes message)
 {
-    const struct notifier *notifier = followed->subscriber->notifier;
+    const struct subscriber *subscriber = followed->subscriber;
     struct buf text = {0};
     buf_append_format(&text, "__%s@%u__:", kind, (unsigned)followed->number);
     buf_append(&text, about);
     const struct bytes channel = buf_bytes(&text);
-    for (size_t i = 0; i < notifier->count; i++) {
-        const struct subscription *subscription = notifier->candidates[i].subscription;
-        const struct bytes name = subscription_name(subscription);
-        const bool matches = subscription_kind(subscription) == TOPIC_PATTERN
-                                 ? glob_matches(name, channel, GLOB_EXACT)
-                                 : bytes_equal(name, channel);
-        if (matches && is_active(followed->subscriber, &notifier->candidates[i])) {
-            (void)subscription_push(subscription, channel, message);
+    const struct subscription *exact = subscription_find(subscriber, TOPIC_CHANNEL, channel);
+    if (exact != NULL) {
+        (void)subscription_push(exact, channel, message);
+    }
+    const struct subscription *pattern = subscription_first(subscriber, TOPIC_PATTERN);
+    for (; pattern != NULL; pattern = subscription_next(pattern)) {
+        const struct bytes name = subscription_name(pattern);
+        if (glob_matches(name, channel, GLOB_EXACT) &&
+            is_active(subscriber, is_notification_channel(name))) {
+            (void)subscription_push(pattern, channel, message);
         }
     }
     buf_deinit(&text);
@@ -254,6 +259,15 @@ static struct followed *follow(struct subscriber *subscriber,
     return followed;
 }
 
+static size_t common_size(struct bytes a, struct bytes b)
+{
+    size_t same = 0;
+    while (same < a.size && same < b.size && a.data[same] == b.data[same]) {
+        same++;
+    }
+    return same;
+}
+
 /* What the candidates want of one keyspace. */
 struct interest {
     struct bytes prefix; /* The fewer keys a feed is about, the less it costs. */
@@ -269,12 +283,8 @@ static struct interest interest_in(const struct subscriber *subscriber, uint16_t
         if (!is_about(subscriber, candidate, number)) {
             continue;
         }
-        const struct bytes prefix = key_prefix_of(candidate->subscription);
-        size_t same = 0;
-        while (same < interest.prefix.size && same < prefix.size &&
-               interest.prefix.data[same] == prefix.data[same]) {
-            same++;
-        }
+        const struct bytes prefix = buf_bytes(&candidate->prefix);
+        const size_t same = common_size(interest.prefix, prefix);
         interest.prefix = interest.is_any ? bytes_of(interest.prefix.data, same) : prefix;
         interest.is_any = true;
         interest.is_named |= candidate->number == number;
@@ -376,41 +386,63 @@ bool notifier_is_paused(const struct subscriber *subscriber)
 
 /* ---- candidates ---- */
 
-bool notifier_has_room(const struct subscriber *subscriber, enum topic_kind kind, struct bytes name)
+static struct candidate *find_candidate(const struct notifier *notifier,
+                                        int64_t number,
+                                        bool is_explicit)
 {
-    return subscriber->notifier == NULL ||
-           subscriber->notifier->count < NOTIFIER_SUBSCRIPTIONS_MAX ||
-           number_of(kind, name) == NUMBER_NONE;
+    for (size_t i = 0; i < notifier->count; i++) {
+        struct candidate *candidate = &notifier->candidates[i];
+        if (candidate->number == number && candidate->is_explicit == is_explicit) {
+            return candidate;
+        }
+    }
+    return NULL;
+}
+
+static struct candidate *new_candidate(struct notifier *notifier, int64_t number, bool is_explicit)
+{
+    if (notifier->count == notifier->capacity) {
+        notifier->capacity = notifier->capacity == 0 ? 4 : 2 * notifier->capacity;
+        notifier->candidates =
+            heap_realloc(notifier->candidates, notifier->capacity * sizeof *notifier->candidates);
+    }
+    struct candidate *candidate = &notifier->candidates[notifier->count++];
+    *candidate = (struct candidate){.number = number, .is_explicit = is_explicit};
+    return candidate;
 }
 
 void notifier_add(struct subscriber *subscriber, const struct subscription *subscription)
 {
-    const int64_t number =
-        number_of(subscription_kind(subscription), subscription_name(subscription));
-    if (number == NUMBER_NONE) {
+    const struct bytes name = subscription_name(subscription);
+    const int64_t number = number_of(subscription_kind(subscription), name);
+    if (number == NUMBER_NONE || number > CLUSTER_NUMBER_MAX) {
         return;
     }
     if (subscriber->notifier == NULL) {
         subscriber->notifier = heap_alloc(sizeof *subscriber->notifier);
         list_init(&subscriber->notifier->followed);
     }
-    struct notifier *notifier = subscriber->notifier;
-    if (notifier->count == notifier->capacity) {
-        notifier->capacity = notifier->capacity == 0 ? 4 : 2 * notifier->capacity;
-        notifier->candidates =
-            heap_realloc(notifier->candidates, notifier->capacity * sizeof *notifier->candidates);
+    const bool is_explicit = is_notification_channel(name);
+    const struct bytes prefix = key_prefix_of(subscription);
+    struct candidate *candidate = find_candidate(subscriber->notifier, number, is_explicit);
+    if (candidate == NULL) {
+        candidate = new_candidate(subscriber->notifier, number, is_explicit);
+        buf_append(&candidate->prefix, prefix);
     }
-    notifier->candidates[notifier->count++] = (struct candidate){subscription, number};
+    buf_chop_to(&candidate->prefix, common_size(buf_bytes(&candidate->prefix), prefix));
+    candidate->count++;
 }
 
 void notifier_remove(struct subscriber *subscriber, const struct subscription *subscription)
 {
     struct notifier *notifier = subscriber->notifier;
-    for (size_t i = 0; notifier != NULL && i < notifier->count; i++) {
-        if (notifier->candidates[i].subscription == subscription) {
-            notifier->candidates[i] = notifier->candidates[--notifier->count];
-            return;
-        }
+    const struct bytes name = subscription_name(subscription);
+    const int64_t number = number_of(subscription_kind(subscription), name);
+    struct candidate *candidate =
+        notifier != NULL ? find_candidate(notifier, number, is_notification_channel(name)) : NULL;
+    if (candidate != NULL && --candidate->count == 0) {
+        buf_deinit(&candidate->prefix);
+        *candidate = notifier->candidates[--notifier->count];
     }
 }
 
@@ -423,6 +455,9 @@ void notifier_free(struct subscriber *subscriber)
     const struct list *end = &notifier->followed;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
         unfollow(followed_at(at));
+    }
+    for (size_t i = 0; i < notifier->count; i++) {
+        buf_deinit(&notifier->candidates[i].prefix);
     }
     heap_free(notifier->candidates);
     heap_free(notifier);

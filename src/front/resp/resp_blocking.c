@@ -1,9 +1,10 @@
 #include "front/resp/resp_blocking.h"
 
 #include "db/blocking.h"
-#include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 #include "node/request/blocking/unblock.h"
+
+#define STOP_TEXT "this node is stopping, or is closing the connection; nothing was done"
 
 bool call_may_wait(const struct call *call)
 {
@@ -53,49 +54,24 @@ bool resp_blocking_refuse(struct resp_session *resp, const char *prefix, const c
     return was_waiting;
 }
 
+bool resp_blocking_time_out(struct resp_session *resp)
+{
+    const uint8_t nil = REPLY_NIL_ARRAY;
+    return unblock_with(resp, bytes_of(&nil, 1));
+}
+
 void resp_blocking_stop_waiting(struct resp_session *resp)
 {
     if (resp->blocking.is_blocked) {
         resp->is_closing = true;
-        (void)resp_blocking_refuse(
-            resp, "UNBLOCKED",
-            "this node is stopping, or the client has closed its side of the "
-            "connection; nothing was done");
+        (void)resp_blocking_refuse(resp, "UNBLOCKED", STOP_TEXT);
     }
 }
 
-static struct resp_session *find_session(struct front *front, int64_t id)
+bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply)
 {
-    for (struct list *link = front->sessions.next; link != &front->sessions; link = link->next) {
-        struct session *session = LIST_ITEM(link, struct session, link);
-        if (session->kind == SESSION_RESP && session->id == (uint64_t)id) {
-            return session->resp;
-        }
-    }
-    return NULL;
-}
-
-void answer_client_unblock(struct call *call)
-{
-    const bool is_error = call->arg_count == 4 && bytes_equal_word(call->args[3], "ERROR");
-    int64_t id = 0;
-    if (call->arg_count > 4) {
-        (void)call_syntax_error(call);
-        return;
-    }
-    if (call->arg_count == 4 && !is_error && !bytes_equal_word(call->args[3], "TIMEOUT")) {
-        resp_print_error_format(call->out, "ERR",
-                                "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
-        return;
-    }
-    if (!call_integer(call, call->args[2], &id)) {
-        return;
-    }
-    struct resp_session *target = find_session(call->resp->session->front, id);
-    const uint8_t nil = REPLY_NIL_ARRAY;
-    const bool is_unblocked =
-        target != NULL &&
-        (is_error ? resp_blocking_refuse(target, "UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
-                  : unblock_with(target, bytes_of(&nil, 1)));
-    resp_print_integer(call->out, is_unblocked ? 1 : 0);
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    return slot->resp->session->has_ended && reply_read(&r, &item) && item.kind == REPLY_ERROR &&
+           bytes_equal(item.bytes, bytes_of_text("UNBLOCKED " STOP_TEXT));
 }

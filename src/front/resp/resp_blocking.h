@@ -28,8 +28,13 @@ void resp_blocking_end(struct resp_session *resp);
 /* Ends a blocking command with that error. False if there is none. If it is taking an element just
  * then, the client gets that instead. */
 bool resp_blocking_refuse(struct resp_session *resp, const char *prefix, const char *text);
+/* Likewise, as if its time were up. */
+bool resp_blocking_time_out(struct resp_session *resp);
 /* The session is finishing: a command that waits, now or later, is ended, and the connection with
  * it. The commands behind it are not run, since it has no result. */
 void resp_blocking_stop_waiting(struct resp_session *resp);
+/* Whether the reply only says that the command was ended because its client has closed its side.
+ * Redis sends none then, and libraries that close so would report it as a failure. */
+bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply);
 
 #endif

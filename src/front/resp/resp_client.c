@@ -1,71 +1,126 @@
-/* CLIENT and its subcommands. */
+/* The subcommands of CLIENT that are about the connection itself. */
 #include "front/resp/resp_client.h"
 
+#include "base/os/heap.h"
 #include "front/acl/directory.h"
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
+#include "front/resp/resp_session.h"
 
-/* Of CLIENT LIST ID: each is compared with each connection. */
-#define CLIENT_IDS_MAX 1000
+#include <inttypes.h>
 
 static void print_ok(struct call *call)
 {
     resp_print_status(call->out, bytes_of_text("OK"));
 }
 
-bool client_name_set(char name[CLIENT_NAME_SIZE], struct bytes value)
+/* ---- names and ids ---- */
+
+bool client_name_set(struct call *call, struct client_name *name, struct bytes value)
 {
-    if (value.size >= CLIENT_NAME_SIZE) {
+    if (value.size > CLIENT_NAME_SIZE_MAX) {
+        resp_print_error_format(call->out, "ERR", "a client name may have at most %zu bytes",
+                                CLIENT_NAME_SIZE_MAX);
         return false;
     }
     for (size_t i = 0; i < value.size; i++) {
         if (value.data[i] < '!' || value.data[i] > '~') {
+            resp_print_error_format(
+                call->out, "ERR",
+                "Client names cannot contain spaces, newlines or special characters.");
             return false;
         }
     }
-    memcpy(name, value.data, value.size);
-    name[value.size] = '\0';
+    client_name_clear(name);
+    if (value.size > 0) {
+        *name = (struct client_name){heap_alloc(value.size + 1), value.size};
+        memcpy(name->text, value.data, value.size);
+    }
     return true;
 }
 
-static void print_bad_name(struct call *call)
+void client_name_clear(struct client_name *name)
 {
-    resp_print_error_format(call->out, "ERR",
-                            "Client names cannot contain spaces, newlines or special characters, "
-                            "and have at most 64 bytes");
+    heap_free(name->text);
+    *name = (struct client_name){0};
 }
+
+const char *client_name_text(const struct client_name *name)
+{
+    return name->text != NULL ? name->text : "";
+}
+
+void client_register(struct resp_session *resp)
+{
+    hash_table_add(&resp->session->front->clients, &resp->by_id, resp->session->id);
+}
+
+void client_unregister(struct resp_session *resp)
+{
+    hash_table_remove(&resp->session->front->clients, &resp->by_id);
+    client_name_clear(&resp->name);
+    client_name_clear(&resp->library_name);
+    client_name_clear(&resp->library_version);
+}
+
+uint64_t client_id(const struct resp_session *resp)
+{
+    return node_self(resp->session->front->node) * CLIENT_IDS_PER_NODE + resp->session->id;
+}
+
+bool client_id_is_local(const struct front *front, uint64_t id)
+{
+    return id / CLIENT_IDS_PER_NODE == node_self(front->node);
+}
+
+struct resp_session *client_find(const struct front *front, uint64_t id)
+{
+    const uint64_t number = id % CLIENT_IDS_PER_NODE;
+    struct hash_entry *at =
+        client_id_is_local(front, id) ? hash_table_chain(&front->clients, number) : NULL;
+    while (at != NULL && at->hash != number) {
+        at = at->next;
+    }
+    return at != NULL ? LIST_ITEM(at, struct resp_session, by_id) : NULL;
+}
+
+const char *client_user_name(const struct resp_session *resp)
+{
+    const struct user *user = resp->session->login.user;
+    return user != NULL ? user->record.name : USER_DEFAULT;
+}
+
+/* ---- commands ---- */
 
 void answer_client_id(struct call *call)
 {
-    resp_print_integer(call->out, (int64_t)call->resp->session->id);
+    resp_print_integer(call->out, (int64_t)client_id(call->resp));
 }
 
 void answer_client_getname(struct call *call)
 {
-    if (call->resp->name[0] == '\0') {
+    if (call->resp->name.size == 0) {
         resp_print_nil(call->out, call->protocol);
         return;
     }
-    resp_print_text(call->out, call->resp->name);
+    resp_print_text(call->out, call->resp->name.text);
 }
 
 void answer_client_setname(struct call *call)
 {
-    if (!client_name_set(call->resp->name, call->args[2])) {
-        print_bad_name(call);
-        return;
+    if (client_name_set(call, &call->resp->name, call->args[2])) {
+        print_ok(call);
     }
-    print_ok(call);
 }
 
 void answer_client_setinfo(struct call *call)
 {
-    char *field = NULL;
+    struct client_name *field = NULL;
     if (bytes_equal_word(call->args[2], "LIB-NAME")) {
-        field = call->resp->library_name;
+        field = &call->resp->library_name;
     } else if (bytes_equal_word(call->args[2], "LIB-VER")) {
-        field = call->resp->library_version;
+        field = &call->resp->library_version;
     } else {
         const struct bytes option = call->args[2];
         resp_print_error_format(call->out, "ERR", "Unrecognized option '%.*s'",
@@ -73,11 +128,9 @@ void answer_client_setinfo(struct call *call)
                                 (const char *)option.data);
         return;
     }
-    if (!client_name_set(field, call->args[3])) {
-        print_bad_name(call);
-        return;
+    if (client_name_set(call, field, call->args[3])) {
+        print_ok(call);
     }
-    print_ok(call);
 }
 
 static bool is_on_or_off(struct bytes word)
@@ -130,12 +183,9 @@ void answer_client_reply(struct call *call)
     }
 }
 
-static const char *user_name_of(const struct session *session)
-{
-    return session->login.user != NULL ? session->login.user->record.name : USER_DEFAULT;
-}
+/* ---- CLIENT INFO ---- */
 
-static void print_modes(struct buf *out, const struct resp_session *resp)
+static void print_modes(struct buf *out, const struct resp_session *resp, bool has_database)
 {
     static const size_t NONE[TOPIC_KIND_COUNT] = {0};
     const struct transaction *transaction = &resp->transaction;
@@ -144,218 +194,95 @@ static void print_modes(struct buf *out, const struct resp_session *resp)
     buf_append_text(out, monitor_is_on(resp) ? "O" : "");
     buf_append_text(out, subscriptions_are_there(resp) ? "P" : "");
     buf_append_text(out, transaction->is_open ? "x" : "");
-    buf_append_text(out, resp->blocking.is_blocked ? "b" : "");
+    buf_append_text(out, resp->blocking.is_blocked || resp->is_paused ? "b" : "");
     buf_append_text(out, buf_size(out) == before ? "N" : "");
+    if (has_database) {
+        buf_append_format(out, " db=%u", (unsigned)resp->keyspace_number);
+    }
     const size_t *counts = resp->subscriber != NULL ? resp->subscriber->counts : NONE;
-    buf_append_format(out, " sub=%zu psub=%zu ssub=%zu multi=%lld\n", counts[TOPIC_CHANNEL],
+    buf_append_format(out, " sub=%zu psub=%zu ssub=%zu multi=%lld", counts[TOPIC_CHANNEL],
                       counts[TOPIC_PATTERN], counts[TOPIC_SHARD_CHANNEL],
                       transaction->is_open ? (long long)transaction->queued_count : -1);
 }
 
-static void print_line(struct buf *out, const struct session *session, uint64_t now_ms)
+static void print_library(struct buf *out, const struct resp_session *resp)
 {
-    const struct resp_session *resp = session->resp;
-    const struct command *last = resp->last_command;
-    buf_append_format(out, "id=%llu addr=%s name=%s age=%llu ", (unsigned long long)session->id,
-                      session->peer, resp->name,
-                      (unsigned long long)((now_ms - session->started_at_ms) / 1000));
+    buf_append_format(out, "lib-name=%s lib-ver=%s", client_name_text(&resp->library_name),
+                      client_name_text(&resp->library_version));
+}
+
+static void print_redis_line(struct buf *out, const struct resp_session *resp, uint64_t now_ms)
+{
+    const struct session *session = resp->session;
+    const size_t input = buf_size(&session->input);
+    const size_t output = buf_size(&session->output);
+    buf_append_format(out, "laddr=%s fd=%d name=%s age=%" PRIu64 " idle=%" PRIu64 " ",
+                      session->local, session->fd, client_name_text(&resp->name),
+                      (now_ms - session->started_at_ms) / 1000,
+                      (now_ms - session->heard_at_ms) / 1000);
+    print_modes(out, resp, true);
+    buf_append_format(out, " qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu", input,
+                      session->input.capacity - input, resp->args_capacity * sizeof *resp->args,
+                      resp->transaction.bytes);
+    buf_append_format(out, " rbs=%zu rbp=%zu obl=%zu oll=%zu omem=%zu tot-mem=%zu events=%s",
+                      session->output.capacity, session->output.capacity, output, resp->slot_count,
+                      resp->waiting_bytes, sizeof *session + sizeof *resp + session_memory(session),
+                      output > 0 ? "rw" : "r");
+    const struct command *parent = resp->last_parent;
+    buf_append_format(out, " cmd=%s%s%s user=%s redir=-1 resp=%d ",
+                      parent != NULL ? parent->name : "", parent != NULL ? "|" : "",
+                      resp->last_command != NULL ? resp->last_command->name : "NULL",
+                      client_user_name(resp), resp->protocol);
+    print_library(out, resp);
+}
+
+static void print_released_line(struct buf *out, const struct resp_session *resp, uint64_t now_ms)
+{
+    const struct session *session = resp->session;
+    const struct command *last = resp->last_parent != NULL ? resp->last_parent : resp->last_command;
+    buf_append_format(out, "name=%s age=%" PRIu64 " ", client_name_text(&resp->name),
+                      (now_ms - session->started_at_ms) / 1000);
     buf_append_format(out, "db=%u qbuf=%zu obl=%zu in-flight=%zu resp=%d ",
                       (unsigned)resp->keyspace_number, buf_size(&session->input),
                       buf_size(&session->output), resp->in_flight, resp->protocol);
-    buf_append_format(out, "user=%s ", user_name_of(session));
-    buf_append_format(out, "cmd=%s lib-name=%s lib-ver=%s ", last == NULL ? "NULL" : last->name,
-                      resp->library_name, resp->library_version);
-    print_modes(out, resp);
+    buf_append_format(out, "user=%s cmd=%s ", client_user_name(resp),
+                      last == NULL ? "NULL" : last->name);
+    print_library(out, resp);
+    buf_append_text(out, " ");
+    print_modes(out, resp, false);
 }
 
-static uint64_t now_of(const struct call *call)
+void client_print_line(struct buf *out, const struct resp_session *resp, bool is_redis_format)
 {
-    const struct env *env = call->resp->session->front->env;
-    return env->monotonic_ms(env->context);
+    const struct env *env = resp->session->front->env;
+    const uint64_t now_ms = env->monotonic_ms(env->context);
+    buf_append_format(out, "id=%" PRIu64 " addr=%s ", client_id(resp), resp->session->peer);
+    if (is_redis_format) {
+        print_redis_line(out, resp, now_ms);
+    } else {
+        print_released_line(out, resp, now_ms);
+    }
+    buf_append_text(out, "\n");
+}
+
+void client_print_page(const struct resp_session *resp,
+                       int protocol,
+                       struct buf *out,
+                       struct bytes text)
+{
+    if (protocol == RESP2 || resp->session->listener->mode == LISTENER_CLUSTER) {
+        resp_print_bulk(out, text);
+        return;
+    }
+    buf_append_format(out, "=%zu\r\ntxt:", text.size + 4);
+    buf_append(out, text);
+    buf_append_text(out, "\r\n");
 }
 
 void answer_client_info(struct call *call)
 {
     struct buf text = {0};
-    print_line(&text, call->resp->session, now_of(call));
-    resp_print_bulk(call->out, buf_bytes(&text));
+    client_print_line(&text, call->resp, call->resp->session->listener->mode != LISTENER_CLUSTER);
+    client_print_page(call->resp, call->protocol, call->out, buf_bytes(&text));
     buf_deinit(&text);
-}
-
-/* ---- CLIENT LIST and CLIENT KILL ---- */
-
-enum client_type { CLIENT_ANY, CLIENT_NORMAL, CLIENT_PUBSUB, CLIENT_REPLICATION };
-
-/* Zeroed = all connections. */
-struct client_filter {
-    const struct bytes *address;
-    const struct bytes *user;
-    const struct session *skipped;
-    int64_t id;
-    enum client_type type;
-};
-
-static bool is_wanted(const struct client_filter *filter, const struct session *session)
-{
-    if (session->kind != SESSION_RESP || session == filter->skipped) {
-        return false;
-    }
-    const enum client_type type =
-        subscriptions_are_there(session->resp) ? CLIENT_PUBSUB : CLIENT_NORMAL;
-    return (filter->type == CLIENT_ANY || filter->type == type) &&
-           (filter->id == 0 || (uint64_t)filter->id == session->id) &&
-           (filter->address == NULL ||
-            bytes_equal(*filter->address, bytes_of_text(session->peer))) &&
-           (filter->user == NULL ||
-            bytes_equal(*filter->user, bytes_of_text(user_name_of(session))));
-}
-
-static bool refuse_word(struct call *call, const char *text, struct bytes word)
-{
-    resp_print_error_format(call->out, "ERR", "%s '%.*s'", text,
-                            (int)(word.size < 128 ? word.size : 128), (const char *)word.data);
-    return false;
-}
-
-/* Other nodes are not clients, so none is a master or a replica. */
-static bool take_type(struct call *call, struct bytes word, enum client_type *out_type)
-{
-    if (bytes_equal_word(word, "NORMAL") || bytes_equal_word(word, "PUBSUB")) {
-        *out_type = bytes_equal_word(word, "NORMAL") ? CLIENT_NORMAL : CLIENT_PUBSUB;
-        return true;
-    }
-    *out_type = CLIENT_REPLICATION;
-    return bytes_equal_word(word, "MASTER") || bytes_equal_word(word, "REPLICA") ||
-           bytes_equal_word(word, "SLAVE") || refuse_word(call, "Unknown client type", word);
-}
-
-/* Of CLIENT LIST ID, whose ids are integers. */
-static bool is_listed(const struct call *call, const struct session *session)
-{
-    for (size_t i = 3; i < call->arg_count; i++) {
-        int64_t id = 0;
-        if (bytes_to_int64(call->args[i], &id) && (uint64_t)id == session->id) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool take_list_options(struct call *call, bool has_ids, struct client_filter *filter)
-{
-    if (call->arg_count == 4 && bytes_equal_word(call->args[2], "TYPE")) {
-        return take_type(call, call->args[3], &filter->type);
-    }
-    if (call->arg_count > 3 + CLIENT_IDS_MAX && has_ids) {
-        resp_print_error_format(call->out, "ERR", "at most %d ids can be named", CLIENT_IDS_MAX);
-        return false;
-    }
-    for (size_t i = 3; i < call->arg_count && has_ids; i++) {
-        int64_t id = 0;
-        if (!bytes_to_int64(call->args[i], &id)) {
-            resp_print_error_format(call->out, "ERR", "Invalid client ID");
-            return false;
-        }
-    }
-    return call->arg_count == 2 || has_ids || call_syntax_error(call);
-}
-
-void answer_client_list(struct call *call)
-{
-    const bool has_ids = call->arg_count > 3 && bytes_equal_word(call->args[2], "ID");
-    struct client_filter filter = {0};
-    if (!take_list_options(call, has_ids, &filter)) {
-        return;
-    }
-    struct buf text = {0};
-    struct list *sessions = &call->resp->session->front->sessions;
-    for (struct list *link = sessions->next; link != sessions; link = link->next) {
-        const struct session *session = LIST_ITEM(link, struct session, link);
-        if (is_wanted(&filter, session) && (!has_ids || is_listed(call, session))) {
-            print_line(&text, session, now_of(call));
-        }
-    }
-    resp_print_bulk(call->out, buf_bytes(&text));
-    buf_deinit(&text);
-}
-
-static int64_t kill_sessions(struct call *call, const struct client_filter *filter)
-{
-    int64_t killed = 0;
-    struct list *sessions = &call->resp->session->front->sessions;
-    for (struct list *link = sessions->next; link != sessions; link = link->next) {
-        struct session *session = LIST_ITEM(link, struct session, link);
-        if (!is_wanted(filter, session)) {
-            continue;
-        }
-        killed++;
-        if (session == call->resp->session) {
-            call->resp->is_closing = true; /* It still gets this reply. */
-        } else {
-            session->is_killed = true;
-            session_wake(session);
-        }
-    }
-    return killed;
-}
-
-/* `pair` is a name and its value. */
-static bool take_kill_option(struct call *call,
-                             const struct bytes *pair,
-                             struct client_filter *filter)
-{
-    if (bytes_equal_word(pair[0], "ID")) {
-        if (!bytes_to_int64(pair[1], &filter->id) || filter->id <= 0) {
-            resp_print_error_format(call->out, "ERR", "client-id should be greater than 0");
-            return false;
-        }
-        return true;
-    }
-    if (bytes_equal_word(pair[0], "ADDR")) {
-        filter->address = &pair[1];
-        return true;
-    }
-    if (bytes_equal_word(pair[0], "USER")) {
-        const struct directory *directory = call->resp->session->front->directory;
-        filter->user = &pair[1];
-        return bytes_equal(pair[1], bytes_of_text(USER_DEFAULT)) ||
-               (directory != NULL && directory_find(directory, pair[1]) != NULL) ||
-               refuse_word(call, "No such user", pair[1]);
-    }
-    if (bytes_equal_word(pair[0], "TYPE")) {
-        return take_type(call, pair[1], &filter->type);
-    }
-    return (bytes_equal_word(pair[0], "SKIPME") &&
-            (bytes_equal_word(pair[1], "YES") || bytes_equal_word(pair[1], "NO"))) ||
-           call_syntax_error(call);
-}
-
-void answer_client_kill(struct call *call)
-{
-    struct client_filter filter = {0};
-    if (call->arg_count == 3) {
-        filter.address = &call->args[2];
-        if (kill_sessions(call, &filter) == 0) {
-            resp_print_error_format(call->out, "ERR", "No such client");
-            return;
-        }
-        print_ok(call);
-        return;
-    }
-    if (call->arg_count % 2 == 1) {
-        (void)call_syntax_error(call);
-        return;
-    }
-    const struct bytes *skipme = NULL;
-    for (size_t i = 2; i < call->arg_count; i += 2) {
-        if (!take_kill_option(call, &call->args[i], &filter)) {
-            return;
-        }
-        skipme = bytes_equal_word(call->args[i], "SKIPME") ? &call->args[i + 1] : skipme;
-    }
-    /* A connection that names itself is closed, as in release 0.1.0. */
-    const bool skips = skipme != NULL ? bytes_equal_word(*skipme, "YES")
-                                      : filter.id == 0 && filter.address == NULL;
-    filter.skipped = skips ? call->resp->session : NULL;
-    resp_print_integer(call->out, kill_sessions(call, &filter));
 }

@@ -366,6 +366,9 @@ void answer_config_resetstat(struct call *call)
         memset(stats, 0, sizeof *stats);
         stats->connections_before = front->next_session_id - 1;
         stats->expired_before = status.expired_keys;
+        if (front->metrics->client_traffic != NULL) {
+            stats->traffic_before = front->metrics->client_traffic(front->metrics->context);
+        }
     }
     resp_print_status(call->out, bytes_of_text("OK"));
 }

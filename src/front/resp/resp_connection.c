@@ -2,6 +2,7 @@
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_client.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_isolation.h"
 #include "front/resp/resp_session.h"
 
 static const char *const redis_version = "7.2.0";
@@ -64,11 +65,11 @@ static void print_greeting(struct call *call)
     resp_print_text(out, "proto");
     resp_print_integer(out, call->protocol);
     resp_print_text(out, "id");
-    resp_print_integer(out, (int64_t)session->id);
+    resp_print_integer(out, (int64_t)client_id(call->resp));
     resp_print_text(out, "mode");
-    resp_print_text(out, session->listener->is_standalone ? "standalone" : "cluster");
+    resp_print_text(out, listener_mode_text(session->listener->mode));
     resp_print_text(out, "role");
-    resp_print_text(out, "master");
+    resp_print_text(out, isolation_affects(call->resp) ? "replica" : "master");
     resp_print_text(out, "modules");
     resp_print_array(out, 0);
 }
@@ -114,10 +115,7 @@ void answer_hello(struct call *call)
     if (!take_hello_options(call, &name, &has_name) || !resp_access_log_in(call)) {
         return;
     }
-    if (has_name && !client_name_set(call->resp->name, name)) {
-        resp_print_error_format(call->out, "ERR",
-                                "Client names cannot contain spaces, newlines or special "
-                                "characters, and have at most 64 bytes");
+    if (has_name && !client_name_set(call, &call->resp->name, name)) {
         return;
     }
     call->resp->protocol = (int)version;

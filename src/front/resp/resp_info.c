@@ -4,13 +4,19 @@
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_isolation.h"
 #include "front/resp/resp_scripts.h"
+#include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 
 #include <inttypes.h>
 
 /* Clients ask for INFO when they connect, so it does not wait long for a shard elsewhere. */
 #define COUNT_WAIT_MS 250
+
+/* Among the sections: `keyspaces` was named, which is `keyspace` with their settings on any port.
+ */
+#define WITH_SETTINGS (UINT32_C(1) << 31)
 
 /* Of one keyspace. */
 struct key_count {
@@ -25,12 +31,14 @@ struct key_count {
 /* What the sections are printed from. */
 struct report {
     const struct front *front;
+    const struct session *session;
     const struct front_listener *listener;
     const struct key_count *counts;
     size_t count_count;
     const struct command_stats *stats;
-    uint32_t sections; /* A bit for each row of info_sections. */
+    uint32_t sections; /* A bit for each row of info_sections, and WITH_SETTINGS. */
     struct process_usage usage;
+    struct client_traffic traffic;
     struct node_status status;
 };
 
@@ -44,17 +52,33 @@ static const char *role_text(enum raft_role role)
     return role == RAFT_LEADER ? "leader" : role == RAFT_FOLLOWER ? "follower" : "candidate";
 }
 
+static uint64_t wall_ms_of(const struct front *front)
+{
+    return front->env->wall_ms(front->env->context);
+}
+
+/* Other listeners keep what release 0.1.0 printed, where Redis differs. */
+static bool is_as_redis(const struct report *report)
+{
+    return report->listener->mode != LISTENER_CLUSTER;
+}
+
 static void info_server(struct buf *out, const struct report *report)
 {
+    const struct front_listener *listener =
+        is_as_redis(report) ? report->listener : &report->front->listeners[0];
     const uint64_t up = (now_of(report->front) - report->front->started_at_ms) / 1000;
     buf_append_format(out, "# Server\r\nredis_version:7.2.0\r\nredis_mode:%s\r\n",
-                      report->listener->is_standalone ? "standalone" : "cluster");
+                      listener_mode_text(report->listener->mode));
     buf_append_format(out, "quorate_version:%s\r\nrun_id:%s\r\ntcp_port:%u\r\n", QUORATE_VERSION,
-                      report->front->run_id, (unsigned)report->front->listeners[0].port);
+                      report->front->run_id, (unsigned)listener->port);
     buf_append_format(out, "process_id:%ld\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
                       (long)report->front->process_id, (unsigned long long)up,
                       (unsigned long long)(up / 86400));
     buf_append_text(out, "arch_bits:64\r\nos:Linux\r\n");
+    buf_append_text(out, "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\nredis_build_id:0\r\n"
+                         "multiplexing_api:epoll\r\nio_threads_active:0\r\n");
+    buf_append_format(out, "server_time_usec:%" PRIu64 "\r\n", wall_ms_of(report->front) * 1000);
 }
 
 static void info_clients(struct buf *out, const struct report *report)
@@ -63,6 +87,20 @@ static void info_clients(struct buf *out, const struct report *report)
                       report->front->session_count, report->front->blocked_clients);
     buf_append_format(out, "maxclients:%zu\r\nrequests_in_flight:%zu\r\n",
                       report->front->clients_max, report->status.waiting);
+    size_t subscribers = 0;
+    size_t input_max = 0;
+    size_t output_max = 0;
+    const struct list *end = &report->front->sessions;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        const struct session *session = LIST_ITEM(at, struct session, link);
+        subscribers += session->resp != NULL && subscriptions_are_there(session->resp) ? 1 : 0;
+        input_max = session->input.capacity > input_max ? session->input.capacity : input_max;
+        output_max = session->output.capacity > output_max ? session->output.capacity : output_max;
+    }
+    buf_append_format(out,
+                      "pubsub_clients:%zu\r\nclient_recent_max_input_buffer:%zu\r\n"
+                      "client_recent_max_output_buffer:%zu\r\n",
+                      subscribers, input_max, output_max);
 }
 
 static void print_size(struct buf *out, const char *name, uint64_t bytes)
@@ -89,16 +127,23 @@ static void info_memory(struct buf *out, const struct report *report)
         print_size(out, "used_memory_peak",
                    usage->resident_peak_bytes > usage->allocated_bytes ? usage->resident_peak_bytes
                                                                        : usage->allocated_bytes);
+        const double allocated = usage->allocated_bytes > 0 ? (double)usage->allocated_bytes : 1;
+        buf_append_format(out, "mem_fragmentation_ratio:%.2f\r\n",
+                          (double)usage->resident_bytes / allocated);
     }
     buf_append_format(out, "number_of_cached_scripts:%zu\r\n", resp_scripts_cached(report->front));
     buf_append_text(out, "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:noeviction\r\n");
 }
 
+/* All that was acknowledged is on disk, and a node whose log cannot be written stops. */
 static void info_persistence(struct buf *out, const struct report *report)
 {
-    (void)report;
     buf_append_text(out, "# Persistence\r\nloading:0\r\naof_enabled:1\r\nasync_loading:0\r\n"
                          "rdb_bgsave_in_progress:0\r\naof_rewrite_in_progress:0\r\n");
+    buf_append_format(out, "rdb_changes_since_last_save:0\r\nrdb_last_save_time:%" PRIu64 "\r\n",
+                      wall_ms_of(report->front) / 1000);
+    buf_append_text(out, "rdb_last_bgsave_status:ok\r\naof_rewrite_scheduled:0\r\n"
+                         "aof_last_bgrewrite_status:ok\r\naof_last_write_status:ok\r\n");
 }
 
 static void info_stats(struct buf *out, const struct report *report)
@@ -119,6 +164,18 @@ static void info_stats(struct buf *out, const struct report *report)
     buf_append_format(out,
                       "pubsub_dropped_messages:%" PRIu64 "\r\ntotal_error_replies:%" PRIu64 "\r\n",
                       report->status.messages_dropped, report->stats->error_total);
+    buf_append_format(out,
+                      "instantaneous_ops_per_sec:%" PRIu64 "\r\nkeyspace_hits:%" PRIu64
+                      "\r\nkeyspace_misses:%" PRIu64 "\r\n",
+                      report->stats->rate.per_second, report->stats->hits, report->stats->misses);
+    buf_append_format(out,
+                      "total_net_input_bytes:%" PRIu64 "\r\ntotal_net_output_bytes:%" PRIu64
+                      "\r\nrejected_connections:%" PRIu64 "\r\n",
+                      report->traffic.input_bytes - report->stats->traffic_before.input_bytes,
+                      report->traffic.output_bytes - report->stats->traffic_before.output_bytes,
+                      report->traffic.refused - report->stats->traffic_before.refused);
+    buf_append_text(out, "sync_full:0\r\nsync_partial_ok:0\r\nsync_partial_err:0\r\n"
+                         "latest_fork_usec:0\r\ntotal_forks:0\r\n");
 }
 
 static void info_cpu(struct buf *out, const struct report *report)
@@ -139,19 +196,30 @@ static void info_errorstats(struct buf *out, const struct report *report)
     command_stats_print_errors(report->stats, out);
 }
 
-/* Every node takes every command, so to a client each one is a master without replicas. */
+/* Every node takes every command, so to a client each one is a master without replicas. One that
+ * is isolated is a replica that has lost its master. */
 static void info_replication(struct buf *out, const struct report *report)
 {
+    buf_append_text(out, "# Replication\r\n");
+    buf_append_text(out, isolation_affects(report->session->resp)
+                             ? "role:slave\r\nmaster_host:?\r\nmaster_port:0\r\n"
+                               "master_link_status:down\r\nmaster_sync_in_progress:0\r\n"
+                             : "role:master\r\n");
     buf_append_format(out,
-                      "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"
-                      "master_replid:%s\r\n",
+                      "connected_slaves:0\r\nmaster_replid:%s\r\nmaster_repl_offset:0\r\n"
+                      "master_failover_state:no-failover\r\nrepl_backlog_active:0\r\n",
                       report->front->run_id);
+}
+
+static void info_sentinel(struct buf *out, const struct report *report)
+{
+    sentinel_print_info(report->session, out);
 }
 
 static void info_cluster(struct buf *out, const struct report *report)
 {
     buf_append_format(out, "# Cluster\r\ncluster_enabled:%d\r\n",
-                      report->listener->is_standalone ? 0 : 1);
+                      report->listener->mode == LISTENER_CLUSTER ? 1 : 0);
 }
 
 static void print_description(struct buf *out, const struct cluster_keyspace *keyspace)
@@ -189,7 +257,8 @@ static const struct key_count *count_of(const struct report *report, keyspace_id
  * section alone, and take a keyspace's first line for its description. */
 static void info_keyspace(struct buf *out, const struct report *report)
 {
-    const bool is_alone = (report->sections & (report->sections - 1)) == 0;
+    const uint32_t sections = report->sections & ~WITH_SETTINGS;
+    const bool is_alone = (sections & (sections - 1)) == 0;
     buf_append_text(out, "# Keyspace\r\n");
     for (size_t i = 0; i < node_keyspace_count(report->front->node); i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(report->front->node, i);
@@ -197,6 +266,13 @@ static void info_keyspace(struct buf *out, const struct report *report)
             continue;
         }
         const struct key_count *count = count_of(report, keyspace->id);
+        if (is_as_redis(report) && (report->sections & WITH_SETTINGS) == 0) {
+            if (count != NULL && count->keys > 0) {
+                buf_append_format(out, "db%u:keys=%" PRId64 ",expires=%" PRId64 ",avg_ttl=0\r\n",
+                                  (unsigned)keyspace->number, count->keys, count->expiring);
+            }
+            continue;
+        }
         if (count != NULL && !is_alone) {
             buf_append_format(out, "db%u:keys=%" PRId64 ",expires=%" PRId64 "\r\n",
                               (unsigned)keyspace->number, count->keys, count->expiring);
@@ -274,6 +350,7 @@ static const struct info_section {
     {"COMMANDSTATS", info_commandstats},
     {"ERRORSTATS", info_errorstats},
     {"CLUSTER", info_cluster},
+    {"SENTINEL", info_sentinel},
     {"KEYSPACE", info_keyspace},
     {"LISTENERS", info_listeners},
     {"QUORATE", info_quorate},
@@ -285,9 +362,11 @@ static uint32_t sections_named(struct bytes word)
 {
     const bool is_all = bytes_equal_word(word, "ALL") || bytes_equal_word(word, "EVERYTHING");
     const bool is_default = bytes_equal_word(word, "DEFAULT");
-    uint32_t sections = 0;
+    const bool has_settings = bytes_equal_word(word, "KEYSPACES");
+    uint32_t sections = has_settings ? WITH_SETTINGS : 0;
     for (size_t i = 0; i < SECTION_COUNT; i++) {
-        const bool is_named = is_all || bytes_equal_word(word, info_sections[i].name) ||
+        const bool is_named = is_all || (has_settings && info_sections[i].print == info_keyspace) ||
+                              bytes_equal_word(word, info_sections[i].name) ||
                               (is_default && info_sections[i].print != info_commandstats);
         sections |= (uint32_t)is_named << i;
     }
@@ -300,21 +379,35 @@ static uint32_t sections_of(const struct call *call)
     for (size_t i = 1; i < call->arg_count; i++) {
         sections |= sections_named(call->args[i]);
     }
+    if (call->resp->session->listener->mode != LISTENER_SENTINEL) {
+        return sections & ~sections_named(bytes_of_text("SENTINEL"));
+    }
+    static const char *const OF_DATA[] = {"PERSISTENCE", "REPLICATION", "CLUSTER", "KEYSPACE"};
+    for (size_t i = 0; i < sizeof OF_DATA / sizeof OF_DATA[0]; i++) {
+        sections &= ~sections_named(bytes_of_text(OF_DATA[i]));
+    }
     return sections;
 }
 
 /* `report` has its sections and counts. */
-static void print_report(const struct session *session, struct report *report, struct buf *out)
+static void print_report(const struct session *session,
+                         struct report *report,
+                         int protocol,
+                         struct buf *out)
 {
     static const struct command_stats NO_STATS = {0};
     const struct metrics *metrics = session->front->metrics;
     const uint32_t of_process =
         sections_named(bytes_of_text("MEMORY")) | sections_named(bytes_of_text("CPU"));
     report->front = session->front;
+    report->session = session;
     report->listener = session->listener;
     report->stats = metrics != NULL ? &metrics->commands : &NO_STATS;
     if (metrics != NULL && metrics->process_usage != NULL && (report->sections & of_process) != 0) {
         report->usage = metrics->process_usage();
+    }
+    if (metrics != NULL && metrics->client_traffic != NULL) {
+        report->traffic = metrics->client_traffic(metrics->context);
     }
     node_status(session->front->node, &report->status);
     struct buf text = {0};
@@ -324,14 +417,14 @@ static void print_report(const struct session *session, struct report *report, s
             info_sections[i].print(&text, report);
         }
     }
-    resp_print_bulk(out, buf_bytes(&text));
+    client_print_page(session->resp, protocol, out, buf_bytes(&text));
     buf_deinit(&text);
 }
 
 void answer_info(struct call *call)
 {
     struct report report = {.sections = sections_of(call)};
-    print_report(call->resp->session, &report, call->out);
+    print_report(call->resp->session, &report, call->protocol, call->out);
 }
 
 /* ---- counting keys: the replicas here answer at once, and no quorum is needed ---- */
@@ -353,7 +446,7 @@ static void close_one(struct census *census)
     struct report report = {
         .sections = census->sections, .counts = census->counts, .count_count = census->count};
     struct buf out = {0};
-    print_report(census->session, &report, &out);
+    print_report(census->session, &report, census->base.slot->protocol, &out);
     resp_errand_ended(&census->base, buf_bytes(&out));
     buf_deinit(&out);
     heap_free(census);

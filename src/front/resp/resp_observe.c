@@ -156,5 +156,9 @@ void resp_count_answered(const struct slot *slot, struct bytes reply)
     metrics_judge(metrics, reply);
     if (metrics != NULL) {
         command_stats_add(&metrics->commands, slot->command, took_us, printed_error(reply));
+        if ((slot->command->flags & COMMAND_READONLY) != 0 &&
+            key_spec_has_keys(&slot->command->keys)) {
+            command_stats_count_read(&metrics->commands, slot->command, reply);
+        }
     }
 }

@@ -4,6 +4,7 @@
 #include "db/publication.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 #include "node/broadcast/broadcast.h"
 
@@ -130,6 +131,10 @@ struct resp_errand *start_publish(struct call *call)
         resp_print_error_format(call->out, "TOOBIG",
                                 "a channel may have at most %zu bytes, and a message %llu",
                                 KEY_SIZE_MAX, (unsigned long long)message_max);
+        return NULL;
+    }
+    if (sentinel_reserves(publication.channel)) {
+        resp_print_error_format(call->out, "ERR", "this channel is reserved for Sentinel events");
         return NULL;
     }
     const size_t size = publication.channel.size + publication.message.size;

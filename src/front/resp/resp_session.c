@@ -9,19 +9,21 @@
 #include "db/transaction.h"
 #include "front/acl/resp_access.h"
 #include "front/metrics.h"
+#include "front/receiver.h"
 #include "front/request_level.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_deferred.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_isolation.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
+#include "front/resp/resp_pause.h"
 #include "front/resp/resp_publish.h"
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_select.h"
+#include "front/resp/resp_sentinel.h"
+#include "front/resp/resp_slots.h"
 
-#define SLOTS_FIRST 4
-/* After a longer pipeline the rest is given back. */
-#define SLOTS_KEEP 32
 /* Expected of the first replies: so many reads and writes may be in flight until one has come. A
  * client that begins with large reads would else have 64 of them in memory; that of a write is
  * small, but for LPOP, SET with GET, and transactions. */
@@ -31,9 +33,6 @@
 /* A command with more arguments than this gives the room back afterwards. */
 #define ARGS_KEEP 1024
 
-_Static_assert((SESSION_PIPELINE_MAX & (SESSION_PIPELINE_MAX - 1)) == 0,
-               "the ring is a power of 2");
-
 struct resp_session *resp_session_new(struct session *session)
 {
     struct resp_session *resp = heap_alloc(sizeof *resp);
@@ -42,6 +41,8 @@ struct resp_session *resp_session_new(struct session *session)
     resp->replies[RUN_READS].size = SESSION_OUTPUT_MAX / FIRST_READS;
     resp->replies[RUN_WRITES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
     resp->replies[RUN_WATCHES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
+    client_register(resp);
+    front_receive_broadcasts(session->front);
     return resp;
 }
 
@@ -56,7 +57,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->keyspace = KEYSPACE_NONE;
     resp->keyspace_number = 0;
     resp->is_provisional = false;
-    resp->name[0] = '\0';
+    client_name_clear(&resp->name);
     resp->level = 0;
     resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
@@ -78,91 +79,14 @@ uint64_t resp_session_random(const struct resp_session *resp)
     return hash_bytes(bytes_of(parts, sizeof parts));
 }
 
-/* --- Slots --- */
-
-static void grow_slots(struct resp_session *resp)
-{
-    const size_t capacity = resp->slot_capacity == 0 ? SLOTS_FIRST : resp->slot_capacity * 2;
-    Q_CHECK(capacity <= SESSION_PIPELINE_MAX);
-    Q_MARK_IF(FRONT_SLOTS_GROW, resp->slot_capacity > 0);
-    struct slot **slots = heap_alloc(capacity * sizeof(struct slot *));
-    for (size_t i = 0; i < resp->slot_capacity; i++) {
-        slots[i] = slot_at(resp, i);
-    }
-    heap_free(resp->slots);
-    resp->slots = slots;
-    resp->slot_capacity = capacity;
-    resp->slot_first = 0;
-}
-
-/* Opens the slot behind the last one. */
-static struct slot *slot_open(struct resp_session *resp)
-{
-    Q_CHECK(resp->slot_count < SESSION_PIPELINE_MAX);
-    if (resp->slot_count == resp->slot_capacity) {
-        grow_slots(resp);
-    } else if (resp->slot_count == 0) {
-        resp->slot_first = 0; /* The slot that was used last time may be in a cache. */
-    }
-    const size_t index = (resp->slot_first + resp->slot_count) & (resp->slot_capacity - 1);
-    if (resp->slots[index] == NULL) {
-        resp->slots[index] = heap_alloc(sizeof(struct slot));
-        resp->slots_made++;
-    }
-    struct slot *slot = resp->slots[index];
-    slot->resp = resp;
-    slot->is_done = false;
-    slot->is_silent = false;
-    slot->protocol = resp->protocol;
-    Q_CHECK(slot->adapters == NULL);
-    resp->slot_count++;
-    return slot;
-}
-
-static void slot_keep_small(struct slot *slot)
-{
-    buf_clear(&slot->text);
-    if (slot->text.capacity > SESSION_BUF_KEEP) {
-        buf_deinit(&slot->text);
-    }
-}
-
 size_t resp_session_memory(const struct resp_session *resp)
 {
     return resp->slots_made * sizeof(struct slot) + resp->waiting_bytes +
-           subscriptions_memory(resp);
+           subscriptions_memory(resp) + resp->name.size + resp->library_name.size +
+           resp->library_version.size;
 }
 
-/* None is in use. */
-static void release_slots(struct resp_session *resp)
-{
-    for (size_t i = SLOTS_KEEP; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
-        if (resp->slots[i] != NULL) {
-            buf_deinit(&resp->slots[i]->text);
-            heap_free(resp->slots[i]);
-            resp->slots[i] = NULL;
-            resp->slots_made--;
-        }
-    }
-}
-
-/* Sends the replies at the front that are there. */
-static void flush_slots(struct resp_session *resp)
-{
-    while (resp->slot_count > 0 && slot_at(resp, 0)->is_done) {
-        struct slot *slot = slot_at(resp, 0);
-        const size_t size = buf_size(&slot->text);
-        buf_append(&resp->session->output, buf_bytes(&slot->text));
-        Q_CHECK(resp->waiting_bytes >= size);
-        resp->waiting_bytes -= size;
-        slot_keep_small(slot);
-        resp->slot_first = (resp->slot_first + 1) & (resp->slot_capacity - 1);
-        resp->slot_count--;
-    }
-    if (resp->slot_count == 0 && resp->slots_made > SLOTS_KEEP) {
-        release_slots(resp);
-    }
-}
+/* --- Replies --- */
 
 static void call_up(struct fair_place *place)
 {
@@ -181,7 +105,7 @@ static void slot_finish(struct slot *slot)
     resp->waiting_bytes += buf_size(&slot->text);
     Q_MARK_IF(FRONT_REPLY_EARLY, slot != slot_at(resp, 0));
     if (slot == slot_at(resp, 0)) {
-        flush_slots(resp);
+        slots_flush(resp);
     }
 }
 
@@ -260,6 +184,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
         return;
     }
     resp->in_flight--;
+    slot->is_silent |= resp_blocking_is_abandoned(slot, reply);
     end_request(slot);
     fair_share_call(&resp->session->front->share, call_up);
     resp_count_answered(slot, reply);
@@ -315,16 +240,9 @@ void resp_session_free(struct resp_session *resp)
     }
     fair_share_leave(share, &resp->place, call_up);
     fair_share_call(share, call_up);
-    for (size_t i = 0; i < resp->slot_capacity; i++) {
-        if (resp->slots[i] != NULL) {
-            buf_deinit(&resp->slots[i]->text);
-            heap_free(resp->slots[i]->adapters);
-            heap_free(resp->slots[i]);
-        }
-    }
+    slots_free(resp);
     resp_scripts_release(resp);
     deferred_free(resp->deferred);
-    heap_free(resp->slots);
     heap_free(resp->args);
     buf_deinit(&resp->scratch);
     heap_free(resp->token);
@@ -332,6 +250,8 @@ void resp_session_free(struct resp_session *resp)
     transaction_reset(&resp->transaction, resp->session->front);
     subscriptions_end(resp);
     monitor_end(resp);
+    pause_release(resp);
+    client_unregister(resp);
     heap_free(resp);
 }
 
@@ -494,7 +414,7 @@ static void serve_by_node(struct call *call)
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
-    if (!resp_session_prepare(call) || !resp_scripts_prepare(call)) {
+    if (!resp_session_prepare(call) || !resp_scripts_prepare(call) || isolation_refuses(call)) {
         answer_now(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
@@ -539,6 +459,7 @@ void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
     resp->in_flight--;
     slot->errand = NULL;
     resp_count_printed(resp, slot->command, slot->began_us, printed);
+    isolation_note_reply(resp, printed);
     if (!slot->is_silent) {
         buf_append(&slot->text, printed);
     }
@@ -552,8 +473,8 @@ static void serve_by_errand(struct call *call)
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
     struct resp_errand *errand = NULL;
-    const bool is_keyless =
-        call->command->id == CMD_INFO || strcmp(call->command->group, "pubsub") == 0;
+    const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
+                            strcmp(call->command->group, "pubsub") == 0;
     if (call_arity_fits(call) && (is_keyless || call_find_keyspace(call))) {
         errand = call_start(call)(call);
     }
@@ -596,7 +517,8 @@ static enum access_verdict admit(struct call *call)
     if (access != ACCESS_GRANTED || call->command == NULL) {
         return access;
     }
-    if (session->listener->is_standalone && strcmp(call->command->group, "cluster") == 0) {
+    if (session->listener->mode == LISTENER_STANDALONE &&
+        strcmp(call->command->group, "cluster") == 0) {
         buf_clear(&call->resp->scratch);
         resp_print_error_format(&call->resp->scratch, "ERR",
                                 "This instance has cluster support disabled");
@@ -605,12 +527,36 @@ static enum access_verdict admit(struct call *call)
     return resp_select_prepare(call);
 }
 
+/* The command is served now, whatever its reply will be. */
+static void begin_command(const struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    resp->skip_this = resp->skip_next;
+    resp->skip_next = false;
+    resp->served++;
+    resp->session->front->commands_processed++;
+    if (call->command == NULL) {
+        return;
+    }
+    const struct command *sub = call->command->subcommands != NULL && call->arg_count > 1
+                                    ? commands_find_sub(call->command, call->args[1])
+                                    : NULL;
+    resp->last_command = sub != NULL ? sub : call->command;
+    resp->last_parent = sub != NULL ? call->command : call->parent;
+    resp->has_queued_write = resp->transaction.is_open &&
+                             (resp->has_queued_write || pause_takes_for_write(call->command));
+}
+
 /* Serves the command in resp->args. False when it has to wait for the run before it. */
 static bool serve(struct resp_session *resp)
 {
     struct call call = {
         .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
     resp_options_resolve(&call);
+    if (resp->session->listener->mode == LISTENER_SENTINEL && call.command != NULL &&
+        !sentinel_has_command(call.command)) {
+        call.command = NULL;
+    }
     const bool is_refused = is_only_listening(&call);
     const bool is_queued =
         !is_refused && resp->transaction.is_open &&
@@ -626,7 +572,7 @@ static bool serve(struct resp_session *resp)
         return false;
     }
     const enum access_verdict access = admit(&call);
-    if (access == ACCESS_HELD) {
+    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && pause_holds(&call))) {
         return false;
     }
     if (access == ACCESS_GRANTED && !is_refused && call.command != NULL &&
@@ -638,13 +584,7 @@ static bool serve(struct resp_session *resp)
     if (by_node && access == ACCESS_GRANTED && !has_its_turn(&call)) {
         return false;
     }
-    resp->skip_this = resp->skip_next;
-    resp->skip_next = false;
-    resp->served++;
-    resp->session->front->commands_processed++;
-    if (call.command != NULL) {
-        resp->last_command = call.command;
-    }
+    begin_command(&call);
     if (access == ACCESS_GRANTED && !is_refused) {
         monitors_show(&call);
         audit_command(&call);

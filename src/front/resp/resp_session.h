@@ -28,6 +28,7 @@
 
 #include "front/commands.h"
 #include "front/resp/resp_blocking.h"
+#include "front/resp/resp_client.h"
 #include "front/resp/resp_errand.h"
 #include "front/resp/resp_slow.h"
 #include "front/resp/resp_subscribe.h"
@@ -35,8 +36,6 @@
 #include "front/resp/resp_wait.h"
 #include "front/session_private.h"
 #include "wire/resp.h"
-
-#define CLIENT_NAME_SIZE 65 /* With its terminator. */
 
 /* What may be in flight together. */
 enum run { RUN_READS, RUN_WRITES, RUN_WATCHES, RUN_ALONE, RUN_COUNT };
@@ -70,27 +69,31 @@ struct resp_session {
     /* Borrowed. */
     struct session *session;
     const struct command *last_command; /* For CLIENT LIST; NULL before the first. */
+    const struct command *last_parent;  /* If that is a subcommand; else NULL. */
 
     struct resp_parser parser;
     int protocol;
     bool replies_off; /* CLIENT REPLY OFF. */
     bool skip_next;   /* CLIENT REPLY SKIP came: the next command is silent. */
     bool skip_this;
-    bool is_closing;      /* QUIT or a protocol error: no command after it is read. */
-    bool is_held;         /* The command in args waits for the run before it. */
-    bool is_publishing;   /* Within resp_publish_committed. */
-    bool knows_cluster;   /* Sent a command that only cluster-aware clients send. */
-    bool reads_here;      /* READONLY. */
-    keyspace_id keyspace; /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
+    bool is_closing;       /* QUIT or a protocol error: no command after it is read. */
+    bool is_held;          /* The command in args waits for the run before it. */
+    bool is_paused;        /* ... or for the end of CLIENT PAUSE. */
+    bool has_queued_write; /* In the open transaction. */
+    bool is_publishing;    /* Within resp_publish_committed. */
+    bool knows_cluster;    /* Sent a command that only cluster-aware clients send. */
+    bool reads_here;       /* READONLY. */
+    keyspace_id keyspace;  /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
     uint16_t keyspace_number;
     bool is_provisional;      /* The keyspace was, when it was last looked at (resp_select.h). */
     enum cluster_level level; /* By CLIENT LEVEL; 0 = none. */
     enum trailing_setting trailing;
     size_t arg_count;    /* Of the command being served or held. */
     size_t command_size; /* Its bytes at the front of the input. */
-    char name[CLIENT_NAME_SIZE];
-    char library_name[CLIENT_NAME_SIZE];
-    char library_version[CLIENT_NAME_SIZE];
+    struct client_name name;
+    struct client_name library_name;
+    struct client_name library_version;
+    struct hash_entry by_id; /* In front->clients. */
 
     enum run run;              /* What is in flight, ... */
     bool is_mixed;             /* ... unless it is both reads and writes. */

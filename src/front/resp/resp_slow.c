@@ -51,7 +51,7 @@ void slow_command_answered(struct session *session,
     entry->took_us = took_us;
     entry->wall_ms = front->env->wall_ms(front->env->context);
     copy_name(entry->peer, session->peer);
-    copy_name(entry->client, session->resp->name);
+    copy_name(entry->client, client_name_text(&session->resp->name));
 }
 
 /* ---- SLOWLOG ---- */

@@ -84,24 +84,24 @@ static void end(struct resp_session *resp)
 }
 
 /* False after printing an error. */
-static bool has_room(struct call *call, enum topic_kind kind, struct bytes name)
+static bool has_room(struct call *call, struct bytes name)
 {
-    const struct subscriber *subscriber = call->resp->subscriber;
+    const struct budget *memory = call->resp->session->front->share.memory;
+    const size_t half = memory != NULL ? memory->limit / 2 : 0;
+    const size_t size_max = half > SUBSCRIPTIONS_BYTES_LEAST ? half : SUBSCRIPTIONS_BYTES_LEAST;
     if (name.size > NAME_SIZE_MAX) {
         resp_print_error_format(call->out, "ERR", "a channel or pattern may have at most %zu bytes",
                                 NAME_SIZE_MAX);
-    } else if (subscriber->bytes >= SUBSCRIPTIONS_BYTES_MAX) {
-        resp_print_error_format(call->out, "ERR",
-                                "the subscriptions of a connection may take at most 32 MiB");
-    } else if (!notifier_has_room(subscriber, kind, name)) {
-        resp_print_error_format(call->out, "ERR",
-                                "a connection may have at most %d subscriptions that can match "
-                                "keyspace notifications",
-                                NOTIFIER_SUBSCRIPTIONS_MAX);
-    } else {
-        return true;
+        return false;
     }
-    return false;
+    if (call->resp->subscriber->bytes >= size_max) {
+        resp_print_error_format(call->out, "ERR",
+                                "the subscriptions of a connection may take at most %zu MiB; raise "
+                                "client-memory-max",
+                                size_max >> 20);
+        return false;
+    }
+    return true;
 }
 
 static void subscribe(struct call *call, enum topic_kind kind)
@@ -109,7 +109,7 @@ static void subscribe(struct call *call, enum topic_kind kind)
     struct subscriber *subscriber = begin(call->resp);
     for (size_t i = 1; i < call->arg_count; i++) {
         if (subscription_find(subscriber, kind, call->args[i]) == NULL) {
-            if (!has_room(call, kind, call->args[i])) {
+            if (!has_room(call, call->args[i])) {
                 break;
             }
             notifier_add(subscriber, subscription_add(subscriber, kind, call->args[i]));

@@ -7,8 +7,9 @@
 struct resp_session;
 struct subscriber;
 
-/* The memory of one connection's subscriptions, at about 130 bytes and its name for each. */
-#define SUBSCRIPTIONS_BYTES_MAX ((size_t)32 * 1024 * 1024)
+/* One connection's subscriptions, at about 130 bytes and its name for each, may take half of
+ * client-memory-max, or this if it is more. */
+#define SUBSCRIPTIONS_BYTES_LEAST ((size_t)32 * 1024 * 1024)
 
 /* Ends all without a word. */
 void subscriptions_end(struct resp_session *resp);

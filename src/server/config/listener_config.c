@@ -51,9 +51,23 @@ static bool read_moved(const char *text, enum moved_rule *out_moved)
     return false;
 }
 
+static bool read_mode(const char *text, enum listener_mode *out_mode)
+{
+    static const enum listener_mode modes[] = {LISTENER_CLUSTER, LISTENER_STANDALONE,
+                                               LISTENER_SENTINEL};
+    for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
+        if (strcmp(text, listener_mode_text(modes[i])) == 0) {
+            *out_mode = modes[i];
+            return true;
+        }
+    }
+    return false;
+}
+
 /* What an entry says; empty = nothing. */
 struct entry {
     char name[LISTENER_NAME_SIZE];
+    char master[LISTENER_NAME_SIZE];
     struct listener_config config;
     bool has_listen;
     bool has_advertise;
@@ -107,14 +121,20 @@ static bool take_part(const struct reading *reading,
         return true;
     }
     if (strcmp(key, "mode") == 0) {
-        config->is_standalone = strcmp(value, "standalone") == 0;
-        if (entry->has_mode || !(config->is_standalone || strcmp(value, "cluster") == 0)) {
-            return fail(reading, "mode: once, one of cluster|standalone");
+        if (entry->has_mode || !read_mode(value, &config->mode)) {
+            return fail(reading, "mode: once, one of cluster|standalone|sentinel");
         }
         entry->has_mode = true;
         return true;
     }
-    return fail(reading, "its parts are name=, listen=, advertise=, moved=, mode= and "
+    if (strcmp(key, "master") == 0) {
+        if (entry->master[0] != '\0' || !is_name(value)) {
+            return fail(reading, "master: once, the name of another listener");
+        }
+        (void)snprintf(entry->master, sizeof entry->master, "%s", value);
+        return true;
+    }
+    return fail(reading, "its parts are name=, listen=, advertise=, moved=, mode=, master= and "
                          "trailing-options=, with commas between");
 }
 
@@ -140,8 +160,15 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
     if (entry->name[0] == '\0') {
         return fail(reading, "it needs a name=");
     }
-    if (entry->config.is_standalone && entry->config.moved == MOVED_ALWAYS) {
+    if (entry->config.mode == LISTENER_STANDALONE && entry->config.moved == MOVED_ALWAYS) {
         return fail(reading, "mode=standalone never answers MOVED: leave moved=always out");
+    }
+    if (entry->master[0] != '\0' && entry->config.mode != LISTENER_SENTINEL) {
+        return fail(reading, "master= needs mode=sentinel");
+    }
+    if (entry->config.mode == LISTENER_SENTINEL && strcmp(entry->name, LISTENER_DEFAULT) == 0) {
+        return fail(reading,
+                    "the listener 'client' must serve data: give the sentinel another name");
     }
     return true;
 }
@@ -149,7 +176,8 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
 struct listener_list {
     struct listener_config *items;
     size_t count;
-    bool told[RESP_LISTENERS_MAX]; /* Has an advertise=. */
+    bool told[RESP_LISTENERS_MAX];                        /* Has an advertise=. */
+    char masters[RESP_LISTENERS_MAX][LISTENER_NAME_SIZE]; /* Its master=, or empty. */
     bool named_default;
     struct address *http_advertise;
 };
@@ -191,7 +219,7 @@ static bool add_entry(const struct reading *reading,
         }
         list->named_default = true;
         list->items[0].moved = entry->config.moved;
-        list->items[0].is_standalone = entry->config.is_standalone;
+        list->items[0].mode = entry->config.mode;
         list->items[0].ignores_trailing = entry->config.ignores_trailing;
         list->items[0].advertise = entry->config.advertise;
         list->told[0] = entry->has_advertise;
@@ -214,6 +242,7 @@ static bool add_entry(const struct reading *reading,
     struct listener_config *item = &list->items[list->count];
     *item = entry->config;
     (void)snprintf(item->name, sizeof item->name, "%s", entry->name);
+    memcpy(list->masters[list->count], entry->master, sizeof entry->master);
     list->told[list->count++] = entry->has_advertise;
     return true;
 }
@@ -238,6 +267,26 @@ static bool read_entries(const char *text,
         at += size + (at[size] == ' ' ? 1 : 0);
     }
     return true;
+}
+
+/* Without master=, a sentinel names the first stand-alone listener, or else the default one. */
+static bool find_master(struct listener_list *list, size_t place, struct option_error error)
+{
+    const char *name = list->masters[place];
+    for (size_t i = 0; i < list->count; i++) {
+        const struct listener_config *item = &list->items[i];
+        if (name[0] == '\0' ? item->mode == LISTENER_STANDALONE
+                            : item->mode != LISTENER_SENTINEL && strcmp(item->name, name) == 0) {
+            list->items[place].master = i;
+            return true;
+        }
+    }
+    if (name[0] != '\0') {
+        (void)snprintf(error.text, error.size,
+                       "listener: '%s' has master=%s, but no listener of that name serves data",
+                       list->items[place].name, name);
+    }
+    return name[0] == '\0';
 }
 
 struct address listener_default_advertise(const struct address *listen, const char *own)
@@ -275,6 +324,9 @@ bool listeners_from_options(const struct options *options,
         return false;
     }
     for (size_t i = 0; i < list.count; i++) {
+        if (out[i].mode == LISTENER_SENTINEL && !find_master(&list, i, error)) {
+            return false;
+        }
         if (!list.told[i]) {
             out[i].advertise = listener_default_advertise(&out[i].listen, own);
         }

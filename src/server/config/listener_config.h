@@ -27,7 +27,9 @@ struct listener_config {
     struct address listen;
     struct address advertise; /* Never a wildcard. Port 0: the one that was bound. */
     enum moved_rule moved;
-    bool is_standalone;    /* mode=standalone. */
+    enum listener_mode mode;
+    /* LISTENER_SENTINEL: the place of the listener whose address it gives for the master. */
+    size_t master;
     bool ignores_trailing; /* trailing-options=off. */
 };
 

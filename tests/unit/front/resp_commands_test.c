@@ -329,9 +329,9 @@ TEST(the_connection_commands_answer)
     EXPECT(bench_says(bench, "client getname\r\n", "$3\r\napp\r\n"));
     EXPECT(bench_says(bench, "reset\r\n", "+RESET\r\n"));
     EXPECT(bench_says(bench, "client getname\r\n", "$-1\r\n"));
-    EXPECT(bench_says(bench, "client setname \"a b\"\r\n",
-                      "-ERR Client names cannot contain spaces, newlines or special characters, "
-                      "and have at most 64 bytes\r\n"));
+    EXPECT(
+        bench_says(bench, "client setname \"a b\"\r\n",
+                   "-ERR Client names cannot contain spaces, newlines or special characters.\r\n"));
     EXPECT(bench_says(bench, "client setinfo lib-name redis-py\r\n", "+OK\r\n"));
     EXPECT(bench_says(bench, "client id\r\n", ":1\r\n"));
     EXPECT(bench_says(bench, "client no-evict on\r\n", "+OK\r\n"));

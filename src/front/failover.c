@@ -1,0 +1,63 @@
+#include "front/failover.h"
+
+#include "front/resp/resp_isolation.h"
+#include "front/resp/resp_sentinel.h"
+#include "front/session.h"
+#include "node/health/sight.h"
+
+#define CHECK_EVERY_MS 100
+
+static bool hears_majority(const struct node *node)
+{
+    const struct cluster_map *map = node_map(node);
+    if (map == NULL) {
+        return true; /* Requests wait for the cluster to form. */
+    }
+    /* Who allows requests more time has a slow network, or wants them to outlast an outage. */
+    const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node) * 2 / 5;
+    const uint64_t silence_ms = scaled_ms > FAILOVER_SILENCE_MS ? scaled_ms : FAILOVER_SILENCE_MS;
+    const struct cluster_members *voters = &map->root.replicas;
+    size_t heard = 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        heard += node_silent_ms(node, voters->nodes[i]) < silence_ms ? 1 : 0;
+    }
+    return 2 * heard > voters->count && !node_is_cut_off(node, node_self(node));
+}
+
+static void check_peers(struct front *front, uint64_t now_ms)
+{
+    struct failover *failover = &front->failover;
+    if (hears_majority(front->node)) {
+        failover->doubt_at_ms = 0;
+        failover->is_isolated = false;
+        return;
+    }
+    if (failover->doubt_at_ms == 0) {
+        failover->doubt_at_ms = now_ms;
+        node_ask_silent(front->node);
+    }
+    if (now_ms >= failover->doubt_at_ms + FAILOVER_CONFIRM_MS) {
+        const bool is_new = !failover->is_isolated;
+        failover->is_isolated = true;
+        isolation_end_waits(front, is_new);
+    }
+}
+
+void failover_turn(struct front *front, uint64_t now_ms)
+{
+    struct failover *failover = &front->failover;
+    const bool is_due = now_ms >= failover->check_at_ms;
+    if (is_due) {
+        failover->check_at_ms = now_ms + CHECK_EVERY_MS;
+        check_peers(front, now_ms);
+    }
+    if (is_due || front->channels != NULL) {
+        sentinel_announce(front);
+    }
+}
+
+uint64_t failover_deadline(const struct failover *failover)
+{
+    return failover->doubt_at_ms != 0 && !failover->is_isolated ? failover->check_at_ms
+                                                                : UINT64_MAX;
+}

@@ -1,0 +1,21 @@
+#include "front/receiver.h"
+
+#include "front/pubsub/channels.h"
+#include "front/resp/resp_client_admin.h"
+#include "front/session.h"
+#include "node/broadcast/broadcast.h"
+
+static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
+{
+    struct front *front = context;
+    if (message.size > 0 && message.data[0] == CLIENT_ADMIN_TAG) {
+        client_admin_receive(front, message, room, answer);
+    } else {
+        pubsub_receive(front, message, room, answer);
+    }
+}
+
+void front_receive_broadcasts(struct front *front)
+{
+    node_set_receiver(front->node, receive, front);
+}

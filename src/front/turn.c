@@ -1,0 +1,23 @@
+#include "front/turn.h"
+
+#include "front/acl/directory.h"
+#include "front/metrics.h"
+#include "front/pubsub/notifier.h"
+#include "front/resp/resp_pause.h"
+
+void front_turn(struct front *front)
+{
+    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    directory_turn(front->directory);
+    notifiers_turn(front);
+    failover_turn(front, now_ms);
+    pause_turn(front, now_ms);
+    command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
+}
+
+uint64_t front_deadline(const struct front *front)
+{
+    const uint64_t failover_ms = failover_deadline(&front->failover);
+    const uint64_t pause_ms = front->pause.until_ms != 0 ? front->pause.until_ms : UINT64_MAX;
+    return failover_ms < pause_ms ? failover_ms : pause_ms;
+}
