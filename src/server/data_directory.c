@@ -329,6 +329,31 @@ bool data_directory_has_space(const char *path)
     return (uint64_t)status.f_bavail * status.f_frsize >= DATA_DIRECTORY_SPACE_MIN;
 }
 
+bool data_directory_is_unlinked(const struct data_directory *directory)
+{
+    struct stat status;
+    return fstat(directory->lock_fd, &status) == 0 && status.st_nlink == 0;
+}
+
+const char *data_directory_find_missing(const struct data_directory *directory, const char *path)
+{
+    static const char *const NAMES[] = {LOCK_NAME, DATA_VERSION_PATH, "wal", "db/CURRENT"};
+    struct stat held;
+    const bool knows_lock = fstat(directory->lock_fd, &held) == 0;
+    for (size_t i = 0; i < sizeof NAMES / sizeof NAMES[0]; i++) {
+        char file[PATH_MAX + 16];
+        struct stat status;
+        (void)snprintf(file, sizeof file, "%s/%s", path, NAMES[i]);
+        const bool is_missing = stat(file, &status) != 0
+                                    ? errno == ENOENT
+                                    : i == 0 && knows_lock && status.st_ino != held.st_ino;
+        if (is_missing) {
+            return NAMES[i];
+        }
+    }
+    return NULL;
+}
+
 /* One that is gone already, or comes back, is told by what is left in the end. */
 static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
 {

@@ -194,6 +194,7 @@ static void on_housekeeping(uv_timer_t *timer)
     if (server->place.cell == 0) {
         tell_systemd(server);
     }
+    server_check_directory(server);
     storage_watch_reclaim(server);
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {

@@ -2,7 +2,6 @@
 
 #include "base/bytes.h"
 
-#include <poll.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,17 +45,4 @@ uint64_t notify_watchdog_ms(void)
     }
     const uint64_t every_ms = (uint64_t)allowed_us / 2000;
     return every_ms > 0 ? every_ms : 1;
-}
-
-void notify_sleep(uint64_t ms)
-{
-    const uint64_t every_ms = notify_watchdog_ms();
-    while (ms > 0) {
-        const uint64_t step_ms = every_ms > 0 && every_ms < ms ? every_ms : ms;
-        if (every_ms > 0) {
-            notify_send("WATCHDOG=1");
-        }
-        (void)poll(NULL, 0, (int)step_ms);
-        ms -= step_ms;
-    }
 }

@@ -14,7 +14,4 @@ void notify_send(const char *text);
 /* How often WATCHDOG=1 is due (half of what systemd allows); 0: nobody watches this process. */
 uint64_t notify_watchdog_ms(void);
 
-/* Sleeps, and feeds the watchdog meanwhile: a process that waits on purpose does not hang. */
-void notify_sleep(uint64_t ms);
-
 #endif

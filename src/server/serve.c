@@ -11,6 +11,7 @@
 #include "server/data_directory.h"
 #include "server/notify.h"
 #include "server/process.h"
+#include "server/standby.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -21,8 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SPACE_LOOK_MS   1000
-#define SPACE_LOG_EVERY 10 /* Looks. */
+#define SPACE_LOG_EVERY 10 /* Seconds. */
 
 /* What a reload needs again. */
 struct invocation {
@@ -99,11 +99,21 @@ static void start_over(void *context, bool was_present)
     start_again(&again);
 }
 
-static void say_waiting(const struct config *config, const char *reason)
+/* For a second at least. `waited_s` counts on across calls. False: a signal says to stop. */
+static bool wait_for_space(const struct config *config, const char *reason, unsigned *waited_s)
 {
-    log_event(LOG_ERROR, "waiting_for_space", "data=\"%s\" reason=\"%s\"", config->data_directory,
-              reason);
+    struct standby *standby = standby_new(config, "this node waits for space on its disk");
     notify_send("STATUS=waiting for space on the disk");
+    bool goes_on = true;
+    do {
+        if ((*waited_s)++ % SPACE_LOG_EVERY == 0) {
+            log_event(LOG_ERROR, "waiting_for_space", "data=\"%s\" reason=\"%s\"",
+                      config->data_directory, reason);
+        }
+        goes_on = standby_serve(standby, reason);
+    } while (goes_on && !data_directory_has_space(config->data_directory));
+    standby_free(standby);
+    return goes_on;
 }
 
 /* Q_EAGAIN: a signal came while it waited with damaged data. */
@@ -135,7 +145,7 @@ static int open_process(const struct config *config,
                         char *error,
                         size_t error_size)
 {
-    for (unsigned tries = 0;; tries++) {
+    for (unsigned waited_s = 0;;) {
         int result = Q_ENOSPC;
         if (data_directory_has_space(config->data_directory)) {
             result = open_healing(config, out_process, error, error_size);
@@ -146,10 +156,9 @@ static int open_process(const struct config *config,
         if (result != Q_ENOSPC) {
             return result;
         }
-        if (tries % SPACE_LOG_EVERY == 0) {
-            say_waiting(config, error);
+        if (!wait_for_space(config, error, &waited_s)) {
+            return Q_EAGAIN;
         }
-        notify_sleep(SPACE_LOOK_MS);
     }
 }
 

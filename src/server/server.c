@@ -66,9 +66,26 @@ static int execute_log_job(void *context)
     return result == Q_OK ? wal_job_sync(wal) : result;
 }
 
+void server_check_directory(const struct server *server)
+{
+    const char *path = server->config.data_directory;
+    const char *missing = data_directory_find_missing(&server->directory, path);
+    if (missing != NULL) {
+        log_event(LOG_ERROR, "node_failed",
+                  "reason=\"the data directory was deleted or moved while the node ran: %s/%s is "
+                  "gone, so nothing more can be stored\"",
+                  path, missing);
+        _exit(EXIT_ERROR);
+    }
+}
+
 static void log_job_done(void *context, int result)
 {
     struct server *server = context;
+    /* Writes to deleted files succeed, and must not be acknowledged. */
+    if (result != Q_OK || data_directory_is_unlinked(&server->directory)) {
+        server_check_directory(server);
+    }
     histogram_add(&server->metrics.log_writes, log_thread_took_us(server->log_thread));
     node_log_done(server->node, result);
 }

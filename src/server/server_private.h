@@ -142,6 +142,8 @@ void server_expect_turn(const struct server *server, uint64_t at_ms);
 /* server.c: the node and what it stands on. After a failed start `error` says what to do. */
 int server_start_node(struct server *server, char *error, size_t error_size);
 void server_stop_node(struct server *server);
+/* Ends the process if files of the running node are gone. */
+void server_check_directory(const struct server *server);
 
 /* alone.c: once per turn, does what front.going_alone wants. */
 void server_go_on_alone(struct server *server);

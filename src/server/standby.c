@@ -1,0 +1,136 @@
+#include "server/standby.h"
+
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "front/http/http_answer.h"
+#include "server/config/cell_config.h"
+#include "server/notify.h"
+#include "server/probe.h"
+#include "server/server_private.h"
+
+#include <signal.h>
+
+#define SERVE_MS 1000
+
+struct standby {
+    struct http_dialect dialect; /* First, so that a session's dialect is its struct standby. */
+    struct env env;              /* A clock. */
+    struct front front;
+    struct certificates certificates;
+    struct loop *loop;
+    struct listener *listener; /* NULL when the address is taken. */
+    struct probe *probe;
+    uv_signal_t signals[2];
+    bool is_stopping;
+    const char *message;
+    const char *detail; /* Borrowed during standby_serve. */
+};
+
+static void serve(struct http_session *http)
+{
+    const struct standby *standby = (const void *)http->dialect;
+    if (bytes_equal(http->request.path, bytes_of_text("/livez")) ||
+        bytes_equal(http->request.path, bytes_of_text("/healthz"))) {
+        http_answer_json(http, 200, json_pack("{s:b}", "alive", 1));
+        return;
+    }
+    http_answer_error(http, 503, "not_ready", standby->message, bytes_of_text(standby->detail));
+}
+
+static void refuse(struct http_session *http, int status, const char *reason)
+{
+    http_answer_error(http, status, "bad_request", reason, bytes_of_text(""));
+}
+
+static void *opened(void *context, struct connection *connection, const char *peer)
+{
+    struct standby *standby = context;
+    struct session *session =
+        session_new(&standby->front, SESSION_HTTP, peer, clients_wake, connection);
+    session_set_dialect(session, &standby->dialect);
+    return session;
+}
+
+static uint64_t now_ms(void *context)
+{
+    (void)context;
+    return clock_monotonic_ms();
+}
+
+static void no_turn(void *context)
+{
+    (void)context;
+}
+
+static uint64_t no_deadline(void *context)
+{
+    (void)context;
+    return LOOP_NO_DEADLINE;
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct standby *standby = handle->data;
+    log_event(LOG_INFO, "stopping", "signal=%d drain_ms=0", number);
+    standby->is_stopping = true;
+}
+
+struct standby *standby_new(const struct config *config, const char *message)
+{
+    struct standby *standby = heap_alloc(sizeof *standby);
+    standby->dialect = (struct http_dialect){.name = "standby", .serve = serve, .refuse = refuse};
+    standby->env.monotonic_ms = now_ms;
+    standby->front.env = &standby->env;
+    standby->message = message;
+    standby->detail = "";
+    standby->loop = loop_new(&(struct loop_owner){standby, no_turn, no_deadline});
+    struct config *first = heap_alloc(sizeof *first);
+    cell_config_make(config, 0, first);
+    struct listener_options options = {.address = first->http[0].listen,
+                                       .limits = connection_limits_default(),
+                                       .owner = clients_owner(standby, opened)};
+    char error[256];
+    if (certificates_open(&standby->certificates, &config->tls, error, sizeof error) &&
+        first->http_count > 0 && first->http[0].dialect == &http_native) {
+        clients_set_tls(&options, SESSION_HTTP, &standby->certificates);
+        (void)listener_new(standby->loop, &options, &standby->listener, error, sizeof error);
+    }
+    heap_free(first);
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGHUP, SIG_IGN);
+    (void)signal(SIGUSR1, SIG_IGN);
+    for (size_t i = 0; i < 2; i++) {
+        (void)uv_signal_init(loop_uv(standby->loop), &standby->signals[i]);
+        standby->signals[i].data = standby;
+        (void)uv_signal_start(&standby->signals[i], on_signal, i == 0 ? SIGTERM : SIGINT);
+    }
+    standby->probe = probe_new(standby->loop, config->probe_socket);
+    notify_send("READY=1");
+    return standby;
+}
+
+bool standby_serve(struct standby *standby, const char *detail)
+{
+    standby->detail = detail;
+    certificates_watch(&standby->certificates);
+    const uint64_t until_ms = clock_monotonic_ms() + SERVE_MS;
+    while (!standby->is_stopping && clock_monotonic_ms() < until_ms) {
+        notify_send("WATCHDOG=1");
+        loop_run_once(standby->loop, SERVE_MS / 10);
+    }
+    standby->detail = "";
+    return !standby->is_stopping;
+}
+
+void standby_free(struct standby *standby)
+{
+    probe_free(standby->probe);
+    listener_close(standby->listener);
+    for (size_t i = 0; i < 2; i++) {
+        uv_close((uv_handle_t *)&standby->signals[i], NULL);
+    }
+    loop_free(standby->loop);
+    certificates_close(&standby->certificates);
+    heap_free(standby);
+}
