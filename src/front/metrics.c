@@ -360,6 +360,17 @@ static void print_copies(struct buf *out, const struct front *front)
     }
 }
 
+size_t metrics_converting_count(const struct node *node)
+{
+    size_t count = 0;
+    for (size_t place = 0; place < node_group_count(node); place++) {
+        struct node_group_status group;
+        node_group_status(node, place, &group);
+        count += group.is_converting;
+    }
+    return count;
+}
+
 void metrics_print(struct buf *out, const struct front *front)
 {
     metrics_family(out, "quorate_info", "gauge", "1, and which version this is.");
@@ -369,6 +380,9 @@ void metrics_print(struct buf *out, const struct front *front)
                    node_cluster_version(front->node));
     metrics_number(out, "quorate_supported_cluster_version", "gauge",
                    "Newest cluster version that this node supports.", CLUSTER_VERSION_MAX);
+    metrics_number(out, "quorate_converting_shards", "gauge",
+                   "Replicas here that still convert keys of an older release after finalizing.",
+                   (double)metrics_converting_count(front->node));
     print_node(out, front);
     print_peers(out, front);
     print_lags(out, front);

@@ -15,6 +15,7 @@
 #define METRICS_ERRORS 12
 
 struct front;
+struct node;
 
 /* For INFO; of the whole process. */
 struct process_usage {
@@ -54,6 +55,8 @@ uint64_t metrics_answered(struct metrics *metrics,
 void metrics_judge(struct metrics *metrics, struct bytes reply);
 
 void metrics_print(struct buf *out, const struct front *front);
+/* Replicas on this node whose keys are still being converted after an upgrade. */
+size_t metrics_converting_count(const struct node *node);
 
 /* ---- for those who print more of them ---- */
 

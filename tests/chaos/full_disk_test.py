@@ -216,7 +216,7 @@ def back_after_move():
     expect_space_back(lambda cluster, _: equal(cli(cluster, "member", "drain", "1")[0], 0), nodes=4)
 
 
-@case("a node that waits for space keeps systemd's watchdog from ending it")
+@case("a node that waits for space is alive for systemd and probes, and stops on SIGTERM")
 def watchdog():
     private_mounts()
     disk = scratch_directory()
@@ -229,6 +229,43 @@ def watchdog():
                                                          "WATCHDOG_USEC": "1000000"})
             wait_until(lambda: "waiting_for_space" in process.stderr(), 20, "it waits for space")
             wait_until(lambda: listener.recv(4096) == b"WATCHDOG=1", 20, "a sign of life")
+            equal(http_get(alone.http(1), "/livez")[0], 200)
+            status, _, body = http_get(alone.http(1), "/readyz")
+            equal(status, 503)
+            contains(body, "less than 16 MiB are free")
+            equal(process.stop(), 0)
+            alone.start(1, data_dir=disk)
+            wait_until(lambda: http_get(alone.http(1), "/livez")[0] == 200, 20, "it waits again")
+            mount("-o", "remount,size=200m", disk)
+            alone.wait_ready()
+    finally:
+        run(["umount", "-l", disk])
+
+
+@case("a backup goes into an empty mount point, also after one that did not fit or was killed")
+def backup_into_mount_point():
+    private_mounts()
+    disk = scratch_directory()
+    mount("-t", "tmpfs", "-o", "size=64k", "none", disk)
+    try:
+        with Serve(1, ["--shards", "2"]) as alone:
+            alone.start_all()
+            with Resp(alone.resp(1)) as client:
+                client.ok("SET", "large", os.urandom(VALUE_SIZE))
+            backup = [QUORATE, "backup", disk, "--http", f"127.0.0.1:{alone.http(1)}"]
+            contains(run(backup)[2], "No space left")
+            equal(os.listdir(disk), [])
+            mount("-o", "remount,size=1m", disk)
+            for name in ("lost+found", ".partial"):
+                (disk / name).mkdir()
+            for name in (".partial/manifest.json", ".partial/00000007.shard", "00000008.shard"):
+                (disk / name).write_text("of a run that was killed")
+            code, out, err = run(backup)
+            equal(code, 0, out + err)
+            equal(sorted(os.listdir(disk)),
+                  ["00000000.shard", "00000001.shard", "lost+found", "manifest.json"])
+            contains(run(backup)[2], "never overwrites")
+            contains(run([QUORATE, "restore", disk, "--verify-only"])[1], "sound backup of 1 keys")
     finally:
         run(["umount", "-l", disk])
 

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Each earlier release's data directory and backup open and restore with all their data."""
+import json
 import signal
 import tarfile
 
 import released
 import released_0_2
-from harness import QUORATE, Serve, case, equal, main, run, settled, wait_until
+from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
+                     settled, wait_until)
 
 
 def unpack(release, name, directory):
@@ -33,9 +35,14 @@ def data_directory():
         released.check(server.resp(1))
         equal(server.data_version(1), "quorate-data 1")
         before = collection_sizes(server)
-        quorate(server, "upgrade", "finalize")
-        wait_until(lambda: all(new < old for new, old in zip(collection_sizes(server), before)),
-                   60, "the collections are converted")
+        address = ["--http", f"127.0.0.1:{server.http(1)}"]
+        contains(run([QUORATE, "upgrade", "finalize", *address])[2], "every backup job")
+        status = [QUORATE, "upgrade", "status", "-o", "json", *address]
+        wait_until(lambda: json.loads(run(status)[1])["nodes"][0]["converting"] == 0, 60,
+                   "the conversion is done")
+        expect(all(new < old for new, old in zip(collection_sizes(server), before)))
+        contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
+        contains(server.processes[1].stderr(), "event=conversion_done")
         equal(server.data_version(1), "quorate-data 3")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):

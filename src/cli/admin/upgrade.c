@@ -1,5 +1,9 @@
 #include "cli/admin/upgrade.h"
 
+#include "cli/member_addresses.h"
+
+#include <string.h>
+
 #define UPGRADE_PATH "/v1/cluster/upgrade"
 
 bool upgrade_summarize(const json_t *upgrade, char out_text[UPGRADE_SUMMARY_SIZE])
@@ -40,15 +44,22 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
     } else {
         char summary[UPGRADE_SUMMARY_SIZE];
         (void)upgrade_summarize(upgrade, summary); /* The text says it. */
-        (void)fprintf(client->out, "%s\n\n%-5s %-24s %s\n", summary, "NODE", "ADDRESS", "SUPPORTS");
+        (void)fprintf(client->out, "%s\n\n%-5s %-24s %-9s %s\n", summary, "NODE", "ADDRESS",
+                      "SUPPORTS", "CONVERTING");
     }
     const json_t *nodes = json_object_get(upgrade, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        (void)fprintf(client->out,
-                      client->output == CLI_PLAIN ? "node\t%s\t%s\t%s\n" : "%-5s %-24s %s\n",
-                      cluster_field(node, "number", number), cluster_field(node, "address", unused),
-                      cluster_field(node, "supported_version", version));
+        char converting[24];
+        (void)cluster_field(node, "number", number);
+        const char *address = cluster_field(node, "address", unused);
+        const char *supports = cluster_field(node, "supported_version", version);
+        if (client->output == CLI_PLAIN) {
+            (void)fprintf(client->out, "node\t%s\t%s\t%s\n", number, address, supports);
+        } else {
+            (void)fprintf(client->out, "%-5s %-24s %-9s %s\n", number, address, supports,
+                          cluster_field(node, "converting", converting));
+        }
     }
 }
 
@@ -69,12 +80,38 @@ static json_t *fetch(const struct cluster_client *client)
     return cluster_get(client, UPGRADE_PATH, "nodes");
 }
 
+/* Each node knows only of its own replicas. One that does not answer gets no number. */
+static void ask_converting(const struct cluster_client *client, json_t *upgrade)
+{
+    json_t *status = NULL;
+    if (cluster_ask(client, "GET", "/status", NULL, &status) == 200) {
+        member_addresses_correct(client, client->http, status);
+    }
+    const json_t *nodes = json_object_get(upgrade, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        json_t *node = json_array_get(nodes, i);
+        const json_t *member = cluster_node(status, cluster_number(node, "number"));
+        struct cluster_client other = *client;
+        char unused[24];
+        const bool is_up = strcmp(cluster_field(member, "state", unused), "unreachable") != 0;
+        other.http = member != NULL && is_up ? member_address(member) : NULL;
+        other.locator = NULL;
+        json_t *answer = NULL;
+        if (other.http != NULL && cluster_ask(&other, "GET", UPGRADE_PATH, NULL, &answer) == 200) {
+            (void)json_object_set(node, "converting", json_object_get(answer, "converting"));
+        }
+        json_decref(answer);
+    }
+    json_decref(status);
+}
+
 enum cli_exit upgrade_status(const struct cluster_client *client)
 {
     json_t *upgrade = fetch(client);
     if (upgrade == NULL) {
         return CLI_ERROR;
     }
+    ask_converting(client, upgrade);
     if (client->output == CLI_JSON) {
         cluster_print_json(upgrade, client->out);
     } else {
@@ -106,6 +143,8 @@ enum cli_exit upgrade_finalize(const struct cluster_client *client)
     } else if (client->output == CLI_TABLE) {
         (void)fprintf(client->out, "the cluster is finalized at version %llu\n",
                       (unsigned long long)cluster_version);
+        cluster_complain(client, "upgrade the program of every backup job now: an older one fails "
+                                 "at the first key that its release cannot hold");
     }
     return CLI_OK;
 }

@@ -3,149 +3,14 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/backup/backup_target.h"
 #include "cli/backup/backup_users.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <string.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#define PARTIAL ".partial"
 /* A map that changes while the shards are cut. */
 #define MAP_TRIES_MAX 5
-
-/* ---- the directory ---- */
-
-struct target {
-    char path[PATH_MAX];    /* Without slashes at its end. */
-    char partial[PATH_MAX]; /* What it is called until it is complete. */
-    int fd;                 /* Of the latter; -1 = not made yet. */
-};
-
-static bool is_ours(const char *name)
-{
-    const size_t size = strlen(name);
-    return strcmp(name, MANIFEST_NAME) == 0 || (size > 6 && strcmp(name + size - 6, ".shard") == 0);
-}
-
-/* Calls of readdir(3) give the names of a directory; `fd` stays the caller's. */
-static DIR *list_directory(int fd)
-{
-    const int copy = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *directory = copy >= 0 ? fdopendir(copy) : NULL;
-    if (directory == NULL && copy >= 0) {
-        (void)close(copy);
-    }
-    return directory;
-}
-
-/* What a backup that broke off has left. Other files stay, and then the directory does. */
-static void remove_files(int fd)
-{
-    DIR *directory = list_directory(fd);
-    const struct dirent *entry = directory != NULL ? readdir(directory) : NULL;
-    while (entry != NULL) {
-        if (is_ours(entry->d_name)) {
-            (void)unlinkat(fd, entry->d_name, 0);
-        }
-        entry = readdir(directory);
-    }
-    if (directory != NULL) {
-        (void)closedir(directory);
-    }
-}
-
-/* Nothing is there, or an empty directory, whose place the backup takes. */
-static bool is_free(const char *path)
-{
-    DIR *directory = opendir(path);
-    if (directory == NULL) {
-        return errno == ENOENT;
-    }
-    size_t count = 0;
-    while (count <= 2 && readdir(directory) != NULL) {
-        count++; /* Its own name and its parent's. */
-    }
-    (void)closedir(directory);
-    return count <= 2;
-}
-
-static bool open_target(const struct backup_request *request, struct target *out)
-{
-    const struct cluster_client *client = &request->client;
-    size_t size = strlen(request->directory);
-    while (size > 1 && request->directory[size - 1] == '/') {
-        size--;
-    }
-    *out = (struct target){.fd = -1};
-    if (size == 0 || size + sizeof PARTIAL > sizeof out->path) {
-        cluster_complain(client, "this is no name for a directory");
-        return false;
-    }
-    (void)snprintf(out->path, sizeof out->path, "%.*s", (int)size, request->directory);
-    (void)snprintf(out->partial, sizeof out->partial, "%.*s" PARTIAL, (int)size,
-                   request->directory);
-    if (!is_free(out->path)) {
-        cluster_complain(client,
-                         "%s exists already, and a backup never overwrites anything: name "
-                         "another directory",
-                         out->path);
-        return false;
-    }
-    if (mkdir(out->partial, 0700) != 0 && errno != EEXIST) {
-        cluster_complain(client, "%s cannot be created: %s", out->partial, strerror(errno));
-        return false;
-    }
-    out->fd = open(out->partial, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
-    if (out->fd < 0 || fchmod(out->fd, 0700) != 0) {
-        cluster_complain(client, "%s cannot be opened: %s", out->partial, strerror(errno));
-        return false;
-    }
-    if (flock(out->fd, LOCK_EX | LOCK_NB) != 0) {
-        cluster_complain(client, "another backup is being written to %s", out->partial);
-        return false;
-    }
-    remove_files(out->fd);
-    return true;
-}
-
-/* The directory gets its name, and keeps it. */
-static bool name_target(const struct backup_request *request, const struct target *target)
-{
-    char parent[PATH_MAX];
-    (void)snprintf(parent, sizeof parent, "%s", target->path);
-    char *slash = strrchr(parent, '/');
-    if (slash == NULL) {
-        (void)snprintf(parent, sizeof parent, ".");
-    } else {
-        slash[slash == parent ? 1 : 0] = '\0';
-    }
-    const int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool is_named = fd >= 0 && rename(target->partial, target->path) == 0 && fsync(fd) == 0;
-    if (!is_named) {
-        cluster_complain(&request->client, "%s cannot be renamed to %s: %s", target->partial,
-                         target->path, strerror(errno));
-    }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return is_named;
-}
-
-static void close_target(const struct target *target, bool is_complete)
-{
-    if (target->fd >= 0 && !is_complete) {
-        remove_files(target->fd);
-        (void)rmdir(target->partial);
-    }
-    if (target->fd >= 0) {
-        (void)close(target->fd);
-    }
-}
 
 /* ---- the cuts ---- */
 
@@ -407,21 +272,21 @@ static bool open_old(struct backup *backup)
 enum cli_exit backup_run(const struct backup_request *request)
 {
     struct backup backup = {.request = request};
-    struct target target = {.fd = -1};
+    struct backup_target target = BACKUP_TARGET_CLOSED;
     bool is_complete = false;
     if (open_old(&backup) && cut_client_init(&backup.cuts, &request->client) &&
-        open_target(request, &target)) {
+        backup_target_open(&target, &request->client, request->directory)) {
         backup.directory_fd = target.fd;
         progress_begin(&backup.progress, request->client.errors, "backup");
         is_complete = copy_all(&backup);
         progress_end(&backup.progress);
-        is_complete = is_complete && name_target(request, &target);
+        is_complete = is_complete && backup_target_publish(&target, &request->client);
     }
     if (is_complete) {
         print_result(&backup, target.path);
     }
     forget_shards(&backup);
-    close_target(&target, is_complete);
+    backup_target_close(&target, is_complete);
     backup_old_close(&backup.old);
     json_decref(backup.users);
     cut_client_deinit(&backup.cuts);

@@ -1,8 +1,7 @@
 /* `quorate backup DIR`: copies keyspaces while the cluster serves (docs/internals/backup.md).
  *
  * Every shard is cut before the first one is read; a shard whose cut is lost, because its node is,
- * begins anew elsewhere. The backup is written to DIR.partial, which gets its name when all of it
- * is durable.
+ * begins anew elsewhere.
  */
 #ifndef Q_CLI_BACKUP_BACKUP_H
 #define Q_CLI_BACKUP_BACKUP_H

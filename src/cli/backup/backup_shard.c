@@ -88,8 +88,10 @@ static int fetch(struct backup *backup,
             result = shard_writer_add(writer, bytes_of(bytes.data, size));
             result = result == Q_ECORRUPT ? Q_EPROTO : result;
         }
-        keep_cuts(backup);
-        tell(backup, writer);
+        if (result == Q_OK) { /* Else errno is still needed. */
+            keep_cuts(backup);
+            tell(backup, writer);
+        }
     }
     buf_deinit(&page);
     return result;
@@ -248,6 +250,7 @@ int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
         result = try_copy(backup, shard);
     }
     const int reason = errno;
+    const struct cut last = shard->cut;
     cut_close(&backup->cuts, &shard->cut);
     if (result == Q_EGONE) {
         cluster_complain(client, "shard %" PRId64 " was lost %d times: the cluster is too restless",
@@ -260,8 +263,11 @@ int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
                          "without --since",
                          backup->request->since);
     } else if (result != Q_OK) {
-        cluster_complain(client, "%s did not send what it had announced for shard %" PRId64,
-                         shard->cut.address, shard->id);
+        cluster_complain(client,
+                         "%s did not send what it had announced for shard %" PRId64
+                         ": if it runs a newer release than " QUORATE_VERSION
+                         ", use that release's quorate backup",
+                         last.address, shard->id);
     }
     return result;
 }

@@ -142,7 +142,7 @@ static bool restore_all(struct restore *restore)
                              .level = "quorum",
                              .cluster_id = restore->endpoints.cluster_id,
                              .has_option_prefix = restore->endpoints.has_option_prefix};
-    restore->cluster = cluster_fetch(&request->client, request->client.errors);
+    restore->cluster = restore_fetch_cluster(&request->client);
     bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
                    restore_make_keyspaces(restore);
@@ -153,7 +153,7 @@ static bool restore_all(struct restore *restore)
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && fill(restore);
     progress_end(&restore->progress);
-    is_done = is_done && restore_check(restore) &&
+    is_done = is_done && restore_check(restore) && restore_mark_cross_slot(restore) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
     restore_writer_deinit(&restore->writer);
     resp_target_deinit(&restore->target);

@@ -79,9 +79,14 @@ bool restore_may_begin(struct restore *restore);
 bool restore_first_is_empty(struct restore *restore, const char *name);
 /* All keyspaces are there, and take what comes. */
 bool restore_make_keyspaces(struct restore *restore);
+/* Those in which clients used keys of several slots together are marked so again. */
+bool restore_mark_cross_slot(const struct restore *restore);
 /* They get their names and the settings that they had. */
 bool restore_name_keyspaces(struct restore *restore);
 
+/* As cluster_fetch, without the provisional keyspaces: SELECT has made them, they are empty, and
+ * they give way to one with their name or number. */
+json_t *restore_fetch_cluster(const struct cluster_client *client);
 /* In an array of keyspaces; NULL when none has that value in the field. Borrowed. */
 const json_t *restore_find_keyspace(const json_t *keyspaces,
                                     const char *field,

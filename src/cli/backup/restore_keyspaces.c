@@ -43,6 +43,18 @@ const json_t *restore_find_first(const json_t *keyspaces)
     return NULL;
 }
 
+json_t *restore_fetch_cluster(const struct cluster_client *client)
+{
+    json_t *cluster = cluster_fetch(client, client->errors);
+    json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    for (size_t i = json_array_size(keyspaces); i > 0; i--) {
+        if (cluster_truth(json_array_get(keyspaces, i - 1), "provisional")) {
+            (void)json_array_remove(keyspaces, i - 1);
+        }
+    }
+    return cluster;
+}
+
 static bool change(const struct restore *restore,
                    const char *method,
                    const char *path,
@@ -252,7 +264,7 @@ static bool make_other(struct restore *restore, size_t place, int64_t processes)
 {
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspace = json_array_get(json_object_get(restore->manifest, "keyspaces"), place);
-    json_t *cluster = cluster_fetch(client, client->errors);
+    json_t *cluster = restore_fetch_cluster(client);
     if (cluster == NULL) {
         return false;
     }
@@ -277,7 +289,7 @@ bool restore_make_keyspaces(struct restore *restore)
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
     const json_t *first = restore_find_first(keyspaces);
-    json_t *cluster = cluster_fetch(client, client->errors);
+    json_t *cluster = restore_fetch_cluster(client);
     if (cluster == NULL) {
         return false;
     }
@@ -312,6 +324,54 @@ static void copy_quota(json_t *to, const json_t *from)
     if (json_object_get(from, "quota") != NULL) {
         copy_field(to, from, "quota");
     }
+}
+
+/* `there` is the restored keyspace, and `name` what it is going to be called. */
+static void keep_cross_slot(const struct cluster_client *client,
+                            const json_t *there,
+                            const char *name)
+{
+    if (cluster_number(there, "shards") > 1) {
+        cluster_complain(client,
+                         "warning: clients used keys of different hash slots together in keyspace "
+                         "%s. It now has several shards, so such commands fail with CROSSSLOT",
+                         name);
+        return;
+    }
+    char path[PATH_SIZE];
+    json_t *answer = NULL;
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name_of(there));
+    if (cluster_ask(client, "PATCH", path, json_pack("{s:b}", "cross_slot", 1), &answer) != 200) {
+        cluster_complain(client,
+                         "warning: clients use keys of different hash slots together in keyspace "
+                         "%s, which this cluster has not recorded: do not reshard it",
+                         name);
+    }
+    json_decref(answer);
+}
+
+bool restore_mark_cross_slot(const struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    json_t *cluster = restore_fetch_cluster(client);
+    if (cluster == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        json_t *number = json_integer(restore->numbers[i]);
+        const json_t *there =
+            restore_find_keyspace(json_object_get(cluster, "keyspaces"), "number", number);
+        json_decref(number);
+        if (there != NULL && cluster_truth(keyspace, "cross_slot") &&
+            cluster_number(keyspace, "shards") == 1) {
+            keep_cross_slot(client, there,
+                            restore->name[0] != '\0' ? restore->name : name_of(keyspace));
+        }
+    }
+    json_decref(cluster);
+    return true;
 }
 
 json_t *restore_final_settings(const json_t *keyspace)

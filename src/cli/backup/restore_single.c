@@ -179,6 +179,23 @@ static bool try_own_number(const struct restore *restore)
     return status == 200;
 }
 
+/* A client that reconnects after a drop makes a new keyspace with SELECT and its next write. */
+static void warn_of_other_number(const struct restore *restore, int64_t own)
+{
+    const struct cluster_client *client = &restore->request->client;
+    json_t *cluster = cluster_fetch(client, NULL);
+    const json_t *holder = find_numbered(json_object_get(cluster, "keyspaces"), own);
+    char unused[24];
+    const char *name = holder != NULL ? cluster_field(holder, "name", unused) : "NAME";
+    cluster_complain(client,
+                     "warning: clients that SELECT %lld do not see the restored keys, because "
+                     "keyspace %s has that number now. To give it back, stop them, save what they "
+                     "wrote there, and run `quorate keyspace drop %s --force` and `quorate "
+                     "keyspace alter %s --number %lld`",
+                     (long long)own, name, name, restore->name, (long long)own);
+    json_decref(cluster);
+}
+
 bool restore_single_name(struct restore *restore)
 {
     if (fills_first(restore)) {
@@ -186,7 +203,8 @@ bool restore_single_name(struct restore *restore)
         return restore_name_keyspaces(restore);
     }
     /* A copy must not get the clients of the original. */
-    if (restore->number > 0 && restore->request->name == NULL && try_own_number(restore)) {
+    const int64_t own = restore->request->name == NULL ? restore->number : -1;
+    if (own > 0 && try_own_number(restore)) {
         return true;
     }
     const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
@@ -196,5 +214,9 @@ bool restore_single_name(struct restore *restore)
             restore->number++;
         }
     }
-    return restore_alter(restore, restore->marker, final_settings(restore));
+    const bool is_named = restore_alter(restore, restore->marker, final_settings(restore));
+    if (is_named && own > 0) {
+        warn_of_other_number(restore, own);
+    }
+    return is_named;
 }

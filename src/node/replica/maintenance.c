@@ -1,6 +1,8 @@
 #include "node/replica/maintenance.h"
 
 #include "base/check.h"
+#include "base/os/log.h"
+#include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/replica/groups.h"
@@ -58,6 +60,14 @@ static bool has_work(struct replica *replica)
            (machine_needs_maintenance(&replica->machine) || has_old_keys(replica));
 }
 
+bool maintenance_is_converting(const struct replica *replica)
+{
+    const struct shard_meta *meta = &replica->machine.meta;
+    return node_has_version(replica->node, CLUSTER_VERSION_2) &&
+           (meta->list_count > 0 ||
+            (meta->layout.is_on && meta->layout.counted_to < KEY_PLACE_END));
+}
+
 void maintenance_follow_map(struct node *node)
 {
     for (size_t i = 0; i < node_replica_count(node); i++) {
@@ -71,6 +81,11 @@ void maintenance_follow_map(struct node *node)
 void maintenance_turn(struct replica *replica)
 {
     struct maintenance *maintenance = &replica->maintenance;
+    const bool is_converting = maintenance_is_converting(replica);
+    if (maintenance->was_converting && !is_converting) {
+        log_event(LOG_INFO, "conversion_done", "group=%u", replica->group);
+    }
+    maintenance->was_converting = is_converting;
     if (replica->node->now_ms < maintenance->at_ms || !has_work(replica)) {
         return;
     }

@@ -13,6 +13,7 @@ struct maintenance {
     raft_term term;         /* In which `index` was proposed. */
     raft_index index;       /* Of the last OP_MAINTAIN. */
     raft_index empty_index; /* The applied index at which the shard was found to have no keys. */
+    bool was_converting;    /* At the last turn. */
     uint64_t at_ms;         /* No entry before. */
 };
 
@@ -20,6 +21,8 @@ struct maintenance {
  * owns a reference. Uses node->args. */
 struct payload *maintenance_entry(struct replica *replica, struct payload *write);
 
+/* The cluster is finalized, and the replica still has keys of release 0.1.0 to count or convert. */
+bool maintenance_is_converting(const struct replica *replica);
 /* Wakes the leaders that have keys to count and convert, now that the cluster may be finalized. */
 void maintenance_follow_map(struct node *node);
 void maintenance_turn(struct replica *replica);

@@ -222,6 +222,22 @@ static bool decide_reshard(struct http_change *change,
     return true;
 }
 
+/* False: answered. */
+static bool decide_cross_slot(struct http_change *change,
+                              const struct cluster_map *map,
+                              const struct cluster_keyspace *keyspace,
+                              struct cluster_command *out_command)
+{
+    if (map->cluster_version < CLUSTER_VERSION_2) {
+        refuse(change, 409, "refused",
+               "cross_slot needs cluster version 2: run `quorate upgrade finalize` first");
+        return false;
+    }
+    *out_command = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id, .has_cross_slot = true}};
+    return true;
+}
+
 /* The command for the map as it is now. False: it comes later, or what it is about is not there and
  * this is answered. */
 static bool decide(struct http_change *change,
@@ -254,6 +270,9 @@ static bool decide(struct http_change *change,
     }
     if (change->kind == HTTP_CHANGE_ALTER && http_keyspace_is_reshard(&change->keyspace)) {
         return decide_reshard(change, map, keyspace, out_command);
+    }
+    if (change->kind == HTTP_CHANGE_ALTER && change->keyspace.said.has_cross_slot) {
+        return decide_cross_slot(change, map, keyspace, out_command);
     }
     if (change->kind == HTTP_CHANGE_ALTER) {
         http_keyspace_alter(&change->keyspace, keyspace, out_command);

@@ -146,6 +146,9 @@ json_t *http_keyspace_json(const struct node *node,
     (void)json_object_set_new(json, "order",
                               json_string(keyspace->is_fully_ordered ? "full" : "partial"));
     (void)json_object_set_new(json, "cross_slot", json_boolean(keyspace->has_cross_slot));
+    if (keyspace->is_provisional) {
+        (void)json_object_set_new(json, "provisional", json_true());
+    }
     if (keyspace->quota > 0) {
         (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
     }

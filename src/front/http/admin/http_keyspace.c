@@ -90,6 +90,13 @@ static bool take_force(const json_t *value, void *out)
     return json_is_boolean(value);
 }
 
+static bool take_cross_slot(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->said.has_cross_slot = json_is_true(value);
+    return keyspace->said.has_cross_slot;
+}
+
 static bool take_replication(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -208,6 +215,7 @@ static const struct http_field fields[] = {
     {"floor", LEVELS, take_floor},
     {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
     {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
+    {"cross_slot", "true: the mark cannot be taken back", take_cross_slot},
     {"force", "true or false", take_force},
 };
 
@@ -248,6 +256,12 @@ bool http_keyspace_read(struct bytes body,
         out_keyspace->said.engine == CLUSTER_ENGINE_RAFT) {
         *out_error = (struct http_fields_error){
             "only leaderless keyspaces have conflicts, and may keep siblings", "conflicts"};
+        return false;
+    }
+    if (out_keyspace->said.has_cross_slot &&
+        (says_more(out_keyspace) || http_keyspace_is_reshard(out_keyspace))) {
+        *out_error = (struct http_fields_error){
+            "this mark is set by itself, on a keyspace that exists", "cross_slot"};
         return false;
     }
     if (!is_new && http_keyspace_is_reshard(out_keyspace) && says_more(out_keyspace)) {

@@ -1,6 +1,7 @@
 #include "front/http/admin/http_upgrade.h"
 
 #include "front/http/http_answer.h"
+#include "front/metrics.h"
 #include "node/peer/upgrade.h"
 
 static json_t *make_member(const struct node *node, const struct cluster_node *member)
@@ -30,6 +31,8 @@ json_t *http_upgrade_json(const struct node *node)
     (void)json_object_set_new(json, "cluster_version", http_json_of_count(map->cluster_version));
     (void)json_object_set_new(json, "supported_version", http_json_of_count(supported));
     (void)json_object_set_new(json, "finalized", json_boolean(map->cluster_version >= supported));
+    (void)json_object_set_new(json, "converting",
+                              http_json_of_count(metrics_converting_count(node)));
     (void)json_object_set_new(json, "nodes", nodes);
     return json;
 }
