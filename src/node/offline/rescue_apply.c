@@ -276,10 +276,11 @@ static void change_log(const struct rescue *rescue, struct node *node)
     }
 }
 
-/* After the log: rows without a record that ends them would be taken for a lost log. */
+/* After the log: rows without a record that ends them would be taken for a lost log. The removal of
+ * a staged snapshot is made durable first, or the next start could install it in their place. */
 static int delete_rows(const struct rescue *rescue, struct node *node)
 {
-    int err = Q_OK;
+    int err = snapshot_sync_names(node);
     for (size_t i = 0; i < rescue->plan->group_count && err == Q_OK; i++) {
         if (is_given_up(rescue, &rescue->plan->groups[i])) {
             err = groups_delete_rows(node, rescue->plan->groups[i].group);
