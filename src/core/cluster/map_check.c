@@ -10,7 +10,8 @@ static bool name_is_in_use(const struct cluster_name *name)
 }
 
 /* Ids ascend, and no nonce and no address is there twice, but for the address of a node that this
- * one replaces or that is lost. Quadratic, of at most 128 nodes. */
+ * one replaces or that is lost; since cluster version 3, of any removing one. Quadratic, of at most
+ * 128 nodes. */
 static bool node_is_new(const struct cluster_map *map, size_t at)
 {
     const struct cluster_node *node = &map->nodes[at];
@@ -18,6 +19,7 @@ static bool node_is_new(const struct cluster_map *map, size_t at)
         const struct cluster_node *other = &map->nodes[i];
         if (other->id >= node->id || other->nonce == node->nonce ||
             (node->replaces != other->id && !cluster_node_is_lost(other) &&
+             (other->state != CLUSTER_NODE_REMOVING || map->cluster_version < CLUSTER_VERSION_3) &&
              memcmp(&other->peer, &node->peer, sizeof node->peer) == 0)) {
             return false;
         }

@@ -26,6 +26,25 @@ static node_id left_with(const struct cluster_map *map, uint64_t nonce)
     return NODE_NONE;
 }
 
+/* From this version on a replacement can be cancelled, and superseded at any stage. */
+static bool has_version_3(const struct cluster_map *map)
+{
+    return map->cluster_version >= CLUSTER_VERSION_3;
+}
+
+/* The node `id` replaces `earlier`, directly or through a chain of replacements. */
+static bool descends_from(const struct cluster_map *map, node_id id, node_id earlier)
+{
+    const struct cluster_node *node = cluster_map_node(map, id);
+    for (size_t links = 0; node != NULL && links < map->node_count; links++) {
+        if (node->replaces == earlier) {
+            return true;
+        }
+        node = cluster_map_node(map, node->replaces);
+    }
+    return false;
+}
+
 /* The member that has the address, but for `except` and for one that is being replaced anyway. */
 static const struct cluster_node *holder_of(const struct cluster_map *map,
                                             const struct cluster_address *peer,
@@ -33,8 +52,9 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
 {
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
-        const bool is_displaced =
-            cluster_node_is_lost(node) && node->state == CLUSTER_NODE_REMOVING;
+        const bool is_displaced = node->state == CLUSTER_NODE_REMOVING &&
+                                  (cluster_node_is_lost(node) ||
+                                   (has_version_3(map) && descends_from(map, except, node->id)));
         if (node->id != except && !is_displaced && memcmp(&node->peer, peer, sizeof *peer) == 0) {
             return node;
         }
@@ -265,16 +285,41 @@ static int set_state(struct change *change,
     return Q_OK;
 }
 
-static int make_normal(struct change *change, struct cluster_node *node)
+/* A removing node cannot stay when a later one has its address. */
+static int check_may_stay(struct change *change, const struct cluster_node *node)
 {
-    const struct cluster_node *replacer = replacer_of(change->map, node->id);
-    if (replacer == NULL) {
-        return set_state(change, node, CLUSTER_NODE_NORMAL);
+    const struct cluster_node *last =
+        cluster_map_node_by_peer(change->map, cluster_address_bytes(&node->peer));
+    if (last == node || !has_version_3(change->map)) {
+        return Q_OK;
     }
     say_node(change, node->id);
-    text_word(&change->text, " is being replaced by node ");
-    text_number(&change->text, replacer->id);
-    return change_refuse(change, ": remove that one if the old one is to stay");
+    text_word(&change->text, " cannot stay, because node ");
+    text_number(&change->text, last->id);
+    return change_refuse(change, " has its address now");
+}
+
+/* Of a node that is being replaced, this cancels the replacement. The new node stays a member. */
+static int make_normal(struct change *change, struct cluster_node *node)
+{
+    struct cluster_node *replacer = replacer_of(change->map, node->id);
+    if (replacer != NULL && !has_version_3(change->map)) {
+        say_node(change, node->id);
+        text_word(&change->text, " is being replaced by node ");
+        text_number(&change->text, replacer->id);
+        return change_refuse(change, ": remove that one if the old one is to stay, or run quorate "
+                                     "upgrade finalize, after which this cancels the replacement");
+    }
+    const int result = check_may_stay(change, node);
+    if (result != Q_OK) {
+        return result;
+    }
+    (void)set_state(change, node, CLUSTER_NODE_NORMAL); /* Cannot fail. */
+    if (replacer != NULL) {
+        replacer->replaces = NODE_NONE;
+        replacer->changed = node->changed;
+    }
+    return Q_OK;
 }
 
 /* To draining or removing. */
@@ -289,14 +334,12 @@ static int make_drain(struct change *change, struct cluster_node *node)
         say_node(change, node->id);
         return change_refuse(change, " is being replaced: what it holds is moved away already");
     }
-    if (node->state == CLUSTER_NODE_NORMAL) {
-        const int result =
+    int result = wanted == CLUSTER_NODE_DRAINING ? check_may_stay(change, node) : Q_OK;
+    if (result == Q_OK && node->state == CLUSTER_NODE_NORMAL) {
+        result =
             check_enough(change, node, wanted == CLUSTER_NODE_DRAINING ? "drained" : "removed");
-        if (result != Q_OK) {
-            return result;
-        }
     }
-    return set_state(change, node, wanted);
+    return result == Q_OK ? set_state(change, node, wanted) : result;
 }
 
 static int make_leave(struct change *change, struct cluster_node *node)
@@ -393,7 +436,7 @@ static int check_replacer(struct change *change, const struct cluster_node *node
 
 static int check_replaced(struct change *change, const struct cluster_node *old)
 {
-    if (old->state == CLUSTER_NODE_JOINING) {
+    if (old->state == CLUSTER_NODE_JOINING && !has_version_3(change->map)) {
         say_node(change, old->id);
         return change_refuse(change, " is still joining and holds nothing: remove it");
     }
@@ -404,7 +447,9 @@ static int check_replaced(struct change *change, const struct cluster_node *old)
     say_node(change, old->id);
     text_word(&change->text, " is being replaced by node ");
     text_number(&change->text, replacer->id);
-    return change_refuse(change, " already: remove that one first if another is to do it");
+    text_word(&change->text, " already: if another is to do it, run quorate member replace ");
+    text_number(&change->text, replacer->id);
+    return change_refuse(change, " HOST:PORT");
 }
 
 /* The process of `cell` has a normal node other than `except`. */

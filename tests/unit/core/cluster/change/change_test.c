@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "core/cluster/change/change.h"
 #include "core/cluster/change/map_edit.h"
+#include "core/cluster/change/member_command.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
 
@@ -277,6 +278,50 @@ TEST(states_that_make_no_sense_are_refused)
     EXPECT(refused(&command, Q_EINVAL, "remove it"));
     command = replace(5, 78, "other:1");
     EXPECT(refused(&command, Q_EINVAL, "still joining"));
+}
+
+TEST(removing_a_joining_node_makes_it_leave_at_once)
+{
+    maps_init(&map, 3, 0, 1, 3);
+    struct cluster_command command = join(77, "new:1");
+    EXPECT(accepted(&command));
+    cluster_command_for_state(&map, 4, CLUSTER_NODE_REMOVING, &command);
+    EXPECT(accepted(&command) && cluster_map_is_gone(&map, CLUSTER_GONE_NODE, 4));
+}
+
+TEST(from_version_3_on_a_replacement_can_be_cancelled)
+{
+    maps_init(&map, 3, 0, 4, 3);
+    struct cluster_command command = replace(2, 77, "new:1");
+    EXPECT(accepted(&command));
+    command = state(2, CLUSTER_NODE_NORMAL);
+    map.cluster_version = CLUSTER_VERSION_2;
+    EXPECT(refused(&command, Q_EINVAL, "quorate upgrade finalize"));
+    map.cluster_version = CLUSTER_VERSION_3;
+    EXPECT(accepted(&command));
+    EXPECT(cluster_map_node(&map, 2)->state == CLUSTER_NODE_NORMAL);
+    EXPECT(cluster_map_node(&map, 4)->replaces == NODE_NONE);
+}
+
+TEST(from_version_3_on_a_replacement_at_the_same_address_is_superseded_there)
+{
+    maps_init(&map, 3, 0, 4, 3);
+    struct cluster_command command = replace(2, 77, "n2:1");
+    EXPECT(accepted(&command));
+    command = replace(4, 78, "n2:1");
+    map.cluster_version = CLUSTER_VERSION_2;
+    EXPECT(refused(&command, Q_EINVAL, "still joining"));
+    map.cluster_version = CLUSTER_VERSION_3;
+    EXPECT(accepted(&command));
+    EXPECT(cluster_map_is_valid(&map) && cluster_map_node(&map, 5)->replaces == 4);
+    command = state(2, CLUSTER_NODE_NORMAL);
+    EXPECT(refused(&command, Q_EINVAL, "node 5 has its address now"));
+    command = state(4, CLUSTER_NODE_LEFT);
+    EXPECT(accepted(&command) && cluster_map_is_valid(&map));
+    command = state(2, CLUSTER_NODE_DRAINING);
+    EXPECT(refused(&command, Q_EINVAL, "node 5 has its address now"));
+    command = replace(1, 79, "n2:1");
+    EXPECT(refused(&command, Q_EINVAL, "n2:1 is the address of node"));
 }
 
 TEST(a_node_is_replaced_by_one_command)
@@ -734,6 +779,9 @@ TEST_MAIN(CASE(a_directory_joins_once_whatever_is_repeated),
           CASE(a_node_that_is_needed_is_not_drained),
           CASE(an_empty_normal_node_leaves_at_once_but_not_when_it_is_needed),
           CASE(states_that_make_no_sense_are_refused),
+          CASE(removing_a_joining_node_makes_it_leave_at_once),
+          CASE(from_version_3_on_a_replacement_can_be_cancelled),
+          CASE(from_version_3_on_a_replacement_at_the_same_address_is_superseded_there),
           CASE(a_node_is_replaced_by_one_command),
           CASE(keyspaces_are_created_altered_and_dropped),
           CASE(a_repeated_creation_is_told_from_a_second_one),
