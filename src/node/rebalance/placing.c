@@ -269,6 +269,20 @@ static bool next_members(const struct placing_job *job,
     return have_caught_up;
 }
 
+/* A joint configuration needs a majority of the new voters, and cannot be taken back without it. */
+static bool hears_majority(const struct replica *replica, const struct raft_configuration *next)
+{
+    const struct node *node = replica->node;
+    size_t heard = 0;
+    for (size_t i = 0; i < next->voter_count; i++) {
+        const struct raft_progress *progress = raft_progress_of(&replica->raft, next->voters[i]);
+        heard += next->voters[i] == node->self ||
+                 (progress != NULL && progress->heard_at_ms > 0 &&
+                  node->now_ms < progress->heard_at_ms + node->options.election_min_ms);
+    }
+    return 2 * heard > next->voter_count;
+}
+
 static void take_step(struct placing_job *job, const struct raft_configuration *wanted)
 {
     struct replica *replica = job->replica;
@@ -280,6 +294,10 @@ static void take_step(struct placing_job *job, const struct raft_configuration *
         return;
     }
     raft_wake(&replica->raft, node->now_ms);
+    if (!hears_majority(replica, &next)) {
+        replica_touch(replica); /* A group that was quiet sends heartbeats again. */
+        return;
+    }
     raft_index index = 0;
     const int err = replica_change_members(replica, &next, &index);
     if (err == Q_OK) {

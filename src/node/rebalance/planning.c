@@ -35,6 +35,9 @@ struct planning {
     uint64_t plan_at_ms;  /* The next plan. */
     uint64_t map_version; /* Of the last. */
     size_t stopped_count; /* Nodes that it took for stopped. */
+    /* A plan has targets, and all members were asked for a sign of life at `probed_at_ms`. */
+    bool is_probing;
+    uint64_t probed_at_ms;
     struct planner_view view;
     struct planner_plan plan;
     size_t open_count; /* Of the steps: without an answer. */
@@ -121,15 +124,54 @@ static void propose(struct planning *planning, size_t at, const struct cluster_c
     node_change_map(planning->node, &step->change, command, 0);
 }
 
-static void plan(struct planning *planning)
+/* Until when an answer to the probe is still waited for; 0 when none is. A dead node gets a short
+ * time only, because every plan would wait for it. */
+static uint64_t probe_deadline(const struct planning *planning)
+{
+    const struct node *node = planning->node;
+    uint64_t until_ms = 0;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        const bool is_dead = node_silent_ms(node, peer->id) >= node_dead_after_ms(node);
+        const uint64_t at_ms = planning->probed_at_ms + (is_dead ? node->options.heartbeat_ms
+                                                                 : node->options.election_max_ms);
+        if (peer->connected && peer->heard_at_ms < planning->probed_at_ms && at_ms > until_ms) {
+            until_ms = at_ms;
+        }
+    }
+    return until_ms;
+}
+
+static void probe(struct planning *planning)
 {
     struct node *node = planning->node;
+    planning->is_probing = true;
+    planning->probed_at_ms = node->now_ms;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        liveness_ask(node, node_peer_at(node, i)->id);
+    }
+    planning->plan_at_ms = probe_deadline(planning);
+}
+
+static void make_plan(struct planning *planning)
+{
+    const struct node *node = planning->node;
     const struct cluster_map *map = node->view.map;
-    const struct planner_plan *found = &planning->plan;
     look_around(node, planning->since_ms, &planning->view);
+    for (size_t i = 0; i < map->node_count && planning->is_probing; i++) {
+        const struct peer *peer = node_peer(node, map->nodes[i].id);
+        planning->view.is_unresponsive[i] =
+            peer != NULL && (!peer->connected || peer->heard_at_ms < planning->probed_at_ms);
+    }
     planner_plan(map, &planning->view, &planning->plan);
     planning->map_version = map->version;
     planning->stopped_count = count_stopped(node);
+}
+
+static void carry_out(struct planning *planning)
+{
+    const struct cluster_map *map = planning->node->view.map;
+    const struct planner_plan *found = &planning->plan;
     struct cluster_command command;
     size_t count = 0;
     for (size_t i = 0; i < found->leave_count && count < PLANNER_TARGETS_MAX; i++) {
@@ -141,6 +183,19 @@ static void plan(struct planning *planning)
         planner_target_command(found, i, &command);
         propose(planning, count++, &command);
     }
+}
+
+/* Targets are proposed only from a plan that knows who answers now. An idle cluster is not asked.
+ */
+static void plan(struct planning *planning)
+{
+    make_plan(planning);
+    if (planning->plan.target_count > 0 && !planning->is_probing) {
+        probe(planning);
+        return;
+    }
+    planning->is_probing = false;
+    carry_out(planning);
 }
 
 void planning_turn(struct node *node)
@@ -160,7 +215,9 @@ void planning_turn(struct node *node)
     struct planning *planning = node->rebalance->planning;
     const bool is_news = node->view.map->version != planning->map_version ||
                          count_stopped(node) != planning->stopped_count;
-    if (is_news && planning->plan_at_ms > node->now_ms + PLAN_SOON_MS) {
+    if (planning->is_probing) {
+        planning->plan_at_ms = probe_deadline(planning);
+    } else if (is_news && planning->plan_at_ms > node->now_ms + PLAN_SOON_MS) {
         planning->plan_at_ms = node->now_ms + PLAN_SOON_MS;
     }
     if (node->now_ms < planning->plan_at_ms || planning->open_count > 0) {

@@ -22,11 +22,18 @@ bool planner_may_place(const struct planner *planner, const struct cluster_shard
     return keyspace->replication != CLUSTER_RF_GIVEN;
 }
 
+size_t planner_replication(const struct planner *planner, const struct cluster_keyspace *keyspace)
+{
+    if (keyspace->replication != CLUSTER_RF_ALL) {
+        return keyspace->replication;
+    }
+    return planner->size < CLUSTER_REPLICAS_MAX ? planner->size : CLUSTER_REPLICAS_MAX;
+}
+
 size_t planner_replicas(const struct planner *planner, const struct cluster_shard *shard)
 {
     return planner_may_place(planner, shard)
-               ? cluster_map_replication(planner->map,
-                                         cluster_map_keyspace(planner->map, shard->keyspace))
+               ? planner_replication(planner, cluster_map_keyspace(planner->map, shard->keyspace))
                : shard->replicas.count;
 }
 
@@ -63,24 +70,45 @@ void planner_propose(struct planner *planner,
     }
 }
 
+static size_t count_staying(const struct cluster_map *map)
+{
+    bool stays[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *node = &map->nodes[i];
+        stays[i] = node->state == CLUSTER_NODE_NORMAL ||
+                   (node->state == CLUSTER_NODE_JOINING && node->replaces != NODE_NONE);
+    }
+    const size_t count = cluster_count_processes(map, stays);
+    return count > 0 ? count : 1;
+}
+
 static void begin(struct planner *planner)
 {
     const struct cluster_map *map = planner->map;
     const struct planner_view *view = planner->view;
-    bool is_dead[CLUSTER_NODES_MAX];
     bool is_given_up[CLUSTER_NODES_MAX];
     for (size_t i = 0; i < map->node_count; i++) {
-        is_dead[i] =
+        planner->is_dead[i] =
             view->silent_ms[i] >= view->dead_after_ms || cluster_node_is_lost(&map->nodes[i]);
+        planner->is_silent[i] = planner->is_dead[i] || view->is_unresponsive[i];
         is_given_up[i] = view->replace_after_ms > 0 && view->silent_ms[i] >= view->replace_after_ms;
     }
-    spread_init(&planner->spread, map, is_dead, is_given_up);
+    planner->size = count_staying(map);
+    spread_init(&planner->spread, map, planner->is_silent, is_given_up);
     spread_count(&planner->spread, KEYSPACE_NONE);
+    planner->has_suspect = false;
+    for (size_t i = 0; i < map->node_count; i++) {
+        planner->has_suspect |=
+            planner->spread.nodes[i].may_keep && planner->is_silent[i] && !planner->is_dead[i];
+    }
     memset(planner->moves, 0, sizeof planner->moves);
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         planner->is_settled[i] = !cluster_shard_is_moving(shard);
-        count_moves(planner, &shard->replicas, &shard->target);
+        /* A move that waits for a silent node must not hold up the others. */
+        if (!planner->is_settled[i] && !planner_is_stalled(planner, shard)) {
+            count_moves(planner, &shard->replicas, &shard->target);
+        }
     }
 }
 
@@ -107,14 +135,27 @@ static void count_progress(struct planner *planner)
     planner->plan->misplaced = misplaced;
 }
 
+/* The map knows a replacement only by the link from the new node to the old one. The old one stays
+ * while that link is needed: until the new node is normal, and in a chain of replacements until the
+ * node before it has left. */
+static bool is_link_needed(const struct cluster_map *map, const struct cluster_node *old)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].replaces == old->id) {
+            return map->nodes[i].state == CLUSTER_NODE_JOINING || old->replaces != NODE_NONE;
+        }
+    }
+    return false;
+}
+
 static void let_leave(struct planner *planner)
 {
     const struct cluster_map *map = planner->map;
     for (size_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].state == CLUSTER_NODE_REMOVING &&
-            cluster_next_cell(map, &map->nodes[i], NULL) == NULL &&
-            cluster_map_node_load(map, map->nodes[i].id) == 0) {
-            planner->plan->leaves[planner->plan->leave_count++] = map->nodes[i].id;
+        const struct cluster_node *node = &map->nodes[i];
+        if (node->state == CLUSTER_NODE_REMOVING && cluster_next_cell(map, node, NULL) == NULL &&
+            !is_link_needed(map, node) && cluster_map_node_load(map, node->id) == 0) {
+            planner->plan->leaves[planner->plan->leave_count++] = node->id;
         }
     }
 }
@@ -134,8 +175,10 @@ void planner_plan(const struct cluster_map *map,
     planner_share_out(&planner);
     planner_vote(&planner);
     planner_repair(&planner);
-    planner_balance(&planner);
-    planner_turn_leads(&planner);
+    if (!planner.has_suspect) {
+        planner_balance(&planner);
+        planner_turn_leads(&planner);
+    }
     count_progress(&planner);
     let_leave(&planner);
 }

@@ -20,6 +20,9 @@
  * when there is a live node for it, one at a time; the leader of the group makes the new one a
  * learner first.
  *
+ * No step lowers fault tolerance: a replica goes only to a node that answers, a group that shrinks
+ * drops its silent members first, and a replacement does not change the size of the cluster.
+ *
  * Pure and deterministic. A plan of 128 nodes and 4,096 shards takes some milliseconds.
  */
 #ifndef Q_CORE_CLUSTER_PLANNER_PLANNER_H
@@ -35,7 +38,10 @@
 struct planner_view {
     /* By place in the map: how long nothing was heard of the node; 0 for live ones. */
     uint64_t silent_ms[CLUSTER_NODES_MAX];
-    /* Silent for this long: gets no new replica, and is replaced as a voter of group 0. Not 0. */
+    /* By place: it has just been asked and has not answered. It gets no new replica. */
+    bool is_unresponsive[CLUSTER_NODES_MAX];
+    /* Silent for this long: moves to it are given up, and it is replaced as a voter of group 0.
+     * Not 0. */
     uint64_t dead_after_ms;
     /* Silent for this long: its replicas are made anew elsewhere. 0 = never. */
     uint64_t replace_after_ms;

@@ -57,9 +57,9 @@ static uint64_t count_demand(const struct planner *planner, uint64_t *out_shards
     uint64_t demand = 0;
     memset(out_shards, 0, (CLUSTER_REPLICAS_MAX + 1) * sizeof out_shards[0]);
     for (size_t i = 0; i < map->keyspace_count; i++) {
-        const size_t replicas = cluster_map_replication(map, &map->keyspaces[i]);
         const size_t shards = cluster_keyspace_shards(&map->keyspaces[i]);
         if (map->keyspaces[i].replication != CLUSTER_RF_GIVEN) {
+            const size_t replicas = planner_replication(planner, &map->keyspaces[i]);
             out_shards[replicas] += shards;
             demand += replicas * shards;
         }
@@ -232,7 +232,7 @@ static struct move find_move(const struct planner *planner, size_t from)
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         if (!planner->is_settled[i] || !cluster_members_have(&shard->replicas, donor) ||
-            !planner_may_place(planner, shard)) {
+            !planner_may_place(planner, shard) || planner_is_stalled(planner, shard)) {
             continue;
         }
         const struct cluster_members others = without(&shard->replicas, donor);

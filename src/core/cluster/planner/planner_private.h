@@ -16,7 +16,13 @@ struct planner {
     const struct cluster_map *map;
     const struct planner_view *view;
     struct planner_plan *plan;
-    struct spread spread;              /* With all that is planned so far. */
+    struct spread spread; /* With all that is planned so far. */
+    /* Processes that stay in the cluster: those with a normal node or a joining replacement. */
+    size_t size;
+    bool is_dead[CLUSTER_NODES_MAX];   /* By place: silent for dead_after_ms, or lost. */
+    bool is_silent[CLUSTER_NODES_MAX]; /* Dead or unresponsive. */
+    /* A node that may hold replicas is unresponsive and not dead yet. Optional moves wait. */
+    bool has_suspect;
     uint32_t moves[CLUSTER_NODES_MAX]; /* Changes that the node takes part in, planned ones too. */
     bool is_settled[CLUSTER_SHARDS_MAX]; /* Not moving, and nothing planned. By place. */
     /* The most replicas of a shard in one zone, by its replication factor: as few as possible. */
@@ -29,12 +35,34 @@ bool planner_is_busy(const struct planner *planner, size_t place);
 /* False: somebody else says where the shard's replicas are (CLUSTER_RF_GIVEN), unless a node
  * leaves. */
 bool planner_may_place(const struct planner *planner, const struct cluster_shard *shard);
+/* That each shard of the keyspace is to have; not for CLUSTER_RF_GIVEN. */
+size_t planner_replication(const struct planner *planner, const struct cluster_keyspace *keyspace);
 /* That the shard is to have. */
 size_t planner_replicas(const struct planner *planner, const struct cluster_shard *shard);
 /* Proposes new members for a shard, and counts the moves. */
 void planner_propose(struct planner *planner,
                      const struct cluster_shard *shard,
                      const struct cluster_members *members);
+
+/* planner_members.c */
+
+/* The place in the map of the member at `at`. */
+size_t planner_place(const struct planner *planner,
+                     const struct cluster_members *members,
+                     size_t at);
+void planner_drop_member(struct cluster_members *members, size_t at);
+/* More than half of the members are not marked in `is_down`, which is by place. */
+bool planner_has_majority(const struct planner *planner,
+                          const struct cluster_members *members,
+                          const bool *is_down);
+/* The node that takes over from `old`: its replacement, or that one's if it is replaced in turn.
+ * SPREAD_NOBODY when there is none. */
+size_t planner_replacer(const struct planner *planner, node_id old);
+/* The shard cannot move before a silent replica returns or is removed. */
+bool planner_is_stalled(const struct planner *planner, const struct cluster_shard *shard);
+/* The target is to be given up: a node that it adds has died or is leaving, or it would cost a Raft
+ * group its majority. */
+bool planner_target_is_lost(const struct planner *planner, const struct cluster_shard *shard);
 
 /* zone_max and shares. */
 void planner_share_out(struct planner *planner);

@@ -283,6 +283,115 @@ TEST(a_replacement_that_is_given_up_leaves_an_ordinary_removal)
     EXPECT(unevenness(load_of) <= 1);
 }
 
+/* Returns the new node, which is joining. */
+static node_id replace(node_id old)
+{
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_REPLACE,
+                                      .made_for = cluster_map_node(&map, old)->changed,
+                                      .old = old,
+                                      .node.nonce = 1000 + map.next_node};
+    char address[16];
+    (void)snprintf(address, sizeof address, "new%u:1", map.next_node);
+    REQUIRE(cluster_address_set(&command.node.peer, bytes_of_text(address)) == Q_OK);
+    apply(&command);
+    return map.next_node - 1;
+}
+
+static void set_replication(uint8_t replication)
+{
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_ALTER,
+                                      .made_for = map.keyspaces[0].changed,
+                                      .keyspace = map.keyspaces[0]};
+    command.keyspace.replication = replication;
+    apply(&command);
+}
+
+TEST(no_group_shrinks_while_a_replacement_joins)
+{
+    for (size_t nodes = 3; nodes <= 5; nodes += 2) {
+        begin(nodes, 0, 2, 1);
+        set_replication(CLUSTER_RF_ALL);
+        settle(NULL);
+        const node_id id = replace(3);
+        EXPECT(propose() == 0);
+        set_state(id, CLUSTER_NODE_NORMAL);
+        settle(NULL);
+        EXPECT(map.root.replicas.count == nodes && map.node_count == nodes);
+        require_replicas(nodes);
+    }
+}
+
+TEST(a_node_that_a_keyspace_still_needs_keeps_its_vote)
+{
+    begin(3, 0, 2, 3);
+    set_state(replace(3), CLUSTER_NODE_LEFT);
+    EXPECT(propose() == 0 && map.root.replicas.count == 3);
+}
+
+TEST(the_last_of_a_chain_of_replacements_gets_the_seats_of_the_first)
+{
+    begin(5, 0, 20, 3);
+    const size_t seats = load_of(3);
+    set_state(replace(3), CLUSTER_NODE_NORMAL);
+    const node_id last = replace(6);
+    EXPECT(propose() == 0); /* Node 6 holds nothing, and stays as the link. */
+    set_state(last, CLUSTER_NODE_NORMAL);
+    settle(NULL);
+    EXPECT(moved == seats && load_of(last) == seats && map.node_count == 5);
+}
+
+TEST(other_nodes_take_the_seats_of_a_replacement_that_is_dead_or_drained)
+{
+    for (int is_dead = 0; is_dead < 2; is_dead++) {
+        begin(5, 0, 8, 3);
+        const node_id id = replace(3);
+        set_state(id, CLUSTER_NODE_NORMAL);
+        if (is_dead) {
+            view.silent_ms[5] = view.dead_after_ms;
+        } else {
+            set_state(id, CLUSTER_NODE_DRAINING);
+        }
+        while (load_of(3) > 0) {
+            REQUIRE(propose() + place_some(NULL) > 0);
+        }
+        EXPECT(load_of(id) == 0);
+    }
+}
+
+TEST(nothing_moves_to_a_node_that_has_not_answered)
+{
+    begin(3, 0, 8, 3);
+    (void)maps_add_node(&map, 0);
+    set_state(1, CLUSTER_NODE_DRAINING);
+    view.is_unresponsive[3] = true;
+    EXPECT(propose() == 0);
+    view.is_unresponsive[3] = false;
+    EXPECT(propose() > 0);
+    view.is_unresponsive[3] = true;
+    EXPECT(propose() == 0); /* One missed answer gives no move up. */
+}
+
+TEST(a_group_that_shrinks_drops_its_silent_members)
+{
+    begin(3, 0, 6, 3);
+    view.is_unresponsive[0] = true;
+    set_replication(1);
+    set_state(3, CLUSTER_NODE_DRAINING);
+    settle(NULL);
+    EXPECT(map.root.replicas.count == 1 && map.root.replicas.nodes[0] == 2 && load_of(2) == 6);
+}
+
+TEST(a_shrink_whose_only_voter_dies_gets_another_target)
+{
+    begin(3, 0, 1, 3);
+    set_replication(1);
+    EXPECT(propose() == 1);
+    const node_id chosen = map.shards[0].target.nodes[0];
+    view.silent_ms[chosen - 1] = view.dead_after_ms;
+    EXPECT(propose() == 1);
+    EXPECT(map.shards[0].target.count == 1 && map.shards[0].target.nodes[0] != chosen);
+}
+
 TEST(a_dead_node_gets_nothing_new_and_loses_nothing_until_it_is_given_up)
 {
     begin(5, 0, 16, 3);
@@ -546,6 +655,13 @@ TEST_MAIN(CASE(a_new_cluster_has_nothing_to_plan),
           CASE(a_joining_node_gets_nothing),
           CASE(a_node_that_replaces_another_gets_its_seats_and_nothing_else_moves),
           CASE(a_replacement_that_is_given_up_leaves_an_ordinary_removal),
+          CASE(no_group_shrinks_while_a_replacement_joins),
+          CASE(a_node_that_a_keyspace_still_needs_keeps_its_vote),
+          CASE(the_last_of_a_chain_of_replacements_gets_the_seats_of_the_first),
+          CASE(other_nodes_take_the_seats_of_a_replacement_that_is_dead_or_drained),
+          CASE(nothing_moves_to_a_node_that_has_not_answered),
+          CASE(a_group_that_shrinks_drops_its_silent_members),
+          CASE(a_shrink_whose_only_voter_dies_gets_another_target),
           CASE(a_dead_node_gets_nothing_new_and_loses_nothing_until_it_is_given_up),
           CASE(a_target_whose_new_node_dies_is_given_up),
           CASE(too_few_nodes_keep_what_they_have),

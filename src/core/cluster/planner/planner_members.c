@@ -1,0 +1,94 @@
+/* What the planner asks about the members of a group: who is alive, and who takes over. */
+#include "core/cluster/epoch.h"
+#include "core/cluster/planner/planner_private.h"
+
+size_t planner_place(const struct planner *planner,
+                     const struct cluster_members *members,
+                     size_t at)
+{
+    return spread_place(&planner->spread, members->nodes[at]);
+}
+
+void planner_drop_member(struct cluster_members *members, size_t at)
+{
+    members->count--;
+    memmove(&members->nodes[at], &members->nodes[at + 1],
+            (members->count - at) * sizeof members->nodes[0]);
+    members->nodes[members->count] = NODE_NONE;
+}
+
+bool planner_has_majority(const struct planner *planner,
+                          const struct cluster_members *members,
+                          const bool *is_down)
+{
+    size_t up = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        up += !is_down[planner_place(planner, members, i)];
+    }
+    return 2 * up > members->count;
+}
+
+size_t planner_replacer(const struct planner *planner, node_id old)
+{
+    const struct cluster_map *map = planner->map;
+    const struct cluster_node *lost = cluster_map_node(map, old);
+    if (cluster_node_is_lost(lost)) {
+        /* The nodes between the two were lost before they had taken over, and may have left. */
+        const struct cluster_node *last =
+            cluster_map_node_by_peer(map, cluster_address_bytes(&lost->peer));
+        if (last->state != CLUSTER_NODE_REMOVING && last != lost) {
+            return (size_t)(last - map->nodes);
+        }
+    }
+    /* A chain has fewer links than there are nodes. */
+    for (size_t links = 0; links < map->node_count; links++) {
+        size_t place = 0;
+        while (place < map->node_count && map->nodes[place].replaces != old) {
+            place++;
+        }
+        if (place == map->node_count) {
+            break;
+        }
+        if (map->nodes[place].state != CLUSTER_NODE_REMOVING) {
+            return place;
+        }
+        old = map->nodes[place].id;
+    }
+    return SPREAD_NOBODY;
+}
+
+bool planner_is_stalled(const struct planner *planner, const struct cluster_shard *shard)
+{
+    const struct cluster_members *replicas = &shard->replicas;
+    if (planner_has_majority(planner, replicas, planner->is_silent)) {
+        return false;
+    }
+    if (!cluster_shard_is_leaderless(planner->map, shard)) {
+        return true;
+    }
+    /* A leaderless move needs half of the replicas, or all that are not being removed. */
+    size_t live = 0;
+    bool awaits_one = false;
+    for (size_t i = 0; i < replicas->count; i++) {
+        const size_t place = planner_place(planner, replicas, i);
+        const struct cluster_node *node = &planner->map->nodes[place];
+        live += !planner->is_silent[place];
+        awaits_one |= planner->is_silent[place] && node->state != CLUSTER_NODE_REMOVING &&
+                      !cluster_node_is_lost(node);
+    }
+    return 2 * live < replicas->count && (awaits_one || live == 0);
+}
+
+bool planner_target_is_lost(const struct planner *planner, const struct cluster_shard *shard)
+{
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const size_t place = planner_place(planner, &shard->target, i);
+        if ((planner->is_dead[place] || !planner->spread.nodes[place].may_keep) &&
+            !cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
+            return true;
+        }
+    }
+    return !planner_has_majority(planner, &shard->target, planner->is_dead) &&
+           planner_has_majority(planner, &shard->replicas, planner->is_dead) &&
+           !cluster_shard_is_leaderless(planner->map, shard);
+}

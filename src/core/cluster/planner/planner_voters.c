@@ -1,0 +1,115 @@
+/* The voters of group 0, which replicates the cluster map. */
+#include "core/cluster/planner/planner_private.h"
+#include "core/cluster/processes.h"
+
+enum reason {
+    TO_SHRINK, /* Silent voters go first, so that the live ones stay. */
+    TO_REPLACE /* Leaving voters go first, then dead ones. */
+};
+
+/* Smaller goes first; among equals one of a crowded zone, then the one with the largest id. */
+static uint64_t worth_of(const struct planner *planner,
+                         const struct cluster_members *voters,
+                         size_t at,
+                         enum reason reason)
+{
+    const size_t place = planner_place(planner, voters, at);
+    const struct spread_node *node = &planner->spread.nodes[place];
+    const uint64_t answers = !planner->is_silent[place];
+    const uint64_t alone =
+        CLUSTER_REPLICAS_MAX - spread_in_zone(&planner->spread, voters, node->zone);
+    return answers << (reason == TO_SHRINK ? 63 : 60) | (uint64_t)node->may_keep << 62 |
+           (uint64_t)!planner->is_dead[place] << 61 | alone << 40 |
+           (UINT32_MAX - voters->nodes[at]);
+}
+
+static size_t least_worth(const struct planner *planner,
+                          const struct cluster_members *voters,
+                          enum reason reason)
+{
+    size_t least = 0;
+    for (size_t i = 1; i < voters->count; i++) {
+        if (worth_of(planner, voters, i, reason) < worth_of(planner, voters, least, reason)) {
+            least = i;
+        }
+    }
+    return least;
+}
+
+static bool add_voter(const struct planner *planner,
+                      struct cluster_members *voters,
+                      node_id instead)
+{
+    size_t place = instead == NODE_NONE ? SPREAD_NOBODY : planner_replacer(planner, instead);
+    if (place == SPREAD_NOBODY || !planner->spread.nodes[place].may_take ||
+        cluster_members_have_process(planner->map, voters, planner->map->nodes[place].id)) {
+        place = spread_choose(&planner->spread, voters);
+    }
+    if (place == SPREAD_NOBODY) {
+        return false;
+    }
+    voters->nodes[voters->count++] = planner->map->nodes[place].id;
+    return true;
+}
+
+/* Two at a time: an even number of voters would be no better than one less. */
+static bool grow(const struct planner *planner, struct cluster_members *voters)
+{
+    const size_t before = voters->count;
+    struct cluster_members more = *voters;
+    while (more.count < cluster_voters_wanted(planner->size) &&
+           add_voter(planner, &more, NODE_NONE)) {
+        if (more.count % 2 == 1) {
+            *voters = more;
+        }
+    }
+    return voters->count > before;
+}
+
+/* A leaving node that some keyspace cannot do without stays in the cluster, and keeps its vote. */
+static bool shrink(const struct planner *planner, struct cluster_members *voters)
+{
+    size_t size = planner->size;
+    for (size_t i = 0; i < planner->map->keyspace_count; i++) {
+        const uint8_t replication = planner->map->keyspaces[i].replication;
+        size = replication <= CLUSTER_REPLICAS_MAX && replication > size ? replication : size;
+    }
+    const size_t before = voters->count;
+    while (voters->count > cluster_voters_wanted(size)) {
+        planner_drop_member(voters, least_worth(planner, voters, TO_SHRINK));
+    }
+    return voters->count < before;
+}
+
+static bool replace_one(const struct planner *planner, struct cluster_members *voters)
+{
+    const size_t least = least_worth(planner, voters, TO_REPLACE);
+    const size_t place = planner_place(planner, voters, least);
+    if (planner->spread.nodes[place].may_keep && !planner->is_dead[place]) {
+        return false;
+    }
+    const node_id old = voters->nodes[least];
+    planner_drop_member(voters, least);
+    struct cluster_members others = *voters;
+    others.nodes[others.count++] = old; /* It is not to be chosen again. */
+    if (!add_voter(planner, &others, old)) {
+        return add_voter(planner, voters, old); /* Another cell of its process. */
+    }
+    voters->nodes[voters->count++] = others.nodes[others.count - 1];
+    return true;
+}
+
+void planner_vote(struct planner *planner)
+{
+    const struct cluster_shard *root = &planner->map->root;
+    const bool is_lost = planner_target_is_lost(planner, root);
+    if (cluster_shard_is_moving(root) && !is_lost) {
+        return;
+    }
+    struct cluster_members voters = root->replicas;
+    if (grow(planner, &voters) || shrink(planner, &voters) || replace_one(planner, &voters)) {
+        planner_propose(planner, root, &voters);
+    } else if (is_lost) {
+        planner_propose(planner, root, &root->replicas); /* Back to where it is. */
+    }
+}
