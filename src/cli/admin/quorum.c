@@ -7,7 +7,8 @@
 
 /* --- Forecast --------------------------------------------------------------------------------- */
 
-/* As core/cluster: voters of group 0. */
+/* The forecast follows the rules of core/cluster/planner; its unit test compares the two. */
+
 static size_t voters_wanted(size_t nodes)
 {
     if (nodes < 3) {
@@ -21,10 +22,27 @@ static bool is_live(const json_t *cluster, int64_t number)
     return cluster_truth(cluster_node(cluster, number), "alive");
 }
 
-static bool is_normal(const json_t *node)
+static bool is_in_state(const json_t *node, const char *wanted)
 {
     const char *state = json_string_value(json_object_get(node, "state"));
-    return state != NULL && strcmp(state, "normal") == 0;
+    return state != NULL && strcmp(state, wanted) == 0;
+}
+
+static bool is_normal(const json_t *node)
+{
+    return is_in_state(node, "normal");
+}
+
+/* It counts for the size of the cluster, which a replacement does not change. */
+static bool is_staying(const json_t *node)
+{
+    return is_normal(node) ||
+           (is_in_state(node, "joining") && cluster_number(node, "replaces") > 0);
+}
+
+static bool is_majority(size_t live, size_t voters)
+{
+    return live * 2 > voters;
 }
 
 static size_t count_live(const json_t *cluster, const json_t *members)
@@ -58,18 +76,15 @@ static bool have_process(const json_t *cluster,
     return false;
 }
 
-/* Processes that there are without that node; 0 = with all. */
-static size_t count_processes(const json_t *cluster, int64_t leaving)
+/* Processes that have a node, other than `but`, for which `counts` is true. */
+static size_t count_processes(const json_t *cluster, bool (*counts)(const json_t *), int64_t but)
 {
     const json_t *nodes = json_object_get(cluster, "nodes");
     json_t *seen = json_array();
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const int64_t number = cluster_number(node, "number");
-        const bool goes =
-            number == leaving ||
-            (!is_normal(node) && process_of(cluster, number) == process_of(cluster, leaving));
-        if (!goes && !have_process(cluster, seen, 0, number)) {
+        if (number != but && counts(node) && !have_process(cluster, seen, 0, number)) {
             (void)json_array_append_new(seen, json_integer(number));
         }
     }
@@ -80,18 +95,34 @@ static size_t count_processes(const json_t *cluster, int64_t leaving)
 
 size_t quorum_normal_count(const json_t *cluster)
 {
-    const json_t *nodes = json_object_get(cluster, "nodes");
-    json_t *seen = json_array();
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        const int64_t number = cluster_number(node, "number");
-        if (is_normal(node) && !have_process(cluster, seen, 0, number)) {
-            (void)json_array_append_new(seen, json_integer(number));
-        }
+    return count_processes(cluster, is_normal, 0);
+}
+
+static size_t size_after(const json_t *cluster, enum quorum_change change, int64_t node)
+{
+    if (change == QUORUM_LEAVES) {
+        return count_processes(cluster, is_staying, node);
     }
-    const size_t count = json_array_size(seen);
-    json_decref(seen);
-    return count;
+    const bool adds = change == QUORUM_JOINS || !is_staying(cluster_node(cluster, node));
+    return count_processes(cluster, is_staying, 0) + (adds ? 1 : 0);
+}
+
+/* The member whose seat the change is about: the node itself, or one from which it was to take over
+ * before it was replaced in turn. 0 when the group has none. */
+static int64_t seat_of(const json_t *cluster,
+                       const json_t *members,
+                       enum quorum_change change,
+                       int64_t node)
+{
+    const size_t node_count = json_array_size(json_object_get(cluster, "nodes"));
+    for (size_t links = 0; links < node_count && node > 0; links++) {
+        if (cluster_list_has(members, node)) {
+            return node;
+        }
+        node =
+            change == QUORUM_REPLACED ? cluster_number(cluster_node(cluster, node), "replaces") : 0;
+    }
+    return 0;
 }
 
 /* Nodes that may be given a replica. */
@@ -121,31 +152,67 @@ static size_t at_most(size_t value, size_t limit)
     return value < limit ? value : limit;
 }
 
-/* Group 0 has as many voters as the number of processes asks for. */
+/* The largest replication factor that is a number. */
+static size_t nodes_needed(const json_t *cluster)
+{
+    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    json_int_t most = 0;
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_int_t replicas =
+            json_integer_value(json_object_get(json_array_get(keyspaces, i), "rf"));
+        most = replicas > most ? replicas : most;
+    }
+    return (size_t)most;
+}
+
+/* Voters in the order in which a group 0 that shrinks drops them. */
+enum voter_kind { DEAD_LEAVING, DEAD_STAYING, LIVE_LEAVING, LIVE_STAYING, VOTER_KINDS };
+
+static enum voter_kind kind_of(const json_t *cluster, int64_t voter, int64_t leaving)
+{
+    const bool stays = voter != leaving && is_normal(cluster_node(cluster, voter));
+    if (is_live(cluster, voter)) {
+        return stays ? LIVE_STAYING : LIVE_LEAVING;
+    }
+    return stays ? DEAD_STAYING : DEAD_LEAVING;
+}
+
+/* Group 0 grows or shrinks with the cluster, and live nodes take the seats of the others. */
 static void forecast_root(const json_t *cluster,
                           enum quorum_change change,
                           int64_t node,
                           struct quorum_row *row)
 {
+    static const enum voter_kind REPLACED[] = {DEAD_LEAVING, LIVE_LEAVING, DEAD_STAYING};
     const json_t *members = json_object_get(json_object_get(cluster, "map_group"), "replicas");
-    const size_t processes = count_processes(cluster, 0);
-    const bool leaves = change != QUORUM_JOINS;
-    struct spare spare = count_spare(cluster, members, leaves ? node : 0);
-    size_t wanted = voters_wanted(processes);
-    if (change == QUORUM_JOINS) {
-        wanted = voters_wanted(processes + 1);
-        spare.live++;
-    } else if (change == QUORUM_LEAVES) {
-        wanted = voters_wanted(count_processes(cluster, node));
-    } else {
-        spare.live++;
+    const size_t size = size_after(cluster, change, node);
+    const size_t needed = nodes_needed(cluster);
+    size_t spare = count_spare(cluster, members, node).live + (change != QUORUM_LEAVES ? 1 : 0);
+    size_t voters[VOTER_KINDS] = {0};
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        voters[kind_of(cluster, json_integer_value(json_array_get(members, i)), node)]++;
     }
-    const size_t left = row->voters - (leaves ? 1 : 0);
-    const size_t live_left = row->live - (leaves && is_live(cluster, node) ? 1 : 0);
-    const size_t taken = left < wanted ? at_most(spare.live, wanted - left) : 0;
-    row->voters_after = wanted;
-    row->live_after = at_most(live_left + taken, wanted);
-    row->has_taker = left + taken >= wanted;
+    row->voters_after = row->voters;
+    for (; row->voters_after < voters_wanted(size) && spare >= 2; spare -= 2) {
+        row->voters_after += 2;
+        voters[LIVE_STAYING] += 2;
+    }
+    const size_t kept = at_most(row->voters_after, voters_wanted(size > needed ? size : needed));
+    for (size_t kind = 0; kind < VOTER_KINDS; kind++) {
+        const size_t dropped = at_most(voters[kind], row->voters_after - kept);
+        voters[kind] -= dropped;
+        row->voters_after -= dropped;
+    }
+    for (size_t i = 0; i < sizeof REPLACED / sizeof REPLACED[0]; i++) {
+        const size_t taken = at_most(voters[REPLACED[i]], spare);
+        voters[REPLACED[i]] -= taken;
+        voters[LIVE_STAYING] += taken;
+        spare -= taken;
+    }
+    row->live_after = voters[LIVE_LEAVING] + voters[LIVE_STAYING];
+    /* With too few nodes for a keyspace the map refuses the change, and says why. */
+    row->has_taker = !cluster_list_has(members, node) || size < needed || size == 0 ||
+                     voters[kind_of(cluster, node, node)] == 0;
 }
 
 /* A keyspace with a replica on every node. */
@@ -170,14 +237,21 @@ static void forecast_shard(const json_t *cluster,
                            struct quorum_row *row)
 {
     const struct spare spare = count_spare(cluster, members, node);
-    const bool is_replaced = change == QUORUM_REPLACED;
-    const bool is_taken = is_replaced || spare.live > 0;
-    const bool is_last = !is_replaced && spare.all == 0;
-    /* Without anybody else the group becomes smaller, where its keyspace is on all nodes. Of any
-     * other the map refuses the change, and says why. */
-    row->voters_after = row->voters - (is_last && is_on_all(cluster, row->keyspace) ? 1 : 0);
-    row->live_after = row->live - (is_live(cluster, node) ? 1 : 0) + (is_taken ? 1 : 0);
-    row->has_taker = is_taken || is_last;
+    const size_t live_others = row->live - (is_live(cluster, node) ? 1 : 0);
+    row->voters_after = row->voters;
+    row->live_after = row->live;
+    row->has_taker = true;
+    if (change == QUORUM_REPLACED || spare.live > 0) {
+        row->live_after = live_others + 1;
+    } else if (spare.all > 0) {
+        row->has_taker = false;
+    } else if (is_on_all(cluster, row->keyspace) && row->voters > 1) {
+        /* It becomes smaller: by a silent replica, if the node is needed for a majority. Of any
+         * other keyspace the map refuses the change, and says why. */
+        row->voters_after--;
+        row->has_taker = live_others == row->live || is_majority(live_others, row->voters_after);
+        row->live_after = row->has_taker ? live_others : row->live;
+    }
 }
 
 static struct quorum_row begin_row(const json_t *cluster, const json_t *shard)
@@ -199,17 +273,19 @@ void quorum_forecast(const json_t *cluster,
     const json_t *root = json_object_get(cluster, "map_group");
     *out_quorum = (struct quorum){0};
     out_quorum->rows = heap_alloc((json_array_size(shards) + 1) * sizeof *out_quorum->rows);
-    if (change == QUORUM_JOINS || cluster_list_has(json_object_get(root, "replicas"), node)) {
-        struct quorum_row row = begin_row(cluster, root);
-        forecast_root(cluster, change, node, &row);
-        out_quorum->rows[out_quorum->count++] = row;
+    struct quorum_row first = begin_row(cluster, root);
+    forecast_root(cluster, change, node, &first);
+    if (change == QUORUM_JOINS || first.voters_after != first.voters ||
+        seat_of(cluster, json_object_get(root, "replicas"), change, node) != 0) {
+        out_quorum->rows[out_quorum->count++] = first;
     }
     for (size_t i = 0; i < json_array_size(shards) && change != QUORUM_JOINS; i++) {
         const json_t *shard = json_array_get(shards, i);
         const json_t *members = json_object_get(shard, "replicas");
-        if (cluster_list_has(members, node)) {
+        const int64_t seat = seat_of(cluster, members, change, node);
+        if (seat != 0) {
             struct quorum_row row = begin_row(cluster, shard);
-            forecast_shard(cluster, change, members, node, &row);
+            forecast_shard(cluster, change, members, seat, &row);
             out_quorum->rows[out_quorum->count++] = row;
         }
     }
@@ -307,11 +383,6 @@ static void name_dead(const json_t *cluster, int64_t but, char *out, size_t size
             used += added > 0 ? (size_t)added : 0;
         }
     }
-}
-
-static bool is_majority(size_t live, size_t voters)
-{
-    return live * 2 > voters;
 }
 
 void quorum_objection(const json_t *cluster,

@@ -134,7 +134,8 @@ TEST(a_keyspace_on_all_nodes_becomes_smaller_and_another_is_the_maps_to_refuse)
 {
     json_t *cluster = make_cluster("+++", "123", one_shard);
     struct outcome outcome = foretell(json_incref(cluster), QUORUM_LEAVES, 3);
-    EXPECT(row_is(&outcome, 1, 1, "3/3 2/3") && outcome.objection[0] == '\0');
+    EXPECT(row_is(&outcome, 0, 0, "3/3 3/3"));
+    EXPECT(row_is(&outcome, 1, 1, "3/3 3/3") && outcome.objection[0] == '\0');
     forget(&outcome);
     json_object_set_new(json_array_get(json_object_get(cluster, "keyspaces"), 0), "rf",
                         json_string("all"));
