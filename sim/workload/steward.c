@@ -2,11 +2,10 @@
 
 #include "base/err.h"
 #include "sim/fault/atlas.h"
+#include "sim/operator/keyspace_commands.h"
 #include "sim/world/draw.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
-
-#include <stdio.h>
 
 static void wake_later(struct world *world)
 {
@@ -78,11 +77,7 @@ static bool draw_replication(struct world *world,
                              const struct cluster_map *map,
                              struct cluster_command *out)
 {
-    const struct cluster_keyspace *keyspace =
-        &map->keyspaces[prng_below(&world->prng, map->keyspace_count)];
-    *out = (struct cluster_command){
-        .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
-    out->keyspace.replication = (uint8_t)prng_between(&world->prng, 1, map->node_count);
+    keyspace_draw_alter(&world->prng, map, out);
     /* The order within a shard holds with either setting, and while it changes. */
     out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
                                      map->cluster_version >= CLUSTER_VERSION_2 &&
@@ -99,20 +94,8 @@ static bool draw_creation(struct world *world,
     if (!has_room(world, map, shards) || map->keyspace_count >= 4) {
         return false;
     }
-    *out = (struct cluster_command){
-        .kind = CLUSTER_COMMAND_CREATE,
-        .made_for = map->version,
-        .keyspace = {.number = CLUSTER_NUMBER_NONE,
-                     .engine = CLUSTER_ENGINE_RAFT,
-                     .placement = CLUSTER_PLACEMENT_MOD,
-                     .level = CLUSTER_LEVEL_LINEARIZABLE,
-                     .floor = CLUSTER_LEVEL_LOCAL,
-                     .replication = (uint8_t)prng_between(&world->prng, 1, map->node_count),
-                     .shard_count = shards,
-                     .value_size_max = 1024}};
-    char name[16];
-    (void)snprintf(name, sizeof name, "k%u", map->next_keyspace);
-    return cluster_name_set(&out->keyspace.name, bytes_of_text(name)) == Q_OK;
+    keyspace_draw_create(&world->prng, map, CLUSTER_ENGINE_RAFT, shards, out);
+    return true;
 }
 
 /* The keyspace that SELECT has created, while this map shows no write to it; else NULL. */
@@ -137,20 +120,6 @@ static bool draw_replacement(struct world *world,
     return has_room(world, map, 1);
 }
 
-static bool draw_drop(struct world *world,
-                      const struct cluster_map *map,
-                      struct cluster_command *out)
-{
-    if (map->keyspace_count < 2) {
-        return false;
-    }
-    const struct cluster_keyspace *keyspace =
-        &map->keyspaces[prng_between(&world->prng, 1, map->keyspace_count - 1)];
-    *out = (struct cluster_command){
-        .kind = CLUSTER_COMMAND_DROP, .made_for = keyspace->changed, .keyspace = *keyspace};
-    return keyspace->number == CLUSTER_NUMBER_NONE; /* Clients remember what the others hold. */
-}
-
 /* Another number of shards, or that which it has: then the reshard is to be called off. */
 static bool draw_reshard(struct world *world,
                          const struct cluster_map *map,
@@ -159,11 +128,7 @@ static bool draw_reshard(struct world *world,
     /* Mostly the one that all clients use. */
     const size_t which =
         prng_chance(&world->prng, 3, 4) ? 0 : (size_t)prng_below(&world->prng, map->keyspace_count);
-    const struct cluster_keyspace *keyspace = &map->keyspaces[which];
-    const uint64_t most = keyspace->shard_count + 3u;
-    *out = (struct cluster_command){
-        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
-    out->keyspace.shard_count = (uint16_t)prng_between(&world->prng, 1, most < 8 ? most : 8);
+    keyspace_draw_reshard(&world->prng, &map->keyspaces[which], 8, out);
     return has_room(world, map, out->keyspace.shard_count);
 }
 
@@ -200,7 +165,7 @@ static bool draw_command(struct world *world,
     case 1: return draw_state(world, map, out);
     case 2: return draw_replication(world, map, out);
     case 3: return draw_creation(world, map, out);
-    case 4: return draw_drop(world, map, out);
+    case 4: return keyspace_draw_drop(&world->prng, map, out);
     case 5:
     case 6:
     case 7:

@@ -1,0 +1,158 @@
+#include "sim/check/tolerance.h"
+
+#include "base/check.h"
+#include "core/cluster/epoch.h"
+#include "node/map/map_change.h"
+
+#define CHECKER "tolerance"
+/* From the planner's last question to a node until its proposal is committed, without faults. */
+#define DECISION_MS 800
+
+void tolerance_init(struct tolerance *tolerance, struct violation *violation)
+{
+    *tolerance = (struct tolerance){.violation = violation};
+}
+
+void tolerance_note_node(
+    struct tolerance *tolerance, node_id id, bool is_reachable, bool answers, uint64_t now_ms)
+{
+    Q_CHECK(id < TOLERANCE_IDS_MAX);
+    if (is_reachable) {
+        tolerance->up_at_ms[id] = now_ms;
+    }
+    if (!answers || tolerance->down_at_ms[id] == 0) {
+        tolerance->down_at_ms[id] = now_ms;
+    }
+}
+
+void tolerance_note_leader(struct tolerance *tolerance, raft_term term, uint64_t now_ms)
+{
+    if (term != tolerance->term) {
+        tolerance->term = term;
+        tolerance->term_at_ms = now_ms;
+    }
+    /* An earlier leader repeats its proposals for so long. */
+    if (term != 0 && now_ms > tolerance->term_at_ms + MAP_CHANGE_MS_MAX) {
+        tolerance->steady_at_ms = now_ms;
+    }
+}
+
+/* ---- what the operator has asked for ---- */
+
+/* A replacement does not change the size of the cluster. */
+static size_t cluster_size(const struct cluster_map *map)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *node = &map->nodes[i];
+        size += node->state == CLUSTER_NODE_NORMAL ||
+                (node->state == CLUSTER_NODE_JOINING && node->replaces != NODE_NONE);
+    }
+    return size;
+}
+
+static void note_asked(struct tolerance *tolerance, const struct cluster_map *map, uint64_t now_ms)
+{
+    const size_t size = cluster_size(map);
+    tolerance->asked_at_ms[KEYSPACE_NONE][cluster_voters_wanted(size)] = now_ms;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        const struct cluster_keyspace *keyspace = &map->keyspaces[i];
+        const size_t asked = keyspace->replication == CLUSTER_RF_ALL ? size : keyspace->replication;
+        Q_CHECK(keyspace->id < TOLERANCE_IDS_MAX);
+        if (asked <= CLUSTER_REPLICAS_MAX) {
+            tolerance->asked_at_ms[keyspace->id][asked] = now_ms;
+        }
+    }
+}
+
+/* ---- one target ---- */
+
+struct step {
+    const struct cluster_shard *shard;
+    const struct cluster_members *from;
+    const struct cluster_members *old_target;
+    uint64_t since_ms; /* It was decided after this. */
+    bool is_on_all;
+};
+
+static void check_size(const struct tolerance *tolerance, const struct step *step)
+{
+    const struct cluster_shard *shard = step->shard;
+    bool is_asked = shard->target.count >= step->from->count;
+    for (size_t count = 0; count <= shard->target.count; count++) {
+        is_asked = is_asked || tolerance->asked_at_ms[shard->keyspace][count] > step->since_ms;
+    }
+    if (!is_asked) {
+        violation_report(tolerance->violation, CHECKER,
+                         "group %u is to go from %u voters to %u, and nobody has asked for fewer",
+                         shard->group, step->from->count, shard->target.count);
+    }
+}
+
+static void check_live(const struct tolerance *tolerance, const struct step *step)
+{
+    const struct cluster_members *target = &step->shard->target;
+    size_t live_before = 0;
+    size_t live_after = 0;
+    for (size_t i = 0; i < step->from->count; i++) {
+        live_before += tolerance->down_at_ms[step->from->nodes[i]] < step->since_ms;
+    }
+    for (size_t i = 0; i < target->count; i++) {
+        const node_id id = target->nodes[i];
+        if (tolerance->up_at_ms[id] >= step->since_ms) {
+            live_after++;
+        } else if (!cluster_members_have(step->from, id) &&
+                   !cluster_members_have(step->old_target, id)) {
+            violation_report(tolerance->violation, CHECKER,
+                             "group %u is to move to node %u, which has been down since %llu ms",
+                             step->shard->group, id, (unsigned long long)tolerance->up_at_ms[id]);
+        }
+    }
+    const bool is_excused =
+        step->is_on_all && target->count < step->from->count && 2 * live_after > target->count;
+    if (live_after < live_before && live_after < target->count && !is_excused) {
+        violation_report(tolerance->violation, CHECKER,
+                         "group %u is to go from %zu live voters of %u to %zu of %u",
+                         step->shard->group, live_before, step->from->count, live_after,
+                         target->count);
+    }
+}
+
+static void check_shard(const struct tolerance *tolerance,
+                        const struct cluster_map *before,
+                        const struct cluster_map *after,
+                        const struct cluster_shard *shard)
+{
+    const struct cluster_shard *old = cluster_map_shard(before, shard->group);
+    if (old == NULL || cluster_members_same(&old->target, &shard->target)) {
+        return;
+    }
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(after, shard->keyspace);
+    /* A successor's target is in force at once. */
+    const bool is_successor = keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE;
+    const uint64_t steady_ms = tolerance->steady_at_ms;
+    const struct step step = {.shard = shard,
+                              .from = is_successor ? &old->replicas : &shard->replicas,
+                              .old_target = &old->target,
+                              .since_ms = steady_ms > DECISION_MS ? steady_ms - DECISION_MS : 0,
+                              .is_on_all =
+                                  keyspace != NULL && keyspace->replication == CLUSTER_RF_ALL};
+    check_size(tolerance, &step);
+    check_live(tolerance, &step);
+}
+
+void tolerance_check(struct tolerance *tolerance,
+                     const struct cluster_map *before,
+                     const struct cluster_map *after,
+                     uint64_t now_ms)
+{
+    note_asked(tolerance, before, now_ms);
+    note_asked(tolerance, after, now_ms);
+    if (cluster_epoch_of(before->version) != cluster_epoch_of(after->version)) {
+        return; /* A rebuilt map begins with the survivors. */
+    }
+    check_shard(tolerance, before, after, &after->root);
+    for (size_t i = 0; i < after->shard_count; i++) {
+        check_shard(tolerance, before, after, &after->shards[i]);
+    }
+}

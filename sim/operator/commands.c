@@ -1,0 +1,207 @@
+/* The operator's commands, sent as the HTTP front sends them, and `recover` as the server runs it.
+ */
+#include "base/err.h"
+#include "core/cluster/change/member_command.h"
+#include "front/dead_nodes.h"
+#include "node/disaster/rescue.h"
+#include "node/health/sight.h"
+#include "sim/operator/session.h"
+#include "sim/world/engine.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- changes of the map ---- */
+
+static void changed(struct map_change *change)
+{
+    ((struct session *)change->owner)->is_answered = true;
+}
+
+static void invited(struct node_invitation *invitation)
+{
+    ((struct session *)invitation->owner)->is_answered = true;
+}
+
+/* A node that is stopped answers what waits in it. */
+static void await_answer(struct session *session, node_id via)
+{
+    ward_touch(&session->fleet.ward, via);
+    while (!session->is_answered && !session_is_over(session)) {
+        session_wait(session, 1);
+    }
+}
+
+bool command_send(struct session *session, node_id via, struct cluster_command *command)
+{
+    struct node *node = ward_node(&session->fleet.ward, via);
+    if (!node_sees_majority(node)) {
+        node_ask_silent(node);
+        fleet_trace(&session->fleet, "  no majority");
+        return false;
+    }
+    if (command->kind == CLUSTER_COMMAND_CREATE || command->kind == CLUSTER_COMMAND_RESHARD) {
+        dead_nodes_name(node, node_map(node), command);
+    }
+    session->is_answered = false;
+    session->change = (struct map_change){.done = changed, .owner = session};
+    node_change_map(node, &session->change, command, 0);
+    await_answer(session, via);
+    fleet_trace(&session->fleet, "  %s %s", err_text(session->change.result), session->change.text);
+    return session->is_answered && session->change.result == Q_OK;
+}
+
+bool command_set_state(struct session *session, node_id number, enum cluster_node_state state)
+{
+    struct fleet *fleet = &session->fleet;
+    const node_id via = fleet_draw_reachable(fleet);
+    if (via == NODE_NONE) {
+        return false;
+    }
+    fleet_trace(fleet, "operator: node %u is to be %s", number, cluster_node_state_text(state));
+    struct cluster_command command;
+    cluster_command_for_state(node_map(ward_node(&fleet->ward, via)), number, state, &command);
+    return command_send(session, via, &command);
+}
+
+/* ---- new machines ---- */
+
+static void set_up(struct session *session,
+                   node_id place,
+                   enum machine_command command,
+                   node_id via)
+{
+    struct fleet *fleet = &session->fleet;
+    fleet_wipe(fleet, place);
+    fleet->machines[place].command = command;
+    fleet->machines[place].contact = via;
+    session->mend_at_ms[place] = 0;
+    session->newest_place = place;
+    fleet_start(fleet, place);
+}
+
+bool command_invite(struct session *session, node_id place, node_id old)
+{
+    struct fleet *fleet = &session->fleet;
+    const node_id via = fleet_draw_reachable(fleet);
+    if (via == NODE_NONE || place == NODE_NONE || place == via ||
+        !node_sees_majority(ward_node(&fleet->ward, via))) {
+        return false;
+    }
+    fleet_trace(fleet, "operator: machine %u is invited, to replace node %u", place, old);
+    set_up(session, place, MACHINE_AWAITS, NODE_NONE);
+    session->is_answered = false;
+    session->invitation =
+        (struct node_invitation){.replaces = old, .done = invited, .owner = session};
+    node_invite(ward_node(&fleet->ward, via), &session->invitation,
+                fleet->ward.places[place].address);
+    await_answer(session, via);
+    fleet_trace(fleet, "  %s %s", err_text(session->invitation.result), session->invitation.text);
+    return session->is_answered && session->invitation.result == Q_OK;
+}
+
+void command_join(struct session *session, node_id place)
+{
+    const node_id via = fleet_draw_reachable(&session->fleet);
+    if (via != NODE_NONE && place != NODE_NONE) {
+        fleet_trace(&session->fleet, "operator: machine %u joins through machine %u", place, via);
+        set_up(session, place, MACHINE_JOINS, via);
+    }
+}
+
+/* ---- recover ---- */
+
+struct survivors {
+    size_t count;
+    node_id places[SIM_NODES_MAX];
+    struct rescue_survey surveys[SIM_NODES_MAX];
+};
+
+static struct rescue_disk open_disk(struct fleet *fleet, node_id place)
+{
+    const struct ward_storage *storage = &fleet->machines[place].storage;
+    disk_boot(storage->disk);
+    sim_engine_power_on(storage->engine);
+    return (struct rescue_disk){.files = disk_files(storage->disk),
+                                .engine = storage->engine,
+                                .wal_segment_size = fleet->options.wal_segment_size};
+}
+
+static void close_disk(struct fleet *fleet, node_id place)
+{
+    disk_power_loss(fleet->machines[place].storage.disk);
+    sim_engine_power_off(fleet->machines[place].storage.engine);
+}
+
+static void survey(struct fleet *fleet, node_id place, struct survivors *survivors)
+{
+    char error[512] = "";
+    struct rescue_disk disk = open_disk(fleet, place);
+    disk.engine = sim_engine_copy(disk.engine);
+    sim_engine_power_on(disk.engine);
+    const int err =
+        rescue_survey_take(&disk, &survivors->surveys[survivors->count], error, sizeof error);
+    if (err == Q_OK) {
+        survivors->places[survivors->count++] = place;
+    } else {
+        violation_report(fleet->violation, FLEET_CHECKER, "machine %u cannot be surveyed: %s",
+                         place, error);
+    }
+    sim_engine_free(disk.engine);
+    close_disk(fleet, place);
+}
+
+static void apply(struct session *session,
+                  const struct survivors *survivors,
+                  const struct rescue_plan *plan)
+{
+    struct fleet *fleet = &session->fleet;
+    for (size_t i = 0; i < survivors->count; i++) {
+        char error[512] = "";
+        const struct rescue_disk disk = open_disk(fleet, survivors->places[i]);
+        if (rescue_apply(&disk, plan, error, sizeof error) != Q_OK) {
+            violation_report(fleet->violation, FLEET_CHECKER, "recover fails on machine %u: %s",
+                             survivors->places[i], error);
+        }
+        close_disk(fleet, survivors->places[i]);
+    }
+    fleet_adopt(fleet, plan->map);
+    /* sim/fault/rescue.c judges what a recovery keeps. */
+    for (size_t i = 0; i < session->key_count; i++) {
+        session->keys[i].may_be_lost = true;
+    }
+}
+
+void command_recover(struct session *session, node_id abandoned)
+{
+    struct fleet *fleet = &session->fleet;
+    struct survivors survivors = {0};
+    fleet_trace(fleet, "operator: recover, without machine %u", abandoned);
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        if (fleet_is_member(fleet, place)) {
+            fleet_stop(fleet, place);
+            session->mend_at_ms[place] = fleet->ward.now_ms + 1;
+            if (place != abandoned) {
+                survey(fleet, place, &survivors);
+            }
+        }
+    }
+    char error[512] = "";
+    struct rescue_plan plan;
+    if (survivors.count > 0 &&
+        rescue_plan_make(survivors.surveys, survivors.count, &plan, error, sizeof error) == Q_OK) {
+        apply(session, &survivors, &plan);
+        rescue_plan_deinit(&plan);
+    } else {
+        fleet_trace(fleet, "  refused: %s", error);
+    }
+    for (size_t i = 0; i < survivors.count; i++) {
+        char text[80];
+        (void)snprintf(text, sizeof text, "node %u is that of a node that has left",
+                       fleet->machines[survivors.places[i]].number);
+        if (strstr(error, text) != NULL) {
+            (void)failures_lose_disk(session, survivors.places[i]); /* Left out next time. */
+        }
+        rescue_survey_deinit(&survivors.surveys[i]);
+    }
+}

@@ -1,0 +1,339 @@
+#include "sim/operator/fleet.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "db/map_buf.h"
+#include "sim/operator/profiles.h"
+#include "sim/world/clock.h"
+#include "sim/world/engine.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define FOUNDERS_MAX 5
+/* Between two looks at who answers and who leads the cluster map. */
+#define SAMPLE_MS 10
+
+/* ---- words ---- */
+
+void fleet_trace(const struct fleet *fleet, const char *format, ...)
+{
+    if (!fleet->is_verbose) {
+        return;
+    }
+    (void)printf("%9llu ms ", (unsigned long long)fleet->ward.now_ms);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vprintf(format, arguments);
+    va_end(arguments);
+    (void)printf("\n");
+}
+
+static void describe_members(const char *before, const struct cluster_members *set, struct buf *out)
+{
+    for (size_t i = 0; i < set->count; i++) {
+        buf_append_format(out, "%s%u", i == 0 ? before : ",", set->nodes[i]);
+    }
+}
+
+static void describe_shard(const struct cluster_shard *shard, struct buf *out)
+{
+    buf_append_format(out, " %u:", shard->group);
+    describe_members("", &shard->replicas, out);
+    if (!cluster_members_same(&shard->replicas, &shard->target)) {
+        describe_members(">", &shard->target, out);
+    }
+    describe_members("/abandoned ", &shard->abandoned, out);
+}
+
+void fleet_describe(const struct fleet *fleet, struct buf *out)
+{
+    const struct cluster_map *map = fleet->map;
+    buf_append_text(out, "nodes");
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *node = &map->nodes[i];
+        buf_append_format(out, " %u@%u", node->id, fleet_address_of(fleet, node));
+        if (node->state != CLUSTER_NODE_NORMAL) {
+            buf_append_format(out, "/%s", cluster_node_state_text(node->state));
+        }
+        if (node->replaces != NODE_NONE) {
+            buf_append_format(out, "/replaces %u", node->replaces);
+        }
+        if (!fleet_is_reachable(fleet, node->id)) {
+            buf_append_text(out, fleet_place_of(fleet, node->id) == NODE_NONE ? "/lost" : "/down");
+        }
+    }
+    buf_append_text(out, "; map");
+    describe_shard(&map->root, out);
+    for (size_t k = 0; k < map->keyspace_count; k++) {
+        const struct cluster_keyspace *keyspace = &map->keyspaces[k];
+        buf_append_format(out, "; %s %s rf %u%s", cluster_engine_text(keyspace->engine),
+                          keyspace->name.text, keyspace->replication,
+                          keyspace->next_count > 0 ? " resharding" : "");
+        for (size_t i = 0; i < map->shard_count; i++) {
+            if (map->shards[i].keyspace == keyspace->id) {
+                describe_shard(&map->shards[i], out);
+            }
+        }
+    }
+}
+
+static void trace_map(const struct fleet *fleet)
+{
+    if (fleet->is_verbose) {
+        struct buf text = {0};
+        fleet_describe(fleet, &text);
+        fleet_trace(fleet, "  version %llu: %.*s", (unsigned long long)fleet->map->version,
+                    (int)buf_size(&text), (const char *)buf_bytes(&text).data);
+        buf_deinit(&text);
+    }
+}
+
+/* ---- members and places ---- */
+
+bool fleet_is_member(const struct fleet *fleet, node_id place)
+{
+    const struct fleet_machine *machine = &fleet->machines[place];
+    const struct cluster_node *member = cluster_map_node(fleet->map, machine->number);
+    return member != NULL && machine->cluster_id == fleet->map->cluster_id &&
+           !cluster_node_is_lost(member) && fleet_address_of(fleet, member) == place;
+}
+
+node_id fleet_place_of(const struct fleet *fleet, node_id number)
+{
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        if (fleet->machines[place].number == number && fleet_is_member(fleet, place)) {
+            return place;
+        }
+    }
+    return NODE_NONE;
+}
+
+node_id fleet_address_of(const struct fleet *fleet, const struct cluster_node *member)
+{
+    node_id place = 1;
+    while (strcmp(fleet->ward.places[place].address, member->peer.text) != 0) {
+        place++;
+        Q_CHECK(place <= SIM_NODES_MAX);
+    }
+    return place;
+}
+
+bool fleet_is_reachable(const struct fleet *fleet, node_id number)
+{
+    const struct ward_place *place = &fleet->ward.places[fleet_place_of(fleet, number)];
+    return place->node != NULL && !place->is_isolated;
+}
+
+node_id fleet_draw_reachable(struct fleet *fleet)
+{
+    const size_t count = fleet->map->node_count;
+    const size_t first = prng_below(&fleet->prng, count);
+    for (size_t i = 0; i < count; i++) {
+        const node_id number = fleet->map->nodes[(first + i) % count].id;
+        const node_id place = fleet_place_of(fleet, number);
+        if (fleet_is_reachable(fleet, number) && node_map(ward_node(&fleet->ward, place)) != NULL) {
+            return place;
+        }
+    }
+    return NODE_NONE;
+}
+
+node_id fleet_free_place(const struct fleet *fleet)
+{
+    for (node_id place = SIM_NODES_MAX; place > 0; place--) {
+        char address[NODE_ADDRESS_SIZE_MAX];
+        ward_address(&fleet->ward, place, address);
+        if (fleet->machines[place].storage.disk == NULL &&
+            cluster_map_node_by_peer(fleet->map, bytes_of_text(address)) == NULL) {
+            return place;
+        }
+    }
+    return NODE_NONE;
+}
+
+size_t fleet_count_lost(const struct fleet *fleet, const struct cluster_members *members)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        count += fleet_place_of(fleet, members->nodes[i]) == NODE_NONE;
+    }
+    return count;
+}
+
+/* ---- machines ---- */
+
+static void set_command_line(struct fleet *fleet, const struct fleet_machine *machine)
+{
+    struct node_options *options = &fleet->ward.options;
+    *options = fleet->options;
+    options->seed = prng_next(&fleet->prng);
+    options->await_invite = machine->command == MACHINE_AWAITS;
+    if (machine->command == MACHINE_JOINS) {
+        ward_address(&fleet->ward, machine->contact, options->contacts[options->contact_count++]);
+    }
+    for (node_id id = 1; machine->command == MACHINE_LISTED && id <= fleet->founder_count; id++) {
+        ward_address(&fleet->ward, id, options->addresses[options->address_count++]);
+    }
+}
+
+/* A node that has left the cluster or was abandoned exits. Nothing else may stop one. */
+static void handle_exit(struct fleet *fleet, node_id place, int result, const char *error)
+{
+    fleet_trace(fleet, "machine %u exits: %s", place, error);
+    if (result != Q_EGONE || fleet_is_member(fleet, place)) {
+        violation_report(fleet->violation, FLEET_CHECKER, "node %u on machine %u stops: %s",
+                         fleet->machines[place].number, place, error);
+    }
+    fleet_stop(fleet, place);
+}
+
+void fleet_start(struct fleet *fleet, node_id place)
+{
+    struct fleet_machine *machine = &fleet->machines[place];
+    if (ward_node(&fleet->ward, place) != NULL) {
+        return;
+    }
+    Q_CHECK(machine->command != MACHINE_UNUSED);
+    if (machine->storage.disk == NULL) {
+        ward_storage_init(&machine->storage, &fleet->prng);
+    }
+    disk_boot(machine->storage.disk);
+    sim_engine_power_on(machine->storage.engine);
+    set_command_line(fleet, machine);
+    machine->started_at_ms = fleet->ward.now_ms;
+    char error[512] = "";
+    const int err = ward_start(&fleet->ward, place, disk_files(machine->storage.disk),
+                               machine->storage.engine, error, sizeof error);
+    if (err != Q_OK) {
+        disk_power_loss(machine->storage.disk);
+        sim_engine_power_off(machine->storage.engine);
+        handle_exit(fleet, place, err, error);
+    }
+}
+
+void fleet_stop(struct fleet *fleet, node_id place)
+{
+    ward_power_off(&fleet->ward, place, &fleet->machines[place].storage);
+    fleet->ward.places[place].is_isolated = false;
+}
+
+void fleet_wipe(struct fleet *fleet, node_id place)
+{
+    struct fleet_machine *machine = &fleet->machines[place];
+    fleet_stop(fleet, place);
+    ward_storage_deinit(&machine->storage);
+    machine->cluster_id = 0;
+    machine->number = NODE_NONE;
+}
+
+void fleet_adopt(struct fleet *fleet, const struct cluster_map *map)
+{
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        struct fleet_machine *machine = &fleet->machines[place];
+        if (fleet_is_member(fleet, place) && cluster_map_node(map, machine->number) != NULL) {
+            machine->cluster_id = map->cluster_id;
+        }
+    }
+    cluster_map_copy(fleet->map, map);
+    fleet->map_changes++;
+    trace_map(fleet);
+}
+
+/* ---- steps ---- */
+
+/* Tells the checker who answers, and in which term the cluster map commits without delay. */
+static void sample(struct fleet *fleet)
+{
+    const struct cluster_map *map = fleet->map;
+    raft_term term = 0;
+    size_t voters = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id number = map->nodes[i].id;
+        const struct ward_place *place = &fleet->ward.places[fleet_place_of(fleet, number)];
+        const bool is_reachable = place->node != NULL && !place->is_isolated;
+        const bool takes_part = is_reachable && node_takes_part(place->node);
+        /* A newcomer has its number before its disk has. */
+        const bool may_answer = is_reachable || map->nodes[i].state == CLUSTER_NODE_JOINING;
+        tolerance_note_node(&fleet->tolerance, number, may_answer, takes_part, fleet->ward.now_ms);
+        if (takes_part) {
+            const struct raft *raft = node_raft(place->node, CLUSTER_GROUP_ROOT);
+            term = raft->role == RAFT_LEADER && raft->hard.term > term ? raft->hard.term : term;
+            voters += cluster_members_have(&map->root.replicas, number);
+        }
+    }
+    const bool has_majority = 2 * voters > map->root.replicas.count;
+    tolerance_note_leader(&fleet->tolerance, has_majority ? term : 0, fleet->ward.now_ms);
+}
+
+static void follow_map(struct fleet *fleet, const struct cluster_map *map)
+{
+    if (fleet->map->version > 0) {
+        if (map->cluster_id != fleet->map->cluster_id || map->version <= fleet->map->version) {
+            return;
+        }
+        sample(fleet);
+        tolerance_check(&fleet->tolerance, fleet->map, map, fleet->ward.now_ms);
+    }
+    cluster_map_copy(fleet->map, map);
+    fleet->map_changes++;
+    trace_map(fleet);
+}
+
+static void look_at(struct fleet *fleet, node_id place)
+{
+    const struct node *node = ward_node(&fleet->ward, place);
+    const struct cluster_map *map = node_map(node);
+    if (map != NULL) {
+        fleet->machines[place].cluster_id = map->cluster_id;
+        fleet->machines[place].number = node_self(node);
+        follow_map(fleet, map);
+    }
+    const char *error = "";
+    const int health = node_health(node, &error);
+    if (health != Q_OK) {
+        handle_exit(fleet, place, health, error);
+    }
+}
+
+void fleet_step(struct fleet *fleet)
+{
+    ward_step(&fleet->ward);
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        if (ward_node(&fleet->ward, place) != NULL) {
+            look_at(fleet, place);
+        }
+    }
+    if (fleet->ward.now_ms % SAMPLE_MS == 0) {
+        sample(fleet);
+    }
+}
+
+void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation)
+{
+    *fleet = (struct fleet){.violation = violation, .is_verbose = is_verbose, .map = map_new()};
+    prng_init(&fleet->prng, seed);
+    tolerance_init(&fleet->tolerance, violation);
+    fleet->founder_count = prng_between(&fleet->prng, 1, FOUNDERS_MAX);
+    const char *profile = profiles_draw(&fleet->prng, fleet->founder_count, &fleet->options);
+    ward_init(&fleet->ward, &fleet->options, SIM_WALL_BASE_MS);
+    fleet->ward.is_event_driven = true;
+    fleet_trace(fleet, "%zu founders, profile %s, dead after %u ms, replaced after %u ms",
+                fleet->founder_count, profile, fleet->options.dead_after_ms,
+                fleet->options.replace_after_ms);
+    for (node_id place = 1; place <= fleet->founder_count; place++) {
+        fleet->machines[place].command = MACHINE_LISTED;
+        fleet_start(fleet, place);
+    }
+}
+
+void fleet_deinit(struct fleet *fleet)
+{
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        fleet_wipe(fleet, place);
+    }
+    ward_deinit(&fleet->ward);
+    heap_free(fleet->map);
+}

@@ -1,0 +1,84 @@
+/* The machines that the simulated operator runs, and the cluster as seen from outside.
+ *
+ * A machine is a place of a ward with a disk and the command line that it was first started with.
+ * Node numbers are not places: a machine gets a new number with each empty disk. Every step checks
+ * invariant 2 (sim/check/tolerance.h), and that no node stops without a reason.
+ */
+#ifndef Q_SIM_OPERATOR_FLEET_H
+#define Q_SIM_OPERATOR_FLEET_H
+
+#include "core/cluster/epoch.h"
+#include "sim/check/tolerance.h"
+#include "sim/world/ward_storage.h"
+
+#define FLEET_CHECKER "operator"
+
+enum machine_command {
+    MACHINE_UNUSED,
+    MACHINE_LISTED, /* --cluster with the founders. */
+    MACHINE_JOINS,  /* --join with `contact`. */
+    MACHINE_AWAITS  /* --await-invite. */
+};
+
+struct fleet_machine {
+    enum machine_command command;
+    node_id contact; /* A place. */
+    struct ward_storage storage;
+    /* What its disk says; 0 and NODE_NONE until it belongs to a cluster. */
+    uint64_t cluster_id;
+    node_id number;
+    uint64_t started_at_ms;
+};
+
+struct fleet {
+    struct violation *violation; /* Borrowed. */
+    struct prng prng;
+    bool is_verbose;
+    size_t founder_count;
+    struct node_options options; /* Of all machines, without addresses. */
+    /* Owned. The newest that any node has had of the cluster that is meant: the first one, or the
+     * one that `recover` made. Version 0 before the founding. */
+    struct cluster_map *map;
+    uint64_t map_changes; /* How often it has changed. */
+    struct tolerance tolerance;
+    struct fleet_machine machines[SIM_NODES_MAX + 1]; /* By place, from 1. */
+    struct ward ward;
+};
+
+/* Draws the founders and their profile, and starts them. */
+void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation);
+void fleet_deinit(struct fleet *fleet);
+/* One millisecond. */
+void fleet_step(struct fleet *fleet);
+/* Prints a line with the simulated time, if the run is verbose. */
+void fleet_trace(const struct fleet *fleet, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Appends the map's nodes and groups in words. */
+void fleet_describe(const struct fleet *fleet, struct buf *out);
+
+/* Starts the machine with its original command, on an empty disk if it has none. Nothing happens
+ * when it runs. */
+void fleet_start(struct fleet *fleet, node_id place);
+/* The machine loses power. */
+void fleet_stop(struct fleet *fleet, node_id place);
+/* It also loses its disk. */
+void fleet_wipe(struct fleet *fleet, node_id place);
+/* The cluster that `recover` has made is the one that is meant from now on. */
+void fleet_adopt(struct fleet *fleet, const struct cluster_map *map);
+
+/* The machine's disk is that of a member. */
+bool fleet_is_member(const struct fleet *fleet, node_id place);
+/* The place whose disk is that member's; NODE_NONE when the disk is lost. */
+node_id fleet_place_of(const struct fleet *fleet, node_id number);
+/* The place at the member's address, whatever is there now. */
+node_id fleet_address_of(const struct fleet *fleet, const struct cluster_node *member);
+/* The member runs and is not isolated. */
+bool fleet_is_reachable(const struct fleet *fleet, node_id number);
+/* A random place with a reachable member; NODE_NONE when there is none. */
+node_id fleet_draw_reachable(struct fleet *fleet);
+/* A place without a disk, whose address no member has; NODE_NONE when there is none. */
+node_id fleet_free_place(const struct fleet *fleet);
+/* How many of these members have lost their disks. */
+size_t fleet_count_lost(const struct fleet *fleet, const struct cluster_members *members);
+
+#endif

@@ -1,0 +1,246 @@
+#include "sim/operator/operator.h"
+
+#include "base/os/heap.h"
+#include "sim/operator/keyspace_commands.h"
+#include "sim/operator/session.h"
+
+#define ONE_SEED_IN   8
+#define ROUNDS        2
+#define COMMANDS_MAX  4 /* In a round. */
+#define MEMBERS_MAX   7
+#define KEYSPACES_MAX 4
+#define SHARDS_MOST   4
+#define SETTLE_MS     6000
+
+void session_wait(struct session *session, uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms && !session_is_over(session); i++) {
+        fleet_step(&session->fleet);
+        failures_step(session);
+        if (session->keys_judged_at != session->fleet.map_changes) {
+            probe_keys_excuse(session);
+        }
+    }
+}
+
+/* As a command without --no-wait, which the operator interrupts at last. */
+static void wait_until_whole(struct session *session, uint64_t most_ms)
+{
+    const uint64_t until_ms = session->fleet.ward.now_ms + most_ms;
+    do {
+        session_wait(session, 100);
+    } while (!runbook_is_whole(session) && session->fleet.ward.now_ms < until_ms &&
+             !session_is_over(session));
+}
+
+/* ---- commands about members ---- */
+
+/* Often the newest member or one that is down, which an operator has most reason to look at. */
+static const struct cluster_node *draw_member(struct fleet *fleet)
+{
+    const struct cluster_map *map = fleet->map;
+    const uint64_t kind = prng_below(&fleet->prng, 4);
+    for (size_t i = map->node_count; i > 0 && kind < 2; i--) {
+        if (kind == 0 || !fleet_is_reachable(fleet, map->nodes[i - 1].id)) {
+            return &map->nodes[i - 1];
+        }
+    }
+    return &map->nodes[prng_below(&fleet->prng, map->node_count)];
+}
+
+static void add(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    if (fleet->map->node_count >= MEMBERS_MAX - 1) {
+        return;
+    }
+    if (!fleet->options.invited_only && prng_chance(&fleet->prng, 1, 2)) {
+        command_join(session, fleet_free_place(fleet));
+    } else {
+        (void)command_invite(session, fleet_free_place(fleet), NODE_NONE);
+    }
+}
+
+static void replace(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    if (fleet->map->node_count < MEMBERS_MAX) {
+        (void)command_invite(session, fleet_free_place(fleet), draw_member(fleet)->id);
+    }
+}
+
+/* Takes back a drain, a removal or a replacement. */
+static void undo(struct session *session)
+{
+    const struct cluster_map *map = session->fleet.map;
+    const size_t first = prng_below(&session->fleet.prng, map->node_count);
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *node = &map->nodes[(first + i) % map->node_count];
+        if (node->state != CLUSTER_NODE_NORMAL) {
+            (void)command_set_state(session, node->id, CLUSTER_NODE_NORMAL);
+            return;
+        }
+    }
+}
+
+static void restart_empty(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    const node_id place = fleet_address_of(fleet, draw_member(fleet));
+    if (failures_lose_disk(session, place)) {
+        fleet_trace(fleet, "operator: machine %u restarts with its original command", place);
+        session->newest_place = place;
+        fleet_start(fleet, place);
+    }
+}
+
+/* ---- commands about keyspaces ---- */
+
+static void create(struct session *session, node_id via, enum cluster_engine engine)
+{
+    struct fleet *fleet = &session->fleet;
+    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via));
+    struct cluster_command command;
+    keyspace_draw_create(&fleet->prng, map, engine, (uint16_t)prng_between(&fleet->prng, 1, 3),
+                         &command);
+    if (map->node_count >= 3 && prng_chance(&fleet->prng, 2, 3)) {
+        command.keyspace.replication = 3;
+    }
+    if (map->keyspace_count < KEYSPACES_MAX) {
+        fleet_trace(fleet, "operator: create %s", command.keyspace.name.text);
+        (void)command_send(session, via, &command);
+    }
+}
+
+static void change_keyspace(struct session *session, node_id via)
+{
+    struct fleet *fleet = &session->fleet;
+    struct prng *prng = &fleet->prng;
+    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via));
+    struct cluster_command command;
+    const uint64_t kind = prng_below(prng, 10);
+    if (kind == 0) {
+        create(session, via,
+               prng_chance(prng, 1, 2) ? CLUSTER_ENGINE_RAFT : CLUSTER_ENGINE_LEADERLESS);
+        return;
+    }
+    if (kind == 1 && keyspace_draw_drop(prng, map, &command)) {
+        fleet_trace(fleet, "operator: drop %s", command.keyspace.name.text);
+    } else if (kind < 6) {
+        keyspace_draw_alter(prng, map, &command);
+        if (prng_chance(prng, 1, 5)) {
+            command.keyspace.replication = CLUSTER_RF_ALL;
+        }
+        fleet_trace(fleet, "operator: alter %s --rf %u", command.keyspace.name.text,
+                    command.keyspace.replication);
+    } else {
+        keyspace_draw_reshard(prng, &map->keyspaces[prng_below(prng, map->keyspace_count)],
+                              SHARDS_MOST, &command);
+        fleet_trace(fleet, "operator: reshard %s --shards %u", command.keyspace.name.text,
+                    command.keyspace.shard_count);
+    }
+    (void)command_send(session, via, &command);
+}
+
+/* ---- a run ---- */
+
+static void issue_command(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    const node_id via = fleet_draw_reachable(fleet);
+    const uint64_t kind = prng_below(&fleet->prng, 32);
+    if (kind < 9) {
+        replace(session);
+    } else if (kind < 12) {
+        add(session);
+    } else if (kind < 15) {
+        (void)command_set_state(session, draw_member(fleet)->id, CLUSTER_NODE_DRAINING);
+    } else if (kind < 18) {
+        (void)command_set_state(session, draw_member(fleet)->id, CLUSTER_NODE_REMOVING);
+    } else if (kind < 21) {
+        undo(session);
+    } else if (kind < 24) {
+        restart_empty(session);
+    } else if (kind == 24) {
+        command_recover(session, fleet_address_of(fleet, draw_member(fleet)));
+    } else if (via != NODE_NONE) {
+        change_keyspace(session, via);
+    }
+}
+
+static void play_command(struct session *session)
+{
+    struct prng *prng = &session->fleet.prng;
+    if (prng_chance(prng, 1, 4)) {
+        failures_strike(session);
+        session_wait(session, prng_below(prng, 2500));
+    }
+    probe_keys_write(session);
+    failures_plan(session);
+    issue_command(session);
+    probe_keys_write(session);
+    if (prng_chance(prng, 1, 3)) {
+        wait_until_whole(session, SETTLE_MS);
+    } else {
+        session_wait(session, prng_below(prng, prng_chance(prng, 1, 2) ? 200 : 2000));
+    }
+}
+
+/* Without failures: more nodes, a leaderless keyspace, and mostly three replicas in `default`. */
+static bool grow(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    wait_until_whole(session, 5 * SETTLE_MS);
+    if (fleet->map->version == 0) {
+        violation_report(fleet->violation, FLEET_CHECKER, "the founders form no cluster");
+        return false;
+    }
+    const uint64_t size = prng_between(&fleet->prng, 3, 5);
+    for (size_t i = fleet->founder_count; i < size && !session_is_over(session); i++) {
+        add(session);
+        wait_until_whole(session, SETTLE_MS);
+    }
+    create(session, fleet_draw_reachable(fleet), CLUSTER_ENGINE_LEADERLESS);
+    const struct cluster_keyspace *first = &fleet->map->keyspaces[0];
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = first->changed, .keyspace = *first};
+    command.keyspace.replication = 3;
+    if (first->replication < 3 && prng_chance(&fleet->prng, 4, 5)) {
+        (void)command_send(session, fleet_draw_reachable(fleet), &command);
+    }
+    return runbook_repair(session);
+}
+
+struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation)
+{
+    struct session *session = heap_alloc(sizeof *session);
+    struct fleet *fleet = &session->fleet;
+    struct operator_result result = {0};
+    fleet_init(fleet, seed ^ UINT64_C(0x4F50455241544F52), is_verbose, violation);
+    bool is_whole = grow(session);
+    for (size_t round = 0; round < ROUNDS && is_whole; round++) {
+        const uint64_t count = prng_between(&fleet->prng, 1, COMMANDS_MAX);
+        for (uint64_t i = 0; i < count && !session_is_over(session); i++) {
+            play_command(session);
+            result.commands++;
+        }
+        is_whole = runbook_repair(session);
+    }
+    if (is_whole) {
+        probe_keys_verify(session);
+    }
+    result.simulated_ms = fleet->ward.now_ms;
+    result.map_changes = fleet->map_changes;
+    fleet_deinit(fleet);
+    heap_free(session);
+    return result;
+}
+
+void operator_judge(uint64_t seed, bool is_verbose, struct violation *violation)
+{
+    struct prng prng;
+    prng_init(&prng, seed ^ UINT64_C(0x4F50455241544F53));
+    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
+        (void)operator_run(seed, is_verbose, violation);
+    }
+}

@@ -1,0 +1,26 @@
+/* The simulated operator: runs a cluster by random documented commands while machines fail.
+ *
+ * A cluster of one to five founders, with the options of a drawn profile, grows and gets keyspaces
+ * of both engines. Then come rounds of commands: add, replace, drain, undo, remove, create, alter,
+ * drop, reshard, recover, and restarts on an empty disk. Most do not wait for the one before, some
+ * follow a failure at once, and up to two more failures hit each. After each round the failures end
+ * and the operator repairs the cluster.
+ *
+ * It runs in a ward, because a whole run (sim/world/world.h) ties node numbers to machines.
+ */
+#ifndef Q_SIM_OPERATOR_OPERATOR_H
+#define Q_SIM_OPERATOR_OPERATOR_H
+
+#include "sim/check/violation.h"
+
+struct operator_result {
+    uint64_t simulated_ms;
+    uint64_t commands;
+    uint64_t map_changes;
+};
+
+struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation);
+/* Runs it for a share of the seeds. */
+void operator_judge(uint64_t seed, bool is_verbose, struct violation *violation);
+
+#endif

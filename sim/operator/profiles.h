@@ -1,0 +1,15 @@
+/* The node options of a plain `quorate serve` and of each profile, as far as they bear on members.
+ *
+ * The simulator may not include the server, so these repeat the settings of src/compat/NAME/server.
+ */
+#ifndef Q_SIM_OPERATOR_PROFILES_H
+#define Q_SIM_OPERATOR_PROFILES_H
+
+#include "base/prng.h"
+#include "node/node.h"
+
+/* Draws a profile and fills in the options of a cluster of that many founders, but for their
+ * addresses. Returns the profile's name, which is static. */
+const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options);
+
+#endif
