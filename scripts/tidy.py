@@ -24,7 +24,7 @@ ROOMS = {
     "core": ["base/", "core/"],
     "wire": ["base/", "wire/"],
     "store": ["base/", "store/"],
-    "db": ["base/", "core/", "db/", "store/engine.h"],
+    "db": ["base/", "core/", "db/", "store/engine.h", "wire/rdb/"],
     "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal.h"],
     "front": ["base/", "db/", "front/", "node/", "wire/"],
     "tls": ["base/", "tls/"],

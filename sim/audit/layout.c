@@ -1,10 +1,12 @@
 /* The end of a run: once its background work is done, a shard stores no row that nothing refers to,
- * lacks no page, has no key in the old layout, and has counted its keys. */
+ * lacks no page, has no key in the old layout, has counted its keys, and has a row in its expiry
+ * index for each time of a key. */
 #include "sim/audit/layout.h"
 
 #include "base/check.h"
 #include "base/err.h"
 #include "db/collection/rows.h"
+#include "db/types/field_expiry.h"
 #include "sim/world/world.h"
 
 #define ENTRIES_MAX 100000
@@ -13,6 +15,9 @@ struct census {
     uint64_t rows[SPACE_END];
     uint64_t pages; /* That keys refer to. */
     uint64_t old_keys;
+    uint64_t expiring_keys;
+    uint64_t expiring_hashes; /* Whose fields expire. */
+    bool has_untimed_fields;  /* The trees of a hash and its header disagree on that. */
     bool is_broken;
 };
 
@@ -47,11 +52,16 @@ static void count_key(struct machine *machine, struct bytes value, struct census
     struct value_header header;
     value_header_read(&r, &header);
     census->old_keys += value_has_elements(header.type);
+    census->expiring_keys += header.expires_ms != 0;
+    census->expiring_hashes += header.field_times.due_ms != 0;
     if (!value_is_tree(header.type)) {
         return;
     }
     struct collection collection;
     collection_open_contents(&collection, machine, read_bytes(&r, reader_left(&r)));
+    census->has_untimed_fields |=
+        header.type == VALUE_HASH_TREE &&
+        (field_expiry_count(&collection) > 0) != (header.field_times.due_ms != 0);
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         struct tree *tree = &collection.trees[i];
         for (uint64_t rank = 0; rank < tree_count(tree);) {
@@ -99,6 +109,10 @@ void layout_judge(struct host *host, struct machine *machine)
         fault = "a key is left in the old layout";
     } else if (census.rows[SPACE_KEY] != machine->meta.layout.key_count) {
         fault = "the key count is wrong";
+    } else if (census.has_untimed_fields ||
+               census.rows[SPACE_EXPIRY] != census.expiring_keys + census.expiring_hashes ||
+               census.expiring_keys != machine_expiring_keys(machine)) {
+        fault = "the expiry index does not match the keys";
     }
     if (fault != NULL) {
         oracle_report(&host->world->oracles[machine->group], "layout", "node %u: %s", host->id,

@@ -18,7 +18,7 @@
 #define PIPELINERS_MAX      4
 #define PIPELINER_DEPTH_MAX 32
 #define CONSUMERS_MAX       8
-#define MODEL_CLIENTS_MAX   3
+#define MODEL_CLIENTS_MAX   4
 #define PUBLISHERS_MAX      2
 #define IDLE_MAX            20
 #define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */

@@ -106,12 +106,17 @@ static bool add_tree(struct copier *copier,
 {
     struct collection collection;
     collection_open_stored(&collection, engine, NULL, copier->opening.cut.group, contents);
-    record->kind = type->record;
-    record->count = dump_value_count(&collection, type);
+    struct dump dump = dump_begin(&collection, type, copier->opening.cut.time_ms);
+    record->kind = dump.kind;
+    record->count = dump.count;
     uint64_t digest = digest_of_head(record);
     struct buf scratch = {0};
-    for (uint64_t i = 0; i < record->count; i++) {
-        digest = record_digest_value(digest, dump_value(&collection, type, i, &scratch));
+    for (uint64_t left = record->count; left > 0;) {
+        struct bytes value;
+        if (dump_next(&dump, &scratch, &value)) {
+            digest = record_digest_value(digest, value);
+            left--;
+        }
     }
     if (type == &type_string) {
         collection.err =
@@ -181,7 +186,8 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
     if (value_is_merged(header.type)) {
         return add_merged(copier, &record, contents);
     }
-    record.expires_ms = copy_time_to_real(header.expires_ms, cut->lead_ms);
+    record.expires_ms =
+        copy_time_to_real(key_own_expiry(header.expires_ms, &header.field_times), cut->lead_ms);
     if (value_is_tree(header.type)) {
         return add_tree(copier, engine, type_of(header.type), &record,
                         read_bytes(&contents, reader_left(&contents)));

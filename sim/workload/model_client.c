@@ -112,6 +112,14 @@ static void report(const struct actor *actor, struct bytes reply)
                      shown_size(expected, from), (const char *)expected.data + from);
 }
 
+/* A node refuses newer commands until it knows that the upgrade is finalized. */
+static bool is_gated(const struct world *world, const struct resp_reply *reply)
+{
+    static const char TEXT[] = "needs cluster version 3";
+    return world->options.upgrades && reply->kind == RESP_ERROR &&
+           memmem(reply->text.data, reply->text.size, TEXT, sizeof TEXT - 1) != NULL;
+}
+
 static void hear_step(struct actor *actor, const struct resp_reply *reply)
 {
     struct model_client *client = client_of(actor);
@@ -122,7 +130,10 @@ static void hear_step(struct actor *actor, const struct resp_reply *reply)
     /* A read does not claim a provisional keyspace, which may be replaced while it is under way. */
     const bool was_replaced = actor->world->options.database != 0 && !client->step.writes &&
                               resp_is_error(reply, "ERR the keyspace was dropped");
-    if (resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") || was_replaced) {
+    const bool was_gated = is_gated(actor->world, reply);
+    client->is_closed = was_gated && actor->world->phase == PHASE_CLOSING && !client->model.exists;
+    if (resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") || was_replaced ||
+        was_gated) {
         if (client->attempts > 0) {
             doubt(actor);
         }
@@ -153,9 +164,12 @@ void model_clients_init(struct world *world)
 {
     static const struct actor_role ROLE = {
         .name = "model client", .has_work = has_work, .act = act, .hear = hear, .lose = lose};
-    /* Any three in a row include a sorted set and a stream. */
-    static const enum model_type TYPES[] = {MODEL_SORTED_SET, MODEL_STREAM, MODEL_BITMAP,
-                                            MODEL_SORTED_SET, MODEL_STREAM, MODEL_HYPERLOGLOG};
+    /* Any four in a row include a sorted set, a stream and a hash. */
+    static const enum model_type TYPES[] = {
+        MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_BITMAP,
+        MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_HYPERLOGLOG,
+        MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_BITMAP,
+        MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_GEO};
     const struct sim_options *options = &world->options;
     const uint32_t first = (uint16_t)hash_bytes_seeded(bytes_of_text("types"), options->seed);
     for (uint32_t i = 0; i < options->model_client_count; i++) {

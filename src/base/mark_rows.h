@@ -184,6 +184,7 @@
     X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \
     X(LAYOUT_SWEEPS, "pages are deleted by an entry of their own")                                 \
     X(LAYOUT_CONVERTED, "a collection of the old layout becomes a tree")                           \
+    X(MACHINE_FIELDS_PURGED, "expired fields are removed from a hash")                             \
     X(MACHINE_PURGED, "keys whose time has come are removed by an entry")                          \
     X(MACHINE_PURGE_STOPS, "an entry leaves keys whose time has come to the next")                 \
     X(MACHINE_EXPIRE_REMOVES, "EXPIRE or GETEX names a time that has passed")                      \

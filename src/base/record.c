@@ -19,7 +19,16 @@ static bool has_elements(enum record_kind kind)
 {
     return kind == RECORD_LIST || kind == RECORD_SET || kind == RECORD_SIBLINGS ||
            kind == RECORD_HASH || kind == RECORD_FIELDS || kind == RECORD_COMPOUND ||
-           kind == RECORD_ZSET || kind == RECORD_STREAM;
+           kind == RECORD_ZSET || kind == RECORD_STREAM || kind == RECORD_EXPIRING_HASH;
+}
+
+unsigned record_format_of(enum record_kind kind)
+{
+    if (kind == RECORD_EXPIRING_HASH) {
+        return RECORD_FORMAT_3;
+    }
+    const bool is_of_2 = kind == RECORD_COMPOUND || kind == RECORD_ZSET || kind == RECORD_STREAM;
+    return is_of_2 ? RECORD_FORMAT_2 : RECORD_FORMAT_1;
 }
 
 void record_write_head(struct writer *w, const struct record *record)
@@ -95,7 +104,9 @@ static int read_element(struct record_reader *reader, struct reader *r, struct r
     if (r->failed) {
         return Q_EAGAIN;
     }
-    if (reader->is_compound && !fits_compound(reader, record->value)) {
+    const bool is_time = reader->kind == RECORD_EXPIRING_HASH && reader->elements_left % 3 == 0;
+    if ((reader->kind == RECORD_COMPOUND && !fits_compound(reader, record->value)) ||
+        (is_time && record->value.size != RECORD_TIME_SIZE)) {
         return Q_EPROTO;
     }
     reader->key_digest = record_digest_value(reader->key_digest, record->value);
@@ -126,8 +137,9 @@ static int read_key(struct record_reader *reader, struct reader *r, struct recor
     if (has_elements(record->kind)) {
         reader->elements_left = record->count;
         reader->key_digest = digest;
-        reader->is_compound = record->kind == RECORD_COMPOUND;
-        return record->count > 0 ? Q_OK : Q_EPROTO;
+        reader->kind = record->kind;
+        const bool is_whole = record->kind != RECORD_EXPIRING_HASH || record->count % 3 == 0;
+        return record->count > 0 && is_whole ? Q_OK : Q_EPROTO;
     }
     if (!read_value(r, &record->value)) {
         return Q_EPROTO;

@@ -12,8 +12,10 @@
  *                then its string, its member, or its field and value (base/record_parts)
  *   zset    'Z'  since format 2, as a list: each score as text, and behind it its member
  *   stream  'X'  since format 2, as a list: the name of each element, and behind it its value
- *   slot    'T'  slot u16  keys u64  size u64  digest u64     what a hash slot comes to
- *   end     'E'  keys u64  digest u64                         what everything before it comes to
+ *   expiring hash 'V' since format 3, as a list: for each field its expiry time (u64, 0 = never),
+ * its name and its value slot    'T'  slot u16  keys u64  size u64  digest u64     what a hash slot
+ * comes to end     'E'  keys u64  digest u64                         what everything before it
+ * comes to
  *
  * The digest of a key is XXH3 of its record up to the contents, and then, for each value in it,
  * XXH3 of that with the digest so far as the seed. Digests of keys are added (mod 2^64): so the sum
@@ -32,8 +34,11 @@
 /* Format 2 adds RECORD_COMPOUND, _ZSET and _STREAM. It is produced from cluster version 2 on. */
 #define RECORD_FORMAT_1 1u
 #define RECORD_FORMAT_2 2u
+/* Adds RECORD_EXPIRING_HASH, which only a cluster of version 3 can hold. */
+#define RECORD_FORMAT_3 3u
 
 #define RECORD_DESCRIPTOR_SIZE 9
+#define RECORD_TIME_SIZE       8
 /* A key's record up to its contents. */
 #define RECORD_HEAD_SIZE_MAX (KEY_SIZE_MAX + 19)
 #define RECORD_SLOT_SIZE     27
@@ -51,6 +56,7 @@ enum record_kind {
     RECORD_COMPOUND = 'C',
     RECORD_ZSET = 'Z',
     RECORD_STREAM = 'X',
+    RECORD_EXPIRING_HASH = 'V',
     RECORD_ELEMENT = 1, /* Of the LIST, SET ... before it; has no byte of its own. */
     RECORD_SLOT = 'T',
     RECORD_END = 'E'
@@ -74,9 +80,9 @@ struct record_reader {
     uint64_t keys;   /* Complete ones so far ... */
     uint64_t digest; /* ... and their sum. */
     uint64_t elements_left;
-    uint64_t key_digest; /* Of the key that is being read. */
-    bool is_compound;    /* That key's record. */
-    uint8_t values_due;  /* Of a compound record: elements before the next descriptor. */
+    uint64_t key_digest;   /* Of the key that is being read. */
+    enum record_kind kind; /* Of that key's record. */
+    uint8_t values_due;    /* Of a compound record: elements before the next descriptor. */
 };
 
 /* Takes the next record from the front of `in`; what is in it borrows from there. Q_OK: drop
@@ -86,6 +92,9 @@ int record_read(struct record_reader *reader,
                 struct bytes in,
                 struct record *out_record,
                 size_t *out_size);
+
+/* The first format that has such records. */
+unsigned record_format_of(enum record_kind kind);
 
 /* Writes a key's record up to its contents. */
 void record_write_head(struct writer *w, const struct record *record);

@@ -8,6 +8,7 @@ void record_shape_add(struct record_shape *shape, const struct record_part *part
         shape->newest_expires_ms = part->expires_ms;
     }
     shape->fields += part->kind == RECORD_HASH;
+    shape->expiring_fields += part->kind == RECORD_HASH && part->expires_ms != 0;
     shape->members += part->kind == RECORD_SET;
 }
 
@@ -31,6 +32,9 @@ bool record_shape_describe(const struct record_shape *shape, unsigned format, st
         head->kind = shape->strings > 1 ? RECORD_SIBLINGS : RECORD_STRING;
         head->count = shape->strings;
         head->expires_ms = shape->newest_expires_ms;
+    } else if (shape->expiring_fields > 0) {
+        head->kind = RECORD_EXPIRING_HASH;
+        head->count = 3 * fields;
     } else {
         head->kind = fields > 0 ? RECORD_HASH : RECORD_SET;
         head->count = fields > 0 ? 2 * fields : members;
@@ -50,6 +54,9 @@ size_t record_part_elements(const struct record_shape *shape,
         write_u8(&w, (uint8_t)part->kind);
         write_u64(&w, part->expires_ms);
         out_elements[count++] = bytes_of(descriptor, RECORD_DESCRIPTOR_SIZE);
+    } else if (kind == RECORD_EXPIRING_HASH) {
+        memcpy(descriptor, &part->expires_ms, RECORD_TIME_SIZE);
+        out_elements[count++] = bytes_of(descriptor, RECORD_TIME_SIZE);
     } else if (part->kind != (kind == RECORD_SIBLINGS ? RECORD_STRING : kind)) {
         return 0;
     }

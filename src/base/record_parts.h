@@ -1,4 +1,5 @@
-/* Which record represents a leaderless value (docs/formats/backup.md).
+/* Which record represents a leaderless value, or a hash whose fields expire
+ * (docs/formats/backup.md).
  *
  * Such a value consists of parts: strings (several are siblings, each with its own expiry time),
  * hash fields and set members. Strings hide fields, and fields hide members. A hidden part belongs
@@ -18,7 +19,7 @@
 
 struct record_part {
     enum record_kind kind; /* STRING, or the kind of collection that it is an element of. */
-    uint64_t expires_ms;   /* STRING: since 1970; 0 = never. */
+    uint64_t expires_ms;   /* STRING, HASH: since 1970; 0 = never. */
     struct bytes name;     /* HASH: the field. */
     struct bytes value;
 };
@@ -29,6 +30,7 @@ struct record_shape {
     uint64_t expiring_strings;
     uint64_t newest_expires_ms; /* Of the last string. */
     uint64_t fields;
+    uint64_t expiring_fields; /* Only in a Raft keyspace, where a value has one type. */
     uint64_t members;
 };
 

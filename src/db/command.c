@@ -31,6 +31,8 @@
 
 #define COUNTED_KEYS(at)     (0, 0, 0, KEY_SEARCH_COUNTED, at)
 #define KEY_AND_COUNTED_KEYS (1, 1, 1, KEY_SEARCH_COUNTED, 2)
+#define COUNTED_PAIRS        (0, 0, 0, KEY_SEARCH_PAIRS, 1)
+#define GEO_STORE_KEYS(at)   (1, 1, 1, KEY_SEARCH_GEO_STORE, at)
 #define STREAM_KEYS          (0, 0, 0, KEY_SEARCH_STREAMS)
 #define SORT_KEYS            (1, 1, 1, KEY_SEARCH_STORE)
 

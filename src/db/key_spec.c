@@ -18,14 +18,14 @@ static struct key_range locate_fixed(const struct key_spec *spec, size_t word_co
     return (struct key_range){(size_t)spec->first - 1, (size_t)end, (size_t)spec->step};
 }
 
-static struct key_range locate_counted(const struct key_words *words, size_t from)
+static struct key_range locate_counted(const struct key_words *words, size_t from, size_t step)
 {
     int64_t count = 0;
     if (from > words->count || !bytes_to_int64(words->at(words->list, from - 1), &count) ||
-        count < 0 || (uint64_t)count > words->count - from) {
+        count < 0 || (uint64_t)count > (words->count - from) / step) {
         return no_keys;
     }
-    return (struct key_range){from, from + (size_t)count, 1};
+    return (struct key_range){from, from + (size_t)count * step, step};
 }
 
 /* The values of options are skipped: a group may be called "streams". */
@@ -61,14 +61,28 @@ static struct key_range locate_store(const struct key_words *words)
     return found;
 }
 
+static struct key_range locate_geo_store(const struct key_words *words, size_t position)
+{
+    struct key_range found = no_keys;
+    for (size_t i = position - 1; i + 1 < words->count; i++) {
+        if (word_is(words, i, "STORE") || word_is(words, i, "STOREDIST")) {
+            i++;
+            found = (struct key_range){i, i + 1, 1};
+        }
+    }
+    return found;
+}
+
 struct key_ranges key_spec_locate(const struct key_spec *spec, const struct key_words *words)
 {
     struct key_range searched = no_keys;
     switch (spec->search) {
     case KEY_SEARCH_NONE: break;
-    case KEY_SEARCH_COUNTED: searched = locate_counted(words, (size_t)spec->count_at); break;
+    case KEY_SEARCH_COUNTED: searched = locate_counted(words, (size_t)spec->count_at, 1); break;
+    case KEY_SEARCH_PAIRS: searched = locate_counted(words, (size_t)spec->count_at, 2); break;
     case KEY_SEARCH_STREAMS: searched = locate_streams(words); break;
     case KEY_SEARCH_STORE: searched = locate_store(words); break;
+    case KEY_SEARCH_GEO_STORE: searched = locate_geo_store(words, (size_t)spec->count_at); break;
     }
     return (struct key_ranges){{locate_fixed(spec, words->count), searched}};
 }

@@ -11,9 +11,11 @@
 /* Keys whose positions depend on the arguments. A malformed line has none of them. */
 enum key_search {
     KEY_SEARCH_NONE,
-    KEY_SEARCH_COUNTED, /* A count at `count_at`, and then so many keys. */
-    KEY_SEARCH_STREAMS, /* XREAD: the first half of the words after STREAMS. */
-    KEY_SEARCH_STORE    /* SORT: the word after the last STORE. */
+    KEY_SEARCH_COUNTED,  /* A count at `count_at`, and then so many keys. */
+    KEY_SEARCH_PAIRS,    /* MSETEX: the same, with a value behind each key. */
+    KEY_SEARCH_STREAMS,  /* XREAD: the first half of the words after STREAMS. */
+    KEY_SEARCH_STORE,    /* SORT: the word after the last STORE. */
+    KEY_SEARCH_GEO_STORE /* GEORADIUS: the same or after STOREDIST, from position `count_at` on. */
 };
 
 /* The name of the command is at position 0. All 0 without keys. */

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-static const char *const groups[] = {"string",    "list",       "hash",         "set",
-                                     "sortedset", "stream",     "bitmap",       "hyperloglog",
-                                     "scripting", "generic",    "transactions", "pubsub",
-                                     "server",    "connection", "cluster",      "causality"};
+static const char *const groups[] = {
+    "string", "list",        "hash",       "set",       "sortedset", "stream",
+    "bitmap", "hyperloglog", "geo",        "scripting", "generic",   "transactions",
+    "pubsub", "server",      "connection", "cluster",   "causality"};
 
 static const char *const introduction =
     "# Commands\n\n"

@@ -144,7 +144,7 @@ void node_load(const struct node *node, struct node_load *out_load)
         out_load->payloads += (size_t)(replica->payload_last + 1 - replica->payload_first);
         out_load->id_rows += replica->machine.meta.id_rows;
         out_load->id_bytes += replica->machine.meta.id_bytes;
-        out_load->expiring_keys += replica->machine.meta.expiring_count;
+        out_load->expiring_keys += machine_expiring_keys(&replica->machine);
     }
 }
 

@@ -130,7 +130,7 @@ uint64_t node_next_expiry(struct node *node, group_id group);
 /* The time of a group's log, in ms since 1970: keys are gone by it. 0 when the node has no replica
  * of it. */
 uint64_t node_shard_ms(const struct node *node, group_id group);
-/* A group's keys that expire and are still there; 0 when the node has no replica of it. */
+/* A group's stored keys that expire or have fields that do; 0 without a replica of it. */
 uint64_t node_expiring_keys(const struct node *node, group_id group);
 /* The node's clock for the expiry of a group's keys, in ms since 1970: what its next entry would be
  * stamped, were it leader. 0 when it has no replica of it. */

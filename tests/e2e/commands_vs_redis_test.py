@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The same commands at redis-server 7 and at Quorate: the same replies, byte by byte.
+"""The same commands at redis-server 7 (or Valkey 9) and at Quorate: the same replies, byte by byte.
 
 What differs on purpose is in the table DIFFERENCES, with the reason. The random part draws from
 every command with arguments of every kind; its seed is printed. The commands are in differential/,
@@ -17,8 +17,9 @@ from harness import (IO_LIMIT_S, LONG, STEADY_LEADERS, Dev, Error, Process, Resp
 
 dev = Dev(3, options=["--", *STEADY_LEADERS])
 servers = {}
-FAMILIES = families()
-CHOSEN = [os.environ["FAMILY"]] if "FAMILY" in os.environ else list(FAMILIES)
+FAMILIES = {**families(), **families("valkey-server")}
+CHOSEN, OF_VALKEY = ([name for name in families(peer) if os.environ.get("FAMILY", name) == name]
+                     for peer in ("redis-server", "valkey-server"))
 
 # (words, Quorate's reply or a prefix of its error, reason)
 DIFFERENCES = [
@@ -34,12 +35,12 @@ DIFFERENCES = [
 ]
 
 
-def start_redis():
+def start_redis(program="redis-server"):
     port = next(p for p in random.sample(range(12000, 30000), 100) if is_free(p))
     directory = new_directory()
-    process = Process([need("redis-server"), "--port", port, "--save", "", "--appendonly", "no",
+    process = Process([need(program), "--port", port, "--save", "", "--appendonly", "no",
                        "--bind", "127.0.0.1", "--dir", directory], directory, "redis")
-    wait_until(lambda: Resp(port).ok("PING") == "PONG", IO_LIMIT_S, "redis-server answers")
+    wait_until(lambda: Resp(port).ok("PING") == "PONG", IO_LIMIT_S, f"{program} answers")
     expect(process.is_running(), process.stdout)
     return port
 
@@ -86,18 +87,18 @@ def database_of(name):
             connection.ok("SELECT", "0")
 
 
-def fixed_commands():
-    for name in CHOSEN:
+def fixed_commands(names):
+    for name in names:
         with database_of(name):
             delete_all()
             yield from getattr(FAMILIES[name], "FIXED", [])
 
 
-def fixed_replies():
+def fixed_replies(names=CHOSEN):
     """Of each fixed command: (words, Redis' reply, Quorate's). A TTL may differ by the whole
     seconds, usually none, that have passed since the commands that may have set it."""
     times = []
-    for words in fixed_commands():
+    for words in fixed_commands(names):
         times.append(time.monotonic())
         theirs, ours = (plain(connection.command(*words), words) for connection in servers.values())
         if (words[0] == "TTL" and all(isinstance(ttl, int) and ttl > 0 for ttl in (theirs, ours))
@@ -187,6 +188,23 @@ def random_commands():
     source = random.Random(draw_seed())
     names = [name for name in sorted({*CHOSEN, "keys", "strings"}) if not needs_one_shard(name)]
     compare_random(source, generators_of(source, names), 60, "mixed")
+
+
+@case("commands that Redis 7.0 lacks are answered as by Valkey")
+def beside_valkey():
+    redis, servers["redis"] = servers["redis"], Resp(start_redis("valkey-server"))
+    try:
+        for words, theirs, ours in fixed_replies(OF_VALKEY):
+            equal(ours, theirs, str(words))
+        seed = draw_seed()
+        for name in OF_VALKEY:
+            source = random.Random(f"{seed} {name}")
+            generators = 4 * generators_of(source, [name]) + generators_of(source, ["keys"])
+            compare_random(source, generators, 100 if LONG or not CHOSEN else 10, name)
+    finally:
+        delete_all()
+        servers["redis"] = redis
+        delete_all()
 
 
 @case("keys vanish at both when their time has come, from reads, counts and SCAN")

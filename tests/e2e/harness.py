@@ -241,7 +241,7 @@ def run(command, limit_s=60, stdin=b"", env=None, cwd=None, user=None):
 
 
 def need(program):
-    path = shutil.which(program)
+    path = shutil.which(program) or shutil.which(program, path=ROOT / "build" / "valkey" / "bin")
     if path is None:
         raise Skip(f"{program} is not installed")
     return path

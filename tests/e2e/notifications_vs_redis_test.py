@@ -12,11 +12,11 @@ MARK = b"end of the command"
 WITHOUT_EVENTS = [("SET", "e", "v", "PXAT", "1"), ("LTRIM", "l", "0", "99")]
 
 
-def start_redis():
+def start_redis(program):
     port = free_base_port(1)
-    Process([need("redis-server"), "--port", port, "--bind", "127.0.0.1", "--save", ""],
+    Process([need(program), "--port", port, "--bind", "127.0.0.1", "--save", ""],
             new_directory(), "redis")
-    wait_until(lambda: answers_ping(port), IO_LIMIT_S, "redis-server answers")
+    wait_until(lambda: answers_ping(port), IO_LIMIT_S, f"{program} answers")
     return port
 
 
@@ -32,17 +32,16 @@ def events_of(writer, subscriber, words):
             return events
 
 
-@case("every command family sends Redis's events, in its order")
-def events():
+def compare_events(peer):
     with Dev(1, options=[DEFAULT_SHARDS]) as dev, contextlib.ExitStack() as stack:
         pairs = [(stack.enter_context(Resp(port)), stack.enter_context(Resp(port)))
-                 for port in (start_redis(), dev.resp(1))]
+                 for port in (start_redis(peer), dev.resp(1))]
         for writer, subscriber in pairs:
             # Without `expired`, which depends on the time.
             writer.ok("CONFIG", "SET", "notify-keyspace-events", "Eng$lshzt")
             subscriber.ok("PSUBSCRIBE", "__keyevent@0__:*")
         count = different = 0
-        for family in families().values():
+        for family in families(peer).values():
             for words in [("FLUSHDB",), *getattr(family, "FIXED", [])]:
                 if words[0] in ("MULTI", "SELECT", "HELLO", "RESET", "DISCARD", "WATCH",
                                 "CLIENT"):
@@ -54,6 +53,16 @@ def events():
                     note(f"{str(words)[:100]}: redis {theirs}, quorate {ours}")
         note(f"{count} commands")
         equal(different, 0, "commands with other events")
+
+
+@case("every command family sends Redis's events, in its order")
+def events():
+    compare_events("redis-server")
+
+
+@case("commands that Redis 7.0 lacks send Valkey's events")
+def events_of_valkey():
+    compare_events("valkey-server")
 
 
 if __name__ == "__main__":

@@ -9,13 +9,14 @@ import signal
 
 import released
 import released_0_2
-from harness import case, contains, equal, expect, main
+from harness import case, contains, equal, expect, main, resp, settled
 from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, metric, quorate,
                              replace, start_released_cluster, versions, wait_announced,
                              wait_finalized)
 from upgrade_load import Load
 
 cluster.release = "0.2.0"
+EXPIRE_FIELD = ("HPEXPIRE", "expiring", "100", "FIELDS", "1", "a")
 
 
 @case("under load: upgrading from 0.2.0, a rollback, upgrading again and finalizing lose nothing")
@@ -28,6 +29,8 @@ def rolling_upgrade():
             replace(load, node, cluster.start)
         wait_announced(cluster, 1, [3, 3, 2, 2])
         expect_refusal(1, [3, 4])
+        settled(cluster.resp(1), "HSET", "expiring", "a", "1", "b", "2")
+        contains(str(resp(cluster.resp(1), *EXPIRE_FIELD)), "needs cluster version 3")
         released_0_2.fill(cluster.resp(1), "logged")
         # After a kill, the released program replays the log that the current one wrote.
         replace(load, 1, cluster.start_released, signal.SIGKILL)
@@ -41,6 +44,7 @@ def rolling_upgrade():
         equal(code, 0, errors)
         contains(output, "finalized at version 3")
         wait_finalized(cluster, NODES)
+        equal(settled(cluster.resp(3), *EXPIRE_FIELD), [1])
         load.wait_served()
     for node in NODES:
         load.check(node)

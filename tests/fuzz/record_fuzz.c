@@ -22,6 +22,7 @@ static void check_back(struct bytes in, const struct record *record)
     case RECORD_COMPOUND:
     case RECORD_ZSET:
     case RECORD_STREAM:
+    case RECORD_EXPIRING_HASH:
     case RECORD_SIBLINGS: record_write_head(&w, record); break;
     case RECORD_SLOT: record_write_slot(&w, record); break;
     case RECORD_END: record_write_end(&w, record); break;

@@ -196,7 +196,7 @@ static void write_item(struct trip *trip, enum rdb_type type)
 static void write_node(struct trip *trip, size_t count)
 {
     struct buf fields[ITEMS_MAX] = {0};
-    struct rdb_entry entries[ITEMS_MAX];
+    struct rdb_entry entries[ITEMS_MAX] = {0};
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 2 * prng_between(&trip->prng, 1, 2); k > 0; k--) {
             const bool is_common = k % 2 == 0 && prng_chance(&trip->prng, 3, 4);

@@ -39,7 +39,7 @@ void model_expect(struct model_step *step, const char *format, ...)
     buf_append_text(&step->expected, text);
 }
 
-static void expect_range(struct model_step *step, int64_t min, int64_t max)
+void model_expect_range(struct model_step *step, int64_t min, int64_t max)
 {
     step->expectation = EXPECT_RANGE;
     step->min = min;
@@ -97,7 +97,7 @@ static void count_elements(const struct value_model *model, struct model_step *s
 {
     const int64_t error = model->elements == 0 ? 0 : model->elements / 32 + 1;
     buf_append_format(&step->command, "PFCOUNT %s", model->key);
-    expect_range(step, model->elements - error, model->elements + error);
+    model_expect_range(step, model->elements - error, model->elements + error);
 }
 
 /* Elements that it has already must not change it. */
@@ -112,7 +112,7 @@ static void add_elements(struct value_model *model, struct prng *prng, struct mo
     for (uint32_t i = first; i < end; i++) {
         buf_append_format(&step->command, " %u", i);
     }
-    expect_range(step, 0, are_new);
+    model_expect_range(step, 0, are_new);
     step->writes = true;
     model->elements = are_new ? end : had;
     model->exists = true;
@@ -130,7 +130,7 @@ static void delete_key(struct value_model *model, struct model_step *step)
 {
     struct value_model empty = {.type = model->type};
     buf_append_format(&step->command, "DEL %s", model->key);
-    model_expect(step, "%d", model->exists);
+    model_expect_range(step, model->exists, model->exists || model->hash.brief != 0);
     step->writes = true;
     memcpy(empty.key, model->key, sizeof empty.key);
     *model = empty;
@@ -146,6 +146,29 @@ static void change_key(struct value_model *model, bool copies, struct model_step
     step->writes = true;
 }
 
+/* Through a script, because the client cannot keep a payload. */
+static void dump_and_restore(struct value_model *model, struct model_step *step)
+{
+    char *last = &model->key[strlen(model->key) - 1];
+    buf_append_format(&step->command,
+                      "EVAL return(redis.call('restore',KEYS[2],0,redis.call('dump',KEYS[1]),"
+                      "'replace')) 2 %s",
+                      model->key);
+    *last = *last == 'a' ? 'b' : 'a';
+    buf_append_format(&step->command, " %s", model->key);
+    model_expect(step, "OK");
+    step->writes = true;
+}
+
+/* Two short-lived keys beside the value; with NX nothing is set if the value exists. */
+static void set_neighbors(const struct value_model *model, struct model_step *step)
+{
+    buf_append_format(&step->command, "MSETEX 2 %s-brief 1 %s%s 2 PX 200%s", model->key, model->key,
+                      model->exists ? "" : "-other", model->exists ? " NX" : "");
+    model_expect(step, "%d", !model->exists);
+    step->writes = true;
+}
+
 void value_model_draw(struct value_model *model, struct prng *prng, struct model_step *out_step)
 {
     const uint64_t kind = prng_below(prng, 128);
@@ -154,12 +177,20 @@ void value_model_draw(struct value_model *model, struct prng *prng, struct model
         delete_key(model, out_step);
     } else if (kind <= 6 && model->exists) {
         change_key(model, kind % 2 == 0, out_step);
+    } else if (kind <= 8 && model->exists) {
+        dump_and_restore(model, out_step);
+    } else if (kind == 9) {
+        set_neighbors(model, out_step);
     } else if (kind <= 16) {
         value_model_read_all(model, out_step);
     } else if (model->type == MODEL_SORTED_SET) {
         sorted_set_model_draw(model, prng, out_step);
     } else if (model->type == MODEL_STREAM) {
         stream_model_draw(model, prng, out_step);
+    } else if (model->type == MODEL_HASH) {
+        hash_model_draw(model, prng, out_step);
+    } else if (model->type == MODEL_GEO) {
+        geo_model_draw(model, prng, out_step);
     } else if (model->type == MODEL_BITMAP) {
         draw_bitmap(model, prng, out_step);
     } else if (kind <= 64) {
@@ -175,6 +206,8 @@ void value_model_read_all(const struct value_model *model, struct model_step *ou
     switch (model->type) {
     case MODEL_SORTED_SET: sorted_set_model_read_all(model, out_step); break;
     case MODEL_STREAM: stream_model_read_all(model, out_step); break;
+    case MODEL_HASH: hash_model_read_all(model, out_step); break;
+    case MODEL_GEO: geo_model_read_all(model, out_step); break;
     case MODEL_BITMAP: read_bits(model, out_step); break;
     case MODEL_HYPERLOGLOG: count_elements(model, out_step); break;
     }

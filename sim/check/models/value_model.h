@@ -1,4 +1,5 @@
-/* The checker `values`: an exact model of one sorted set, stream, bitmap or HyperLogLog.
+/* The checker `values`: an exact model of one sorted set, stream, bitmap, HyperLogLog, geo index or
+ * hash with expiring fields.
  *
  * The key has a single client, so the model can draw each command and predict its reply. Values
  * grow beyond one row within a few commands. Replies are in the form of resp_read: the elements of
@@ -12,8 +13,16 @@
 
 #define MODEL_MEMBERS     256
 #define MODEL_ENTRIES_MAX 256
+#define MODEL_FIELDS      64
 
-enum model_type { MODEL_SORTED_SET, MODEL_STREAM, MODEL_BITMAP, MODEL_HYPERLOGLOG };
+enum model_type {
+    MODEL_SORTED_SET,
+    MODEL_STREAM,
+    MODEL_BITMAP,
+    MODEL_HYPERLOGLOG,
+    MODEL_HASH,
+    MODEL_GEO
+};
 
 struct sorted_set_model {
     int32_t scores[MODEL_MEMBERS];
@@ -34,14 +43,21 @@ struct stream_model {
     uint32_t delivered; /* The group reads on from this entry. */
 };
 
+struct hash_model {
+    uint16_t values[MODEL_FIELDS]; /* Of the lasting fields; 0 = it is absent. */
+    uint16_t times[MODEL_FIELDS];  /* 0 = it never expires. */
+    uint64_t brief;                /* The short-lived fields that may exist. */
+};
+
 /* A plain value: a copy keeps the state from before a command. */
 struct value_model {
     enum model_type type;
     char key[32]; /* Its last character alternates, as the value is renamed or copied. */
-    bool exists;
+    bool exists;  /* For certain. */
+    struct hash_model hash;
     struct sorted_set_model sorted_set;
     struct stream_model stream;
-    uint64_t bits;     /* Bitmap: 64 bits that lie far apart. */
+    uint64_t bits;     /* Bitmap: 64 bits that lie far apart. Geo index: its members. */
     uint32_t size;     /* Bitmap: its bytes. */
     uint32_t elements; /* HyperLogLog: it has the numbers below this. */
 };
@@ -76,6 +92,14 @@ bool value_model_accepts(struct value_model *model,
 /* Appends an element to the expected reply. */
 void model_expect(struct model_step *step, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+void model_expect_range(struct model_step *step, int64_t min, int64_t max);
+
+void hash_model_draw(struct value_model *model, struct prng *prng, struct model_step *step);
+void hash_model_read_all(const struct value_model *model, struct model_step *step);
+
+void geo_model_draw(struct value_model *model, struct prng *prng, struct model_step *step);
+void geo_model_read_all(const struct value_model *model, struct model_step *step);
 
 void sorted_set_model_draw(struct value_model *model, struct prng *prng, struct model_step *step);
 void sorted_set_model_read_all(const struct value_model *model, struct model_step *step);

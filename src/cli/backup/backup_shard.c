@@ -173,10 +173,8 @@ static bool link_old(struct backup *backup,
     return true;
 }
 
-/* Q_EAGAIN: the shard has a record that the table's format has not. */
-static int write_file(struct backup *backup,
-                      struct backup_shard *shard,
-                      const struct shard_table *table)
+/* Q_EAGAIN: the shard has a record of a later format, which the table now has. */
+static int write_file(struct backup *backup, struct backup_shard *shard, struct shard_table *table)
 {
     struct shard_writer writer;
     const uint32_t number = backup->next_file++;
@@ -197,25 +195,27 @@ static int write_file(struct backup *backup,
         shard_file_name(number, name);
         (void)unlinkat(backup->directory_fd, name, 0);
         errno = reason;
-        result = writer.scan.needs_format_2 ? Q_EAGAIN : result;
+        if (writer.scan.needed_format > 0) {
+            table->format = writer.scan.needed_format;
+            result = Q_EAGAIN;
+        }
     }
     shard_writer_deinit(&writer);
     return result;
 }
 
-/* A shard is written in format 1, which release 0.1.0 can restore, unless it turns out to hold a
- * sorted set or a stream. */
+/* A shard is written in format 1, which release 0.1.0 can restore, unless it turns out to hold
+ * records of a later one. */
 static int store_shard(struct backup *backup, struct backup_shard *shard, struct shard_table *table)
 {
     const uint64_t reused = backup->reused;
-    const int result = link_old(backup, shard, table) ? Q_OK : write_file(backup, shard, table);
-    if (result != Q_EAGAIN) {
-        return result;
+    int result = Q_EAGAIN;
+    for (unsigned tries = 0; tries < RECORD_FORMAT_3 && result == Q_EAGAIN; tries++) {
+        backup->format = table->format > backup->format ? table->format : backup->format;
+        backup->reused = reused;
+        result = link_old(backup, shard, table) ? Q_OK : write_file(backup, shard, table);
     }
-    table->is_format_2 = true;
-    backup->format = RECORD_FORMAT_2;
-    backup->reused = reused;
-    return link_old(backup, shard, table) ? Q_OK : write_file(backup, shard, table);
+    return result;
 }
 
 /* Q_EGONE: the cut is lost. */

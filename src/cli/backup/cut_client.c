@@ -360,7 +360,7 @@ int cut_read_table(const struct cut_client *cuts,
 {
     const struct cut_run run = {
         .content = "slots", .from = 0, .to = SHARD_SLOTS_MAX, .alive_ms = alive_ms};
-    struct shard_table table = {.is_format_2 = cut->format == RECORD_FORMAT_2};
+    struct shard_table table = {.format = cut->format};
     struct buf bytes = {0};
     int result = Q_EAGAIN;
     for (uint64_t page = 0; result == Q_EAGAIN; page++) {

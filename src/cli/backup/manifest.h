@@ -11,7 +11,7 @@
 #include <jansson.h>
 
 #define MANIFEST_NAME   "manifest.json"
-#define MANIFEST_FORMAT 2 /* The latest; a backup has that of its latest data file. */
+#define MANIFEST_FORMAT 3 /* The latest; a backup has that of its latest data file. */
 
 /* Writes it into the directory and makes it durable. Q_OK; else errno says why. */
 int manifest_store(int directory_fd, const json_t *manifest);

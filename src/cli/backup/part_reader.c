@@ -1,6 +1,7 @@
 #include "cli/backup/part_reader.h"
 
-/* `record` is its first element: in a compound record a descriptor, which record_read checked. */
+/* `record` is its first element: a descriptor or a time if it has one, which record_read checked.
+ */
 static void begin_part(struct part_reader *reader, const struct record *record)
 {
     struct record_part *part = &reader->part;
@@ -8,6 +9,10 @@ static void begin_part(struct part_reader *reader, const struct record *record)
     if (reader->kind == RECORD_COMPOUND) {
         struct reader r = reader_of(record->value);
         part->kind = (enum record_kind)read_u8(&r);
+        part->expires_ms = read_u64(&r);
+    } else if (reader->kind == RECORD_EXPIRING_HASH) {
+        struct reader r = reader_of(record->value);
+        part->kind = RECORD_HASH;
         part->expires_ms = read_u64(&r);
     } else if (reader->kind == RECORD_STRING || reader->kind == RECORD_SIBLINGS) {
         part->kind = RECORD_STRING;
@@ -30,7 +35,7 @@ bool part_reader_take(struct part_reader *reader,
     }
     if (reader->values_due == 0) {
         begin_part(reader, record);
-        if (reader->kind == RECORD_COMPOUND) {
+        if (reader->kind == RECORD_COMPOUND || reader->kind == RECORD_EXPIRING_HASH) {
             return false;
         }
     }

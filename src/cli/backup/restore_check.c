@@ -2,7 +2,7 @@
  *
  * Both are sums over keys, so it does not matter that the shards are others. Keys whose time comes
  * soon are left out on both sides: they may be gone on one of them before the other is asked. Of
- * a key with siblings only the siblings that expire soon are left out.
+ * a key with siblings or expiring fields only those that expire soon are left out.
  */
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -52,6 +52,12 @@ static void add_kept_parts(struct sums *sums)
     if (!record_shape_describe(&sums->shape, sums->format, &head)) {
         return;
     }
+    if (sums->reader.kind == RECORD_EXPIRING_HASH) {
+        head.expires_ms = sums->reader.expires_ms;
+        if (!is_alive(sums, head.expires_ms)) {
+            return;
+        }
+    }
     uint8_t bytes[RECORD_HEAD_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
     record_write_head(&w, &head);
@@ -77,7 +83,8 @@ static int add_record(void *context, const struct record *record)
     struct sums *sums = context;
     struct record_part part;
     const bool has_part = part_reader_take(&sums->reader, record, &part);
-    if (sums->reader.kind != RECORD_SIBLINGS && sums->reader.kind != RECORD_COMPOUND) {
+    const enum record_kind kind = sums->reader.kind;
+    if (kind != RECORD_SIBLINGS && kind != RECORD_COMPOUND && kind != RECORD_EXPIRING_HASH) {
         if (record->is_last && is_alive(sums, sums->reader.expires_ms)) {
             sums->keys++;
             sums->digest += record->digest;
@@ -217,8 +224,7 @@ static int refuse_new_states(void *context, const struct record *record)
     const bool is_beyond_replace =
         record->kind == RECORD_SIBLINGS &&
         (record->count > REPLACE_SIBLINGS_MAX || record->expires_ms != 0);
-    const bool is_new = record->kind == RECORD_COMPOUND || record->kind == RECORD_ZSET ||
-                        record->kind == RECORD_STREAM;
+    const bool is_new = record_format_of(record->kind) > RECORD_FORMAT_1;
     return is_new || is_beyond_replace ? Q_EINVAL : Q_OK;
 }
 
@@ -259,6 +265,14 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
 
 bool restore_is_supported(const struct restore *restore)
 {
+    if (cluster_number(restore->manifest, "format") >= RECORD_FORMAT_3 &&
+        cluster_number(restore->cluster, "cluster_version") < 3) {
+        cluster_complain(&restore->request->client,
+                         "the backup has hash fields that expire, which need cluster version 3. "
+                         "Nothing was changed: restore into a new cluster of this release, or run "
+                         "`quorate upgrade finalize`");
+        return false;
+    }
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
     bool is_supported = true;
     for (size_t i = 0; i < json_array_size(keyspaces) && is_supported; i++) {

@@ -167,6 +167,21 @@ static int take_element(struct restore_writer *writer, const struct record_part 
     return is_ambiguous && !is_last ? push_and_go_on(writer) : Q_OK;
 }
 
+static int take_expiring_field(struct restore_writer *writer, const struct record_part *part)
+{
+    uint8_t text[20];
+    const struct bytes words[] = {bytes_of_text("HSETEX"),
+                                  buf_bytes(&writer->key),
+                                  bytes_of_text("PXAT"),
+                                  number_text(part->expires_ms, text),
+                                  bytes_of_text("FIELDS"),
+                                  bytes_of_text("1"),
+                                  part->name,
+                                  part->value};
+    resp_batch_add(&writer->writes, words, sizeof words / sizeof words[0]);
+    return flush_if_full(writer);
+}
+
 void restore_writer_give_up(struct restore_writer *writer, struct bytes key)
 {
     const struct bytes words[] = {bytes_of_text("DEL"), key};
@@ -228,8 +243,11 @@ static int take_part(struct restore_writer *writer, const struct record_part *pa
         clear_key(writer);
     }
     writer->bytes += part->name.size + part->value.size;
-    return part->kind == RECORD_STRING ? take_string(writer, part)
-                                       : take_element(writer, part, is_last);
+    if (part->kind == RECORD_STRING) {
+        return take_string(writer, part);
+    }
+    return part->expires_ms != 0 ? take_expiring_field(writer, part)
+                                 : take_element(writer, part, is_last);
 }
 
 static int end_key(struct restore_writer *writer)

@@ -4,7 +4,8 @@
  * waits for the one before: so neither a repeat nor an unknown outcome doubles an element or
  * changes their order. When a restore is done again a list is deleted first.
  *
- * Sorted sets are ZADD and streams Q.XRESTORE, which may be repeated in any order.
+ * Sorted sets are ZADD, streams Q.XRESTORE and expiring fields HSETEX, which may be repeated in any
+ * order.
  *
  * Siblings, sets and hashes of leaderless keyspaces are Q.RESTORE, which is idempotent and has no
  * limits. A cluster before version 2 gets Q.REPLACE, SADD and HSET instead.
@@ -29,7 +30,7 @@ struct restore_writer {
     /* Out. */
     uint64_t written;  /* Keys. */
     uint64_t skipped;  /* Keys that were over. */
-    uint64_t expiring; /* Keys and siblings that have an expiry time. */
+    uint64_t expiring; /* Keys, siblings and fields that have an expiry time. */
     uint64_t bytes;
     char error[600]; /* What the node said when it failed. */
     /* Private: run one after the other, each when the one before is done. */

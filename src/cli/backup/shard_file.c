@@ -89,10 +89,9 @@ int shard_scan_add(struct shard_scan *scan, struct bytes bytes)
         if (result != Q_OK || record.kind == RECORD_SLOT || record.kind == RECORD_END) {
             return Q_ECORRUPT;
         }
-        const bool is_new = record.kind == RECORD_COMPOUND || record.kind == RECORD_ZSET ||
-                            record.kind == RECORD_STREAM;
-        if (is_new && !scan->table->is_format_2) {
-            scan->needs_format_2 = true;
+        const unsigned format = record_format_of(record.kind);
+        if (format > RECORD_FORMAT_1 && format > scan->table->format) {
+            scan->needed_format = format;
             return Q_ECORRUPT;
         }
         result = count_record(scan, &record, size);
@@ -148,7 +147,7 @@ static int put_table(struct shard_writer *writer, const struct shard_table *tabl
     uint8_t bytes[HEAD_SIZE + RECORD_SLOT_SIZE + RECORD_END_SIZE];
     struct writer head = writer_of(bytes, sizeof bytes);
     write_bytes(&head, bytes_of(magic, sizeof magic));
-    write_u16(&head, table->is_format_2 ? RECORD_FORMAT_2 : RECORD_FORMAT_1);
+    write_u16(&head, (uint16_t)(table->format > 0 ? table->format : RECORD_FORMAT_1));
     int result = put(writer, bytes_of(bytes, writer_size(&head)));
     for (size_t i = 0; i < table->count && result == Q_OK; i++) {
         const struct shard_slot *slot = &table->slots[i];
@@ -249,10 +248,10 @@ static int read_head(struct shard_reader *reader)
     const struct bytes found = read_bytes(&r, sizeof magic);
     const uint16_t format = read_u16(&r);
     if (r.failed || !bytes_equal(found, bytes_of(magic, sizeof magic)) ||
-        format < RECORD_FORMAT_1 || format > RECORD_FORMAT_2) {
+        format < RECORD_FORMAT_1 || format > RECORD_FORMAT_3) {
         return Q_EPROTO;
     }
-    reader->table.is_format_2 = format == RECORD_FORMAT_2;
+    reader->table.format = format;
     buf_trim(&reader->bytes, HEAD_SIZE);
     return Q_OK;
 }

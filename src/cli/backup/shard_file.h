@@ -32,7 +32,7 @@ struct shard_table {
     uint64_t keys; /* Of all. */
     uint64_t size;
     uint64_t digest;
-    bool is_format_2; /* It may have compound records, sorted sets and streams. */
+    unsigned format; /* RECORD_FORMAT_*: which records it may have; 0 = the first. */
 };
 
 void shard_table_deinit(struct shard_table *table);
@@ -45,7 +45,7 @@ struct shard_scan {
     /* Called for each record, if not NULL; not Q_OK ends the scan with that. */
     int (*visit)(void *context, const struct record *record);
     void *context;
-    bool needs_format_2; /* Out: it failed at a record that format 1 does not have. */
+    unsigned needed_format; /* Out: of a record that the table's format lacks; else 0. */
     /* Private. */
     struct buf bytes;
     struct record_reader reader;

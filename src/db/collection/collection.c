@@ -183,7 +183,8 @@ void collection_open_value(struct collection *collection,
     collection->replaces = false;
     collection->row = *value;
     collection->exists = value->exists;
-    collection->expires_ms = value->expires_ms;
+    collection->expires_ms = key_own_expiry(value->expires_ms, &value->field_times);
+    collection->field_times = value->field_times;
     *value = (struct value){0};
     if (collection->exists) {
         load(collection, collection->row.contents);
@@ -383,16 +384,21 @@ void collection_save(struct collection *collection)
     (void)buf_reserve(&contents, (size_t)2 * PAGE_WEIGHT_MAX);
     collection_write_pages(collection, &contents);
     const bool stays = collection->keeps_empty || trees_in_use(collection) > 0;
-    const uint64_t expires_ms = stays ? collection->expires_ms : 0;
-    expiry_move(machine, collection->key, collection->row.expires_ms, expires_ms);
+    struct value *row = &collection->row;
+    const struct field_times times = stays ? collection->field_times : (struct field_times){0};
+    const uint64_t expires_ms = stays ? field_times_end(&times, collection->expires_ms) : 0;
     if (stays) {
-        const struct value value = {.type = collection->tag, .contents = buf_bytes(&contents)};
-        value_write_expiry(machine, collection->key, &value, expires_ms);
+        const struct value value = {
+            .type = collection->tag, .contents = buf_bytes(&contents), .field_times = times};
+        value_write_timed(machine, collection->key, row, &value, collection->expires_ms);
     } else if (collection->exists) {
+        expiry_move(machine, collection->key, row->expires_ms, 0);
+        field_expiry_move(machine, collection->key, row->field_times.due_ms, 0);
         key_row_delete(machine, collection->key);
     }
     collection->exists = stays;
-    collection->row.expires_ms = expires_ms;
+    row->expires_ms = expires_ms;
+    row->field_times = times;
     buf_deinit(&contents);
 }
 

@@ -37,7 +37,8 @@ struct tree {
 struct collection {
     struct tree trees[COLLECTION_TREES_MAX];
     uint8_t header[COLLECTION_HEADER_SIZE]; /* For the type's own use; zero in a new key. */
-    uint64_t expires_ms;                    /* 0 = never. May be changed. */
+    uint64_t expires_ms;                    /* The key's own; 0 = never. May be changed. */
+    struct field_times field_times;         /* Of a hash; `key_ms` is not used. */
     int err;
     bool exists;      /* The key is stored. */
     bool keeps_empty; /* Set by the type: the key stays when it has no entries. */

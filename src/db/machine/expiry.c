@@ -1,7 +1,8 @@
 /* Keys that expire: when they are gone, and how they are found and removed.
  *
  * Time is shard time, which only applied entries move (shard_time.h), so that every replica forgets
- * at the same entry. Each key that expires has one row in the EXPIRY space, in order of time. META
+ * at the same entry. Each key that expires has one row in the EXPIRY space, in order of time, and
+ * so has each hash whose fields expire (docs/decisions/0103-field-expiry.md). META
  * knows how many there are and a time before which there is none, so that an entry looks into the
  * engine only when something may be due.
  */
@@ -9,6 +10,10 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
+#include "db/types/fields.h"
+
+/* How long the removal of fields waits while their hash moves to another shard. */
+#define POSTPONE_MS 250
 
 uint64_t machine_ms(const struct machine *machine)
 {
@@ -43,7 +48,10 @@ int64_t expiry_of_request(const struct machine *machine, const struct request *r
     return time;
 }
 
-void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms)
+typedef void (*row_key_fn)(struct storage_key *, group_id, uint64_t, struct bytes);
+
+static void move_row(
+    struct machine *machine, row_key_fn row_key, struct bytes key, uint64_t from_ms, uint64_t to_ms)
 {
     if (from_ms == to_ms) {
         return;
@@ -51,12 +59,12 @@ void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, ui
     struct shard_meta *meta = &machine->meta;
     struct storage_key row;
     if (from_ms != 0) {
-        storage_key_expiry(&row, machine->group, from_ms, key);
+        row_key(&row, machine->group, from_ms, key);
         overlay_delete(&machine->overlay, storage_key_bytes(&row));
         meta->expiring_count--;
     }
     if (to_ms != 0) {
-        storage_key_expiry(&row, machine->group, to_ms, key);
+        row_key(&row, machine->group, to_ms, key);
         overlay_put(&machine->overlay, storage_key_bytes(&row), (struct bytes){0});
         meta->expiring_count++;
         if (meta->expiring_from_ms == 0 || to_ms < meta->expiring_from_ms) {
@@ -67,6 +75,18 @@ void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, ui
         meta->expiring_from_ms = 0;
     }
     machine->overlay_has_expiry = true;
+}
+
+void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms)
+{
+    move_row(machine, storage_key_expiry, key, from_ms, to_ms);
+}
+
+void field_expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms)
+{
+    machine->meta.layout.field_expiry_rows += to_ms != 0;
+    machine->meta.layout.field_expiry_rows -= from_ms != 0;
+    move_row(machine, storage_key_field_expiry, key, from_ms, to_ms);
 }
 
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time)
@@ -85,6 +105,59 @@ static struct engine_iterator *index_iterator(struct machine *machine, uint64_t 
                                               storage_key_bytes(&to));
 }
 
+/* A hash that is gone with its last field has the events of expired fields. */
+static int remove_expired(struct machine *machine, struct bytes key, const struct value *value)
+{
+    const uint16_t tag = machine->overlay.tag;
+    const uint64_t own_ms = key_own_expiry(value->expires_ms, &value->field_times);
+    machine->overlay.tag = own_ms == value->expires_ms ? tag : OP_EXPIRE_FIELDS;
+    const int err = key_remove(machine, key, value);
+    machine->overlay.tag = tag;
+    return err;
+}
+
+/* The pages of a hash that is being copied must not change, and may not all have arrived. It keeps
+ * its version. */
+static void postpone_fields(struct machine *machine, struct bytes key, struct value *value)
+{
+    const hlc_time entry_hlc = machine->entry_hlc;
+    const uint64_t due_ms = machine_ms(machine) + POSTPONE_MS;
+    field_expiry_move(machine, key, value->field_times.due_ms, due_ms);
+    value->field_times.due_ms = due_ms;
+    machine->overlay.tag = OP_MAINTAIN;
+    machine->entry_hlc = value->hlc;
+    value_write_expiry(machine, key, value, value->expires_ms);
+    machine->entry_hlc = entry_hlc;
+}
+
+/* Removes expired fields of the hash that a row names, and adds what that counts as to *purged. */
+static int purge_fields(
+    struct machine *machine, struct bytes key, uint64_t due_ms, size_t limit, size_t *purged)
+{
+    struct value value;
+    int err = value_read_stored(machine, key, &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    const uint16_t tag = machine->overlay.tag;
+    uint64_t removed = 0;
+    if (!value.exists || value.field_times.due_ms != due_ms) {
+        err = Q_ECORRUPT;
+    } else if (expiry_is_over(machine, value.expires_ms)) {
+        err = remove_expired(machine, key, &value);
+    } else if (!handover_may_change(machine, key)) {
+        postpone_fields(machine, key, &value);
+    } else {
+        Q_MARK(MACHINE_FIELDS_PURGED);
+        machine->overlay.tag = OP_EXPIRE_FIELDS;
+        err = fields_purge(machine, key, (limit - *purged) * PURGE_FIELDS_PER_KEY, &removed);
+    }
+    machine->overlay.tag = tag;
+    *purged += removed > 0 ? (removed + PURGE_FIELDS_PER_KEY - 1) / PURGE_FIELDS_PER_KEY : 1;
+    value_release(machine, &value);
+    return err;
+}
+
 /* Removes the key that a row names. A row without its key would be removed by one replica only. */
 static int purge_key(struct machine *machine, struct bytes key, uint64_t expires_ms)
 {
@@ -94,9 +167,16 @@ static int purge_key(struct machine *machine, struct bytes key, uint64_t expires
         return err;
     }
     const bool matches = value.exists && value.expires_ms == expires_ms;
-    err = matches ? key_remove(machine, key, &value) : Q_ECORRUPT;
+    err = matches ? remove_expired(machine, key, &value) : Q_ECORRUPT;
     value_release(machine, &value);
     return err;
+}
+
+/* The iterator does not see what the running purge does to rows. */
+static bool has_moved(const struct machine *machine, struct bytes row)
+{
+    struct bytes value;
+    return overlay_get(&machine->overlay, row, &value) != OVERLAY_UNKNOWN;
 }
 
 int expiry_purge(struct machine *machine, size_t limit)
@@ -107,14 +187,25 @@ int expiry_purge(struct machine *machine, size_t limit)
     size_t purged = 0;
     uint64_t from_ms = UINT64_MAX;
     int err = Q_OK;
+    /* A hash can have two rows, and both go when either removes it. */
+    const bool has_hashes = machine->meta.layout.field_expiry_rows > 0;
+    machine->meta.expiring_from_ms = 0; /* Becomes the earliest time of the new rows. */
     while (err == Q_OK && from_ms == UINT64_MAX && ops->iterator_next(iterator)) {
+        const struct bytes row = ops->iterator_key(iterator);
         uint64_t ms = 0;
         struct bytes key;
-        if (!storage_key_expiry_split(ops->iterator_key(iterator), &ms, &key)) {
+        if (has_hashes && has_moved(machine, row)) {
+            continue;
+        }
+        if (!storage_key_expiry_split(row, &ms, &key)) {
             err = Q_ECORRUPT;
         } else if (ms > now_ms || purged == limit) {
             Q_MARK_IF(MACHINE_PURGE_STOPS, ms <= now_ms);
             from_ms = ms;
+        } else if (storage_key_is_field_expiry(row)) {
+            err = purge_fields(machine, key, ms, limit, &purged);
+            /* If the row has not moved, more fields of that time are left. */
+            from_ms = has_moved(machine, row) ? from_ms : ms;
         } else {
             err = purge_key(machine, key, ms);
             purged++;
@@ -125,6 +216,8 @@ int expiry_purge(struct machine *machine, size_t limit)
     }
     ops->iterator_free(iterator);
     Q_MARK_IF(MACHINE_PURGED, purged > 0);
+    const uint64_t added_ms = machine->meta.expiring_from_ms;
+    from_ms = added_ms != 0 && added_ms < from_ms ? added_ms : from_ms;
     /* The count and the rows must agree: both say whether anything is left. */
     if (err == Q_OK && (from_ms == UINT64_MAX) != (machine->meta.expiring_count == 0)) {
         err = Q_ECORRUPT;

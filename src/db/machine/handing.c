@@ -92,6 +92,12 @@ static bool key_is_usable(void *context, struct bytes key)
     return handover_has(handover, key) && !is_on_its_way;
 }
 
+bool handover_may_change(const struct machine *machine, struct bytes key)
+{
+    struct handover handover = machine->handover;
+    return handover.tables == NULL || key_is_usable(&handover, key);
+}
+
 /* Only where slots are what places keys a shard has all of a slot, or nothing. */
 static bool slot_is_usable(const struct handover *handover, uint64_t slot)
 {
@@ -285,6 +291,7 @@ static int take_key(struct machine *machine, struct bytes storage_key, struct by
     /* An earlier try of this part may have brought it. */
     machine->meta.list_count += value_has_elements(header.type) && !old.exists;
     expiry_move(machine, key, old.expires_ms, header.expires_ms);
+    field_expiry_move(machine, key, old.field_times.due_ms, header.field_times.due_ms);
     if (is_tree) {
         take_tree(machine, key, value, read_bytes(&r, reader_left(&r)), &old);
     } else {

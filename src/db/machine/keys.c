@@ -162,6 +162,19 @@ void storage_key_expiry(struct storage_key *out, group_id group, uint64_t unix_m
     add(out, key);
 }
 
+/* No place has this bit. */
+#define OF_FIELDS (UINT64_C(1) << 63)
+
+void storage_key_field_expiry(struct storage_key *out,
+                              group_id group,
+                              uint64_t unix_ms,
+                              struct bytes key)
+{
+    storage_key_expiry_from(out, group, unix_ms);
+    add_uint(out, OF_FIELDS | key_place(key), 8);
+    add(out, key);
+}
+
 static uint64_t uint_at(const uint8_t *at)
 {
     uint64_t value = 0;
@@ -226,13 +239,26 @@ bool storage_key_expiry_split(struct bytes storage_key,
     return true;
 }
 
+bool storage_key_is_field_expiry(struct bytes storage_key)
+{
+    const size_t prefix = 4 + 1 + 8;
+    return storage_key.size >= prefix + 8 && (uint_at(storage_key.data + prefix) & OF_FIELDS) != 0;
+}
+
 void value_header_write(struct writer *w, const struct value_header *header)
 {
+    const struct field_times *fields = &header->field_times;
     write_u8(w, header->type);
-    write_u8(w, header->expires_ms != 0 ? VALUE_EXPIRES : 0);
+    write_u8(w, (header->expires_ms != 0 ? VALUE_EXPIRES : 0) |
+                    (fields->due_ms != 0 ? VALUE_FIELDS_EXPIRE : 0));
     write_u64(w, header->hlc);
     if (header->expires_ms != 0) {
         write_u64(w, header->expires_ms);
+    }
+    if (fields->due_ms != 0) {
+        write_u64(w, fields->due_ms);
+        write_u64(w, fields->last_ms);
+        write_u64(w, fields->key_ms);
     }
 }
 
@@ -241,10 +267,17 @@ void value_header_read(struct reader *r, struct value_header *out_header)
     *out_header = (struct value_header){.type = read_u8(r)};
     const uint8_t flags = read_u8(r);
     out_header->hlc = read_u64(r);
-    if (flags == VALUE_EXPIRES) {
-        out_header->expires_ms = read_u64(r);
-    }
     /* One value has one header: "never" is said by the flag alone. */
-    r->failed = r->failed || flags > VALUE_EXPIRES ||
-                (flags == VALUE_EXPIRES && out_header->expires_ms == 0);
+    if ((flags & VALUE_EXPIRES) != 0) {
+        out_header->expires_ms = read_u64(r);
+        r->failed = r->failed || out_header->expires_ms == 0;
+    }
+    if ((flags & VALUE_FIELDS_EXPIRE) != 0) {
+        struct field_times *fields = &out_header->field_times;
+        fields->due_ms = read_u64(r);
+        fields->last_ms = read_u64(r);
+        fields->key_ms = read_u64(r);
+        r->failed = r->failed || fields->due_ms == 0 || out_header->type != VALUE_HASH_TREE;
+    }
+    r->failed = r->failed || flags > (VALUE_EXPIRES | VALUE_FIELDS_EXPIRE);
 }

@@ -5,7 +5,7 @@
  *   - KEY: one row for each key, with its value header and contents.
  *   - ELEMENT: the elements of lists, and the fields of hashes and sets, in the layout of 0.1.0.
  *   - ID and ID_ORDER: the first reply to each request id, and the ids by age (id_store.h).
- *   - EXPIRY: the keys that expire, in order of time.
+ *   - EXPIRY: the keys that expire or have fields that do, in order of time.
  *   - PAGE: the pages of collections (db/collection/collection.h), by their ids.
  *   - WORK: pages to be deleted, and the key that is being converted (layout.h).
  *
@@ -97,6 +97,13 @@ void storage_key_expiry(struct storage_key *out,
                         group_id group,
                         uint64_t unix_ms,
                         struct bytes key);
+/* The row of a hash whose fields expire, in the same order, at its `due_ms`. */
+void storage_key_field_expiry(struct storage_key *out,
+                              group_id group,
+                              uint64_t unix_ms,
+                              struct bytes key);
+/* Whether an EXPIRY row is of that kind. */
+bool storage_key_is_field_expiry(struct bytes storage_key);
 /* The first possible row of a time. */
 void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t unix_ms);
 /* Says that all rows of a leaderless replica were deleted before it. */
@@ -127,8 +134,9 @@ bool storage_key_expiry_split(struct bytes storage_key,
 #define VALUE_FIELDS          'F' /* A set of a raft keyspace: fields without values (fields.h). */
 #define VALUE_SET             'M' /* Of leaderless keyspaces only (versions.h). */
 #define VALUE_MAP             'D' /* Likewise: a hash. */
-#define VALUE_EXPIRES         1   /* The flag, and all there are. */
-#define VALUE_HEADER_SIZE_MAX 18
+#define VALUE_EXPIRES         1   /* The flags. */
+#define VALUE_FIELDS_EXPIRE   2   /* Cluster version 3. */
+#define VALUE_HEADER_SIZE_MAX 42
 
 /* Collections that are trees have the lower-case tags. Cluster version 2. */
 #define VALUE_LIST_TREE   'l'
@@ -143,11 +151,32 @@ static inline bool value_is_tree(uint8_t tag)
     return tag >= 'a' && tag <= 'z';
 }
 
+/* Of a hash whose fields expire; all zero in any other value. */
+struct field_times {
+    uint64_t due_ms;  /* When expired fields are to be removed next. */
+    uint64_t last_ms; /* When the last field expires; 0 = one never does. */
+    uint64_t key_ms;  /* The time that EXPIRE gave the key; 0 = none. */
+};
+
 struct value_header {
     uint8_t type;
     hlc_time hlc;
-    uint64_t expires_ms; /* 0 = never. */
+    uint64_t expires_ms; /* When the key is gone, which may be with its last field; 0 = never. */
+    struct field_times field_times;
 };
+
+/* When a key with that expiry time of its own is gone. */
+static inline uint64_t field_times_end(const struct field_times *field_times, uint64_t own_ms)
+{
+    const uint64_t last_ms = field_times->last_ms;
+    return last_ms != 0 && (own_ms == 0 || last_ms < own_ms) ? last_ms : own_ms;
+}
+
+/* The time that TTL reports, of a value with these members. */
+static inline uint64_t key_own_expiry(uint64_t expires_ms, const struct field_times *field_times)
+{
+    return field_times->due_ms != 0 ? field_times->key_ms : expires_ms;
+}
 
 void value_header_write(struct writer *w, const struct value_header *header);
 /* Fails `r` when it is none. */

@@ -20,6 +20,9 @@ void layout_write(const struct layout *layout, struct writer *w)
     write_u64(w, layout->convert_place);
     write_u64(w, layout->taken_job);
     write_u8(w, layout->is_converting);
+    if (layout->field_expiry_rows > 0) {
+        write_u64(w, layout->field_expiry_rows);
+    }
 }
 
 void layout_read(struct reader *r, struct layout *out_layout)
@@ -35,6 +38,7 @@ void layout_read(struct reader *r, struct layout *out_layout)
     out_layout->convert_place = read_u64(r);
     out_layout->taken_job = read_u64(r);
     out_layout->is_converting = read_u8(r) != 0;
+    out_layout->field_expiry_rows = reader_left(r) > 0 ? read_u64(r) : 0;
     r->failed = r->failed || out_layout->counted_to > KEY_PLACE_END ||
                 out_layout->convert_place >= KEY_PLACE_END;
 }
@@ -137,13 +141,14 @@ static bool count_due(struct machine *machine, uint64_t *out_count)
     struct engine_iterator *iterator =
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     uint64_t count = 0;
-    while (count <= DUE_KEYS_MAX && ops->iterator_next(iterator)) {
-        count++;
+    size_t rows = 0;
+    for (; rows <= DUE_KEYS_MAX && ops->iterator_next(iterator); rows++) {
+        count += !storage_key_is_field_expiry(ops->iterator_key(iterator));
     }
     const int err = ops->iterator_error(iterator);
     ops->iterator_free(iterator);
     *out_count = count;
-    return err == Q_OK && count <= DUE_KEYS_MAX;
+    return err == Q_OK && rows <= DUE_KEYS_MAX;
 }
 
 bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *out_expiring)
@@ -155,7 +160,7 @@ bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *o
         return false;
     }
     *out_keys = meta->layout.key_count - due;
-    *out_expiring = meta->expiring_count - due;
+    *out_expiring = machine_expiring_keys(machine) - due;
     return true;
 }
 

@@ -18,17 +18,18 @@
 
 /* Part of META, once it is on. */
 struct layout {
-    uint64_t key_count;     /* Of stored keys, expired or not, ... */
-    uint64_t counted_to;    /* ... below this place; KEY_PLACE_END = all. */
-    uint64_t last_id;       /* Of a collection. */
-    uint64_t garbage_rows;  /* The depth of the stack (db/collection/garbage.c). */
-    uint64_t convert_place; /* Where the search for keys in the old layout goes on. */
-    uint64_t taken_job;     /* The last reshard of which rows have arrived. */
-    bool is_converting;     /* A key at that place is partly converted. */
+    uint64_t key_count;         /* Of stored keys, expired or not, ... */
+    uint64_t counted_to;        /* ... below this place; KEY_PLACE_END = all. */
+    uint64_t last_id;           /* Of a collection. */
+    uint64_t garbage_rows;      /* The depth of the stack (db/collection/garbage.c). */
+    uint64_t convert_place;     /* Where the search for keys in the old layout goes on. */
+    uint64_t taken_job;         /* The last reshard of which rows have arrived. */
+    uint64_t field_expiry_rows; /* Of the rows of EXPIRY, those for the fields of a hash. */
+    bool is_converting;         /* A key at that place is partly converted. */
     bool is_on;
 };
 
-#define LAYOUT_SIZE (6 * 8 + 1)
+#define LAYOUT_SIZE (7 * 8 + 1)
 
 struct machine;
 struct request;

@@ -204,6 +204,7 @@ int value_read_stored(struct machine *machine, struct bytes key, struct value *o
     out_value->type = header.type;
     out_value->hlc = header.hlc;
     out_value->expires_ms = header.expires_ms;
+    out_value->field_times = header.field_times;
     out_value->contents = bytes_of(r.at, reader_left(&r));
     return Q_OK;
 }

@@ -53,6 +53,8 @@
  * nothing else to do. A shard under load removes faster than it can add. */
 #define PURGE_PER_ENTRY 16
 #define PURGE_PER_TICK  1024
+/* So many expired fields of a hash count as one key. */
+#define PURGE_FIELDS_PER_KEY 8
 
 /* What is stored under META, little endian in this order, 8 bytes each but the members. */
 struct shard_meta {
@@ -63,7 +65,7 @@ struct shard_meta {
     uint64_t id_rows;
     uint64_t id_bytes;
     uint64_t id_evicted_ms; /* Ids at or below this time may have been forgotten. */
-    /* Keys stored that expire: a shard that has none pays nothing for expiry. */
+    /* Rows of EXPIRY: a shard that has none pays nothing for expiry. */
     uint64_t expiring_count;
     uint64_t expiring_from_ms; /* None of them before; 0 while there are none. */
     /* Members of the group as of applied_index; none in a state that is older than this field. */
@@ -138,6 +140,12 @@ struct machine {
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
 };
+
+/* The stored keys that expire. */
+static inline uint64_t machine_expiring_keys(const struct machine *machine)
+{
+    return machine->meta.expiring_count - machine->meta.layout.field_expiry_rows;
+}
 
 /* Whether new collections are trees. */
 static inline bool machine_has_trees(const struct machine *machine)

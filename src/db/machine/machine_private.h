@@ -11,7 +11,8 @@ struct value {
     uint8_t type;
     struct bytes contents; /* Behind the header. */
     hlc_time hlc;
-    uint64_t expires_ms; /* 0 = never. */
+    uint64_t expires_ms; /* As in struct value_header. */
+    struct field_times field_times;
     struct engine_value pinned;
     bool is_pinned;
 };
@@ -65,6 +66,13 @@ void value_write_expiry(struct machine *machine,
                         struct bytes key,
                         const struct value *value,
                         uint64_t expires_ms);
+/* Writes `value` with `own_ms` as the key's own expiry time, and moves its rows in EXPIRY from the
+ * times of `old`. The two may be the same. */
+void value_write_timed(struct machine *machine,
+                       struct bytes key,
+                       const struct value *old,
+                       const struct value *value,
+                       uint64_t own_ms);
 /* Removes a key if it exists; `out_removed` is 1 then, else 0. */
 int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_removed);
 /* Removes a key that exists, its elements and its row in EXPIRY included. Q_OK or the engine's
@@ -109,14 +117,19 @@ bool expiry_is_over(struct machine *machine, uint64_t expires_ms);
 int64_t expiry_of_request(const struct machine *machine, const struct request *request);
 /* Moves a key's row in EXPIRY from one time to another; 0 = none. */
 void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
+/* The same for the row of a hash whose fields expire. */
+void field_expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
 /* Whether keys may be due at this shard time: expiry_purge is to be called. */
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
-/* Removes up to `limit` keys whose time has come. The engine must hold every row of earlier
- * entries. */
+/* Removes up to `limit` keys whose time has come, or PURGE_FIELDS_PER_KEY times as many fields. The
+ * engine must hold every row of earlier entries. */
 int expiry_purge(struct machine *machine, size_t limit);
 
 /* Reads which keys the shard has. Q_OK, also when it has all; Q_ECORRUPT or the engine's error. */
 int handover_load(struct machine *machine);
+
+/* Whether the shard has all of the key, and is not copying it to another one. */
+bool handover_may_change(const struct machine *machine, struct bytes key);
 
 /* What values rest on elsewhere (past.c). Reads it: Q_OK, also when there is nothing; Q_ECORRUPT or
  * the engine's error. */

@@ -16,7 +16,8 @@ enum {
     EVENT_RENAME_FROM,
     EVENT_RENAME_TO,
     EVENT_CHANGED,
-    EVENT_COPY_TO
+    EVENT_COPY_TO,
+    EVENT_RESTORE
 };
 
 static const struct event {
@@ -35,6 +36,7 @@ static const struct event {
     {"rename_to", 'g', false},
     {"changed", 'g', false},
     {"copy_to", 'g', false},
+    {"restore", 'g', false},
     {"append", '$', false},
     {"incrby", '$', false},
     {"incrbyfloat", '$', false},
@@ -81,6 +83,11 @@ static const struct event {
     {"xgroup-setid", 't', false},
     {"xsetid", 't', false},
     {"xtrim", 't', false},
+    {"georadiusstore", 'z', false},
+    {"geosearchstore", 'z', false},
+    {"hexpire", 'h', false},
+    {"hexpired", 'h', true},
+    {"hpersist", 'h', false},
 };
 
 #define EVENT_COUNT (sizeof EVENTS / sizeof EVENTS[0])
@@ -245,7 +252,8 @@ struct key_write {
     struct bytes key;
     bool is_gone;
     bool has_expired;
-    bool is_final; /* Nothing was written to the key after it. */
+    bool has_lost_fields; /* Their time had come. */
+    bool is_final;        /* Nothing was written to the key after it. */
 };
 
 /* False for operations that are not on the row of a key, and for keys that change shards. */
@@ -262,6 +270,7 @@ static bool key_write_at(const struct overlay *overlay, size_t i, struct key_wri
     out_write->is_gone = operation->kind == ENGINE_DELETE;
     out_write->has_expired =
         out_write->is_gone && (tag == OP_TICK || (tag & NOTIFY_TAG_EXPIRED) != 0);
+    out_write->has_lost_fields = tag == OP_EXPIRE_FIELDS;
     return !op_only_moves_keys(tag);
 }
 
@@ -289,9 +298,10 @@ void notify_created(struct machine *machine, struct bytes key)
     if (all == NULL) {
         return;
     }
-    /* In Redis the target of RENAME or COPY is new even if it replaces a key. */
+    /* In Redis the target of RENAME, COPY or RESTORE is new even if it replaces a key. */
     const uint8_t event = all->defaults[machine->overlay.tag % OP_LIMIT];
-    if (event == EVENT_RENAME_TO || event == EVENT_COPY_TO || !is_overwritten(machine, key)) {
+    if (event == EVENT_RENAME_TO || event == EVENT_COPY_TO || event == EVENT_RESTORE ||
+        !is_overwritten(machine, key)) {
         append_record(&all->created, EVENT_NEW, key);
     }
 }
@@ -308,8 +318,11 @@ static bool add_expired(const struct machine *machine)
         if (write.has_expired) {
             add_event(machine->notifications, EVENT_EXPIRED, write.key);
             machine->notifications->expired_count++;
+        } else if (write.has_lost_fields) {
+            add_events(machine->notifications, events_of(OP_EXPIRE_FIELDS, write.is_gone),
+                       write.key);
         }
-        has_others |= !write.has_expired;
+        has_others |= !write.has_expired && !write.has_lost_fields;
     }
     return has_others;
 }

@@ -40,6 +40,7 @@ static int copy_collection(struct copy *copy, struct value *value)
     }
     memcpy(target.header, source.header, sizeof target.header);
     target.expires_ms = source.expires_ms;
+    target.field_times = source.field_times;
     target.keeps_empty = true;
     const int source_err = collection_close(&source);
     if (source_err == Q_OK && !work_is_spent(&copy->work)) {

@@ -5,28 +5,21 @@
 
 #include "db/collection/collection.h"
 
-static inline uint64_t dump_value_count(struct collection *collection, const struct type *type)
-{
-    return type->dump_width * (type->dump_count != NULL ? type->dump_count(collection)
-                                                        : tree_count(&collection->trees[0]));
-}
+struct dump {
+    enum record_kind kind; /* Of the record, ... */
+    uint64_t count;        /* ... and the number of its values. */
+    /* The rest is private. */
+    struct collection *collection; /* Borrowed. */
+    const struct type *type;
+    uint64_t alive_ms;
+    uint64_t index; /* Of the next element, ... */
+    size_t part;    /* ... and of its next value. */
+};
 
-/* `index` is below that count. The value is borrowed until the next call, and may be in `scratch`.
- */
-static inline struct bytes dump_value(struct collection *collection,
-                                      const struct type *type,
-                                      uint64_t index,
-                                      struct buf *scratch)
-{
-    const size_t part = index % type->dump_width;
-    struct tree_entry entry;
-    buf_clear(scratch);
-    if (type->dump_at != NULL) {
-        return type->dump_at(collection, index / type->dump_width, part, scratch);
-    }
-    return tree_at(&collection->trees[0], index / type->dump_width, &entry)
-               ? type->dump_entry(&entry, part, scratch)
-               : bytes_of(NULL, 0);
-}
+/* Fields of a hash that expire up to `alive_ms` are left out. */
+struct dump dump_begin(struct collection *collection, const struct type *type, uint64_t alive_ms);
+/* To be called until it has returned true `count` times; false: it passed a field that is left out.
+ * The value is borrowed until the next call, and may be in `scratch`. */
+bool dump_next(struct dump *dump, struct buf *scratch, struct bytes *out_value);
 
 #endif

@@ -1,23 +1,39 @@
 /* Commands about when keys expire. db/machine/expiry.c removes them. */
+#include "db/types/expire.h"
+
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
-#include "db/types/encodings.h"
 #include "db/types/string_value.h"
 
-/* Whether the conditions of EXPIRE hold; a key that never expires does so after any time. */
-static bool expire_may(const struct request *request, uint64_t old_ms, int64_t time)
+bool expiry_conditions_hold(uint32_t flags, uint64_t old_ms, int64_t time)
 {
-    if ((request->flags & REQUEST_NX) != 0 && old_ms != 0) {
+    if ((flags & REQUEST_NX) != 0 && old_ms != 0) {
         return false;
     }
-    if ((request->flags & REQUEST_XX) != 0 && old_ms == 0) {
+    if ((flags & REQUEST_XX) != 0 && old_ms == 0) {
         return false;
     }
-    if ((request->flags & REQUEST_GT) != 0 && (old_ms == 0 || time <= (int64_t)old_ms)) {
+    if ((flags & REQUEST_GT) != 0 && (old_ms == 0 || time <= (int64_t)old_ms)) {
         return false;
     }
-    return (request->flags & REQUEST_LT) == 0 || old_ms == 0 || time < (int64_t)old_ms;
+    return (flags & REQUEST_LT) == 0 || old_ms == 0 || time < (int64_t)old_ms;
+}
+
+bool expiry_has_passed(struct machine *machine, int64_t time)
+{
+    return time <= 0 || expiry_is_over(machine, (uint64_t)time);
+}
+
+uint64_t expiry_now_ms(const struct machine *machine)
+{
+    const uint64_t shard_ms = machine_ms(machine);
+    return machine->read_now_ms > shard_ms ? machine->read_now_ms : shard_ms;
+}
+
+static uint64_t own_expiry(const struct value *value)
+{
+    return key_own_expiry(value->expires_ms, &value->field_times);
 }
 
 /* Gives a key that exists another time; one that has passed removes it. Q_OK or the engine's error.
@@ -27,19 +43,17 @@ static int set_expiry(struct machine *machine,
                       const struct value *value,
                       int64_t time)
 {
-    if (time <= 0 || expiry_is_over(machine, (uint64_t)time)) {
+    if (expiry_has_passed(machine, time)) {
         Q_MARK(MACHINE_EXPIRE_REMOVES);
         return key_remove(machine, key, value);
     }
-    expiry_move(machine, key, value->expires_ms, (uint64_t)time);
-    value_write_expiry(machine, key, value, (uint64_t)time);
+    value_write_timed(machine, key, value, value, (uint64_t)time);
     return Q_OK;
 }
 
 static void clear_expiry(struct machine *machine, struct bytes key, const struct value *value)
 {
-    expiry_move(machine, key, value->expires_ms, 0);
-    value_write_expiry(machine, key, value, 0);
+    value_write_timed(machine, key, value, value, 0);
 }
 
 int key_expire(struct machine *machine, const struct request *request, struct buf *reply)
@@ -50,7 +64,8 @@ int key_expire(struct machine *machine, const struct request *request, struct bu
         return err;
     }
     const int64_t time = expiry_of_request(machine, request);
-    const bool does = value.exists && expire_may(request, value.expires_ms, time);
+    const bool does =
+        value.exists && expiry_conditions_hold(request->flags, own_expiry(&value), time);
     if (does) {
         err = set_expiry(machine, request->args[0], &value, time);
     }
@@ -66,7 +81,7 @@ int key_persist(struct machine *machine, const struct request *request, struct b
     if (err != Q_OK) {
         return err;
     }
-    const bool does = value.exists && value.expires_ms != 0;
+    const bool does = value.exists && own_expiry(&value) != 0;
     if (does) {
         clear_expiry(machine, request->args[0], &value);
     }
@@ -94,9 +109,8 @@ int key_ttl(struct machine *machine, const struct request *request, struct buf *
     if (err != Q_OK) {
         return err;
     }
-    const uint64_t shard_ms = machine_ms(machine);
-    const uint64_t now_ms = machine->read_now_ms > shard_ms ? machine->read_now_ms : shard_ms;
-    reply_integer(reply, value.exists ? expiry_left(request, value.expires_ms, now_ms) : -2);
+    const uint64_t now_ms = expiry_now_ms(machine);
+    reply_integer(reply, value.exists ? expiry_left(request, own_expiry(&value), now_ms) : -2);
     value_release(machine, &value);
     return Q_OK;
 }
@@ -156,27 +170,30 @@ static const struct expiry_option options[] = {
     {"PERSIST", OP_GETEX, REQUEST_PERSIST, 0},
 };
 
-static bool refuse_time(struct parse *parse)
+/* A relative time must not overflow whatever stamp the log entry gets. */
+bool expiry_read_time(struct bytes text,
+                      struct time_rule rule,
+                      struct request *out_times,
+                      struct buf *error)
 {
-    reply_error(parse->error, "ERR", "invalid expire time in '%s' command", parse->command->name);
-    return false;
-}
-
-/* Reads a time; `lowest` is the smallest one in ms. A relative one must not overflow whatever stamp
- * the log entry gets. */
-static bool take_time(struct parse *parse, struct bytes text, int64_t unit_ms, int64_t lowest)
-{
-    const bool is_absolute = (parse->request->flags & REQUEST_ABSOLUTE) != 0;
-    const int64_t highest = is_absolute ? INT64_MAX : TTL_MS_MAX;
+    const int64_t highest = (out_times->flags & REQUEST_ABSOLUTE) != 0 ? INT64_MAX : TTL_MS_MAX;
     int64_t time = 0;
-    if (!parse_integer(text, &time, parse->error)) {
+    if (!parse_integer(text, &time, error)) {
         return false;
     }
-    if (time > highest / unit_ms || time < lowest / unit_ms) {
-        return refuse_time(parse);
+    if (time > highest / rule.unit_ms || time < rule.lowest_ms / rule.unit_ms ||
+        time * rule.unit_ms < rule.lowest_ms) {
+        reply_error(error, "ERR", "invalid expire time in '%s' command", rule.command);
+        return false;
     }
-    parse->request->a = time * unit_ms;
-    return parse->request->a >= lowest || refuse_time(parse);
+    out_times->a = time * rule.unit_ms;
+    return true;
+}
+
+static bool take_time(struct parse *parse, struct bytes text, int64_t unit_ms, int64_t lowest)
+{
+    const struct time_rule rule = {parse->command->name, unit_ms, lowest};
+    return expiry_read_time(text, rule, parse->request, parse->error);
 }
 
 static const struct expiry_option *find_option(enum op op, struct bytes word)
@@ -190,32 +207,50 @@ static const struct expiry_option *find_option(enum op op, struct bytes word)
     return NULL;
 }
 
-bool parse_expiry_option(struct parse *parse, size_t *at, struct parsed_expiry *expiry)
+bool expiry_take_option(const struct request *request,
+                        enum op like,
+                        size_t *at,
+                        struct parsed_expiry *expiry)
 {
-    const struct expiry_option *option = find_option(parse->request->op, parse->args[*at]);
+    const struct expiry_option *option = find_option(like, request->args[*at]);
     /* The same one again takes the place of the first (as Redis). */
     if (option == NULL || (expiry->option != NULL && expiry->option != option)) {
         return false;
     }
-    if (option->unit_ms > 0 && *at + 1 == parse->arg_count) {
+    if (option->unit_ms > 0 && *at + 1 == request->arg_count) {
         return false;
     }
     (*at)++;
     expiry->option = option;
     if (option->unit_ms > 0) {
-        expiry->time = parse->args[(*at)++];
+        expiry->time = request->args[(*at)++];
     }
     return true;
 }
 
-bool parse_expiry_finish(struct parse *parse, const struct parsed_expiry *expiry)
+bool parse_expiry_option(struct parse *parse, size_t *at, struct parsed_expiry *expiry)
+{
+    const struct request line = {.args = parse->args, .arg_count = parse->arg_count};
+    return expiry_take_option(&line, parse->request->op, at, expiry);
+}
+
+bool expiry_read_option(const struct parsed_expiry *expiry,
+                        struct time_rule rule,
+                        struct request *out_times,
+                        struct buf *error)
 {
     if (expiry->option == NULL) {
         return true;
     }
-    parse->request->flags |= expiry->option->flags;
-    return expiry->option->unit_ms == 0 ||
-           take_time(parse, expiry->time, expiry->option->unit_ms, 1);
+    out_times->flags |= expiry->option->flags;
+    rule.unit_ms = expiry->option->unit_ms;
+    return rule.unit_ms == 0 || expiry_read_time(expiry->time, rule, out_times, error);
+}
+
+bool parse_expiry_finish(struct parse *parse, const struct parsed_expiry *expiry)
+{
+    const struct time_rule rule = {.command = parse->command->name, .lowest_ms = 1};
+    return expiry_read_option(expiry, rule, parse->request, parse->error);
 }
 
 bool parse_getex(struct parse *parse)
@@ -238,33 +273,38 @@ bool parse_setex(struct parse *parse)
     return take_time(parse, time, parse->request->a, 1);
 }
 
+uint32_t expiry_condition_named(struct bytes word)
+{
+    return (bytes_equal_word(word, "NX") ? REQUEST_NX : 0) |
+           (bytes_equal_word(word, "XX") ? REQUEST_XX : 0) |
+           (bytes_equal_word(word, "GT") ? REQUEST_GT : 0) |
+           (bytes_equal_word(word, "LT") ? REQUEST_LT : 0);
+}
+
+bool expiry_check_conditions(uint32_t flags, struct buf *error)
+{
+    if ((flags & REQUEST_NX) != 0 && (flags & (REQUEST_XX | REQUEST_GT | REQUEST_LT)) != 0) {
+        return parse_refuse(error,
+                            "NX and XX, GT or LT options at the same time are not compatible");
+    }
+    if ((flags & REQUEST_GT) != 0 && (flags & REQUEST_LT) != 0) {
+        return parse_refuse(error, "GT and LT options at the same time are not compatible");
+    }
+    return true;
+}
+
 static bool expire_conditions(struct parse *parse)
 {
     for (size_t i = 3; i < parse->arg_count; i++) {
         const struct bytes word = parse->args[i];
-        if (bytes_equal_word(word, "NX")) {
-            parse->request->flags |= REQUEST_NX;
-        } else if (bytes_equal_word(word, "XX")) {
-            parse->request->flags |= REQUEST_XX;
-        } else if (bytes_equal_word(word, "GT")) {
-            parse->request->flags |= REQUEST_GT;
-        } else if (bytes_equal_word(word, "LT")) {
-            parse->request->flags |= REQUEST_LT;
-        } else {
+        if (expiry_condition_named(word) == 0) {
             reply_error(parse->error, "ERR", "Unsupported option %.*s",
                         (int)(word.size < 128 ? word.size : 128), (const char *)word.data);
             return false;
         }
+        parse->request->flags |= expiry_condition_named(word);
     }
-    const uint32_t flags = parse->request->flags;
-    if ((flags & REQUEST_NX) != 0 && (flags & (REQUEST_XX | REQUEST_GT | REQUEST_LT)) != 0) {
-        return parse_refuse(parse->error,
-                            "NX and XX, GT or LT options at the same time are not compatible");
-    }
-    if ((flags & REQUEST_GT) != 0 && (flags & REQUEST_LT) != 0) {
-        return parse_refuse(parse->error, "GT and LT options at the same time are not compatible");
-    }
-    return true;
+    return expiry_check_conditions(parse->request->flags, parse->error);
 }
 
 /* A time that has passed is fine: it removes the key. */

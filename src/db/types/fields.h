@@ -4,6 +4,9 @@
  * converted. Both layouts are ordered by the hash of a name, so a cursor of HSCAN or SSCAN
  * (field_cursor.h) outlasts changes and the conversion.
  *
+ * Fields of a hash in a tree may expire (field_expiry.h). Those whose time has come are hidden here
+ * until they are removed.
+ *
  * Errors are sticky, as in a collection. Changes to rows are written at once, so a command must
  * save a key that it has changed, unless fields_open_new opened it.
  */
@@ -33,6 +36,7 @@ struct fields {
     struct bytes key;
     struct buf tree_key; /* Owned: scratch. */
     struct field_rows rows;
+    uint64_t expired; /* Stored fields that are hidden. */
     bool has_rows;
 };
 
@@ -43,6 +47,12 @@ bool fields_open(struct fields *fields,
                  struct bytes key,
                  const struct type *type,
                  struct buf *reply);
+/* The same for a hash that is to get expiry times. One in rows is read into memory, within the work
+ * limit, and saving it then replaces them. */
+bool fields_open_as_tree(struct fields *fields,
+                         struct machine *machine,
+                         struct bytes key,
+                         struct buf *reply);
 /* An empty one in memory. Saving it replaces whatever the key holds then. */
 void fields_open_new(struct fields *fields,
                      struct machine *machine,
@@ -57,10 +67,19 @@ int fields_close(struct fields *fields);
 uint64_t fields_count(const struct fields *fields);
 /* False: there is no such field. The value is borrowed until the next call. */
 bool fields_get(struct fields *fields, struct bytes name, struct bytes *out_value);
-/* True: the field is new. */
+/* Clears the field's expiry time. True: the field is new. */
 bool fields_put(struct fields *fields, struct bytes name, struct bytes value);
+/* As fields_put, but the field keeps its expiry time. */
+void fields_update(struct fields *fields, struct bytes name, struct bytes value);
 /* True: the field was there. */
 bool fields_remove(struct fields *fields, struct bytes name);
+
+/* 0 = the field never expires, or is absent. */
+uint64_t fields_expiry(struct fields *fields, struct bytes name);
+/* Of a field that exists; a time other than 0 has not passed, and needs a tree. */
+void fields_set_expiry(struct fields *fields, struct bytes name, uint64_t expires_ms);
+/* Removes up to `limit` expired fields of a hash in a tree. Q_OK or the first error. */
+int fields_purge(struct machine *machine, struct bytes key, uint64_t limit, uint64_t *out_removed);
 
 /* Visits fields in the order of their hashes, from that one on, until `visit` returns false or the
  * end. Fields of one hash go together. Returns where to go on; 0 = all were visited. */
@@ -68,7 +87,8 @@ typedef bool (*fields_visit_fn)(void *context, struct bytes name, struct bytes v
 uint64_t fields_walk(struct fields *fields, uint64_t from, fields_visit_fn visit, void *context);
 /* The same from the beginning, in insertion order if that is known. */
 void fields_walk_all(struct fields *fields, fields_visit_fn visit, void *context);
-/* Only for a tree: the field of a rank in the order of hashes, borrowed until the next read. */
+/* Only for a tree: the field of a rank, borrowed until the next read. Ranks are in the order of
+ * hashes unless fields are hidden. */
 bool fields_at(struct fields *fields, uint64_t rank, struct tree_entry *out_field);
 
 /* For struct type. */

@@ -115,7 +115,7 @@ int hash_increment(struct machine *machine, const struct request *request, struc
         reply_error(reply, "ERR", "%s", refusal);
         return fields_close(&fields);
     }
-    (void)fields_put(&fields, name, sum);
+    fields_update(&fields, name, sum);
     if (fields_save(&fields, reply)) {
         reply_write(reply, is_decimal
                                ? (struct reply_item){.kind = REPLY_BULK, .bytes = sum}

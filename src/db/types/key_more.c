@@ -70,12 +70,13 @@ static int move_key(struct machine *machine,
         machine->meta.list_count++;
         err = move_elements(machine, from, to, value);
     }
-    expiry_move(machine, to, 0, value->expires_ms);
-    value_write_expiry(machine, to, value, value->expires_ms);
+    value_write_timed(machine, to, &(struct value){0}, value,
+                      key_own_expiry(value->expires_ms, &value->field_times));
     if (value_is_tree(value->type)) {
         /* Its pages stay where they are, under its id. */
         key_row_delete(machine, from);
         expiry_move(machine, from, value->expires_ms, 0);
+        field_expiry_move(machine, from, value->field_times.due_ms, 0);
         return Q_OK;
     }
     return err == Q_OK ? key_remove(machine, from, value) : err;

@@ -24,6 +24,7 @@ int key_remove(struct machine *machine, struct bytes key, const struct value *va
     }
     key_row_delete(machine, key);
     expiry_move(machine, key, value->expires_ms, 0);
+    field_expiry_move(machine, key, value->field_times.due_ms, 0);
     return err;
 }
 
@@ -133,7 +134,7 @@ int key_inspect(struct machine *machine, const struct request *request, struct b
         .holds = value.exists ? type_of(value.type)->name : "nothing",
         .size = length,
         .time = value.hlc,
-        .expires_ms = value.expires_ms,
+        .expires_ms = key_own_expiry(value.expires_ms, &value.field_times),
     };
     buf_append_format(&inspection.has, "entry %llu",
                       (unsigned long long)machine->meta.applied_index);

@@ -50,8 +50,26 @@ void value_write_expiry(struct machine *machine,
                         const struct value *value,
                         uint64_t expires_ms)
 {
-    const struct value_header header = {
-        .type = value->type, .hlc = machine->entry_hlc, .expires_ms = expires_ms};
+    const struct value_header header = {.type = value->type,
+                                        .hlc = machine->entry_hlc,
+                                        .expires_ms = expires_ms,
+                                        .field_times = value->field_times};
+    write_value(machine, key, &header, value->contents);
+}
+
+void value_write_timed(struct machine *machine,
+                       struct bytes key,
+                       const struct value *old,
+                       const struct value *value,
+                       uint64_t own_ms)
+{
+    const struct field_times *times = &value->field_times;
+    const struct value_header header = {.type = value->type,
+                                        .hlc = machine->entry_hlc,
+                                        .expires_ms = field_times_end(times, own_ms),
+                                        .field_times = {times->due_ms, times->last_ms, own_ms}};
+    expiry_move(machine, key, old->expires_ms, header.expires_ms);
+    field_expiry_move(machine, key, old->field_times.due_ms, header.field_times.due_ms);
     write_value(machine, key, &header, value->contents);
 }
 

@@ -117,12 +117,13 @@ static void print_key_specifications(struct call *call, const struct command *c)
     switch (keys->search) {
     case KEY_SEARCH_NONE: break;
     case KEY_SEARCH_COUNTED:
+    case KEY_SEARCH_PAIRS:
         print_search_step(call, "begin_search", "index", 1);
         print_field(call, "index", keys->count_at);
         print_search_step(call, "find_keys", "keynum", 3);
         print_field(call, "keynumidx", 0);
         print_field(call, "firstkey", 1);
-        print_field(call, "keystep", 1);
+        print_field(call, "keystep", keys->search == KEY_SEARCH_PAIRS ? 2 : 1);
         break;
     case KEY_SEARCH_STREAMS:
         print_search_step(call, "begin_search", "keyword", 2);
@@ -132,6 +133,7 @@ static void print_key_specifications(struct call *call, const struct command *c)
         print_key_range(call, -1, 1, 2);
         break;
     case KEY_SEARCH_STORE:
+    case KEY_SEARCH_GEO_STORE:
         print_search_step(call, "begin_search", "unknown", 0);
         print_search_step(call, "find_keys", "unknown", 0);
         break;

@@ -3,7 +3,7 @@
 #define Q_NODE_BACKUP_CUT_PARTS_H
 
 #include "base/record.h"
-#include "db/collection/collection.h"
+#include "db/types/dump.h"
 #include "node/backup/cut.h"
 #include "node/backup/cut_merged.h"
 #include "node/context/context.h"
@@ -28,7 +28,7 @@ struct cut_stream {
     const struct type *holds;     /* What that is. */
     struct reader members;        /* Of the row of fields it is in, borrowed from `elements`. */
     struct collection collection; /* Owned: the one it is in, if `is_in_tree`. */
-    uint64_t values_done;         /* Of that. */
+    struct dump dump;             /* Of that. */
     struct buf scratch;           /* Owned: for its dump_entry. */
     bool is_in_tree;
     bool is_in_parts;         /* Of a value that merges: ... */

@@ -176,10 +176,9 @@ static int begin_tree(struct cut_stream *stream,
     collection_open_stored(&stream->collection, stream->engine, stream->snapshot, stream->group,
                            read_bytes(contents, reader_left(contents)));
     stream->is_in_tree = true;
-    stream->holds = type_of(tag);
-    stream->values_done = 0;
-    record->kind = stream->holds->record;
-    record->count = dump_value_count(&stream->collection, stream->holds);
+    stream->dump = dump_begin(&stream->collection, type_of(tag), stream->alive_ms);
+    record->kind = stream->dump.kind;
+    record->count = stream->dump.count;
     stream->elements_left = record->count;
     if (record->count == 0) {
         return Q_ECORRUPT;
@@ -196,11 +195,11 @@ static int next_entry(struct cut_stream *stream, struct buf *out, struct budget 
         return collection_close(&stream->collection);
     }
     budget->keys--;
-    stream->elements_left--;
-    begin_value(
-        stream,
-        dump_value(&stream->collection, stream->holds, stream->values_done++, &stream->scratch),
-        out, budget);
+    struct bytes value;
+    if (dump_next(&stream->dump, &stream->scratch, &value)) {
+        stream->elements_left--;
+        begin_value(stream, value, out, budget);
+    }
     return stream->collection.err;
 }
 
@@ -289,7 +288,8 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
         end_slot(stream, out);
         stream->slot = (struct record){.slot = slot};
     }
-    record.expires_ms = copy_time_to_real(header.expires_ms, stream->lead_ms);
+    record.expires_ms =
+        copy_time_to_real(key_own_expiry(header.expires_ms, &header.field_times), stream->lead_ms);
     if (value_has_elements(header.type)) {
         return begin_elements(stream, header.type, &record, &contents, out);
     }

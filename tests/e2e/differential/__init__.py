@@ -4,6 +4,7 @@ FIXED                    command lines, run in order on an empty database
 generators(draw)         a list of functions, each of which returns a random command line
 normalize(reply, words)  the reply with what may differ taken out; it sees every family's replies
 ONE_SHARD                true: it runs in database 1, which has one shard, and not in the mixed run
+PEER                     "valkey-server": Redis 7.0 lacks its commands, so it runs only beside that
 """
 import importlib
 import pkgutil
@@ -35,7 +36,9 @@ def lines(text):
     return [tuple(line.split()) for line in text.replace("\n", ";").split(";") if line.strip()]
 
 
-def families():
-    """The modules, by name."""
-    return {name: importlib.import_module(f"{__name__}.{name}")
-            for name in sorted(module.name for module in pkgutil.iter_modules(__path__))}
+def families(peer="redis-server"):
+    """The modules that are compared with that server, by name."""
+    modules = {name: importlib.import_module(f"{__name__}.{name}")
+               for name in sorted(module.name for module in pkgutil.iter_modules(__path__))}
+    return {name: module for name, module in modules.items()
+            if getattr(module, "PEER", "redis-server") == peer}

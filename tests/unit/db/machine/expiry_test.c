@@ -427,15 +427,18 @@ TEST(an_index_that_does_not_match_its_keys_stops_the_machine)
 
 TEST(a_header_with_unknown_flags_or_no_time_is_damage)
 {
-    const uint8_t wrong[][VALUE_HEADER_SIZE_MAX] = {
-        {'S', 2}, {'S', VALUE_EXPIRES}, {'S', 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 1}};
+    const uint8_t wrong[][VALUE_HEADER_SIZE_MAX] = {{'S', 2},
+                                                    {'S', 4},
+                                                    {'h', VALUE_FIELDS_EXPIRE},
+                                                    {'S', VALUE_EXPIRES},
+                                                    {'S', 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 1}};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         struct reader r = reader_of(bytes_of(wrong[i], sizeof wrong[i]));
         struct value_header header;
         value_header_read(&r, &header);
         EXPECT(r.failed);
     }
-    uint8_t memory[VALUE_HEADER_SIZE_MAX];
+    uint8_t memory[18];
     struct writer w = writer_of(memory, sizeof memory);
     value_header_write(&w, &(struct value_header){.type = 'L', .hlc = 5, .expires_ms = 9});
     EXPECT(!w.failed && writer_size(&w) == sizeof memory);

@@ -3,6 +3,7 @@
 #include "core/cluster/slot.h"
 #include "harness/cluster_maps.h"
 #include "unit/db/collection/rows.h"
+#include "unit/db/rows.h"
 
 #define GIVER 0
 #define TAKER 2 /* Not there before. */
@@ -147,6 +148,36 @@ TEST(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way)
     }
 }
 
+TEST(fields_that_expire_while_their_hash_moves_are_removed_once_it_has_arrived)
+{
+    struct bench giver;
+    struct bench taker;
+    struct buf plan = make_plan();
+    char key[16];
+    (void)find_key(buf_bytes(&plan), key, sizeof key);
+    bench_open(&giver);
+    bench_open(&taker);
+    for (int i = 0; i < 600; i++) {
+        (void)line_format(&giver, "HSETEX %s PX %d FIELDS 1 field%d v", key, i % 2 == 0 ? 5 : 90000,
+                          i);
+    }
+    const size_t pages = rows_of_space(&giver, SPACE_PAGE);
+    EXPECT(give_in_parts(&giver, &taker, buf_bytes(&plan), 100) > 10);
+    giver.ms += 1000;
+    (void)write_one(&giver, (struct request){.op = OP_TICK});
+    EXPECT(rows_of_space(&giver, SPACE_PAGE) == pages &&
+           rows_of_space(&taker, SPACE_PAGE) == pages);
+    EXPECT(line_format(&taker, "HLEN %s", key).integer == 300);
+    taker.ms += 1000;
+    (void)write_one(&taker, (struct request){.op = OP_TICK});
+    (void)maintain_fully(&taker);
+    EXPECT(line_format(&taker, "HLEN %s", key).integer == 300);
+    EXPECT(rows_of_space(&taker, SPACE_PAGE) < pages && rows_of_space(&taker, SPACE_EXPIRY) == 2);
+    bench_close(&giver);
+    bench_close(&taker);
+    buf_deinit(&plan);
+}
+
 /* Counts the key up, under the nth id. */
 static int64_t count_with_id(struct bench *bench, struct bytes key, size_t n)
 {
@@ -190,4 +221,5 @@ TEST(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpack
 
 TEST_MAIN(CASE(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpacked),
           CASE(a_part_that_comes_again_does_not_undo_what_was_written_since),
-          CASE(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way))
+          CASE(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way),
+          CASE(fields_that_expire_while_their_hash_moves_are_removed_once_it_has_arrived))
