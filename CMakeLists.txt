@@ -48,6 +48,8 @@ set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-st
 pkg_check_modules(EDIT REQUIRED libedit)
 pkg_check_modules(SSL REQUIRED libssl>=3 libcrypto)
 pkg_check_modules(LUA REQUIRED lua5.1-cjson lua5.1-bitop lua5.1 libmd)
+# Linked statically, so that src/db/script/interning.c can replace Lua's string hash.
+set(lua -Wl,--wrap=luaS_newlstr :liblua5.1-cjson.a :liblua5.1-bitop.a :liblua5.1.a m md)
 # Its headers only: src/cli/http_client.c loads it when it is needed.
 pkg_check_modules(CURL REQUIRED libcurl)
 
@@ -174,7 +176,7 @@ set_source_files_properties(src/wire/rdb/read.c PROPERTIES
 room(q_store src/store)
 target_link_libraries(q_store PUBLIC q_base ${ROCKSDB_LIBRARIES} Threads::Threads)
 room(q_db src/db)
-target_link_libraries(q_db PUBLIC q_core q_store q_wire q_base ${LUA_LIBRARIES} m)
+target_link_libraries(q_db PUBLIC q_core q_store q_wire q_base ${lua} m)
 # Replicas on different processors must compute the same positions and distances.
 file(GLOB geo_sources ${CMAKE_SOURCE_DIR}/src/db/types/geo*.c)
 set_source_files_properties(${geo_sources} PROPERTIES COMPILE_OPTIONS -ffp-contract=off)

@@ -162,6 +162,12 @@ bench-overload: ## 1 MiB writes, a million arguments and long pipelines: errors,
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/overload.py $(ARGS)
 
+.PHONY: bench-scaling
+bench-scaling: ## large scripts and commands at two sizes; fails unless their cost is linear
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate tools
+	@$(PYTHON) tests/bench/scaling.py $(ARGS)
+
 .PHONY: bench-families
 bench-families: ## each command family at 1,000 and 1,000,000 elements, beside Redis
 	@scripts/install_deps.sh test

@@ -30,7 +30,7 @@ run_packages=(redis-tools curl)
 # What the built program needs, and no more: the image of containers has these.
 runtime_packages=(
     "${versioned_libraries[@]}" libjansson4 libjemalloc2 libedit2
-    liblua5.1-0 lua-cjson lua-bitop libmd0 liblzf1
+    libmd0 liblzf1
 )
 deb_packages=(build-essential debhelper)
 test_packages=(

@@ -7,6 +7,7 @@
 #define FLAGS_AT     1
 #define FLAG_SHARDED 1U
 #define FLAG_REPEAT  2U
+#define FLAG_TRACE   4U
 
 bool op_publishes(enum op op)
 {
@@ -18,7 +19,8 @@ void publication_encode(const struct publication *publication, struct buf *out)
     buf_append_uint(out, PUBLICATION_TAG, 1);
     buf_append_uint(out,
                     (publication->is_sharded ? FLAG_SHARDED : 0) |
-                        (publication->is_repeat ? FLAG_REPEAT : 0),
+                        (publication->is_repeat ? FLAG_REPEAT : 0) |
+                        (publication->is_trace ? FLAG_TRACE : 0),
                     1);
     buf_append_uint(out, publication->channel.size, 4);
     buf_append(out, publication->channel);
@@ -32,9 +34,11 @@ bool publication_decode(struct bytes in, struct publication *out_publication)
     const uint8_t flags = read_u8(&r);
     out_publication->is_sharded = (flags & FLAG_SHARDED) != 0;
     out_publication->is_repeat = (flags & FLAG_REPEAT) != 0;
+    out_publication->is_trace = (flags & FLAG_TRACE) != 0;
     out_publication->channel = read_sized(&r);
     out_publication->message = read_bytes(&r, reader_left(&r));
-    return !r.failed && tag == PUBLICATION_TAG && flags <= (FLAG_SHARDED | FLAG_REPEAT);
+    return !r.failed && tag == PUBLICATION_TAG &&
+           flags <= (FLAG_SHARDED | FLAG_REPEAT | FLAG_TRACE);
 }
 
 void publications_mark_repeated(struct buf *reply, size_t start)
@@ -46,6 +50,15 @@ void publications_mark_repeated(struct buf *reply, size_t start)
         if (item.kind == REPLY_PUBLICATION && item.bytes.size > FLAGS_AT) {
             reply->data[item.bytes.data - reply->data + FLAGS_AT] |= FLAG_REPEAT;
         }
+    }
+}
+
+void trace_append(struct buf *trace, const struct bytes *words, size_t count)
+{
+    buf_append_uint(trace, count, 4);
+    for (size_t i = 0; i < count; i++) {
+        buf_append_uint(trace, words[i].size, 4);
+        buf_append(trace, words[i]);
     }
 }
 

@@ -3,6 +3,8 @@
  * They change no state. Their reply is a REPLY_PUBLICATION that holds the message, and the node
  * that has the client's connection publishes it when the reply arrives, which is after the commit.
  * So neither other replicas nor a replay of the log publish anything.
+ *
+ * The calls of a script reach that node's monitors the same way, as a trace.
  */
 #ifndef Q_DB_PUBLICATION_H
 #define Q_DB_PUBLICATION_H
@@ -18,15 +20,18 @@ struct publication {
     struct bytes message; /* Borrowed. */
     bool is_sharded;      /* SPUBLISH: shard channels have names of their own. */
     bool is_repeat;       /* In the remembered reply to a request id that came again. */
+    bool is_trace; /* Its message is for MONITOR, and it has no channel. Cluster version 3. */
 };
 
 bool op_publishes(enum op op);
 
-/* tag u8 | flags u8 (1 sharded, 2 repeat) | channel size u32 | channel | message. */
+/* tag u8 | flags u8 (1 sharded, 2 repeat, 4 trace) | channel size u32 | channel | message. */
 void publication_encode(const struct publication *publication, struct buf *out);
 /* False when it is malformed. */
 bool publication_decode(struct bytes in, struct publication *out_publication);
 /* Sets is_repeat in each publication of the reply that begins at `start`. */
 void publications_mark_repeated(struct buf *reply, size_t start);
+/* Adds a call to the message of a trace: word count u32, then each word as size u32 and bytes. */
+void trace_append(struct buf *trace, const struct bytes *words, size_t count);
 
 #endif

@@ -29,6 +29,7 @@ struct keepalive {
     struct tls_context *tls; /* One reference; NULL = none. */
     atomic_uint_fast64_t due_ms;
     uint32_t every_ms;
+    uint64_t computing_ms;
     int stop_fd;
     atomic_bool has_spoken;
 };
@@ -137,6 +138,8 @@ static bool speak(struct keepalive *keepalive, uint64_t due_ms)
     dial_all(stall, tls);
     tls_context_release(tls);
     uint64_t cpu_ms = cpu_clock_ms(keepalive->loop_thread);
+    const uint64_t cpu_end_ms = cpu_ms + keepalive->computing_ms;
+    const uint64_t end_ms = due_ms + KEEPALIVE_CPU_PART * keepalive->computing_ms;
     uint64_t computed_at_ms = due_ms;
     bool goes_on = true;
     while (goes_on && atomic_load(&keepalive->due_ms) == due_ms) {
@@ -144,7 +147,7 @@ static bool speak(struct keepalive *keepalive, uint64_t due_ms)
         const uint64_t used_ms = cpu_clock_ms(keepalive->loop_thread);
         computed_at_ms = used_ms > cpu_ms ? now_ms : computed_at_ms;
         cpu_ms = used_ms;
-        if (now_ms < due_ms + KEEPALIVE_COMPUTING_MS &&
+        if (used_ms < cpu_end_ms && now_ms < end_ms &&
             now_ms < computed_at_ms + KEEPALIVE_BLOCKED_MS) {
             atomic_store(&keepalive->has_spoken, true);
             send_frames(stall);
@@ -175,10 +178,11 @@ static void *run(void *context)
     return NULL;
 }
 
-struct keepalive *keepalive_new(uint32_t every_ms)
+struct keepalive *keepalive_new(uint32_t every_ms, uint64_t computing_ms)
 {
     struct keepalive *keepalive = heap_alloc(sizeof *keepalive);
     keepalive->every_ms = every_ms;
+    keepalive->computing_ms = computing_ms;
     keepalive->loop_thread = pthread_self();
     atomic_store(&keepalive->due_ms, UINT64_MAX);
     keepalive->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

@@ -14,9 +14,11 @@
 
 #include <sys/socket.h>
 
-#define KEEPALIVE_FRAME_MAX    96
-#define KEEPALIVE_BLOCKED_MS   2000
+#define KEEPALIVE_FRAME_MAX  96
+#define KEEPALIVE_BLOCKED_MS 2000
+/* Of CPU time, at least. A thread that gets less than a part of a CPU is given up earlier. */
 #define KEEPALIVE_COMPUTING_MS 10000
+#define KEEPALIVE_CPU_PART     6
 
 struct keepalive;
 
@@ -28,8 +30,9 @@ struct keepalive_target {
 };
 
 /* In the loop's thread, as all other calls. Frames are sent each `every_ms`, once the loop is twice
- * that late. The caller owns the result; NULL when there is no thread to be had. */
-struct keepalive *keepalive_new(uint32_t every_ms);
+ * that late, until it has computed for `computing_ms`. The caller owns the result; NULL when there
+ * is no thread to be had. */
+struct keepalive *keepalive_new(uint32_t every_ms, uint64_t computing_ms);
 /* NULL is fine. */
 void keepalive_free(struct keepalive *keepalive);
 /* Copied; they replace the earlier ones. `tls` is shared, and may be NULL if all are plain. */

@@ -157,9 +157,8 @@ struct node_request {
     /* In: called exactly once, maybe from within node_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
-    void *owner; /* In: for the caller. */
-    bool
-        only_here; /* In, SCAN of a leaderless keyspace: shards without a copy here are left out. */
+    void *owner;    /* In: for the caller. */
+    bool only_here; /* In, leaderless SCAN: shards without a copy here are left out. */
     /* In, DBSIZE: counts the keys of this shard alone; 0 = of all. CHANGES, ACKNOWLEDGED: the
      * shard. */
     group_id only_group;
@@ -201,6 +200,7 @@ struct node_request {
     size_t reply_start;    /* COMPLETING: its part of the batch's replies; */
     size_t reply_size;     /* SIZE_MAX = another entry took its place. */
     uint32_t hops;         /* Nodes it was sent on to because another one named them. */
+    uint32_t extended_ms;  /* Added to its deadline while it waited for a busy node. */
     bool is_part;          /* Of a request that was let in as a whole. */
     node_id only_to;       /* INSPECT: the node that is to answer; NODE_NONE = this one. */
     bool maybe_executed;   /* An earlier attempt may take effect. */

@@ -40,7 +40,11 @@ static void prepare(struct server *server)
         count += make_target(server, &server->links[i], &targets[count]);
     }
     if (server->keepalive == NULL && count > 0) {
-        server->keepalive = keepalive_new(server->config.node.heartbeat_ms);
+        /* One turn may apply the writes of a script, and then run another. */
+        const uint64_t scripts_ms = (uint64_t)server->config.node.script_time_ms * 3 / 2;
+        server->keepalive = keepalive_new(
+            server->config.node.heartbeat_ms,
+            scripts_ms > KEEPALIVE_COMPUTING_MS ? scripts_ms : KEEPALIVE_COMPUTING_MS);
     }
     if (server->keepalive != NULL) {
         keepalive_set_targets(server->keepalive, server->certificates.policy.context, targets,

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "cli/admin/doctor.h"
@@ -37,6 +38,12 @@ static uint64_t wall_ms(void *context)
 {
     (void)context;
     return clock_wall_ms();
+}
+
+static uint64_t cpu_ms(void *context)
+{
+    (void)context;
+    return cpu_clock_ms(pthread_self());
 }
 
 static void log_start(void *context)
@@ -299,6 +306,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .fetcher = fetch_threads_fetcher(server->fetch_threads),
         .monotonic_ms = monotonic_ms,
         .wall_ms = wall_ms,
+        .cpu_ms = cpu_ms,
         .peer_begin = server_peer_begin,
         .peer_end = server_peer_end,
         .log_start = log_start,

@@ -10,7 +10,8 @@ WAIT_S = 60
 NOT_DONE = ("CLUSTERDOWN", "TRYAGAIN", "BUSY", "OUTCOMEUNKNOWN")
 CALL = "return redis.call(unpack(ARGV))"
 LOADED = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('get', KEYS[1])"
-cluster = Serve(4, options=["--shards", "2", "--replication", "3", "--script-memory-max", "2M"])
+cluster = Serve(4, options=["--shards", "2", "--replication", "3", "--script-memory-max", "2M",
+                            "--script-time-ms", "200"])
 
 
 def sha(script):
@@ -85,6 +86,25 @@ def publishes():
         contains(str(ask(4, "EVAL", publish + "while true do end", "0", "lost")), "script-time-ms")
         equal(ask(4, "EVAL", publish + "return {7}", "0", "sent"), [7])
         equal(subscriber.read(), [b"message", b"news", b"sent"])
+
+
+@case("MONITOR shows the calls of a script, whichever node leads")
+def monitored():
+    for node in cluster.all_nodes():
+        with Resp(cluster.resp(node), WAIT_S) as monitor:
+            monitor.ok("MONITOR")
+            equal(ask(node, "EVALSHA", sha(LOADED), "1", "a", "x\n"), b"x\n")
+            lines = (monitor.read() for _ in range(100))
+            calls = (line.partition(" ")[2] for line in lines if " lua] " in line)
+            equal([next(calls), next(calls)], ['[0 lua] "set" "a" "x\\n"', '[0 lua] "get" "a"'])
+
+
+@case("an EVALSHA in a transaction counts as its hash")
+def by_hash():
+    large = ask(2, "SCRIPT", "LOAD", "return redis.call('incr', KEYS[1]) --" + "x" * 23_000)
+    with Resp(cluster.resp(2), WAIT_S) as client:
+        client.send(encode("MULTI") + encode("EVALSHA", large, 1, "calls") * 2000 + encode("EXEC"))
+        equal([client.read() for _ in range(2002)][-1], list(range(1, 2001)))
 
 
 @case("a script or transaction that is repeated with its REQID publishes once")

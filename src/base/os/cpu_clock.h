@@ -1,4 +1,4 @@
-/* The CPU time of a thread, for another thread that watches it. */
+/* The CPU time of a thread. */
 #ifndef Q_BASE_OS_CPU_CLOCK_H
 #define Q_BASE_OS_CPU_CLOCK_H
 

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "core/cluster/slot.h"
+#include "db/access_rules.h"
 #include "db/machine/machine_private.h"
 #include "db/parse.h"
 #include "db/publication.h"
@@ -12,16 +13,14 @@
 #define READ_ROW_STEPS  50
 #define WRITE_ROW_STEPS 100
 
+/* MONITOR shows so much of the calls of one request. They travel in its reply. */
+#define TRACE_BYTES_MAX ((size_t)1024 * 1024)
+
 void calls_deinit(struct calls *calls)
 {
     buf_deinit(&calls->reply);
     buf_deinit(&calls->publications);
-}
-
-bool command_is_about_all_keys(const struct command *command)
-{
-    return !key_spec_has_keys(&command->keys) && strcmp(command->group, "pubsub") != 0 &&
-           (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0;
+    buf_deinit(&calls->trace);
 }
 
 /* ---- checks; each returns false after appending an error to calls->reply ---- */
@@ -34,8 +33,9 @@ static bool refuse(struct calls *calls, const char *text)
 static bool is_served_here(const struct command *command)
 {
     const enum command_id id = command->id;
-    return id == CMD_PING || id == CMD_ECHO || id == CMD_TIME || id == CMD_SELECT ||
-           id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_DBSIZE || id == CMD_SCAN;
+    return id == CMD_PING || id == CMD_ECHO || id == CMD_TIME || id == CMD_INFO ||
+           id == CMD_SELECT || id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_DBSIZE ||
+           id == CMD_SCAN;
 }
 
 static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
@@ -152,7 +152,7 @@ static bool arguments_fit(struct calls *calls,
 
 /* ---- execution ---- */
 
-bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply)
+static bool operate(struct calls *calls, const struct request *request, struct buf *reply)
 {
     struct evaluation *evaluation = calls->evaluation;
     struct machine *machine = evaluation->machine;
@@ -182,6 +182,63 @@ bool calls_operate(struct calls *calls, const struct request *request, struct bu
     return true;
 }
 
+/* Queue libraries delete several keys for each job, most of which do not exist. Only those that do
+ * are logged. */
+static bool delete_each(struct calls *calls, const struct request *request, struct buf *reply)
+{
+    const size_t before = buf_size(reply);
+    struct request one = *request;
+    int64_t removed = 0;
+    one.arg_count = 1;
+    for (size_t i = 0; i < request->arg_count; i++) {
+        one.args = &request->args[i];
+        if (!operate(calls, &one, reply)) {
+            return false;
+        }
+        struct reader r = reader_of(buf_bytes(reply));
+        struct reply_item item = {0};
+        (void)read_bytes(&r, before);
+        removed += reply_read(&r, &item) ? item.integer : 0;
+        buf_chop_to(reply, before);
+    }
+    reply_integer(reply, removed);
+    return true;
+}
+
+bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply)
+{
+    const bool deletes_many = request->op == OP_DEL && request->arg_count > 1;
+    return (deletes_many ? delete_each : operate)(calls, request, reply);
+}
+
+/* The fields that scripts ask for, and that are the same on every node. */
+static void reply_info(struct calls *calls, const struct bytes *args, size_t count)
+{
+    static const char *const SECTIONS[][2] = {{"SERVER", "# Server\r\nredis_version:7.2.0\r\n"},
+                                              {"REPLICATION", "# Replication\r\nrole:master\r\n"}};
+    struct buf text = {0};
+    buf_append_text(&text, "txt:");
+    const size_t empty = buf_size(&text);
+    for (size_t i = 0; i < sizeof SECTIONS / sizeof SECTIONS[0]; i++) {
+        bool is_wanted = count == 1;
+        for (size_t j = 1; j < count; j++) {
+            is_wanted |= bytes_equal_word(args[j], SECTIONS[i][0]) ||
+                         bytes_equal_word(args[j], "DEFAULT") || bytes_equal_word(args[j], "ALL") ||
+                         bytes_equal_word(args[j], "EVERYTHING");
+        }
+        if (is_wanted) {
+            buf_append_text(&text, buf_size(&text) > empty ? "\r\n" : "");
+            buf_append_text(&text, SECTIONS[i][1]);
+        }
+    }
+    if (buf_size(&text) > empty) {
+        reply_verbatim(&calls->reply, buf_bytes(&text));
+    } else {
+        (void)refuse(calls, "INFO in a script has only the sections server and replication");
+    }
+    buf_deinit(&text);
+}
+
 static void select_database(struct calls *calls, struct bytes text)
 {
     int64_t number = 0;
@@ -203,6 +260,8 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
 {
     if (id == CMD_TIME) {
         (void)calls_operate(calls, &(struct request){.op = OP_TIME}, &calls->reply);
+    } else if (id == CMD_INFO) {
+        reply_info(calls, args, count);
     } else if (id == CMD_SELECT) {
         select_database(calls, args[1]);
     } else if (id == CMD_KEYS) {
@@ -259,6 +318,21 @@ static bool execute(struct calls *calls, struct parse *parse)
     return goes_on;
 }
 
+static void trace_call(struct calls *calls, const struct bytes *args, size_t arg_count)
+{
+    if ((calls->script->a & SCRIPT_TRACES_CALLS) == 0 || calls->traced_bytes > TRACE_BYTES_MAX) {
+        return;
+    }
+    const size_t before = buf_size(&calls->trace);
+    trace_append(&calls->trace, args, arg_count);
+    calls->traced_bytes += buf_size(&calls->trace) - before;
+    if (calls->traced_bytes > TRACE_BYTES_MAX) {
+        const struct bytes note = bytes_of_text("(the remaining calls are not shown)");
+        buf_chop_to(&calls->trace, before);
+        trace_append(&calls->trace, &note, 1);
+    }
+}
+
 static uint64_t steps_so_far(const struct machine *machine)
 {
     return WORK_STEPS * machine->work_steps + READ_ROW_STEPS * machine->rows_read +
@@ -288,6 +362,9 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           does_not_block(calls, command, args, arg_count) &&
                           is_permitted(calls, command, args, arg_count) &&
                           arguments_fit(calls, command, args, arg_count);
+    if (is_valid) {
+        trace_call(calls, args, arg_count);
+    }
     const bool ends_script = is_valid && !execute(calls, &parse);
     return (struct script_reply){.reply = buf_bytes(&calls->reply),
                                  .adapt = parse.adapt,

@@ -18,7 +18,9 @@ struct calls {
     struct buf reply;        /* Of the last command. */
     struct buf publications; /* Of the running script. */
     size_t publication_count;
-    bool has_slot; /* Of the last key. */
+    struct buf trace;    /* Its calls, for MONITOR (db/publication.h). */
+    size_t traced_bytes; /* Of all scripts of the request. */
+    bool has_slot;       /* Of the last key. */
     uint16_t slot;
     uint64_t steps; /* Of the last command, besides what the machine counts. */
     int err;        /* The engine's. */
@@ -31,9 +33,6 @@ struct script_reply calls_check(void *context, struct bytes *args, size_t arg_co
 /* Executes a command, and records it if it is a write. False when the request must end with nothing
  * written: calls->err is set, or the reply is the error. */
 bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply);
-
-/* Whether it reads or writes keys without naming any. */
-bool command_is_about_all_keys(const struct command *command);
 
 /* rights.c: NULL if the ACL that came with the script allows the command, else why not. */
 const char *script_rights_refusal(const struct request *script,

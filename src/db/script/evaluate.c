@@ -6,6 +6,7 @@
 #include "db/computed.h"
 #include "db/machine/machine_private.h"
 #include "db/parse.h"
+#include "db/publication.h"
 #include "db/script/calls.h"
 #include "db/transaction.h"
 #include "db/types/encodings.h"
@@ -85,9 +86,15 @@ static bool describe_run(struct calls *calls, struct script_run *run, struct buf
     if (!script_sha_read(script->args[SCRIPT_ARG_SHA], &run->sha)) {
         return parse_refuse(error, "this request is malformed; nothing was done");
     }
+    const struct evaluation_host *host = calls->evaluation->host;
+    struct bytes text = script->args[SCRIPT_ARG_BODY];
+    if ((script->a & SCRIPT_BY_HASH) != 0 && !host->find_text(host->context, &run->sha, &text)) {
+        reply_error(error, "NOSCRIPT", "No matching script. Please use EVAL.");
+        return false;
+    }
     if (!read_key_count(script->args[SCRIPT_ARG_KEY_COUNT], run->arg_count, &run->key_count,
                         error) ||
-        !script_source_read(script->args[SCRIPT_ARG_BODY], &source, error)) {
+        !script_source_read(text, &source, error)) {
         return false;
     }
     if (script->op == OP_SCRIPT_RO && source.has_shebang && !source.is_read_only) {
@@ -96,6 +103,18 @@ static bool describe_run(struct calls *calls, struct script_run *run, struct buf
     run->code = source.code;
     calls->is_read_only = script->op == OP_SCRIPT_RO || source.is_read_only;
     return true;
+}
+
+static void publish_trace(struct calls *calls)
+{
+    struct buf encoded = {0};
+    publication_encode(&(struct publication){.is_trace = true, .message = buf_bytes(&calls->trace)},
+                       &encoded);
+    reply_write(&calls->publications,
+                (struct reply_item){.kind = REPLY_PUBLICATION, .bytes = buf_bytes(&encoded)});
+    calls->publication_count++;
+    buf_clear(&calls->trace);
+    buf_deinit(&encoded);
 }
 
 /* Puts the messages that the script has published before its reply, which starts at `start`. */
@@ -126,6 +145,9 @@ static bool run_script(struct calls *calls, const struct request *script, struct
     }
     if (!sandbox_run(evaluation->sandbox, &run, reply)) {
         return false;
+    }
+    if (buf_size(&calls->trace) > 0) {
+        publish_trace(calls);
     }
     if (calls->publication_count > 0) {
         add_publications(calls, start, reply);

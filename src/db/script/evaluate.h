@@ -23,12 +23,20 @@ enum {
     SCRIPT_ARG_KEYS
 };
 
+/* In `a` of those operations, from cluster version 3 on. */
+#define SCRIPT_BY_HASH      1 /* The body is empty; the node that runs it finds the text. */
+#define SCRIPT_TRACES_CALLS 2 /* The reply is to hold its calls, for MONITOR. */
+/* Above these bits, the generation of the registry in which the front has seen the script. */
+#define SCRIPT_GENERATION_SHIFT 8
+
 /* What the node decides. */
 struct evaluation_host {
     /* Under the slot rule, whether two keys are always in one shard; NULL = no slot rule. */
     bool (*are_together)(void *context, struct bytes key, struct bytes other);
     /* Whether a key that the transaction watched as absent may have existed since. */
     bool (*has_watch_failed)(void *context, const struct request *exec);
+    /* For SCRIPT_BY_HASH. The text is borrowed until the evaluation ends. False: it is unknown. */
+    bool (*find_text)(void *context, const struct script_sha *sha, struct bytes *out_text);
     void (*log)(void *context, int level, struct bytes text);
     void *context;
     raft_term term;           /* Of the entry that a write becomes. */

@@ -40,7 +40,10 @@ static size_t measure_scalar(lua_State *lua, int index)
 
 static size_t measure_holes(lua_State *lua, const struct level *level)
 {
-    const size_t most = level->count * SPARSE_RATIO_MAX + SPARSE_SAFE_MAX;
+    const struct sandbox *sandbox = sandbox_of(lua);
+    const size_t most = sandbox->fills_all_holes
+                            ? sandbox->limits.memory
+                            : level->count * SPARSE_RATIO_MAX + SPARSE_SAFE_MAX;
     const size_t length = level->index_max < (double)most ? (size_t)level->index_max : most;
     const size_t holes = length > level->count ? length - level->count : 0;
     sandbox_charge(sandbox_of(lua), holes * 4);
@@ -131,8 +134,9 @@ static int guard_depth(lua_State *lua)
 
 static int guard_sparse(lua_State *lua)
 {
-    check_setting(lua, 2, 1, SPARSE_RATIO_MAX);
+    check_setting(lua, 2, 0, SPARSE_RATIO_MAX);
     check_setting(lua, 3, 0, SPARSE_SAFE_MAX);
+    sandbox_of(lua)->fills_all_holes |= luaL_optinteger(lua, 2, 1) == 0;
     return library_original(lua);
 }
 

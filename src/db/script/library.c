@@ -226,16 +226,47 @@ static int refuse_global(lua_State *lua)
                       lua_isstring(lua, 2) ? lua_tostring(lua, 2) : "?");
 }
 
+/* Of the first argument. */
+static bool is_read_only(lua_State *lua)
+{
+    if (!luaL_getmetafield(lua, 1, "__newindex")) {
+        return false;
+    }
+    const bool refuses = lua_tocfunction(lua, -1) == refuse_change;
+    lua_pop(lua, 1);
+    return refuses;
+}
+
 static int guard_change(lua_State *lua)
 {
-    if (luaL_getmetafield(lua, 1, "__newindex")) {
-        if (lua_tocfunction(lua, -1) == refuse_change) {
-            lua_pushliteral(lua, READ_ONLY_TEXT);
-            return lua_error(lua);
-        }
-        lua_pop(lua, 1);
+    if (is_read_only(lua)) {
+        lua_pushliteral(lua, READ_ONLY_TEXT);
+        return lua_error(lua);
     }
     return library_original(lua);
+}
+
+/* rawget and next see the contents of a read-only table. */
+static int guard_raw_read(lua_State *lua)
+{
+    if (is_read_only(lua) && luaL_getmetafield(lua, 1, "__index")) {
+        lua_replace(lua, 1);
+    }
+    return library_original(lua);
+}
+
+/* Only a read-only table is walked by the guarded `next`, which is slower. */
+static int guard_pairs(lua_State *lua)
+{
+    const bool needs_guard = is_read_only(lua);
+    const int count = library_original(lua);
+    if (needs_guard) {
+        lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
+        lua_getfield(lua, -1, "next");
+        lua_replace(lua, -2 - count);
+        lua_pop(lua, 1);
+    }
+    return count;
 }
 
 /* Replaces the table on top by an empty one that reads from it, and refuses writes. `shown` is the
@@ -289,6 +320,9 @@ static void open_base(lua_State *lua)
     }
     luaL_register(lua, NULL, REPLACED);
     library_guard(lua, "collectgarbage", guard_collect);
+    library_guard(lua, "next", guard_raw_read);
+    library_guard(lua, "pairs", guard_pairs);
+    library_guard(lua, "rawget", guard_raw_read);
     library_guard(lua, "rawset", guard_change);
     library_guard(lua, "setmetatable", guard_change);
     library_guard(lua, "unpack", guard_unpack);

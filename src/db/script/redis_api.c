@@ -2,6 +2,7 @@
 #include "db/script/sandbox_private.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define CALL_STEPS 64
 #define LOG_STEPS  20000 /* A line is a system call. */
@@ -31,6 +32,21 @@ static int raise_error(lua_State *lua, const char *text)
 
 /* ---- commands ---- */
 
+/* The shortest digits that give the same number again. Lua's own conversion keeps only 14. */
+static void push_number_text(lua_State *lua, double number)
+{
+    char text[32];
+    if (number != 0 && number > -0x1p62 && number < 0x1p62 && (double)(int64_t)number == number) {
+        lua_pushlstring(lua, text, bytes_from_int64((int64_t)number, (uint8_t *)text));
+        return;
+    }
+    int digits = 15;
+    do {
+        (void)snprintf(text, sizeof text, "%.*g", digits++, number); /* It fits. */
+    } while (digits <= 17 && strtod(text, NULL) != number);
+    lua_pushstring(lua, text);
+}
+
 /* The arguments as the words of a command, in the sandbox's scratch. NULL if one is neither a
  * string nor a number. */
 static struct bytes *command_words(lua_State *lua, int count)
@@ -40,14 +56,7 @@ static struct bytes *command_words(lua_State *lua, int count)
     struct bytes *words = (void *)buf_reserve(&sandbox->scratch, (size_t)count * sizeof *words);
     for (int i = 1; i <= count; i++) {
         if (lua_type(lua, i) == LUA_TNUMBER) {
-            /* Lua's own conversion keeps only 14 digits. */
-            const double number = lua_tonumber(lua, i);
-            const bool is_whole = number != 0 && number > -0x1p53 && number < 0x1p53 &&
-                                  (double)(int64_t)number == number;
-            char text[32];
-            const size_t size = is_whole ? bytes_from_int64((int64_t)number, (uint8_t *)text)
-                                         : (size_t)snprintf(text, sizeof text, "%.17g", number);
-            lua_pushlstring(lua, text, size);
+            push_number_text(lua, lua_tonumber(lua, i));
             lua_replace(lua, i);
         } else if (lua_type(lua, i) != LUA_TSTRING) {
             return NULL;

@@ -1,6 +1,6 @@
 /* The caller's ACL inside a script. The node that the client talks to sends it with the script, so
  * it does not depend on how new the leader's copy of the cluster map is. */
-#include "base/glob.h"
+#include "db/access_rules.h"
 #include "db/script/calls.h"
 
 static struct bytes take_word(struct bytes *words)
@@ -31,38 +31,21 @@ static bool has_command(struct bytes words, const struct command *command, struc
     return has_all;
 }
 
-/* Patterns keep the ~ or & of their rule, so that none is empty. */
-static bool has_name(void *context, struct bytes name)
-{
-    struct bytes words = *(const struct bytes *)context;
-    const bool has_all = words.size == 0;
-    while (words.size > 0 && name.size <= KEY_SIZE_MAX) {
-        const struct bytes rule = take_word(&words);
-        if (rule.size > 0 &&
-            glob_matches(bytes_of(rule.data + 1, rule.size - 1), name, GLOB_EXACT)) {
-            return true;
-        }
-    }
-    return has_all;
-}
-
 const char *script_rights_refusal(const struct request *script,
                                   const struct command *command,
                                   const struct bytes *args,
                                   size_t arg_count)
 {
-    struct bytes keys = script->args[SCRIPT_ARG_KEY_PATTERNS];
-    struct bytes channels = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
+    const struct bytes keys = script->args[SCRIPT_ARG_KEY_PATTERNS];
+    const struct bytes channels = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
     if (!has_command(script->args[SCRIPT_ARG_COMMANDS], command, args[0])) {
         return "can't run this command or subcommand";
     }
-    const bool reaches_any_key = command_is_about_all_keys(command) && command->id != CMD_DBSIZE;
-    if (keys.size > 0 &&
-        (reaches_any_key || !command_each_key(command, args, arg_count, has_name, &keys))) {
+    if (keys.size > 0 && !access_has_keys_of(keys, command, args, arg_count)) {
         return "can't access at least one of the keys mentioned in the command arguments";
     }
     const bool publishes = command->op != OP_NOTHING && strcmp(command->group, "pubsub") == 0;
-    return publishes && !has_name(&channels, args[1])
+    return publishes && channels.size > 0 && !access_has_channel(channels, args[1], false)
                ? "can't publish to the channel mentioned in the command"
                : NULL;
 }

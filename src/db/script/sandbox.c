@@ -54,13 +54,18 @@ static uint64_t read_clock(const struct sandbox *sandbox)
     return limits->clock_ms != NULL ? limits->clock_ms(limits->clock_context) : 0;
 }
 
-/* A gap counts as a quarter of the limit at most, so that a pause of the process ends no script. */
+/* Reading the CPU time is a system call, so it is read only when the cheap clock has moved. */
 static void count_time(struct sandbox *sandbox)
 {
+    const struct script_limits *limits = &sandbox->limits;
+    struct script_usage *usage = sandbox->run->usage;
     const uint64_t now_ms = read_clock(sandbox);
-    const uint64_t gap_ms = now_ms - sandbox->checked_ms;
-    const uint64_t gap_max_ms = (sandbox->limits.time_ms + 3) / 4;
-    sandbox->run->usage->ms += gap_ms < gap_max_ms ? gap_ms : gap_max_ms;
+    if (now_ms > sandbox->checked_ms && limits->cpu_ms != NULL) {
+        const uint64_t cpu_ms = limits->cpu_ms(limits->clock_context);
+        usage->cpu_start_ms = usage->ms == 0 ? cpu_ms : usage->cpu_start_ms;
+        usage->cpu_ms = cpu_ms - usage->cpu_start_ms;
+    }
+    usage->ms += now_ms - sandbox->checked_ms;
     sandbox->checked_ms = now_ms;
 }
 
@@ -69,7 +74,7 @@ static void check_time(struct sandbox *sandbox)
     const struct script_usage *usage = sandbox->run->usage;
     count_time(sandbox);
     sandbox->check_at_steps = usage->steps + CHECK_STEPS;
-    if (usage->ms > sandbox->limits.time_ms ||
+    if (usage->cpu_ms > sandbox->limits.time_ms ||
         usage->steps > (uint64_t)sandbox->limits.time_ms * SCRIPT_STEPS_PER_MS) {
         pass_limit(sandbox, STOP_TIME);
     }
@@ -313,6 +318,7 @@ struct sandbox *sandbox_new(const struct script_limits *limits)
     script_cache_init(&sandbox->compiled);
     sandbox->lua = lua_newstate(allocate, sandbox);
     Q_CHECK(sandbox->lua != NULL);
+    Q_CHECK(interning_fits(sandbox->lua));
     const int status = lua_cpcall(sandbox->lua, library_open, NULL);
     Q_CHECK(status == 0);
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0); /* It returns nothing of use. */
@@ -343,6 +349,7 @@ bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct b
     sandbox->stop = STOP_NONE;
     sandbox->protocol = 2;
     sandbox->defers_stop = false;
+    sandbox->fills_all_holes = false;
     prng_init(&sandbox->random, run->seed);
     run_until_stopped(sandbox);
     count_time(sandbox);

@@ -6,7 +6,7 @@
  * that passes a limit is abandoned by a long jump that no pcall can catch.
  *
  * Work is counted in steps: VM instructions, and charges for allocation, library functions and
- * commands. Steps are deterministic. The clock is a second limit, for work that steps undercount.
+ * commands. Steps are deterministic. CPU time is a second limit, for work that steps undercount.
  */
 #ifndef Q_DB_SCRIPT_SANDBOX_H
 #define Q_DB_SCRIPT_SANDBOX_H
@@ -14,8 +14,8 @@
 #include "db/reply.h"
 #include "db/script/source.h"
 
-#define SCRIPT_TIME_DEFAULT_MS 200
-#define SCRIPT_MEMORY_DEFAULT  ((size_t)64 * 1024 * 1024)
+#define SCRIPT_TIME_DEFAULT_MS 20000
+#define SCRIPT_MEMORY_DEFAULT  ((size_t)256 * 1024 * 1024)
 /* About what a current CPU does; a step is one simple VM instruction. */
 #define SCRIPT_STEPS_PER_MS 200000
 
@@ -26,14 +26,17 @@ enum { SCRIPT_LOG_DEBUG, SCRIPT_LOG_VERBOSE, SCRIPT_LOG_NOTICE, SCRIPT_LOG_WARNI
 struct script_limits {
     uint32_t time_ms;
     size_t memory;                       /* Below 2 GiB: Lua and cjson count bytes in an int. */
-    uint64_t (*clock_ms)(void *context); /* Monotonic. NULL = only steps count. */
+    uint64_t (*clock_ms)(void *context); /* Monotonic. May be NULL. */
+    uint64_t (*cpu_ms)(void *context);   /* Of this thread. NULL = only steps count. */
     void *clock_context;
 };
 
 /* What one request has used. All scripts of a transaction share it. Zeroed at first. */
 struct script_usage {
     uint64_t steps;
-    uint64_t ms;
+    uint64_t ms;           /* By the monotonic clock. */
+    uint64_t cpu_start_ms; /* The thread's CPU time when `ms` first became positive, ... */
+    uint64_t cpu_ms;       /* ... and what it has used since. */
 };
 
 /* The result of a command. */

@@ -40,7 +40,8 @@ struct sandbox {
     size_t largest; /* Allocation. */
     jmp_buf exit;
     enum stop stop;
-    int protocol; /* redis.setresp. */
+    int protocol;         /* redis.setresp. */
+    bool fills_all_holes; /* cjson.encode_sparse_array was given a ratio of 0. */
     /* cjson holds memory of its own, so it must return by itself. On a stop its input is erased. */
     bool defers_stop;
     struct bytes deferred_input;
@@ -72,6 +73,9 @@ static inline struct bytes check_bytes(lua_State *lua, int index)
     const char *text = luaL_checklstring(lua, index, &size);
     return bytes_of(text, size);
 }
+
+/* interning.c: whether the linked Lua has the layout that its replacement of the hash relies on. */
+bool interning_fits(lua_State *lua);
 
 /* library.c: builds the globals. A lua_CFunction. */
 int library_open(lua_State *lua);

@@ -7,8 +7,8 @@
 #include "db/script/calls.h"
 
 #define KEY_STEPS 40
-/* More keys than this would outlast the default time limit several times. */
-#define WALK_KEYS_MAX 200000
+/* More keys than this would outlast the default time limit. */
+#define WALK_KEYS_MAX 4000000
 #define PAGE_KEYS     1000
 
 /* SCAN reads the engine, so the overlay is laid over it for as long as the walk takes. */

@@ -1,6 +1,7 @@
 #include "front/acl/resp_access.h"
 
 #include "base/err.h"
+#include "db/access_rules.h"
 #include "front/acl/directory.h"
 #include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
@@ -223,14 +224,10 @@ static bool has_channels(const struct call *call)
     return true;
 }
 
-/* The last MATCH counts. */
-static struct bytes pattern_of_scan(const struct call *call)
+static bool has_keys_of(const struct call *call, const struct user *user)
 {
-    struct bytes pattern = bytes_of_text("*");
-    for (size_t i = 2; i + 1 < call->arg_count; i += 2) {
-        pattern = bytes_equal_word(call->args[i], "MATCH") ? call->args[i + 1] : pattern;
-    }
-    return pattern;
+    return access_has_keys_of(bytes_of_text(user->record.keys), call->command, call->args,
+                              call->arg_count);
 }
 
 /* A command on data without key positions needs all keys, unless it is known here. */
@@ -244,18 +241,11 @@ static bool has_unnamed_keys(const struct call *call, const struct user *user)
     if (command->id == CMD_MONITOR) {
         return refuse_listing(call);
     }
-    if (command->id == CMD_KEYS) {
-        return !has_argument || user_has_matches(user, call->args[1]) || refuse_listing(call);
-    }
     if (command->id == CMD_Q_WATCH) {
         return !has_argument || user_has_prefix(user, call->args[1]) || refuse_listing(call);
     }
-    if (command->op == OP_SCAN) {
-        return user_has_matches(user, pattern_of_scan(call)) || refuse_listing(call);
-    }
-    return (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) == 0 || command->op == OP_EXEC ||
-           command->op == OP_DBSIZE || command->op == OP_SLOT_COUNT || command->id == CMD_WAIT ||
-           command->id == CMD_WAITAOF || refuse_listing(call);
+    return (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) == 0 ||
+           (command_is_about_all_keys(command) && has_keys_of(call, user)) || refuse_listing(call);
 }
 
 /* ---- verdicts ---- */
@@ -349,12 +339,6 @@ enum access_verdict resp_access_judge(const struct call *call)
     return judge(&judged);
 }
 
-static bool has_key(void *context, struct bytes key)
-{
-    const struct user *const *user = context;
-    return user_has_key(*user, key);
-}
-
 bool resp_access_has_keys(struct call *call)
 {
     const struct user *user = session_user(call->resp->session);
@@ -370,8 +354,7 @@ bool resp_access_has_keys(struct call *call)
     if (!key_spec_has_keys(&call->command->keys)) {
         return has_unnamed_keys(call, user);
     }
-    const bool has_all =
-        command_each_key(call->command, call->args, call->arg_count, has_key, &user);
+    const bool has_all = has_keys_of(call, user);
     if (!has_all) {
         resp_print_error_format(call->out, "NOPERM",
                                 "this user has no permissions to access one of the keys used as "

@@ -1,21 +1,11 @@
 #include "front/acl/user.h"
 
-#include "base/glob.h"
+#include "db/access_rules.h"
 #include "front/acl/rules.h"
 
 static bool take_pattern(const char **keys, struct bytes *out_pattern)
 {
     return rules_take_pattern(keys, '~', out_pattern);
-}
-
-/* What stands before its first special character. */
-static struct bytes literal_of(struct bytes pattern)
-{
-    size_t size = 0;
-    while (size < pattern.size && memchr("*?[\\", pattern.data[size], 4) == NULL) {
-        size++;
-    }
-    return bytes_of(pattern.data, size);
 }
 
 /* Administration is about the whole cluster, and so is FLUSHALL. MONITOR is filtered instead. */
@@ -74,58 +64,23 @@ bool user_may_run(const struct user *user, const char *name)
 
 bool user_has_key(const struct user *user, struct bytes key)
 {
-    const char *rest = user->record.keys;
-    struct bytes pattern;
-    /* A key that is too long is nobody's: matching takes the product of both sizes. */
-    while (!user->has_all_keys && key.size <= KEY_SIZE_MAX && take_pattern(&rest, &pattern)) {
-        if (glob_matches(pattern, key, GLOB_EXACT)) {
-            return true;
-        }
-    }
-    return user->has_all_keys;
+    return user->has_all_keys || access_has_key(bytes_of_text(user->record.keys), key);
 }
 
 bool user_has_prefix(const struct user *user, struct bytes prefix)
 {
-    const char *rest = user->record.keys;
-    struct bytes pattern;
-    while (take_pattern(&rest, &pattern)) {
-        const struct bytes literal = literal_of(pattern);
-        if (pattern.size == literal.size + 1 && pattern.data[literal.size] == '*' &&
-            prefix.size >= literal.size &&
-            bytes_equal(bytes_of(prefix.data, literal.size), literal)) {
-            return true;
-        }
-    }
-    return false;
+    return access_has_prefix(bytes_of_text(user->record.keys), prefix);
 }
 
 bool user_has_matches(const struct user *user, struct bytes pattern)
 {
-    const char *rest = user->record.keys;
-    struct bytes own;
-    /* The empty pattern may be taken for none at all. */
-    while (pattern.size > 0 && take_pattern(&rest, &own)) {
-        if (bytes_equal(own, pattern)) {
-            return true;
-        }
-    }
-    return user_has_prefix(user, literal_of(pattern));
+    return access_has_matches(bytes_of_text(user->record.keys), pattern);
 }
 
 bool user_has_channel(const struct user *user, struct bytes name, bool is_pattern)
 {
-    const char *rest = user->record.keys;
-    struct bytes own;
-    /* As for keys, matching takes the product of both sizes. */
-    while (!user->has_all_channels && name.size <= 2 * KEY_SIZE_MAX &&
-           rules_take_pattern(&rest, '&', &own)) {
-        if (own.size > 0 &&
-            (is_pattern ? bytes_equal(own, name) : glob_matches(own, name, GLOB_EXACT))) {
-            return true;
-        }
-    }
-    return user->has_all_channels;
+    return user->has_all_channels ||
+           access_has_channel(bytes_of_text(user->record.keys), name, is_pattern);
 }
 
 bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *keyspace)

@@ -76,13 +76,20 @@ static size_t first_secret(const struct call *call)
     return call->command->id == CMD_HELLO ? 2 : call->arg_count;
 }
 
-static void print_line(const struct call *call, struct buf *line)
+static void begin_line(const struct resp_session *resp,
+                       unsigned database,
+                       const char *client,
+                       struct buf *line)
 {
-    const struct session *session = call->resp->session;
-    const struct env *env = session->front->env;
+    const struct env *env = resp->session->front->env;
     const uint64_t ms = env->wall_ms(env->context);
     buf_append_format(line, "+%" PRIu64 ".%03u000 [%u %s]", ms / 1000, (unsigned)(ms % 1000),
-                      (unsigned)call->resp->keyspace_number, session->peer);
+                      database, client);
+}
+
+static void print_line(const struct call *call, struct buf *line)
+{
+    begin_line(call->resp, call->resp->keyspace_number, call->resp->session->peer, line);
     const size_t secret = first_secret(call);
     for (size_t i = 0; i < call->arg_count; i++) {
         const bool is_option = call->command->id == CMD_HELLO && i == secret &&
@@ -92,26 +99,56 @@ static void print_line(const struct call *call, struct buf *line)
     buf_append_text(line, "\r\n");
 }
 
+static void send_lines(const struct resp_session *resp, keyspace_id id, struct bytes lines)
+{
+    const struct front *front = resp->session->front;
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node, id);
+    for (struct list *at = front->monitors.next; at != &front->monitors; at = at->next) {
+        struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
+        /* Its own commands would look like their replies. */
+        if (monitor != resp && session_has_keyspace(monitor->session, keyspace) &&
+            push_is_possible(monitor)) {
+            buf_append(&monitor->session->output, lines);
+            session_wake(monitor->session);
+        }
+    }
+}
+
 void monitors_show(const struct call *call)
 {
-    const struct list *end = &call->resp->session->front->monitors;
-    if (end->next == NULL || end->next == end || !is_shown(call)) {
+    if (!monitors_are_there(call->resp->session->front) || !is_shown(call)) {
         return;
     }
     struct buf line = {0};
     print_line(call, &line);
-    const struct cluster_keyspace *keyspace =
-        node_keyspace(call->resp->session->front->node, call->resp->keyspace);
-    for (struct list *at = end->next; at != end; at = at->next) {
-        struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
-        /* Its own commands would look like their replies. */
-        if (monitor != call->resp && session_has_keyspace(monitor->session, keyspace) &&
-            push_is_possible(monitor)) {
-            buf_append(&monitor->session->output, buf_bytes(&line));
-            session_wake(monitor->session);
-        }
-    }
+    send_lines(call->resp, call->resp->keyspace, buf_bytes(&line));
     buf_deinit(&line);
+}
+
+bool monitors_are_there(const struct front *front)
+{
+    return front->monitors.next != NULL && front->monitors.next != &front->monitors;
+}
+
+void monitors_show_trace(const struct slot *slot, struct bytes trace)
+{
+    const struct front *front = slot->resp->session->front;
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(front->node, slot->node_request.request.keyspace);
+    if (!monitors_are_there(front) || keyspace == NULL) {
+        return;
+    }
+    struct buf lines = {0};
+    struct reader r = reader_of(trace);
+    while (!r.failed && reader_left(&r) > 0) {
+        begin_line(slot->resp, keyspace->number, "lua", &lines);
+        for (uint32_t left = read_u32(&r); left > 0 && !r.failed; left--) {
+            append_quoted(&lines, read_sized(&r));
+        }
+        buf_append_text(&lines, "\r\n");
+    }
+    send_lines(slot->resp, keyspace->id, buf_bytes(&lines));
+    buf_deinit(&lines);
 }
 
 /* ---- counts ---- */

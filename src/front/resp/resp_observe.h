@@ -4,10 +4,14 @@
 
 #include "front/commands.h"
 
+struct front;
 struct slot;
 
 /* Shows a command that is about to be served to the node's monitors. */
 void monitors_show(const struct call *call);
+bool monitors_are_there(const struct front *front);
+/* Shows the calls that a request's script has made (db/publication.h). */
+void monitors_show_trace(const struct slot *slot, struct bytes trace);
 /* The connection is no monitor any more, if it was one. */
 void monitor_end(struct resp_session *resp);
 bool monitor_is_on(const struct resp_session *resp);

@@ -4,6 +4,7 @@
 #include "db/publication.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_observe.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 #include "node/broadcast/broadcast.h"
@@ -211,7 +212,11 @@ static void run_committed(struct resp_errand *base)
     struct reader r = reader_of(buf_bytes(&publishing->text));
     struct reply_item item;
     for (size_t place = 0; reply_read(&r, &item); place += item.kind == REPLY_PUBLICATION) {
-        if (item.kind == REPLY_PUBLICATION && may_send(base->slot, item.bytes)) {
+        struct publication publication;
+        if (item.kind == REPLY_PUBLICATION && publication_decode(item.bytes, &publication) &&
+            publication.is_trace) {
+            monitors_show_trace(base->slot, publication.message);
+        } else if (item.kind == REPLY_PUBLICATION && may_send(base->slot, item.bytes)) {
             send(publishing, place, item.bytes);
         }
     }

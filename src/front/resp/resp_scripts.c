@@ -8,7 +8,9 @@
 #include "front/acl/directory.h"
 #include "front/acl/rules.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_observe.h"
 #include "front/resp/resp_session.h"
+#include "node/peer/upgrade.h"
 
 /* For so long a front trusts its cache without asking whether the registry was flushed. */
 #define TRUST_MS 250
@@ -441,6 +443,19 @@ static void describe_rights(const struct session *session, struct buf *rights, s
     }
 }
 
+/* `a` of the request. A local read keeps its text, because it must work without other nodes. */
+static int64_t options_of(const struct call *call)
+{
+    struct front *front = call->resp->session->front;
+    if (!node_has_version(front->node, CLUSTER_VERSION_3)) {
+        return 0;
+    }
+    const bool is_by_hash = names_sha(call->command) && call->request.level != LEVEL_LOCAL;
+    const int64_t generation = (int64_t)(scripts_of(front)->generation << SCRIPT_GENERATION_SHIFT);
+    return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) |
+           (monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0);
+}
+
 bool resp_scripts_prepare(struct call *call)
 {
     struct script_call *script = call->resp->script;
@@ -458,7 +473,9 @@ bool resp_scripts_prepare(struct call *call)
     }
     struct bytes *args = (void *)buf_reserve(&script->args, count * sizeof *args);
     args[SCRIPT_ARG_SHA] = script_sha_bytes(&script->sha);
-    args[SCRIPT_ARG_BODY] = script->body;
+    call->request.a = options_of(call);
+    args[SCRIPT_ARG_BODY] =
+        (call->request.a & SCRIPT_BY_HASH) != 0 ? bytes_of_text("") : script->body;
     describe_rights(call->resp->session, &script->rights, args);
     memcpy(args + SCRIPT_ARG_KEY_COUNT, call->args + 2, rest * sizeof *args);
     call->request.args = args;

@@ -2,8 +2,8 @@
  *
  * The cluster's scripts are in a registry (db/script/registry.h), and each front caches those that
  * it has seen there. A command that needs the registry is held, with all input behind it, until the
- * answer has come. The request that runs a script always carries its text, so a leader needs no
- * registry, and a failover cannot lose a script.
+ * answer has come. From cluster version 3 on the request of an EVALSHA carries only the hash, and
+ * the leader finds the text (node/request/script_texts.h).
  */
 #ifndef Q_FRONT_RESP_RESP_SCRIPTS_H
 #define Q_FRONT_RESP_RESP_SCRIPTS_H

@@ -67,6 +67,7 @@ struct peer {
     uint64_t disk_level_until_ms;  /* ... which counts until then. */
     uint64_t incarnation;          /* Largest seen; 0 = not heard from. */
     uint64_t heard_at_ms;
+    uint64_t busy_until_ms; /* See node/replica/busy.h. */
     uint64_t known_at_ms;   /* When it became a peer. */
     uint64_t invite_at_ms;  /* Of a reserved seat: when its address is asked next. */
     uint64_t map_version;   /* The newest that its messages have shown. */

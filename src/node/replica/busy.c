@@ -5,6 +5,10 @@
 #include "node/peer/peers.h"
 #include "node/replica/groups.h"
 
+/* For so long after a node was busy, the work that has queued up behind it may still be under way.
+ */
+#define AFTERMATH_MS 2000
+
 bool node_write_busy(const struct node *node, node_id to, struct buf *out)
 {
     const struct peer *peer = node_peer(node, to);
@@ -15,10 +19,16 @@ bool node_write_busy(const struct node *node, node_id to, struct buf *out)
     return true;
 }
 
+void busy_note_own(struct node *node)
+{
+    node->busy_until_ms = node->env->monotonic_ms(node->env->context) + AFTERMATH_MS;
+}
+
 /* The agenda may wake a replica at its old deadline; it then finds nothing due. */
 void node_was_busy(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
+    busy_note_own(node);
     for (size_t i = 0; i < node_replica_count(node); i++) {
         raft_was_busy(&node_replica_at(node, i)->raft, node->now_ms);
     }
@@ -26,7 +36,23 @@ void node_was_busy(struct node *node)
 
 void busy_receive(struct node *node, node_id from)
 {
+    struct peer *peer = node_peer(node, from);
+    if (peer != NULL) {
+        peer->busy_until_ms = node->now_ms + AFTERMATH_MS;
+    }
     for (size_t i = 0; i < node_replica_count(node); i++) {
         raft_peer_is_busy(&node_replica_at(node, i)->raft, node->now_ms, from);
     }
+}
+
+bool busy_holds_up_group(const struct node *node, group_id group)
+{
+    const struct cluster_shard *shard =
+        node->booted ? cluster_map_shard(node->view.map, group) : NULL;
+    bool is_held_up = node->now_ms < node->busy_until_ms;
+    for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
+        const struct peer *peer = node_peer(node, shard->replicas.nodes[i]);
+        is_held_up |= peer != NULL && node->now_ms < peer->busy_until_ms;
+    }
+    return is_held_up;
 }

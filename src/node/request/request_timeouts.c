@@ -1,6 +1,7 @@
 /* Requests that end without an answer: their deadline has passed, or the node stops. */
 #include "base/mark.h"
 #include "node/context/context.h"
+#include "node/replica/busy.h"
 #include "node/replica/changes.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
@@ -9,10 +10,12 @@
 #include "node/request/private.h"
 #include "node/request/requests.h"
 #include "node/request/resolver.h"
+#include "node/request/scripting.h"
 
 #include <stdio.h>
 
 #define PARKED_RETRY_MS 50
+#define EXTENSION_MS    1000
 
 /* A node without a replica of the group hears of its leader from those it asks only: one that does
  * not answer may be paused, and must not be asked for ever. */
@@ -24,6 +27,23 @@ static void doubt_hint(struct node *node, const struct node_request *request)
     }
 }
 
+/* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
+ * as long as a script and the applying of its writes can take. A caller's own timeout stays. */
+static bool waits_for_busy_node(struct node *node, struct node_request *request)
+{
+    const enum op op = request->request.op;
+    if ((request->timeout_ms > 0 && !request_is_remote(request)) || op == OP_CHANGES ||
+        op == OP_ACKNOWLEDGED || request->extended_ms >= 2 * scripting_time_limit_ms(node) ||
+        !busy_holds_up_group(node, request->group)) {
+        return false;
+    }
+    request->extended_ms += EXTENSION_MS;
+    request->deadline_ms = node->now_ms + EXTENSION_MS;
+    list_remove(&request->deadline_link);
+    request_link_deadline(node, request);
+    return true;
+}
+
 static void expire(struct node *node, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
@@ -31,6 +51,9 @@ static void expire(struct node *node, struct node_request *request)
         return;
     }
     if (request->state == REQUEST_HELD && lanes_extend_deadline(node, request)) {
+        return;
+    }
+    if (waits_for_busy_node(node, request)) {
         return;
     }
     doubt_hint(node, request);

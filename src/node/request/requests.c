@@ -353,6 +353,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     request->attempts = 0;
     request->turned_away = 0;
     request->hops = 0;
+    request->extended_ms = 0;
     request->attempt.misses = 0;
     request->group = group;
     request->round = NULL;

@@ -9,13 +9,17 @@
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/peer/upgrade.h"
+#include "node/replica/busy.h"
 #include "node/replica/groups.h"
 #include "node/replica/speculation.h"
 #include "node/request/private.h"
+#include "node/request/script_texts.h"
 
 #define LOG_TEXT_MAX ((size_t)512)
-/* No script starts once others have taken this part of the time limit since the last turn. */
+/* No script starts once others have taken this part of the time limit, or so long, since the last
+ * turn. */
 #define TURN_SHARE 4
+#define TURN_MS    50
 /* For applying pending entries to a speculation. */
 #define CATCH_UP_MS 20
 
@@ -23,8 +27,9 @@
 
 /* Made when a node first needs it. */
 struct scripting {
-    struct sandbox *sandbox;   /* Owned; NULL until a script runs. */
-    struct computed *computed; /* Owned; NULL until a write is evaluated. */
+    struct sandbox *sandbox;    /* Owned; NULL until a script runs. */
+    struct computed *computed;  /* Owned; NULL until a write is evaluated. */
+    struct script_texts *texts; /* Owned. */
     struct list speculations;
     struct script_usage used; /* Since the node last had time for its heartbeats. */
     bool was_spent;           /* When this turn began. */
@@ -41,12 +46,13 @@ static struct scripting *scripting_of(struct node *node)
 {
     if (node->requests->scripting == NULL) {
         node->requests->scripting = heap_alloc(sizeof *node->requests->scripting);
+        node->requests->scripting->texts = script_texts_new(node);
         list_init(&node->requests->scripting->speculations);
     }
     return node->requests->scripting;
 }
 
-static uint32_t time_limit_ms(const struct node *node)
+uint32_t scripting_time_limit_ms(const struct node *node)
 {
     return node->options.script_time_ms > 0 ? node->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
 }
@@ -57,9 +63,10 @@ static struct sandbox *sandbox_for(struct node *node)
     if (scripting->sandbox == NULL) {
         const size_t memory = node->options.script_memory_max;
         scripting->sandbox = sandbox_new(
-            &(struct script_limits){.time_ms = time_limit_ms(node),
+            &(struct script_limits){.time_ms = scripting_time_limit_ms(node),
                                     .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
                                     .clock_ms = node->env->monotonic_ms,
+                                    .cpu_ms = node->env->cpu_ms,
                                     .clock_context = node->env->context});
     }
     return scripting->sandbox;
@@ -89,6 +96,7 @@ void scripting_free(struct scripting *scripting)
     }
     computed_free(scripting->computed);
     sandbox_free(scripting->sandbox);
+    script_texts_free(scripting->texts);
     heap_free(scripting);
 }
 
@@ -97,8 +105,11 @@ void scripting_free(struct scripting *scripting)
 static bool is_spent(const struct node *node)
 {
     const struct script_usage *used = &node->requests->scripting->used;
-    return used->ms * TURN_SHARE > time_limit_ms(node) ||
-           used->steps * TURN_SHARE > (uint64_t)time_limit_ms(node) * SCRIPT_STEPS_PER_MS;
+    const uint64_t most_ms = (uint64_t)TURN_MS * TURN_SHARE;
+    const uint64_t limit_ms =
+        scripting_time_limit_ms(node) < most_ms ? scripting_time_limit_ms(node) : most_ms;
+    return used->ms * TURN_SHARE > limit_ms ||
+           used->steps * TURN_SHARE > limit_ms * SCRIPT_STEPS_PER_MS;
 }
 
 static void note_usage(struct node *node, const struct script_usage *usage)
@@ -117,6 +128,7 @@ void scripting_begin_turn(struct node *node)
 {
     if (node->requests->scripting != NULL) {
         node->requests->scripting->was_spent = is_spent(node);
+        script_texts_turn(node->requests->scripting->texts);
     }
 }
 
@@ -177,6 +189,12 @@ static bool has_watch_failed(void *context, const struct request *exec)
     return has_failed;
 }
 
+static bool find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
+{
+    const struct asking *asking = context;
+    return script_texts_find(asking->replica->node->requests->scripting->texts, sha, out_text);
+}
+
 static void log_line(void *context, int level, struct bytes text)
 {
     (void)context;
@@ -203,6 +221,7 @@ static struct evaluation_host host_of(struct asking *asking)
         shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
     struct evaluation_host host = {.are_together = are_together,
                                    .has_watch_failed = has_watch_failed,
+                                   .find_text = find_text,
                                    .log = log_line,
                                    .context = asking,
                                    .term = asking->replica->raft.hard.term,
@@ -287,6 +306,10 @@ static bool may_run(struct node *node, struct node_request *request, const struc
         put_off(node, request);
         return false;
     }
+    if (!script_texts_are_ready(node->requests->scripting->texts, decoded)) {
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+        return false;
+    }
     return true;
 }
 
@@ -348,6 +371,9 @@ static void note_evaluation(struct node *node, const struct evaluation *evaluati
 {
     const struct asking *asking = evaluation->host->context;
     note_usage(node, &evaluation->usage);
+    if (evaluation->usage.ms > node->options.election_min_ms) {
+        busy_note_own(node);
+    }
     if (evaluation->is_cross_slot && evaluation->host->are_together == NULL) {
         keyspace_note_cross_slot(node, asking->keyspace);
     }

@@ -12,6 +12,8 @@ struct scripting;
 
 /* NULL is fine. */
 void scripting_free(struct scripting *scripting);
+/* The setting script-time-ms. */
+uint32_t scripting_time_limit_ms(const struct node *node);
 /* First and last in a turn. */
 void scripting_begin_turn(struct node *node);
 void scripting_end_turn(struct node *node);

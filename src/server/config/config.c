@@ -131,11 +131,11 @@ static const struct option_spec specs[] = {
      "largest value that this node takes, whatever a keyspace allows", 1, VALUE_SIZE_MAX, NULL},
     {"scripts", OPTION_SWITCH, false, "true", "accept and run Lua scripts; the same on each node",
      0, 0, NULL},
-    {"script-time-ms", OPTION_NUMBER, false, "200",
-     "a script is ended after so long, with nothing written; the node does nothing else meanwhile, "
-     "so keep it well below election-min-ms",
+    {"script-time-ms", OPTION_NUMBER, false, "20000",
+     "a script is ended after so much CPU time, with nothing written; the node does nothing else "
+     "meanwhile",
      1, 600000, NULL},
-    {"script-memory-max", OPTION_SIZE, false, "64M",
+    {"script-memory-max", OPTION_SIZE, false, "256M",
      "a script that needs more memory is ended, with nothing written", (uint64_t)1 << 20,
      (uint64_t)512 << 20, NULL},
     {"log-keep-bytes", OPTION_SIZE, false, "64M", "log kept for replicas that lag", UINT64_C(65536),

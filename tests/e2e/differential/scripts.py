@@ -42,12 +42,18 @@ BODIES = [
     "return redis.log(redis.LOG_DEBUG, 'x', 1)", "return redis.log(1)", "redis.setresp(4)",
     "return redis.replicate_commands()", "redis.set_repl(redis.REPL_ALL)", "redis.set_repl(9)",
     "return redis.acl_check_cmd('get', 'a')", "return redis.acl_check_cmd('nope')",
-    "return redis.call('ping')", "return redis.call('echo', 0.1)",
+    "return redis.call('ping')", "return redis.call('echo', 0.5)",
     "return redis.call('echo', 2^53)", "return redis.call('echo', -0)",
     "return #redis.call('time')", "return redis.call('select', 1)",
     "redis.call('set', 'a', 1) error('after a write')", "return redis.call('get', 'a')",
     "redis.call('set', 'b', 1) redis.call('del', 'a') return {redis.call('keys', '*'), "
     "redis.call('randomkey'), redis.call('dbsize'), redis.call('scan', 0, 'count', 100)}",
+    "return {type(rawget(_G, 'redis')), type(rawget(redis, 'setresp')), rawget(_G, 'none')}",
+    "local n = 0 for _ in pairs(bit) do n = n + 1 end return n",
+    "redis.call('mset', 'a', 1, 'b', 2) return redis.call('del', 'a', 'none', 'b', 'a')",
+    "redis.call('set', 'a', 1) redis.call('flushdb') redis.call('set', 'b', 1) "
+    "return redis.call('keys', '*')", "return redis.call('exists', 'a', 'b')",
+    "return redis.call('info', 'replication'):match('role:%a+')",
     # Libraries.
     "return cjson.encode({1, 'a/\\0', {x=cjson.null}, 0.1, {}})", "return cjson.decode('[1')",
     "return cjson.decode('{\"a\": [1.5, \"\\\\u00e9\"]}').a", "return cjson.encode(pcall)",

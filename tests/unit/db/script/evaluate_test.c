@@ -71,6 +71,7 @@ TEST(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads)
     scripted_open(&s);
     EXPECT(says(&s,
                 "redis.call('sadd', 's', 'x', 'y', 'z') redis.call('get', 'unwritten') "
+                "redis.call('set', 'd', 1) redis.call('del', 'unwritten', 'd') "
                 "local m = redis.call('spop', 's') redis.call('set', 'm', m, 'px', 50) "
                 "return redis.call('sismember', 's', m)",
                 ":0"));
@@ -144,6 +145,7 @@ TEST(the_slot_rule_and_the_acl_hold_inside_a_script)
     EXPECT(says(&s, "return redis.call('xinfo', 'groups', 'c')", "can't run this command"));
     EXPECT(says(&s, "return redis.call('mget', 'a', 'b')", "can't access"));
     EXPECT(says(&s, "return redis.call('keys', '*')", "can't access"));
+    EXPECT(says(&s, "return redis.call('keys', 'a*')", "*1"));
     EXPECT(says(&s, "return redis.call('sort', 'c', 'get', '*')", "denied"));
     scripted_close(&s);
 }

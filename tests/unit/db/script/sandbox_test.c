@@ -89,24 +89,39 @@ TEST(a_script_takes_the_same_steps_each_time)
     lua_bench_close(&bench);
 }
 
+struct clocks {
+    uint64_t now_ms;
+    uint64_t cpu_ms;
+    uint64_t cpu_step_ms;
+};
+
 static uint64_t jumping_clock(void *context)
 {
-    uint64_t *state = context; /* The time, the next gap, and the gaps after that. */
-    state[0] += state[1];
-    state[1] = state[0] > 0 ? state[2] : 60000;
-    return state[0];
+    struct clocks *clocks = context;
+    clocks->now_ms += 60000;
+    return clocks->now_ms;
+}
+
+static uint64_t cpu_clock(void *context)
+{
+    struct clocks *clocks = context;
+    clocks->cpu_ms += clocks->cpu_step_ms;
+    return clocks->cpu_ms;
 }
 
 TEST(the_clock_ends_a_slow_script_but_a_pause_of_the_process_does_not)
 {
     static const char CODE[] = "for i = 1, 100000 do end return 'done'";
-    uint64_t clock[3] = {0};
-    const struct script_limits limits = {
-        .time_ms = 100, .memory = BENCH_MEMORY, .clock_ms = jumping_clock, .clock_context = clock};
+    struct clocks clocks = {.cpu_ms = 5000};
+    const struct script_limits limits = {.time_ms = 100,
+                                         .memory = BENCH_MEMORY,
+                                         .clock_ms = jumping_clock,
+                                         .cpu_ms = cpu_clock,
+                                         .clock_context = &clocks};
     struct lua_bench bench = {.sandbox = sandbox_new(&limits)};
-    EXPECT(lua_says(&bench, CODE, "done") && clock[0] == 60000);
-    clock[2] = 1;
-    EXPECT(lua_says(&bench, CODE, OUT_OF_TIME) && clock[0] < 60200);
+    EXPECT(lua_says(&bench, CODE, "done"));
+    clocks.cpu_step_ms = 1;
+    EXPECT(lua_says(&bench, CODE, OUT_OF_TIME) && clocks.cpu_ms > 5100 && clocks.cpu_ms < 5110);
     lua_bench_close(&bench);
 }
 
@@ -120,8 +135,11 @@ static uint64_t ticking_clock(void *context)
 TEST(the_clock_is_read_while_a_script_is_compiled)
 {
     uint64_t now_ms = 0;
-    const struct script_limits limits = {
-        .time_ms = 80, .memory = BENCH_MEMORY, .clock_ms = ticking_clock, .clock_context = &now_ms};
+    const struct script_limits limits = {.time_ms = 80,
+                                         .memory = BENCH_MEMORY,
+                                         .clock_ms = ticking_clock,
+                                         .cpu_ms = ticking_clock,
+                                         .clock_context = &now_ms};
     struct lua_bench bench = {.sandbox = sandbox_new(&limits)};
     struct buf code = {0};
     buf_append_text(&code, "return ");
@@ -205,7 +223,12 @@ TEST(sizes_and_indexes_do_not_overflow)
         {"local s, t = ('x'):rep(1e6), {} for i = 1, 4000 do t[i] = s end return cmsgpack.pack(t)",
          OUT_OF_MEMORY},
         {"return loadstring('--[' .. ('='):rep(2^31 - 2))", OUT_OF_MEMORY},
-        {"cjson.encode_sparse_array(false, 0)", "expected integer between 1 and 64"},
+        {"cjson.encode_sparse_array(false, 65)", "expected integer between 0 and 64"},
+        {"cjson.encode_sparse_array(true, 0) return #cjson.encode({[9000] = 1})", ":44998"},
+        {"cjson.encode_sparse_array(true, 0) cjson.encode({[2e9] = 1})", "exceeded script-"},
+        {"return redis.call('echo', 19.99) .. redis.call('echo', 0.1 + 0.2)",
+         "19.990.30000000000000004"},
+        {"local _, globals = pairs(_G) globals.x = 1", "readonly table"},
         {"return cmsgpack.unpack('\\221\\255\\255\\255\\255')", "Missing bytes"},
     };
     CHECK_ALL(EXAMPLES, 200);
@@ -243,7 +266,23 @@ TEST(no_text_of_a_script_can_end_its_line_of_the_protocol)
     CHECK_ALL(EXAMPLES, 10);
 }
 
-TEST_MAIN(CASE(no_loop_outlasts_the_time_limit),
+/* The collector frees and revives such strings all the time here. */
+TEST(long_strings_that_differ_in_few_bytes_stay_distinct_and_equal_ones_stay_one)
+{
+    struct lua_bench bench = lua_bench_open(1000);
+    EXPECT(lua_says(&bench,
+                    "local pad, kept, found = ('x'):rep(100), {}, 0 "
+                    "for i = 1, 5000 do kept[pad .. i * 2 .. pad] = i end "
+                    "for round = 1, 5 do for i = 1, 10000 do "
+                    "  if kept[pad .. i .. pad] == i / 2 then found = found + 1 end "
+                    "  assert(i % 7 .. pad == i % 7 .. pad) "
+                    "end end return found",
+                    ":25000"));
+    lua_bench_close(&bench);
+}
+
+TEST_MAIN(CASE(long_strings_that_differ_in_few_bytes_stay_distinct_and_equal_ones_stay_one),
+          CASE(no_loop_outlasts_the_time_limit),
           CASE(no_library_function_outlasts_the_time_limit),
           CASE(memory_is_limited_and_pcall_does_not_catch_that),
           CASE(a_script_takes_the_same_steps_each_time),

@@ -1,5 +1,6 @@
 /* Scripts among other requests: order, group commit, failover, request ids and WATCH. */
 #include "db/script/evaluate.h"
+#include "db/script/registry.h"
 #include "db/transaction.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
@@ -18,8 +19,13 @@ static void run_script(struct world *world,
                        struct request request)
 {
     const struct script_sha sha = script_sha_of(T(code));
-    const struct bytes args[] = {
-        script_sha_bytes(&sha), T(code), T(""), T(""), T(""), T("1"), T("n")};
+    const struct bytes args[] = {script_sha_bytes(&sha),
+                                 T((request.a & SCRIPT_BY_HASH) != 0 ? "" : code),
+                                 T(""),
+                                 T(""),
+                                 T(""),
+                                 T("1"),
+                                 T("n")};
     request.op = request.op == OP_SCRIPT_RO ? OP_SCRIPT_RO : OP_SCRIPT;
     request.args = args;
     request.arg_count = sizeof args / sizeof args[0];
@@ -170,6 +176,66 @@ TEST(a_request_id_makes_a_script_take_effect_once)
     world_close(&world);
 }
 
+static void change_registry(struct world *world, node_id id, enum op op, const char *code)
+{
+    const struct script_sha sha = script_sha_of(T(code));
+    const struct bytes args[] = {script_sha_bytes(&sha), T(code)};
+    struct answer answer = {0};
+    answer_ask(world, id, &answer,
+               (struct request){.op = op, .args = args, .arg_count = op == OP_SCRIPT_STORE ? 2 : 0},
+               0);
+    answer_wait(world, &answer);
+    REQUIRE(answer.item.kind == REPLY_ARRAY);
+    answer_deinit(&answer);
+}
+
+TEST(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection)
+{
+    for (int is_remote = 0; is_remote < 2; is_remote++) {
+        struct world world;
+        const node_id leader = open_world(&world);
+        const node_id asker = is_remote ? world_other(&world, leader, leader) : leader;
+        change_registry(&world, asker, OP_SCRIPT_STORE, ADD_ONE);
+        struct pipeline pipeline = {0};
+        struct answer answers[6] = {0};
+        for (size_t i = 0; i < 6; i++) {
+            answers[i].request.pipeline = &pipeline;
+            if (i % 2 == 0) {
+                run_script(&world, asker, &answers[i], ADD_ONE,
+                           (struct request){.a = SCRIPT_BY_HASH});
+            } else {
+                answer_increment(&world, asker, &answers[i], "n", "");
+            }
+        }
+        for (size_t i = 0; i < 6; i++) {
+            EXPECT(says_number(&world, &answers[i], (int64_t)i + 1));
+        }
+        pipeline_deinit(&pipeline, world.places[asker].node);
+        world_close(&world);
+    }
+}
+
+TEST(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again)
+{
+    for (int64_t generation = 0; generation < 2; generation++) {
+        struct world world;
+        const node_id leader = open_world(&world);
+        if (generation > 0) {
+            change_registry(&world, leader, OP_SCRIPT_FLUSH, "");
+        }
+        struct answer answers[2] = {0};
+        run_script(&world, leader, &answers[0], ADD_ONE, (struct request){.a = SCRIPT_BY_HASH});
+        answer_wait(&world, &answers[0]);
+        EXPECT(answer_starts(&answers[0], "NOSCRIPT"));
+        answer_deinit(&answers[0]);
+        change_registry(&world, leader, OP_SCRIPT_STORE, ADD_ONE);
+        run_script(&world, leader, &answers[1], ADD_ONE,
+                   (struct request){.a = SCRIPT_BY_HASH | generation << SCRIPT_GENERATION_SHIFT});
+        EXPECT(says_number(&world, &answers[1], 1));
+        world_close(&world);
+    }
+}
+
 /* Reads are not ordered among themselves, so its message could overtake another. */
 TEST(a_read_only_script_cannot_publish)
 {
@@ -259,7 +325,8 @@ TEST(a_script_that_meets_damaged_data_runs_at_the_next_leader)
 
 TEST_MAIN(
     CASE(a_script_that_meets_damaged_data_runs_at_the_next_leader),
-
+    CASE(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection),
+    CASE(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again),
     CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
     CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
     CASE(long_scripts_take_turns_and_keep_the_order_of_their_connection),

@@ -1,0 +1,180 @@
+#!/usr/bin/python3
+"""`make bench-scaling`: ten times the size of a large operation costs at most twelve times the CPU.
+
+usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD]
+
+Each operation runs at a follower of three nodes with default settings, at a tenth of the size and
+at the size, and at the size on one Redis. The CPU time is that of all nodes' event loops, and the
+least of the rounds. Prints Markdown. Fails if a ratio is above twelve, or after an election.
+"""
+import argparse
+import pathlib
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path[:0] = [str(ROOT / "tests" / "e2e")]
+import node_packages  # noqa: E402
+from harness import Error, Resp, encode, equal, expect, need, run, wait_until  # noqa: E402
+from probes import machine  # noqa: E402
+from report import loads  # noqa: E402
+from report.systems import Quorate, Redis  # noqa: E402
+
+RATIO_MAX = 12
+CHUNK = 1000
+LIMIT_S = 600
+LARGE_SCRIPT = "return redis.call('incr', KEYS[1]) --" + "x" * 23_000
+SIMILAR_STRINGS = ("local seen = {} for i = 1, tonumber(ARGV[1]) do "
+                   "seen[ARGV[2] .. i .. ARGV[2]] = true end")
+
+
+def send(client, lines):
+    for first in range(0, len(lines), CHUNK):
+        part = lines[first:first + CHUNK]
+        client.send(b"".join(encode(*line) for line in part))
+        for reply in [client.read() for _ in part]:
+            expect(not isinstance(reply, Error), reply)
+
+
+def fill(client, head, size, words):
+    send(client, [(*head, *(word for n in range(first, first + CHUNK) for word in words(n)))
+                  for first in range(0, size, CHUNK)])
+
+
+# Each operation prepares its data, and returns the function that is measured.
+
+def backlog(step):
+    def prepare(client, size):
+        def node(step):
+            port = client.socket.getpeername()[1]
+            code, _, err = run([need("node"), loads.QUEUES / "bullmq_backlog.js", port, step, size],
+                               limit_s=LIMIT_S, env=node_packages.ENVIRONMENT)
+            equal(code, 0, err)
+        loads.install_node_packages()
+        node("add")
+        return lambda: node(step)
+    return prepare
+
+
+def similar_strings(client, size):
+    return lambda: client.ok("EVAL", SIMILAR_STRINGS, 0, size, "bull:" + "q" * 60)
+
+
+def evalsha_in_multi(client, size):
+    sha = client.ok("SCRIPT", "LOAD", LARGE_SCRIPT)
+    return lambda: send(client, [("MULTI",), *[("EVALSHA", sha, 1, "n")] * size, ("EXEC",)])
+
+
+def multi(client, size):
+    return lambda: send(client, [("MULTI",), *(("SET", n, n) for n in range(size)), ("EXEC",)])
+
+
+def watch(client, size):
+    return lambda: send(client, [("WATCH", *range(size)), ("MULTI",), ("INCR", "n"), ("EXEC",)])
+
+
+def on_sorted_sets(*command):
+    def prepare(client, size):
+        for key in "ab":
+            fill(client, ("ZADD", key), size, lambda n, key=key: (n, f"{key}{n}"))
+        return lambda: client.ok(*command)
+    return prepare
+
+
+def on_sets(*command):
+    def prepare(client, size):
+        for key in "ab":
+            fill(client, ("SADD", key), size, lambda n, key=key: (f"{key}{n}",))
+        return lambda: client.ok(*command)
+    return prepare
+
+
+def bitop(client, size):
+    days = [f"day{n}" for n in range(7)]
+    for day in days:
+        client.ok("SET", day, b"\1" * min(size * 64, 16 << 20))
+    return lambda: client.ok("BITOP", "OR", "week", *days)
+
+
+def large_value(client, size):
+    return lambda: client.ok("SET", "value", b"\1" * min(size * 64, 16 << 20))
+
+
+def on_stream(*command):
+    def prepare(client, size):
+        send(client, [("XADD", "s", "*", "f", n) for n in range(size)])
+        client.ok("XGROUP", "CREATE", "s", "g", 0)
+        return lambda: equal(len(client.ok(*command)[0][1]), size)
+    return prepare
+
+
+OPERATIONS = {
+    "BullMQ drain": backlog("drain"),
+    "BullMQ clean": backlog("clean"),
+    "BullMQ obliterate": backlog("obliterate"),
+    "similar strings in a script": similar_strings,
+    "EVALSHA of 23 kB in MULTI": evalsha_in_multi,
+    "SET in MULTI": multi,
+    "WATCH": watch,
+    "ZUNIONSTORE": on_sorted_sets("ZUNIONSTORE", "to", 2, "a", "b"),
+    "ZRANGESTORE": on_sorted_sets("ZRANGESTORE", "to", "a", 0, -1),
+    "SUNIONSTORE": on_sets("SUNIONSTORE", "to", "a", "b"),
+    "SORT": on_sets("SORT", "a", "ALPHA", "STORE", "to"),
+    "BITOP of 7, 64 bytes an element": bitop,
+    "SET, 64 bytes an element": large_value,
+    "XREAD": on_stream("XREAD", "STREAMS", "s", 0),
+    "XREADGROUP": on_stream("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"),
+}
+
+
+def loop_seconds(system):
+    paths = [pathlib.Path(f"/proc/{pid}/task/{pid}/schedstat") for pid in system.pids().values()]
+    return sum(int(path.read_text().split()[0]) for path in paths) / 1e9
+
+
+def cost(system, port, prepare, size):
+    with Resp(port, LIMIT_S) as client:
+        client.ok("FLUSHDB")
+        system.settle(window_s=0.2)
+        operate = prepare(client, size)
+        system.settle(window_s=0.2)
+        before = loop_seconds(system)
+        operate()
+        system.settle()
+        return loop_seconds(system) - before
+
+
+def term(quorate):
+    return quorate.status(1)["shards"][0]["term"]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--size", type=int, default=200_000)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only", default="")
+    arguments = parser.parse_args()
+    size = arguments.size
+    print(f"{machine()}; CPU seconds, least of {arguments.rounds}\n\n"
+          f"| operation | {size // 10:,} | {size:,} | ratio | one Redis, {size:,} |\n"
+          "|---|---|---|---|---|")
+    missed = []
+    with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
+        wait_until(quorate.has_preferred_leaders, 120, "the preferred node leads")
+        first_term = term(quorate)
+        ours, theirs = quorate.ports("follower")[0], redis.ports("leader")[0]
+        for name, prepare in OPERATIONS.items():
+            if arguments.only not in name:
+                continue
+            small, large = (min(cost(quorate, ours, prepare, each) for _ in range(arguments.rounds))
+                            for each in (size // 10, size))
+            # Redis looks for each watched key among the others, which would take minutes.
+            peer = "-" if prepare is watch else f"{cost(redis, theirs, prepare, size):.3f}"
+            print(f"| {name} | {small:.3f} | {large:.3f} | {large / small:.1f} | {peer} |",
+                  flush=True)
+            missed += [name] if large > RATIO_MAX * small else []
+        equal(term(quorate), first_term, "the term of the shard")
+    expect(not missed, f"above {RATIO_MAX} times the CPU: {missed}")
+
+
+if __name__ == "__main__":
+    main()
