@@ -53,10 +53,19 @@ struct command_stats {
     struct client_traffic traffic_before;
 };
 
+/* As many as Redis keeps. */
+#define LATENCY_SAMPLES_MAX 160
+
+/* The longest command of one second. */
+struct latency_sample {
+    uint64_t at_s;
+    uint64_t took_ms;
+};
+
 /* Commands that took at least latency-monitor-threshold. Zeroed = none. */
 struct latency_spikes {
-    uint64_t latest_at_ms;
-    uint64_t latest_ms;
+    struct latency_sample samples[LATENCY_SAMPLES_MAX]; /* A ring. */
+    uint64_t count;                                     /* Ever. */
     uint64_t longest_ms;
 };
 

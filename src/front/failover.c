@@ -51,13 +51,21 @@ void failover_turn(struct front *front, uint64_t now_ms)
         failover->check_at_ms = now_ms + CHECK_EVERY_MS;
         check_peers(front, now_ms);
     }
-    if (is_due || front->channels != NULL) {
+    const node_id master = is_due || front->channels != NULL ? sentinel_master(front) : NODE_NONE;
+    if (master != NODE_NONE && master != failover->master) {
+        failover->master = master;
+        failover->change_count++;
+        failover->announce_at_ms = now_ms + FAILOVER_ANNOUNCE_MS;
+    }
+    if (failover->announce_at_ms != 0 && now_ms >= failover->announce_at_ms) {
         sentinel_announce(front);
+        failover->announced = failover->master;
+        failover->announce_at_ms = 0;
     }
 }
 
 uint64_t failover_deadline(const struct failover *failover)
 {
-    return failover->doubt_at_ms != 0 && !failover->is_isolated ? failover->check_at_ms
-                                                                : UINT64_MAX;
+    const bool is_in_doubt = failover->doubt_at_ms != 0 && !failover->is_isolated;
+    return is_in_doubt || failover->announce_at_ms != 0 ? failover->check_at_ms : UINT64_MAX;
 }

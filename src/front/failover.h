@@ -27,15 +27,22 @@ struct front;
 /* Then they are asked once more. This node may have been the one that stood still. */
 #define FAILOVER_CONFIRM_MS 500
 
+/* Between a change of the master and its events. Clients whose connection broke reconnect
+ * meanwhile, and ioredis gives up for good if an event arrives while it is connecting. */
+#define FAILOVER_ANNOUNCE_MS 1000
+
 /* Names that clients use for the master. Libraries ignore events about any other name. */
 #define FAILOVER_NAMES_MAX 16
 #define FAILOVER_NAME_SIZE 128
 
 /* Zeroed at the start. */
 struct failover {
-    node_id master;       /* The last one that was announced. */
-    uint64_t check_at_ms; /* The next look at the peers. */
-    uint64_t doubt_at_ms; /* Since when no majority is heard; 0 = one is. */
+    node_id master;          /* The last one that was known, ... */
+    node_id announced;       /* ... and the last one in events. */
+    uint64_t change_count;   /* Of `master`. Only who subscribed before a change is told of it. */
+    uint64_t announce_at_ms; /* 0 = nothing is to be announced. */
+    uint64_t check_at_ms;    /* The next look at the peers. */
+    uint64_t doubt_at_ms;    /* Since when no majority is heard; 0 = one is. */
     bool is_isolated;
     char names[FAILOVER_NAMES_MAX][FAILOVER_NAME_SIZE]; /* A ring. */
     size_t name_count;                                  /* Ever. */

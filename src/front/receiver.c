@@ -3,6 +3,7 @@
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_client_admin.h"
 #include "front/session.h"
+#include "front/tracking/tracking.h"
 #include "node/broadcast/broadcast.h"
 
 static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
@@ -10,6 +11,8 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
     struct front *front = context;
     if (message.size > 0 && message.data[0] == CLIENT_ADMIN_TAG) {
         client_admin_receive(front, message, room, answer);
+    } else if (message.size > 0 && message.data[0] == TRACKING_REDIRECT_TAG) {
+        tracking_receive(front, message, answer);
     } else {
         pubsub_receive(front, message, room, answer);
     }

@@ -11,6 +11,7 @@
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
 #include "front/session_private.h"
+#include "front/tracking/tracking.h"
 #include "node/context/causal.h"
 #include "node/health/sight.h"
 
@@ -120,6 +121,7 @@ void session_free(struct session *session)
     if (session->front->session_count == 0) {
         buf_deinit(&session->front->spare_input);
         resp_scripts_forget(session->front);
+        tracking_free(session->front);
     }
     heap_free(session);
 }

@@ -173,7 +173,7 @@ bool session_wants_close(const struct session *session);
 bool session_is_mid_command(const struct session *session);
 /* The client sends no more. If it waits for an answer, and there are words that mean nothing to it,
  * they are in the output now: sent to one that has gone they bring a reset. Where there are no such
- * words, its long polls are answered, and its blocking command ends without a reply. */
+ * words, its long polls are answered, and its blocking command ends without an error. */
 void session_probe(struct session *session);
 /* The transport is to end soon. Long polls are answered, subscriptions are not waited for, and HTTP
  * answers the last request that it has read with `Connection: close`. */

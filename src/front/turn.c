@@ -4,6 +4,7 @@
 #include "front/metrics.h"
 #include "front/pubsub/notifier.h"
 #include "front/resp/resp_pause.h"
+#include "front/tracking/tracking.h"
 
 void front_turn(struct front *front)
 {
@@ -12,6 +13,7 @@ void front_turn(struct front *front)
     notifiers_turn(front);
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
+    tracking_turn(front, now_ms);
     command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
 }
 
@@ -19,5 +21,7 @@ uint64_t front_deadline(const struct front *front)
 {
     const uint64_t failover_ms = failover_deadline(&front->failover);
     const uint64_t pause_ms = front->pause.until_ms != 0 ? front->pause.until_ms : UINT64_MAX;
-    return failover_ms < pause_ms ? failover_ms : pause_ms;
+    const uint64_t tracking_ms = tracking_deadline(front);
+    const uint64_t at_ms = failover_ms < pause_ms ? failover_ms : pause_ms;
+    return tracking_ms < at_ms ? tracking_ms : at_ms;
 }

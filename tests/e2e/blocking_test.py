@@ -78,7 +78,7 @@ def closed():
     await_blocked(2, 0)
     with blocked(2, encode("BLPOP", "left", 0)) as client:
         client.socket.shutdown(socket.SHUT_WR)
-        equal(client.file.read(), b"", "what a client gets that has closed its side")
+        equal(client.file.read(), b"*-1\r\n", "what a client gets that has closed its side")
     equal(ask(1, "RPUSH", "left", "a"), 1)
     equal(ask(2, "LPOP", "left"), b"a")
     equal(ask(2, "GET", "ran"), None)

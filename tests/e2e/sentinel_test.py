@@ -259,7 +259,12 @@ def sentinel_listener():
             with Resp(nodes.standalone(other)) as application:
                 equal(application.ok("PUBLISH", "news", "private"), 0)
             nodes.processes[old].kill()
-            equal([client.read()[2] for _ in range(2)], [b"+odown", b"+switch-master"])
+            with Resp(nodes.standalone(other), LIMIT_S) as late:
+                wait_until(lambda: late.ok("SENTINEL", "get-master-addr-by-name", "mymaster")
+                           not in (None, address), LIMIT_S, "it names another master")
+                late.ok("SUBSCRIBE", "+switch-master")
+                equal([client.read()[2] for _ in range(2)], [b"+odown", b"+switch-master"])
+                equal(late.ok("PING"), [b"pong", b""], "what one gets that subscribed afterwards")
 
 
 if __name__ == "__main__":

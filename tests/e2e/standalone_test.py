@@ -147,6 +147,16 @@ def pause():
         contains(str(operator.command("CLIENT", "PAUSE", -1)), "negative")
 
 
+@case("a blocked client that closes its side gets no reply, as from redis-server")
+def half_close():
+    for connect_to in (lambda: connect(3), connect_to_redis):
+        with connect_to() as client, connect_to() as other:
+            client.send(encode("BZPOPMIN", "nothing", 0))
+            await_blocked(other, 1)
+            client.socket.shutdown(socket.SHUT_WR)
+            equal(client.file.read(), b"")
+
+
 @case("a client's name may have 64 KiB")
 def long_names():
     name = b"n" * 65536
@@ -172,6 +182,53 @@ def many_subscriptions():
                 writer.ok("SET", "unwatched", 1)
                 writer.ok("SET", f"{count - 1}:watched", 1)
                 equal(listener.read()[1:], [b"__keyspace@0__:%d:watched" % (count - 1), b"set"])
+
+
+@case("the small server commands answer as redis-server does")
+def small_commands():
+    lines = """ACL GENPASS 0; ACL GENPASS 5000; ACL DRYRUN nobody GET k; ACL DRYRUN default NOSUCH
+        ACL DRYRUN default GET; ACL DRYRUN default GET k; BGSAVE now; SAVE; BGSAVE; REPLICAOF no one
+        SLAVEOF no one; MODULE LIST; LATENCY HISTORY other; COMMAND GETKEYSANDFLAGS MGET a b
+        COMMAND GETKEYSANDFLAGS PING x; CLIENT PAUSE x; CLIENT PAUSE 1 READ; CLIENT UNPAUSE"""
+    with connect(4) as ours, connect_to_redis() as redis:
+        for line in lines.replace("\n", ";").split(";"):
+            equal(str(ours.command(*line.split())), str(redis.command(*line.split())), line)
+        passwords = [ours.ok("ACL", "GENPASS", *bits) for bits in ((), (), (5,), (4096,))]
+        equal([len(password) for password in passwords], [64, 64, 2, 1024])
+        expect(passwords[0] != passwords[1] and re.fullmatch(b"[0-9a-f]+", passwords[3]))
+        expect(0 <= int(ours.ok("TIME")[0]) - ours.ok("LASTSAVE") + LIMIT_S <= LIMIT_S)
+        contains(ours.ok("LOLWUT"), "Redis ver.")
+        contains(str(ours.command("REPLICAOF", "127.0.0.1", 1)), "quorate member add")
+        names = ours.ok("MEMORY", "STATS")[::2]
+        expect(b"total.allocated" in names and set(names) <= set(redis.ok("MEMORY", "STATS")[::2]))
+
+
+@case("LATENCY HISTORY has the seconds in which a command was slow")
+def latency():
+    with connect(2) as client:
+        equal(client.ok("LATENCY", "HISTORY", "command"), [])
+        client.ok("CONFIG", "SET", "latency-monitor-threshold", 1)
+        client.ok("EVAL", "for i = 1, 1000000 do end", 0)
+        client.ok("CONFIG", "SET", "latency-monitor-threshold", 0)
+        (_, moment, latest, _), = client.ok("LATENCY", "LATEST")
+        equal(client.ok("LATENCY", "HISTORY", "command"), [[moment, latest]])
+
+
+@case("ACL DRYRUN says what a command of that user would be told")
+def dry_run():
+    with connect(1) as admin, connect(1) as user:
+        admin.ok("ACL", "SETUSER", "app", "on", "nopass", "~app:*", "&news", "+get", "+publish")
+        user.ok("AUTH", "app", "any")
+        verdicts = []
+        for line in ("GET app:1", "GET app:1 LEVEL local", "GET other", "SET app:1 1",
+                     "PUBLISH news 1", "PUBLISH other 1", "CONFIG GET dir"):
+            verdict = admin.ok("ACL", "DRYRUN", "app", *line.split())
+            reply = user.command(*line.split())
+            verdicts.append(verdict == "OK")
+            if verdict != "OK":
+                equal(f"NOPERM {verdict.decode()}", str(reply), line)
+        equal(verdicts, [True, True, False, False, True, False, False])
+        equal(admin.ok("ACL", "WHOAMI"), b"default")
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@
 #include "front/session.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_probe.h"
+#include "harness/session_waits.h"
 #include "node/backup/cut.h"
 #include "node/broadcast/broadcast.h"
 #include "node/health/readiness.h"
@@ -23,6 +24,7 @@
 #include "node/map/map_change.h"
 #include "node/rebalance/resharding.h"
 #include "node/request/blocking/unblock.h"
+#include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_scan_snapshot.h"
 #include "unit/front/fake_upgrade.h"
@@ -746,7 +748,7 @@ static void converse(struct node *node,
     size_t given = 0;
     while (given < in.size && !session_wants_close(session)) {
         if (session_is_full(session)) {
-            Q_CHECK(turn(node, session, written));
+            Q_CHECK(turn(node, session, written) || end_waits(&front, session));
             continue;
         }
         const size_t left = in.size - given;
@@ -758,7 +760,7 @@ static void converse(struct node *node,
             (void)turn(node, session, written);
         }
     }
-    while (turn(node, session, written)) {
+    while (turn(node, session, written) || end_waits(&front, session)) {
     }
     session_free(session);
     Q_CHECK(node->open_count == 0 && front.session_count == 0);
@@ -767,6 +769,7 @@ static void converse(struct node *node,
 static bool tells_sizes(struct bytes written)
 {
     return memmem(written.data, written.size, "qbuf=", 5) != NULL ||
+           memmem(written.data, written.size, "invalidate", 10) != NULL ||
            memmem(written.data, written.size, "quorate_version", 15) != NULL;
 }
 

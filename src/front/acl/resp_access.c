@@ -6,8 +6,10 @@
 #include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
+#include "front/resp/resp_options.h"
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
+#include "front/tracking/tracking.h"
 
 #include <stdio.h>
 
@@ -294,6 +296,15 @@ static enum access_verdict judge_without_map(struct call *call, bool logs_in)
     return refuse(call);
 }
 
+static bool is_permitted(const struct call *call, const struct user *user)
+{
+    /* What becomes a request is checked by resp_access_has_keys. */
+    const bool is_request = command_takes_options(call->command) && call_start(call) == NULL;
+    return may_run(call, user) && has_channels(call) &&
+           (user->has_all_keyspaces || has_keyspace(call, user)) &&
+           (user->has_all_keys || is_request || has_unnamed_keys(call, user));
+}
+
 static enum access_verdict judge(struct call *call)
 {
     struct resp_session *resp = call->resp;
@@ -320,11 +331,7 @@ static enum access_verdict judge(struct call *call)
     if (user == NULL) {
         return refuse_anonymous(call);
     }
-    /* What becomes a request is checked by resp_access_has_keys. */
-    const bool is_request = command_takes_options(call->command) && call_start(call) == NULL;
-    const bool is_granted = may_run(call, user) && has_channels(call) &&
-                            (user->has_all_keyspaces || has_keyspace(call, user)) &&
-                            (user->has_all_keys || is_request || has_unnamed_keys(call, user));
+    const bool is_granted = is_permitted(call, user);
     if (!is_granted) {
         audit_command_denied(call);
     }
@@ -363,6 +370,20 @@ bool resp_access_has_keys(struct call *call)
     return has_all;
 }
 
+bool resp_access_dry_run(struct call *call, const struct user *user)
+{
+    struct login *login = &call->resp->session->login;
+    const struct user *own = login->user;
+    login->user = user;
+    const bool is_request = command_takes_options(call->command) && call_start(call) == NULL;
+    call->arg_count = is_request ? resp_options_begin(call) : call->arg_count;
+    const bool is_granted =
+        (call->command->flags & COMMAND_NO_AUTH) != 0 ||
+        (is_permitted(call, user) && (!is_request || resp_access_has_keys(call)));
+    login->user = own;
+    return is_granted;
+}
+
 bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel)
 {
     return !resp->session->front->checks_access || has_channel(resp->session, channel, false);
@@ -384,6 +405,7 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
     const bool was_subscribed = subscriptions_are_there(resp) || monitor_is_on(resp);
     subscriptions_end(resp);
     monitor_end(resp);
+    tracking_flush_client(resp); /* It may not hear of changes to all that it has cached. */
     resp->transaction.is_aborted |= resp->transaction.queued_count > 0;
     (void)resp_blocking_refuse(resp, "NOPERM",
                                "this user has lost permissions while the command was waiting");

@@ -1,9 +1,11 @@
 /* ACL and its subcommands. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "front/acl/resp_access.h"
 #include "front/acl/rules.h"
 #include "front/acl/user_change.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_options.h"
 #include "front/resp/resp_session.h"
 
 /* NULL after printing an error. */
@@ -273,4 +275,85 @@ struct resp_errand *start_acl_setuser(struct call *call)
 struct resp_errand *start_acl_deluser(struct call *call)
 {
     return start(call, true);
+}
+
+/* ---- tools ---- */
+
+void answer_acl_genpass(struct call *call)
+{
+    int64_t bits = 256;
+    if (call->arg_count > 3) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    if (call->arg_count == 3 && !call_integer(call, call->args[2], &bits)) {
+        return;
+    }
+    if (bits <= 0 || bits > 4096) {
+        resp_print_error_format(call->out, "ERR",
+                                "ACL GENPASS argument must be the number of bits for the output "
+                                "password, a positive number up to 4096");
+        return;
+    }
+    const struct directory *directory = directory_of(call);
+    if (directory == NULL) {
+        return;
+    }
+    const size_t size = (size_t)(bits + 3) / 4;
+    struct buf text = {0};
+    while (buf_size(&text) < size) {
+        /* Salts come from the system's secure generator. */
+        const struct password_salt salt = directory->hasher.new_salt(directory->hasher.context);
+        for (size_t i = 0; i < sizeof salt.bytes; i++) {
+            buf_append_format(&text, "%02x", salt.bytes[i]);
+        }
+    }
+    buf_chop_to(&text, size);
+    print_buf(call->out, &text);
+}
+
+static void refuse_missing(struct call *call, const char *kind, struct bytes name)
+{
+    resp_print_error_format(call->out, "ERR", "%s '%.*s' not found", kind,
+                            (int)(name.size < 128 ? name.size : 128), (const char *)name.data);
+}
+
+void answer_acl_dryrun(struct call *call)
+{
+    static const char HEAD[] = "-NOPERM ";
+    const struct directory *directory = directory_of(call);
+    if (directory == NULL) {
+        return;
+    }
+    const struct user *user = directory_find(directory, call->args[2]);
+    struct call asked = {.resp = call->resp,
+                         .args = call->args + 3,
+                         .arg_count = call->arg_count - 3,
+                         .out = call->out,
+                         .protocol = call->protocol};
+    if (!call_find_keyspace(&asked)) {
+        return;
+    }
+    resp_options_resolve(&asked);
+    if (user == NULL || asked.command == NULL) {
+        refuse_missing(call, user == NULL ? "User" : "Command",
+                       user == NULL ? call->args[2] : asked.args[0]);
+        return;
+    }
+    struct call counted = asked;
+    counted.arg_count =
+        command_takes_options(asked.command) ? resp_options_begin(&asked) : asked.arg_count;
+    if (!call_arity_fits(&counted)) {
+        return;
+    }
+    struct buf refusal = {0};
+    asked.out = &refusal;
+    if (resp_access_dry_run(&asked, user)) {
+        resp_print_status(call->out, bytes_of_text("OK"));
+    } else {
+        buf_trim(&refusal, sizeof HEAD - 1);
+        buf_chop_to(&refusal, buf_size(&refusal) - 2);
+        resp_print_bulk(call->out, buf_bytes(&refusal));
+    }
+    buf_deinit(&refusal);
 }

@@ -357,6 +357,7 @@ struct subscriber *subscriber_new(struct resp_session *resp)
     }
     struct subscriber *subscriber = heap_alloc(sizeof *subscriber);
     subscriber->resp = resp;
+    subscriber->master_changes = front->failover.change_count;
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         list_init(&subscriber->subscriptions[kind]);
     }

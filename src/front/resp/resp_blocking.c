@@ -4,8 +4,6 @@
 #include "front/resp/resp_session.h"
 #include "node/request/blocking/unblock.h"
 
-#define STOP_TEXT "this node is stopping, or is closing the connection; nothing was done"
-
 bool call_may_wait(const struct call *call)
 {
     if (call->command == NULL || (call->command->flags & COMMAND_BLOCKING) == 0) {
@@ -62,16 +60,23 @@ bool resp_blocking_time_out(struct resp_session *resp)
 
 void resp_blocking_stop_waiting(struct resp_session *resp)
 {
-    if (resp->blocking.is_blocked) {
-        resp->is_closing = true;
-        (void)resp_blocking_refuse(resp, "UNBLOCKED", STOP_TEXT);
+    if (!resp->blocking.is_blocked) {
+        return;
+    }
+    resp->is_closing = true;
+    if (resp->session->has_ended) {
+        (void)resp_blocking_time_out(resp);
+    } else {
+        (void)resp_blocking_refuse(
+            resp, "UNBLOCKED",
+            "this node is stopping, or is closing the connection; nothing was done");
     }
 }
 
 bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply)
 {
-    struct reader r = reader_of(reply);
-    struct reply_item item;
-    return slot->resp->session->has_ended && reply_read(&r, &item) && item.kind == REPLY_ERROR &&
-           bytes_equal(item.bytes, bytes_of_text("UNBLOCKED " STOP_TEXT));
+    const struct session *session = slot->resp->session;
+    return session->has_ended && slot == slot->resp->blocking.slot && slot->resp->is_closing &&
+           session->listener->mode != LISTENER_CLUSTER && reply.size == 1 &&
+           reply.data[0] == REPLY_NIL_ARRAY;
 }

@@ -33,8 +33,8 @@ bool resp_blocking_time_out(struct resp_session *resp);
 /* The session is finishing: a command that waits, now or later, is ended, and the connection with
  * it. The commands behind it are not run, since it has no result. */
 void resp_blocking_stop_waiting(struct resp_session *resp);
-/* Whether the reply only says that the command was ended because its client has closed its side.
- * Redis sends none then, and libraries that close so would report it as a failure. */
+/* A command whose client has closed its side ends as by its timeout. True if this is that reply and
+ * is to be left out, as Redis does. Cluster listeners have always sent a reply. */
 bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply);
 
 #endif

@@ -7,6 +7,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_session.h"
+#include "front/tracking/tracking.h"
 
 #include <inttypes.h>
 
@@ -158,15 +159,6 @@ void answer_client_on_error(struct call *call)
     print_ok(call);
 }
 
-void answer_client_tracking(struct call *call)
-{
-    if (!bytes_equal_word(call->args[2], "OFF")) {
-        resp_print_error_format(call->out, "ERR", "client tracking is not supported");
-        return;
-    }
-    print_ok(call);
-}
-
 /* OFF and SKIP have no reply themselves: OFF's is taken back by the session, SKIP prints none. */
 void answer_client_reply(struct call *call)
 {
@@ -195,6 +187,7 @@ static void print_modes(struct buf *out, const struct resp_session *resp, bool h
     buf_append_text(out, subscriptions_are_there(resp) ? "P" : "");
     buf_append_text(out, transaction->is_open ? "x" : "");
     buf_append_text(out, resp->blocking.is_blocked || resp->is_paused ? "b" : "");
+    buf_append_text(out, tracking_flags(resp));
     buf_append_text(out, buf_size(out) == before ? "N" : "");
     if (has_database) {
         buf_append_format(out, " db=%u", (unsigned)resp->keyspace_number);
@@ -229,10 +222,10 @@ static void print_redis_line(struct buf *out, const struct resp_session *resp, u
                       resp->waiting_bytes, sizeof *session + sizeof *resp + session_memory(session),
                       output > 0 ? "rw" : "r");
     const struct command *parent = resp->last_parent;
-    buf_append_format(out, " cmd=%s%s%s user=%s redir=-1 resp=%d ",
+    buf_append_format(out, " cmd=%s%s%s user=%s redir=%" PRId64 " resp=%d ",
                       parent != NULL ? parent->name : "", parent != NULL ? "|" : "",
                       resp->last_command != NULL ? resp->last_command->name : "NULL",
-                      client_user_name(resp), resp->protocol);
+                      client_user_name(resp), tracking_redirect_id(resp), resp->protocol);
     print_library(out, resp);
 }
 

@@ -77,14 +77,20 @@ static void print_field(struct call *call, const char *name, int value)
     resp_print_integer(call->out, value);
 }
 
-static void print_key_flags(struct call *call, const struct command *c)
+/* The same for all keys of a command. */
+static void print_access(const struct call *call, const struct command *c)
 {
     const bool writes = (c->flags & COMMAND_WRITE) != 0;
-    resp_print_map(call->out, call->protocol, 3);
-    resp_print_text(call->out, "flags");
     resp_print_set(call->out, call->protocol, 2);
     resp_print_status(call->out, bytes_of_text(writes ? "RW" : "RO"));
     resp_print_status(call->out, bytes_of_text(writes ? "update" : "access"));
+}
+
+static void print_key_flags(struct call *call, const struct command *c)
+{
+    resp_print_map(call->out, call->protocol, 3);
+    resp_print_text(call->out, "flags");
+    print_access(call, c);
 }
 
 /* Up to `last` (counted from the first key; negative from the end), every `step`th. With a `limit`
@@ -323,9 +329,24 @@ void answer_command_list(struct call *call)
     }
 }
 
-static bool print_key(void *out, struct bytes key)
+/* COMMAND GETKEYS or GETKEYSANDFLAGS, and the command that it asks about. */
+struct key_question {
+    const struct call *call;
+    const struct command *command;
+};
+
+static bool print_key(void *context, struct bytes key)
 {
-    resp_print_bulk(out, key);
+    const struct key_question *question = context;
+    const struct call *call = question->call;
+    const bool has_flags = call->command->id == CMD_COMMAND_GETKEYSANDFLAGS;
+    if (has_flags) {
+        resp_print_array(call->out, 2);
+    }
+    resp_print_bulk(call->out, key);
+    if (has_flags) {
+        print_access(call, question->command);
+    }
     return true;
 }
 
@@ -354,5 +375,6 @@ void answer_command_getkeys(struct call *call)
     }
     const size_t own = resp_options_begin(&asked);
     resp_print_array(call->out, command_key_count(command, asked.args, own));
-    (void)command_each_key(command, asked.args, own, print_key, call->out);
+    (void)command_each_key(command, asked.args, own, print_key,
+                           &(struct key_question){call, command});
 }

@@ -8,6 +8,7 @@
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
+#include "front/tracking/tracking.h"
 
 #include <inttypes.h>
 
@@ -101,6 +102,7 @@ static void info_clients(struct buf *out, const struct report *report)
                       "pubsub_clients:%zu\r\nclient_recent_max_input_buffer:%zu\r\n"
                       "client_recent_max_output_buffer:%zu\r\n",
                       subscribers, input_max, output_max);
+    buf_append_format(out, "tracking_clients:%zu\r\n", tracking_counts(report->front).clients);
 }
 
 static void print_size(struct buf *out, const char *name, uint64_t bytes)
@@ -174,6 +176,11 @@ static void info_stats(struct buf *out, const struct report *report)
                       report->traffic.input_bytes - report->stats->traffic_before.input_bytes,
                       report->traffic.output_bytes - report->stats->traffic_before.output_bytes,
                       report->traffic.refused - report->stats->traffic_before.refused);
+    const struct tracking_counts tracked = tracking_counts(report->front);
+    buf_append_format(out,
+                      "tracking_total_keys:%zu\r\ntracking_total_items:%zu\r\n"
+                      "tracking_total_prefixes:%zu\r\n",
+                      tracked.keys, tracked.items, tracked.prefixes);
     buf_append_text(out, "sync_full:0\r\nsync_partial_ok:0\r\nsync_partial_err:0\r\n"
                          "latest_fork_usec:0\r\ntotal_forks:0\r\n");
 }

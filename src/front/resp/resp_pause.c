@@ -51,7 +51,7 @@ bool pause_holds(const struct call *call)
 {
     struct resp_session *resp = call->resp;
     struct front *front = resp->session->front;
-    if (front->pause.until_ms == 0 || call->command == NULL || is_exempt(call)) {
+    if (is_exempt(call)) {
         return false;
     }
     const bool holds = front->pause.holds_all || pause_takes_for_write(call->command) ||

@@ -12,7 +12,7 @@ void pause_end(struct front *front);
 /* Ends a pause whose time is up. */
 void pause_turn(struct front *front, uint64_t now_ms);
 
-/* True: the command must wait, and its session is woken when the pause ends. */
+/* During a pause. True: the command must wait, and its session is woken when the pause ends. */
 bool pause_holds(const struct call *call);
 /* Whether a pause of writes holds it. EXEC is held if one of its commands would be. */
 bool pause_takes_for_write(const struct command *command);

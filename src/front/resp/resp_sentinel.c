@@ -115,19 +115,24 @@ static void announce_to(const struct subscriber *subscriber, node_id former, nod
     }
 }
 
-void sentinel_announce(struct front *front)
+node_id sentinel_master(const struct front *front)
 {
     const node_id master = current_master(front);
     struct client_address address;
-    if (master == NODE_NONE || master == front->failover.master ||
-        !cluster_address(front, &front->listeners[0], master, &address)) {
-        return;
-    }
+    const bool is_known = master == NODE_NONE || master == front->failover.master ||
+                          cluster_address(front, &front->listeners[0], master, &address);
+    return is_known ? master : NODE_NONE;
+}
+
+void sentinel_announce(struct front *front)
+{
+    const struct failover *failover = &front->failover;
     const struct subscriber *subscriber = subscriber_next(front, NULL);
     for (; subscriber != NULL; subscriber = subscriber_next(front, subscriber)) {
-        announce_to(subscriber, front->failover.master, master);
+        if (subscriber->master_changes < failover->change_count) {
+            announce_to(subscriber, failover->announced, failover->master);
+        }
     }
-    front->failover.master = master;
 }
 
 bool sentinel_reserves(struct bytes channel)

@@ -15,7 +15,9 @@ struct session;
 /* What SENTINEL MASTERS lists. Commands that take a name accept any. */
 #define SENTINEL_MASTER_NAME "mymaster"
 
-/* Publishes the events of a failover to this node's subscribers, if the master has changed. */
+/* NODE_NONE unless a live one, and its address, are known. */
+node_id sentinel_master(const struct front *front);
+/* Publishes the change in front->failover to this node's subscribers. */
 void sentinel_announce(struct front *front);
 /* Clients cannot publish to this channel: libraries connect to the address in its messages. */
 bool sentinel_reserves(struct bytes channel);

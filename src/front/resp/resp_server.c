@@ -1,8 +1,11 @@
-/* Commands about the server: TIME and ROLE. */
+/* Small commands about the server: its time, role, persistence and memory. */
+#include "base/err.h"
+#include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
+#include "node/lifecycle/checkpoint.h"
 
 #include <stdio.h>
 
@@ -41,4 +44,105 @@ void answer_role(struct call *call)
     resp_print_text(call->out, "master");
     resp_print_integer(call->out, 0);
     resp_print_array(call->out, 0);
+}
+
+void answer_replicaof(struct call *call)
+{
+    if (bytes_equal_word(call->args[1], "NO") && bytes_equal_word(call->args[2], "ONE")) {
+        resp_print_status(call->out, bytes_of_text("OK"));
+        return;
+    }
+    resp_print_error_format(call->out, "ERR",
+                            "a node cannot replicate another server: `quorate member add` adds "
+                            "nodes, and `quorate import` copies a Redis");
+}
+
+void answer_module_list(struct call *call)
+{
+    resp_print_array(call->out, 0);
+}
+
+void answer_lolwut(struct call *call)
+{
+    int64_t version = 0;
+    if (call->arg_count > 2 && bytes_equal_word(call->args[1], "VERSION") &&
+        !call_integer(call, call->args[2], &version)) {
+        return;
+    }
+    client_print_page(call->resp, call->protocol, call->out,
+                      bytes_of_text("Quorate " QUORATE_VERSION ", speaking Redis ver. 7.2.0\n"));
+}
+
+/* ---- persistence: a write is on disk before it is acknowledged ---- */
+
+void answer_save(struct call *call)
+{
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+void answer_lastsave(struct call *call)
+{
+    const struct env *env = call->resp->session->front->env;
+    resp_print_integer(call->out, (int64_t)(env->wall_ms(env->context) / 1000));
+}
+
+/* `started` is Redis's reply, which libraries compare with. */
+static void begin_checkpoint(struct call *call, const char *started)
+{
+    const int err = node_checkpoint(call->resp->session->front->node);
+    if (err == Q_OK) {
+        resp_print_status(call->out, bytes_of_text(started));
+    } else if (err == Q_EBUSY) {
+        resp_print_error_format(call->out, "ERR", "Background save already in progress");
+    } else {
+        resp_print_error_format(call->out, "ERR", "the checkpoint failed: %s", err_text(err));
+    }
+}
+
+void answer_bgsave(struct call *call)
+{
+    if (call->arg_count > 2 ||
+        (call->arg_count == 2 && !bytes_equal_word(call->args[1], "SCHEDULE"))) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    begin_checkpoint(call, "Background saving started");
+}
+
+void answer_bgrewriteaof(struct call *call)
+{
+    begin_checkpoint(call, "Background append only file rewriting started");
+}
+
+/* ---- memory ---- */
+
+void answer_memory_stats(struct call *call)
+{
+    const struct front *front = call->resp->session->front;
+    const struct metrics *metrics = front->metrics;
+    const struct process_usage usage = metrics != NULL && metrics->process_usage != NULL
+                                           ? metrics->process_usage()
+                                           : (struct process_usage){0};
+    uint64_t clients = 0;
+    for (struct list *at = front->sessions.next; at != &front->sessions; at = at->next) {
+        clients += session_memory(LIST_ITEM(at, struct session, link));
+    }
+    const struct {
+        const char *name;
+        uint64_t bytes;
+    } rows[] = {
+        {"peak.allocated", usage.resident_peak_bytes > usage.allocated_bytes
+                               ? usage.resident_peak_bytes
+                               : usage.allocated_bytes},
+        {"total.allocated", usage.allocated_bytes},
+        {"clients.slaves", 0},
+        {"clients.normal", clients + front->queued_bytes},
+        {"allocator.allocated", usage.allocated_bytes},
+        {"allocator.resident", usage.resident_bytes},
+    };
+    resp_print_map(call->out, call->protocol, sizeof rows / sizeof rows[0]);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        resp_print_text(call->out, rows[i].name);
+        resp_print_integer(call->out, (int64_t)rows[i].bytes);
+    }
 }

@@ -23,6 +23,7 @@
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_slots.h"
+#include "front/tracking/tracking.h"
 
 /* Expected of the first replies: so many reads and writes may be in flight until one has come. A
  * client that begins with large reads would else have 64 of them in memory; that of a write is
@@ -68,6 +69,7 @@ void resp_session_reset(struct resp_session *resp)
     transaction_reset(&resp->transaction, resp->session->front);
     subscriptions_end(resp);
     monitor_end(resp);
+    tracking_end(resp);
     resp->written = (struct written){0};
 }
 
@@ -200,7 +202,8 @@ static void on_reply(struct node_request *request, struct bytes reply)
     }
     if (!slot->is_silent) {
         /* The first in line has nobody to wait for: its reply skips the slot. */
-        struct buf *out = slot == slot_at(resp, 0) ? &resp->session->output : &slot->text;
+        const bool is_next = slot == slot_at(resp, 0) && slot->tracked == NULL;
+        struct buf *out = is_next ? &resp->session->output : &slot->text;
         if (is_refused) {
             pipeline_note_error(&resp->session->pipeline, bytes_of_text("BUSY "));
             resp_print_error_format(out, "BUSY",
@@ -217,6 +220,9 @@ static void on_reply(struct node_request *request, struct bytes reply)
     heap_free(slot->adapters);
     slot->adapters = NULL;
     deferred_end(slot);
+    if (slot->tracked != NULL) {
+        tracking_answered(slot, is_refused || is_error(reply));
+    }
     slot_finish(slot);
     session_wake(resp->session);
 }
@@ -226,6 +232,7 @@ void resp_session_free(struct resp_session *resp)
     if (resp == NULL) {
         return;
     }
+    tracking_end(resp);
     struct fair_share *share = &resp->session->front->share;
     for (size_t i = 0; i < resp->slot_count; i++) {
         struct slot *slot = slot_at(resp, i);
@@ -437,6 +444,9 @@ static void serve_by_node(struct call *call)
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
     slot->run = run_of(call->command);
+    if (resp->tracker != NULL) {
+        tracking_submit(slot, call);
+    }
     note_in_flight(call, slot->run);
     resp->in_flight++;
     slot->write_size = fair_share_begin_write(&resp->session->front->share, write_size_of(call));
@@ -527,6 +537,15 @@ static enum access_verdict admit(struct call *call)
     return resp_select_prepare(call);
 }
 
+/* For a pause, or for the feed that tracks its keys. */
+static bool has_to_wait(const struct call *call)
+{
+    return call->command != NULL &&
+           ((call->resp->session->front->pause.until_ms != 0 && pause_holds(call)) ||
+            ((call->resp->tracker != NULL || call->command->id == CMD_CLIENT) &&
+             tracking_holds_command(call)));
+}
+
 /* The command is served now, whatever its reply will be. */
 static void begin_command(const struct call *call)
 {
@@ -537,6 +556,9 @@ static void begin_command(const struct call *call)
     resp->session->front->commands_processed++;
     if (call->command == NULL) {
         return;
+    }
+    if (resp->tracker != NULL) {
+        tracking_begin_command(call);
     }
     const struct command *sub = call->command->subcommands != NULL && call->arg_count > 1
                                     ? commands_find_sub(call->command, call->args[1])
@@ -572,7 +594,7 @@ static bool serve(struct resp_session *resp)
         return false;
     }
     const enum access_verdict access = admit(&call);
-    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && pause_holds(&call))) {
+    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && has_to_wait(&call))) {
         return false;
     }
     if (access == ACCESS_GRANTED && !is_refused && call.command != NULL &&

@@ -63,6 +63,7 @@ struct slot {
     struct slow_command what;   /* For the slow log. */
     reply_adapter_fn *adapters; /* EXEC: owned, those of the commands queued. */
     size_t adapter_count;
+    struct tracked_request *tracked; /* Owned (front/tracking/tracking.h); NULL = none. */
 };
 
 struct resp_session {
@@ -122,6 +123,7 @@ struct resp_session {
     struct deferred *deferred;     /* Of the EXEC in flight; NULL = none. */
     struct script_call *script;    /* Of the command being served or held; NULL = none. */
     struct subscriber *subscriber; /* NULL = it has no subscription. */
+    struct tracker *tracker;       /* NULL = CLIENT TRACKING is off. */
     struct list monitor_link;      /* In front->monitors; zero = it is not. */
     struct resp_blocking blocking;
     struct written written; /* For WAIT. */

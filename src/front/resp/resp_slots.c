@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "front/tracking/tracking.h"
 
 #define SLOTS_FIRST 4
 /* After a longer pipeline the rest is given back. */
@@ -74,11 +75,17 @@ void slots_flush(struct resp_session *resp)
 {
     while (resp->slot_count > 0 && slot_at(resp, 0)->is_done) {
         struct slot *slot = slot_at(resp, 0);
+        if (slot->tracked != NULL && tracking_holds_reply(slot)) {
+            break;
+        }
         const size_t size = buf_size(&slot->text);
         buf_append(&resp->session->output, buf_bytes(&slot->text));
         Q_CHECK(resp->waiting_bytes >= size);
         resp->waiting_bytes -= size;
         slot_keep_small(slot);
+        if (slot->tracked != NULL) {
+            tracking_delivered(slot);
+        }
         resp->slot_first = (resp->slot_first + 1) & (resp->slot_capacity - 1);
         resp->slot_count--;
     }

@@ -30,6 +30,17 @@ static void copy_name(char out[SLOW_NAME_SIZE], const char *name)
     out[size] = '\0';
 }
 
+static void note_spike(struct latency_spikes *spikes, uint64_t at_s, uint64_t took_ms)
+{
+    struct latency_sample *last = &spikes->samples[(spikes->count - 1) % LATENCY_SAMPLES_MAX];
+    if (spikes->count == 0 || last->at_s != at_s) {
+        last = &spikes->samples[spikes->count++ % LATENCY_SAMPLES_MAX];
+        *last = (struct latency_sample){.at_s = at_s};
+    }
+    last->took_ms = took_ms > last->took_ms ? took_ms : last->took_ms;
+    spikes->longest_ms = took_ms > spikes->longest_ms ? took_ms : spikes->longest_ms;
+}
+
 void slow_command_answered(struct session *session,
                            const struct slow_command *command,
                            uint64_t took_us)
@@ -37,11 +48,8 @@ void slow_command_answered(struct session *session,
     struct front *front = session->front;
     const uint64_t spike_ms = front->settings.latency_threshold_ms;
     if (spike_ms > 0 && took_us / 1000 >= spike_ms) {
-        struct latency_spikes *spikes = &front->metrics->spikes; /* Else nothing is timed. */
-        spikes->latest_at_ms = front->env->wall_ms(front->env->context);
-        spikes->latest_ms = took_us / 1000;
-        spikes->longest_ms =
-            spikes->latest_ms > spikes->longest_ms ? spikes->latest_ms : spikes->longest_ms;
+        note_spike(&front->metrics->spikes, /* Without metrics nothing is timed. */
+                   front->env->wall_ms(front->env->context) / 1000, took_us / 1000);
     }
     if (front->slow_log.least_us == 0 || took_us < front->slow_log.least_us) {
         return;
@@ -117,11 +125,33 @@ void answer_slowlog_reset(struct call *call)
     resp_print_status(call->out, bytes_of_text("OK"));
 }
 
-/* ---- LATENCY LATEST: one event, `command` ---- */
+/* ---- LATENCY LATEST and HISTORY: one event, `command` ---- */
 
 static bool has_spikes(const struct metrics *metrics)
 {
-    return metrics != NULL && metrics->spikes.latest_ms > 0;
+    return metrics != NULL && metrics->spikes.count > 0;
+}
+
+/* `number` counts from the first sample ever. */
+static void print_sample(struct buf *out, const struct latency_spikes *spikes, uint64_t number)
+{
+    const struct latency_sample *sample = &spikes->samples[number % LATENCY_SAMPLES_MAX];
+    resp_print_integer(out, (int64_t)sample->at_s);
+    resp_print_integer(out, (int64_t)sample->took_ms);
+}
+
+void answer_latency_history(struct call *call)
+{
+    const struct metrics *metrics = call->resp->session->front->metrics;
+    const bool has_some =
+        has_spikes(metrics) && bytes_equal(call->args[2], bytes_of_text("command"));
+    const uint64_t end = has_some ? metrics->spikes.count : 0;
+    const uint64_t first = end > LATENCY_SAMPLES_MAX ? end - LATENCY_SAMPLES_MAX : 0;
+    resp_print_array(call->out, (size_t)(end - first));
+    for (uint64_t number = first; number < end; number++) {
+        resp_print_array(call->out, 2);
+        print_sample(call->out, &metrics->spikes, number);
+    }
 }
 
 void answer_latency_latest(struct call *call)
@@ -131,8 +161,7 @@ void answer_latency_latest(struct call *call)
     if (has_spikes(metrics)) {
         resp_print_array(call->out, 4);
         resp_print_text(call->out, "command");
-        resp_print_integer(call->out, (int64_t)(metrics->spikes.latest_at_ms / 1000));
-        resp_print_integer(call->out, (int64_t)metrics->spikes.latest_ms);
+        print_sample(call->out, &metrics->spikes, metrics->spikes.count - 1);
         resp_print_integer(call->out, (int64_t)metrics->spikes.longest_ms);
     }
 }

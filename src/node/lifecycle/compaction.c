@@ -15,6 +15,7 @@
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/leaderless/hints/hints.h"
+#include "node/lifecycle/checkpoint.h"
 #include "node/lifecycle/private.h"
 #include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
@@ -63,6 +64,19 @@ static raft_index compaction_target(const struct replica *replica,
     return target;
 }
 
+int node_checkpoint(struct node *node)
+{
+    const int err = node->engine->ops->flush(node->engine, false);
+    if (err == Q_OK) {
+        for (size_t i = 0; i < node_replica_count(node); i++) {
+            node_replica_at(node, i)->flush_index = node_replica_at(node, i)->raft.applied_index;
+        }
+    } else if (err != Q_EBUSY) {
+        node_fail_storage(node, err, "flushing db/ failed");
+    }
+    return err;
+}
+
 /* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
  * and one after the other would wear the engine out. A flush is for all groups. */
 static void flush_for_compaction(struct replica *replica, raft_index bound, raft_index persisted)
@@ -72,14 +86,8 @@ static void flush_for_compaction(struct replica *replica, raft_index bound, raft
     if (persisted >= bound || is_flushing) {
         return;
     }
-    const int err = node->engine->ops->flush(node->engine, false);
-    if (err == Q_OK) {
+    if (node_checkpoint(node) == Q_OK) {
         Q_MARK(REPLICA_COMPACT_HELD_BY_FLUSH);
-        for (size_t i = 0; i < node_replica_count(node); i++) {
-            node_replica_at(node, i)->flush_index = node_replica_at(node, i)->raft.applied_index;
-        }
-    } else if (err != Q_EBUSY) {
-        node_fail_storage(node, err, "flushing db/ failed");
     }
 }
 

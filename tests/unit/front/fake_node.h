@@ -66,6 +66,7 @@ struct node {
 
 #include "unit/front/fake_broadcast.h"
 #include "unit/front/fake_changes.h"
+#include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_cuts.h"
 #include "unit/front/fake_groups.h"
 #include "unit/front/fake_keyspaces.h"

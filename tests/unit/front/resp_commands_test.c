@@ -336,8 +336,7 @@ TEST(the_connection_commands_answer)
     EXPECT(bench_says(bench, "client id\r\n", ":1\r\n"));
     EXPECT(bench_says(bench, "client no-evict on\r\n", "+OK\r\n"));
     EXPECT(bench_says(bench, "client tracking off\r\n", "+OK\r\n"));
-    EXPECT(
-        bench_says(bench, "client tracking on\r\n", "-ERR client tracking is not supported\r\n"));
+    EXPECT(bench_says(bench, "client tracking on\r\n", "+OK\r\n"));
     EXPECT(bench_says(bench, "time\r\n", "*2\r\n$10\r\n1700000000\r\n$6\r\n123000\r\n"));
     bench_free(bench);
 }

@@ -1,0 +1,192 @@
+/* Sends invalidations: to the tracking connection, or to the one that it redirects to, which may be
+ * another node's (docs/formats/peer-messages.md). */
+#include "front/pubsub/channels.h"
+#include "front/tracking/private.h"
+
+#define CHANNEL "__redis__:invalidate"
+/* In place of a count: all keys. */
+#define COUNT_ALL UINT32_MAX
+/* More waiting for another node become a flush. */
+#define RELAY_SIZE_MAX ((size_t)4 * 1024 * 1024)
+#define RELAY_RETRY_MS 500
+
+/* Only the node that the client id belongs to answers. */
+enum { ANSWER_NONE, ANSWER_DELIVERED, ANSWER_GONE };
+
+void key_list_add(struct key_list *list, struct bytes key)
+{
+    buf_append_uint(&list->keys, key.size, 4);
+    buf_append(&list->keys, key);
+    list->count++;
+}
+
+void key_list_clear(struct key_list *list)
+{
+    buf_deinit(&list->keys);
+    *list = (struct key_list){0};
+}
+
+static void print_keys(struct buf *out, int protocol, size_t count, struct bytes keys)
+{
+    if (count == COUNT_ALL) {
+        resp_print_nil(out, protocol);
+        return;
+    }
+    resp_print_array(out, count);
+    struct reader r = reader_of(keys);
+    for (size_t i = 0; i < count; i++) {
+        resp_print_bulk(out, read_sized(&r));
+    }
+}
+
+/* In RESP2 only a subscriber can take a message that it has not asked for. */
+static void push(struct resp_session *resp, size_t count, struct bytes keys)
+{
+    if ((resp->protocol == RESP2 && !subscriptions_are_there(resp)) || !push_is_possible(resp)) {
+        return;
+    }
+    /* As in Redis, the reply to a write comes before the invalidations that it causes. */
+    struct slot *write =
+        resp->tracker != NULL && count != COUNT_ALL ? resp->tracker->last_write : NULL;
+    struct buf *out = write != NULL ? &write->text : &resp->session->output;
+    const size_t before = buf_size(out);
+    push_print_head(out, resp->protocol, resp->protocol == RESP2 ? 3 : 2);
+    if (resp->protocol == RESP2) {
+        resp_print_text(out, "message");
+    }
+    resp_print_text(out, resp->protocol == RESP2 ? CHANNEL : "invalidate");
+    print_keys(out, resp->protocol, count, keys);
+    resp->waiting_bytes += write != NULL ? buf_size(out) - before : 0;
+    session_wake(resp->session);
+}
+
+static void report_broken_redirect(struct tracker *tracker)
+{
+    struct resp_session *resp = tracker->resp;
+    tracker->is_redirect_broken = true;
+    if (resp->protocol == RESP3 && push_is_possible(resp)) {
+        push_print_head(&resp->session->output, RESP3, 2);
+        resp_print_text(&resp->session->output, "tracking-redir-broken");
+        resp_print_integer(&resp->session->output, (int64_t)tracker->redirect);
+        session_wake(resp->session);
+    }
+}
+
+static void relay_add(struct tracker *tracker, const struct key_list *list)
+{
+    struct key_list *waiting = &tracker->relay.waiting;
+    if (list->is_all || waiting->is_all ||
+        buf_size(&waiting->keys) + buf_size(&list->keys) > RELAY_SIZE_MAX) {
+        key_list_clear(waiting);
+        waiting->is_all = true;
+    } else {
+        buf_append(&waiting->keys, buf_bytes(&list->keys));
+        waiting->count += list->count;
+    }
+    tracking_of(tracker)->has_relays = true;
+    tracking_of(tracker)->has_work = true;
+}
+
+void invalidate(struct tracker *tracker, const struct key_list *list)
+{
+    const struct front *front = tracker->resp->session->front;
+    if (tracker->redirect != 0 && !client_id_is_local(front, tracker->redirect)) {
+        relay_add(tracker, list);
+        return;
+    }
+    struct resp_session *target =
+        tracker->redirect != 0 ? client_find(front, tracker->redirect) : tracker->resp;
+    if (target == NULL) {
+        report_broken_redirect(tracker);
+    } else if (tracker->redirect != 0 || target->protocol == RESP3) {
+        push(target, list->is_all ? COUNT_ALL : list->count, buf_bytes(&list->keys));
+    }
+}
+
+void invalidate_key(struct tracker *tracker, struct bytes key)
+{
+    struct key_list list = {0};
+    key_list_add(&list, key);
+    invalidate(tracker, &list);
+    key_list_clear(&list);
+}
+
+/* ---- to and from other nodes ---- */
+
+static void on_answer(struct broadcast *broadcast, struct bytes answer)
+{
+    if (answer.size == 1) {
+        LIST_ITEM(broadcast, struct relay, broadcast)->answer = answer.data[0];
+    }
+}
+
+static void on_done(struct broadcast *broadcast)
+{
+    struct relay *relay = LIST_ITEM(broadcast, struct relay, broadcast);
+    struct tracker *tracker = LIST_ITEM(relay, struct tracker, relay);
+    const struct front *front = tracker->resp->session->front;
+    const node_id owner = (node_id)(tracker->redirect / CLIENT_IDS_PER_NODE);
+    relay->is_in_flight = false;
+    tracking_of(tracker)->has_work = true;
+    if (relay->answer == ANSWER_GONE || node_address(front->node, owner) == NULL) {
+        report_broken_redirect(tracker);
+    } else if (relay->answer != ANSWER_DELIVERED) {
+        /* The message may be lost, so the cache is flushed as soon as its node answers again. */
+        relay->retry_at_ms = front->env->monotonic_ms(front->env->context) + RELAY_RETRY_MS;
+        relay_add(tracker, &(struct key_list){.is_all = true});
+    }
+}
+
+void relay_turn(struct tracker *tracker, uint64_t now_ms)
+{
+    struct relay *relay = &tracker->relay;
+    if (relay->waiting.count == 0 && !relay->waiting.is_all) {
+        return;
+    }
+    struct node *node = tracker->resp->session->front->node;
+    if (relay->is_in_flight || now_ms < relay->retry_at_ms ||
+        !node_broadcast_has_room(node, buf_size(&relay->waiting.keys))) {
+        tracking_of(tracker)->has_relays = true;
+        return;
+    }
+    struct buf message = {0};
+    buf_append_uint(&message, TRACKING_REDIRECT_TAG, 1);
+    buf_append_uint(&message, tracker->redirect, 8);
+    buf_append_uint(&message, relay->waiting.is_all ? COUNT_ALL : relay->waiting.count, 4);
+    buf_append(&message, buf_bytes(&relay->waiting.keys));
+    key_list_clear(&relay->waiting);
+    relay->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
+    relay->answer = ANSWER_NONE;
+    relay->is_in_flight = true;
+    node_broadcast(node, &relay->broadcast, buf_bytes(&message));
+    buf_deinit(&message);
+}
+
+void relay_end(struct tracker *tracker)
+{
+    if (tracker->relay.is_in_flight) {
+        node_broadcast_cancel(tracker->resp->session->front->node, &tracker->relay.broadcast);
+    }
+    key_list_clear(&tracker->relay.waiting);
+    tracker->relay = (struct relay){0};
+}
+
+void tracking_receive(struct front *front, struct bytes message, struct buf *answer)
+{
+    struct reader r = reader_of(message);
+    (void)read_u8(&r);
+    const uint64_t id = read_u64(&r);
+    const uint32_t count = read_u32(&r);
+    struct reader keys = r;
+    for (uint32_t i = 0; count != COUNT_ALL && i < count && !r.failed; i++) {
+        (void)read_sized(&r);
+    }
+    if (!reader_is_done(&r) || !client_id_is_local(front, id)) {
+        return;
+    }
+    struct resp_session *target = client_find(front, id);
+    if (target != NULL) {
+        push(target, count, read_bytes(&keys, reader_left(&keys)));
+    }
+    buf_append_uint(answer, target != NULL ? ANSWER_DELIVERED : ANSWER_GONE, 1);
+}

@@ -1,0 +1,319 @@
+/* Reads the changes of the keyspaces that tracking clients use, and notices when it cannot. */
+#include "base/os/heap.h"
+#include "front/acl/directory.h"
+#include "front/tracking/private.h"
+#include "node/health/sight.h"
+
+/* A pass that finds nothing ends after this, so that a feed that hangs is noticed. */
+#define WAIT_MS  500
+#define RETRY_MS 200
+/* A page with more may have been cut short. */
+#define PAGE_SIZE_WHOLE ((size_t)512 * 1024)
+
+static struct followed *followed_at(struct list *link)
+{
+    return LIST_ITEM(link, struct followed, link);
+}
+
+static uint64_t now_of(const struct front *front)
+{
+    return front->env->monotonic_ms(front->env->context);
+}
+
+/* ---- changes ---- */
+
+bool followed_is_own(const struct followed *followed,
+                     const struct tracker *tracker,
+                     const struct change_event *change)
+{
+    const struct resp_session *resp = tracker->resp;
+    for (size_t i = 0; tracker->last_write != NULL && i < resp->slot_count; i++) {
+        const struct slot *slot = slot_at(resp, i);
+        const struct node_request *request = &slot->node_request;
+        /* Shards have clocks of their own, whose times may be equal. */
+        if (slot->is_done && slot->tracked != NULL && slot->tracked->writes &&
+            request->version.hlc == change->version.hlc &&
+            request->version.origin == change->version.origin &&
+            request->group == node_group_of_key(followed->feed.front->node, followed->feed.keyspace,
+                                                change->key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_prefix(const struct tracker *tracker, struct bytes key)
+{
+    struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));
+    for (size_t i = 0; i < tracker->prefixes.count; i++) {
+        const struct bytes prefix = read_sized(&r);
+        if (key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void tell_broadcaster(struct tracker *tracker, const struct followed *followed)
+{
+    const struct session *session = tracker->resp->session;
+    const struct front *front = session->front;
+    const struct user *user = front->checks_access ? session_user(session) : NULL;
+    if ((front->checks_access && user == NULL) ||
+        !session_has_keyspace(session, node_keyspace(front->node, followed->feed.keyspace))) {
+        return;
+    }
+    struct key_list list = {0};
+    struct reader r = reader_of(buf_bytes(&followed->feed.found));
+    struct change_event change;
+    while (change_event_read(&r, &change)) {
+        if (has_prefix(tracker, change.key) && (user == NULL || user_has_key(user, change.key)) &&
+            !(tracker->skips_own && followed_is_own(followed, tracker, &change))) {
+            key_list_add(&list, change.key);
+        }
+    }
+    if (list.count > 0) {
+        invalidate(tracker, &list);
+    }
+    key_list_clear(&list);
+}
+
+static void tell_changes(struct tracking *tracking, const struct followed *followed)
+{
+    struct reader r = reader_of(buf_bytes(&followed->feed.found));
+    struct change_event change;
+    while (tracking->keys.count > 0 && change_event_read(&r, &change)) {
+        tracked_keys_changed(tracking, followed, &change);
+    }
+    const struct list *end = &tracking->broadcasters;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        tell_broadcaster(LIST_ITEM(at, struct tracker, link), followed);
+    }
+}
+
+/* As Redis does after FLUSHDB of any database. */
+static void flush_all(struct tracking *tracking)
+{
+    const struct list *const lists[] = {&tracking->trackers, &tracking->broadcasters};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (struct list *at = lists[i]->next; at != lists[i]; at = at->next) {
+            tracking_flush_client(LIST_ITEM(at, struct tracker, link)->resp);
+        }
+    }
+}
+
+/* ---- passes ---- */
+
+static void release_writes(struct followed *followed, uint64_t up_to_pass)
+{
+    while (!list_is_empty(&followed->writes)) {
+        struct tracked_request *write =
+            LIST_ITEM(list_first(&followed->writes), struct tracked_request, link);
+        if (write->pass > up_to_pass) {
+            return;
+        }
+        tracked_request_release(write);
+    }
+}
+
+/* Commands wait for that. */
+static void note_started(struct followed *followed)
+{
+    const struct list *end = &followed->feed.front->sessions;
+    for (struct list *at = end->next; !followed->is_started && at != end; at = at->next) {
+        struct session *session = LIST_ITEM(at, struct session, link);
+        if (session->resp != NULL && session->resp->is_held) {
+            session_wake(session);
+        }
+    }
+    followed->is_started = true;
+}
+
+static void lose(struct tracking *tracking, struct followed *followed)
+{
+    if (!followed->is_lost) {
+        followed->is_lost = true;
+        flush_all(tracking);
+    }
+    release_writes(followed, UINT64_MAX);
+    note_started(followed);
+}
+
+/* May be called from within the node, so the next turn does the work. */
+static void on_done(struct feed *feed, struct bytes error)
+{
+    struct followed *followed = feed->owner;
+    followed->is_reading = false;
+    followed->has_result = true;
+    followed->has_failed = error.size > 0;
+    feed->front->tracking->has_work = true;
+    if (!followed->has_failed) {
+        note_started(followed);
+    }
+}
+
+static void begin_pass(struct followed *followed)
+{
+    const bool has_writes = !list_is_empty(&followed->writes);
+    followed->pass++;
+    followed->pass_past = followed->writes_past;
+    followed->feed.token = has_writes ? &followed->pass_past : NULL;
+    followed->feed.wait_ms = has_writes || !followed->is_started ? 0 : WAIT_MS;
+    followed->is_reading = true;
+    if (!has_writes) {
+        followed->writes_past = (struct token){0};
+    }
+    feed_go(&followed->feed);
+}
+
+/* A replica that follows no leader answers a feed all the same, and knows of no new changes. */
+static bool is_in_contact(const struct feed *feed)
+{
+    const struct node *node = feed->front->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, feed->keyspace);
+    for (size_t i = 0; keyspace->engine == CLUSTER_ENGINE_RAFT && i < feed->place_count; i++) {
+        const struct cluster_shard *shard =
+            cluster_map_shard(node_map(node), feed->places[i].group);
+        const node_id leader = node_group_leader(node, feed->places[i].group);
+        if (shard != NULL && cluster_members_have(&shard->replicas, node_self(node)) &&
+            (leader == NODE_NONE || !node_is_alive(node, leader))) {
+            return false;
+        }
+    }
+    return !feed->front->failover.is_isolated;
+}
+
+static void take_result(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
+{
+    const struct feed *feed = &followed->feed;
+    followed->has_result = false;
+    /* A failed pass has moved on in the shards that answered. */
+    if (feed->has_missed) {
+        flush_all(tracking);
+    } else if (feed->found_count > 0) {
+        tell_changes(tracking, followed);
+    }
+    if (followed->has_failed) {
+        followed->retry_at_ms = now_ms + RETRY_MS;
+        return;
+    }
+    if (feed->found_count < feed->count_max && buf_size(&feed->found) < PAGE_SIZE_WHOLE) {
+        release_writes(followed, followed->pass);
+    }
+    if (now_ms >= followed->confirmed_at_ms + WAIT_MS / 2 && is_in_contact(feed)) {
+        followed->confirmed_at_ms = now_ms;
+        if (followed->is_lost) {
+            followed->is_lost = false;
+            flush_all(tracking); /* Of what was cached meanwhile. */
+        }
+    }
+}
+
+static void unfollow(struct followed *followed)
+{
+    release_writes(followed, UINT64_MAX);
+    list_remove(&followed->link);
+    feed_deinit(&followed->feed);
+    heap_free(followed);
+}
+
+static void drive(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
+{
+    if (followed->is_reading && !list_is_empty(&followed->writes)) {
+        feed_stop_waiting(&followed->feed);
+    }
+    /* Twice, so that a pass which the replica here answers releases its writes in this turn. */
+    for (int i = 0; i < 2 && !followed->is_reading; i++) {
+        if (followed->has_result) {
+            take_result(tracking, followed, now_ms);
+        }
+        if (now_ms >= followed->retry_at_ms) {
+            begin_pass(followed);
+        }
+    }
+    if (now_ms >= followed->confirmed_at_ms + TRACKING_SILENCE_MS ||
+        tracking->front->failover.is_isolated) {
+        lose(tracking, followed);
+    }
+}
+
+/* ---- keyspaces ---- */
+
+struct followed *followed_find(const struct tracking *tracking, keyspace_id keyspace)
+{
+    for (struct list *at = tracking->followed.next; at != &tracking->followed; at = at->next) {
+        if (followed_at(at)->feed.keyspace == keyspace) {
+            return followed_at(at);
+        }
+    }
+    return NULL;
+}
+
+static struct followed *follow(struct tracking *tracking, keyspace_id keyspace, bool from_first)
+{
+    struct followed *followed = heap_alloc(sizeof *followed);
+    followed->feed = (struct feed){.front = tracking->front,
+                                   .keyspace = keyspace,
+                                   .count_max = FEED_COUNT_MAX,
+                                   .from_first = from_first,
+                                   .done = on_done,
+                                   .owner = followed};
+    (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
+    followed->confirmed_at_ms = now_of(tracking->front);
+    list_init(&followed->writes);
+    list_append(&tracking->followed, &followed->link);
+    begin_pass(followed);
+    return followed;
+}
+
+struct followed *followed_need(struct tracking *tracking, const struct cluster_keyspace *keyspace)
+{
+    struct followed *followed = followed_find(tracking, keyspace->id);
+    return followed != NULL ? followed : follow(tracking, keyspace->id, false);
+}
+
+/* A keyspace that is new to broadcasters may have been written before this node heard of it. */
+bool followed_need_all(struct tracking *tracking)
+{
+    const struct node *node = tracking->front->node;
+    const bool is_new = !list_is_empty(&tracking->broadcasters);
+    bool are_started = true;
+    for (size_t i = 0; i < node_keyspace_count(node); i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        const struct followed *followed = followed_find(tracking, keyspace->id);
+        if (followed == NULL && keyspace->number != CLUSTER_NUMBER_NONE) {
+            followed =
+                follow(tracking, keyspace->id, is_new && keyspace->engine == CLUSTER_ENGINE_RAFT);
+        }
+        are_started &= followed == NULL || followed->is_started;
+    }
+    return are_started;
+}
+
+void followed_turn(struct tracking *tracking, uint64_t now_ms)
+{
+    const struct node *node = tracking->front->node;
+    const struct list *end = &tracking->followed;
+    for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
+        if (node_keyspace(node, followed_at(at)->feed.keyspace) != NULL) {
+            drive(tracking, followed_at(at), now_ms);
+        } else {
+            lose(tracking, followed_at(at));
+            unfollow(followed_at(at));
+        }
+    }
+    const struct cluster_map *map = node_map(node);
+    if (map != NULL && map->version != tracking->map_version &&
+        !list_is_empty(&tracking->broadcasters)) {
+        tracking->map_version = map->version;
+        (void)followed_need_all(tracking);
+    }
+}
+
+void followed_free_all(struct tracking *tracking)
+{
+    const struct list *end = &tracking->followed;
+    for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
+        unfollow(followed_at(at));
+    }
+}

@@ -1,0 +1,14 @@
+/* A fake node's checkpoints, which always begin. Include it in one file of an executable. */
+#ifndef Q_TESTS_UNIT_FRONT_FAKE_CHECKPOINT_H
+#define Q_TESTS_UNIT_FRONT_FAKE_CHECKPOINT_H
+
+#include "base/err.h"
+#include "node/lifecycle/checkpoint.h"
+
+int node_checkpoint(struct node *node)
+{
+    (void)node;
+    return Q_OK;
+}
+
+#endif
