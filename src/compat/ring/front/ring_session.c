@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/ring/front/ring.h"
+#include "compat/ring/front/ring_record.h"
 
 /* For the levels above the one that a client asked for: a server that hangs is not waited for as
  * long as one without which the call fails. */
@@ -96,6 +97,39 @@ static bool take_records(struct ring_session *ring, struct reader *r)
 
 static void try_level(struct ring_session *ring);
 
+/* The write is done if the key holds its record, or that of a later put. */
+static void on_looked(struct node_request *request, struct bytes reply)
+{
+    struct ring_session *ring = ring_answered(request);
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_ERROR};
+    const struct bytes own = buf_bytes(&ring->record);
+    const bool has_record = reply_read(&r, &item) && item.kind == REPLY_BULK;
+    if (!has_record || (!bytes_equal(item.bytes, own) &&
+                        (ring->key_size != RING_KEY_SIZE ||
+                         ring_record_read(item.bytes).time < ring_record_read(own).time))) {
+        try_level(ring);
+        return;
+    }
+    ring->then(ring, false);
+    session_wake(ring->session);
+}
+
+/* A write in doubt may have been read and overwritten already, and a repeat would bring it back. A
+ * read at the weaker level tells whether it is there, and makes it as durable as that level. */
+static void look_before_repeat(struct ring_session *ring)
+{
+    const struct bytes key = bytes_of(ring->key, ring->key_size);
+    const keyspace_id keyspace = ring->node_request.request.keyspace;
+    ring->node_request = (struct node_request){.request = {.op = OP_GET,
+                                                           .level = ring->level,
+                                                           .keyspace = keyspace,
+                                                           .args = &key,
+                                                           .arg_count = 1},
+                                               .timeout_ms = STRONGER_MS};
+    ring_submit(ring, on_looked);
+}
+
 static void on_key(struct node_request *request, struct bytes reply)
 {
     struct ring_session *ring = ring_answered(request);
@@ -104,9 +138,12 @@ static void on_key(struct node_request *request, struct bytes reply)
     const bool has_failed = !reply_read(&r, &item) || item.kind == REPLY_ERROR ||
                             (ring->op == OP_MGET && !take_records(ring, &r));
     if (has_failed && ring->level != ring->weakest) {
-        /* A write that may have been done already is the same one again. */
         ring->level = ring->level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
-        try_level(ring);
+        if (ring->op == OP_SET && reply_is_error(reply, "OUTCOMEUNKNOWN")) {
+            look_before_repeat(ring);
+        } else {
+            try_level(ring);
+        }
         return;
     }
     ring->then(ring, has_failed);

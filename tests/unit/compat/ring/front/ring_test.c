@@ -164,6 +164,40 @@ TEST(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants)
     bench_free(bench);
 }
 
+/* Leaves a put at QUORUM in doubt, and answers the read that follows with a record of that age. */
+static struct bench *doubt_put(int64_t newer_by)
+{
+    struct bench *bench = ring_of_four();
+    struct buf reply = {0};
+    struct buf record = {0};
+    call_client(bench, "QUORUM", 7, "v");
+    const int64_t time = ring_record_read(last(bench)->args[1]).time;
+    reply_error(&reply, "OUTCOMEUNKNOWN", "too few in time");
+    fake_answer(&bench->node, 0, &reply);
+    REQUIRE(last(bench)->op == OP_GET && last(bench)->level == LEVEL_QUORUM);
+    const struct ring_holding found = holding(0, time + newer_by, newer_by == 0 ? "v" : "other");
+    ring_record_append(&record, &found);
+    buf_clear(&reply);
+    reply_bulk(&reply, buf_bytes(&record));
+    fake_answer(&bench->node, 1, &reply);
+    buf_deinit(&record);
+    buf_deinit(&reply);
+    return bench;
+}
+
+TEST(a_put_in_doubt_is_repeated_only_if_neither_it_nor_a_later_one_is_found)
+{
+    for (int64_t newer_by = 0; newer_by <= 1; newer_by++) {
+        struct bench *bench = doubt_put(newer_by);
+        EXPECT(bench->node.submitted == 2);
+        EXPECT(bytes_equal(answered(bench, THRIFT_CLIENT_PUT).text, bytes_of_text("SUCCESS")));
+        bench_free(bench);
+    }
+    struct bench *bench = doubt_put(-1);
+    EXPECT(last(bench)->op == OP_SET && last(bench)->level == LEVEL_QUORUM);
+    bench_free(bench);
+}
+
 TEST(a_get_needs_as_many_replicas_that_hold_the_key)
 {
     struct bench *bench = ring_of_four();
@@ -332,6 +366,7 @@ TEST(garbage_ends_the_connection_and_a_call_sent_ahead_waits)
 
 TEST_MAIN(CASE(keys_go_round_the_servers_in_stretches_of_64),
           CASE(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants),
+          CASE(a_put_in_doubt_is_repeated_only_if_neither_it_nor_a_later_one_is_found),
           CASE(a_get_needs_as_many_replicas_that_hold_the_key),
           CASE(bad_requests_do_not_come_to_the_node),
           CASE(what_one_server_is_told_is_a_record_of_its_own),
