@@ -17,7 +17,6 @@
     X(LEADERLESS_TAKEN_IN, "a read finds parts of a value at several replicas")                    \
     X(LEADERLESS_COVERED, "a SET or DEL carries a cover for writes that are out of reach")         \
     X(LEADERLESS_REASSEMBLED, "a message that exceeds a frame arrives in pieces")                  \
-    X(LEADERLESS_STAMPED_AGAIN, "a write is stamped anew above a newer one")                       \
     X(LEADERLESS_UNAVAILABLE, "too few replicas can be reached for a level")                       \
     X(LEADERLESS_UNSATISFIED, "nobody who can be reached has what a client has seen")              \
     X(LEADERLESS_WRITE_UNKNOWN, "too few replicas have confirmed a write in time")                 \

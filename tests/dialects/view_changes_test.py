@@ -25,6 +25,23 @@ def filled(cluster, count=40):
     return client, keys
 
 
+@case("sharded: metadata that names a write lost with its node is served by an idle cluster")
+def lost_write():
+    with Sharded((1, 2), 1) as cluster:
+        client, keys = filled(cluster, 1)
+        time.sleep(1)  # The nodes fall silent once everything is stable.
+        cluster.kill(1)
+        client.ask(2, "PUT", "lost", value="lost")
+        cluster.kill(2)
+        cluster.start(1)
+        cluster.start(2, is_empty=True)
+        cluster.wait_until_stable((1, 2))
+        for node in (1, 2):
+            client.read_back(node, keys)
+        equal(client.ask(2, "GET", "lost")[0], 404)
+        equal(client.ask(2, "PUT", "lost", value="again")[0], 201)
+
+
 @case("sharded: a reshard straight after two failures spreads the four live nodes")
 def reshard_after_failures():
     with Sharded(range(1, 7), 2) as cluster:

@@ -15,6 +15,7 @@
 #include "base/prng.h"
 #include "core/leaderless/leaderless.h"
 #include "core/leaderless/message.h"
+#include "core/leaderless/past_round.h"
 #include "core/leaderless/read_round.h"
 #include "core/leaderless/stable.h"
 #include "core/leaderless/write_round.h"
@@ -102,8 +103,9 @@ struct equals_client {
     bool is_tombstone;
     hlc_time expires;
     size_t key;
-    write_id known;  /* As of the start: what quorums had shown of the key ... */
-    write_id purged; /* ... and its newest purged deletion. */
+    write_id known;           /* As of the start: what quorums had shown of the key ... */
+    write_id purged;          /* ... and its newest purged deletion. */
+    struct past_round before; /* Of a write, until it is stamped. */
     struct write_round write;
     struct read_round read;
 };
@@ -111,7 +113,6 @@ struct equals_client {
 struct equals_tally {
     uint64_t writes;
     uint64_t reads;
-    uint64_t stamped_again;
     uint64_t unsatisfied;
     uint64_t unknown;
     uint64_t purges;

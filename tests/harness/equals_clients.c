@@ -81,7 +81,7 @@ static bool write_once(struct equals *equals, struct equals_client *client)
     const size_t shard = client->key % EQUALS_SHARDS;
     struct leaderless *replica = &node->shards[shard];
     const hlc_time newest = token_newest(&client->token);
-    const hlc_time other = client->write.newest.hlc;
+    const hlc_time other = client->before.newest;
     hlc_time time = 0;
     if (equals->write_count == EQUALS_WRITES_MAX ||
         origin_stream_room(leaderless_stream(replica, node->id)) == 0 ||
@@ -122,19 +122,20 @@ static void begin_write(struct equals *equals, struct equals_client *client)
                           ? hlc_from_ms(wall_ms + prng_below(&equals->prng, EXPIRES_MAX_MS))
                           : 0;
     client->is_busy = write_round_begin(&client->write, level, &holders, client->token.map_version,
-                                        equals->now_ms + DEADLINE_MS) == 0 &&
-                      write_once(equals, client);
+                                        equals->now_ms + DEADLINE_MS) == 0;
+    past_round_begin(&client->before, level, 0, client->write.deadline_ms);
+    if (level < LEADERLESS_QUORUM) {
+        client->is_busy = client->is_busy && write_once(equals, client);
+    }
 }
 
 void equals_client_applied(struct equals *equals, node_id node, write_id write)
 {
     const struct equals_write *applied = &equals->writes[write];
-    const struct version *current = &equals->writes[equals->nodes[node].keys[applied->key]].version;
     const struct write_confirm confirm = {
         .node = node,
         .map_version = 1,
         .dot = applied->version.dot,
-        .newest = write_round_newest(current, equals->nodes[node].stable.time),
     };
     for (size_t i = 0; i < EQUALS_CLIENTS; i++) {
         struct equals_client *client = &equals->clients[i];
@@ -188,6 +189,33 @@ static void ask_confirm(struct equals *equals,
     }
 }
 
+/* Asks the replicas for the key's version, and stamps the write when enough have answered. */
+static void learn_past(struct equals *equals,
+                       struct equals_client *client,
+                       const struct holders *holders)
+{
+    const enum past_outcome outcome =
+        past_round_judge(&client->before, holders, true, equals->now_ms);
+    if (outcome != PAST_WAITS) {
+        client->is_busy = outcome == PAST_DONE && write_once(equals, client);
+        return;
+    }
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_ASK,
+        .map_version = 1,
+        .request = request_of(equals, client),
+        .number = 1,
+        .key = equals_key(client->key),
+    };
+    const bool is_due = past_round_is_due(&client->before, equals->now_ms);
+    for (size_t i = 0; i < holders->count && is_due; i++) {
+        const node_id to = holders->members[i].node;
+        if (!past_round_has(&client->before, to)) {
+            equals_send(equals, client->at, to, client->key % EQUALS_SHARDS, &message);
+        }
+    }
+}
+
 static void go_on_writing(struct equals *equals,
                           struct equals_client *client,
                           const struct holders *holders)
@@ -198,7 +226,6 @@ static void go_on_writing(struct equals *equals,
             ask_confirm(equals, client, holders);
         }
         return;
-    case WRITE_AGAIN: equals->tally.stamped_again += write_once(equals, client); return;
     case WRITE_UNKNOWN:
         equals->tally.unknown++;
         client->is_busy = false;
@@ -309,7 +336,9 @@ void equals_client_turn(struct equals *equals, node_id node)
             continue;
         }
         const struct holders holders = equals_holders(equals, node, client->key % EQUALS_SHARDS);
-        if (client->is_write) {
+        if (client->is_write && client->write.dot.hlc == 0) {
+            learn_past(equals, client, &holders);
+        } else if (client->is_write) {
             go_on_writing(equals, client, &holders);
         } else {
             go_on_reading(equals, client, &holders);

@@ -172,13 +172,11 @@ static void take_confirm(struct equals *equals,
     if (!vector_covers(&node->shards[packet->shard].applied, message->dot)) {
         return; /* It will be asked again. */
     }
-    const struct version *current = &equals->writes[node->keys[message->key.data[0]]].version;
     const struct leaderless_message answer = {
         .kind = LEADERLESS_MSG_CONFIRMED,
         .map_version = 1,
         .request = message->request,
         .dot = message->dot,
-        .newest = write_round_newest(current, node->stable.time),
     };
     equals_send(equals, packet->to, packet->from, packet->shard, &answer);
 }
@@ -193,7 +191,6 @@ static void take_confirmed(struct equals *equals,
             .node = packet->from,
             .map_version = message->map_version,
             .dot = message->dot,
-            .newest = message->newest,
         };
         write_round_confirmed(&client->write, &confirm);
     }
@@ -261,6 +258,12 @@ static void take_answer(struct equals *equals,
     if (message->record.size > 0) {
         EQUALS_CHECK(equals, leaderless_record_decode(message->record, &record) == 0,
                      "a record is malformed");
+    }
+    if (client->is_write) {
+        const struct past_answer past = {packet->from, message->map_version, &message->applied,
+                                         record.version.dot.hlc};
+        past_round_answered(&client->before, &past);
+        return;
     }
     const struct read_answer answer = {
         .node = packet->from,

@@ -38,7 +38,8 @@ enum leaderless_message_kind {
     LEADERLESS_MSG_APPLIED = 13
 };
 
-/* What an APPLIED says of one write: the same as a CONFIRMED. */
+/* What an APPLIED says of one write: the same as a CONFIRMED. Only coordinators of releases before
+ * 0.3.0 use `newest` and `has_parts`, but they lose writes without them. */
 struct leaderless_receipt {
     hlc_time time;     /* Of the write. */
     struct dot newest; /* Of its key there, if that is later than the write; otherwise zero. */
@@ -68,7 +69,7 @@ struct leaderless_message {
     size_t record_count; /* STATE, COMPARED: they follow as operations of a STRETCH do. */
     hlc_time low;
     hlc_time stable;
-    hlc_time due; /* STABLE: the sender can forget a key once that time is stable; 0 = none. */
+    hlc_time due; /* STABLE: the sender waits for that time to become stable; 0 = none. */
     struct dot dot;
     struct dot newest;
     hlc_time written; /* REPORT: the newest operation of the receiver that the sender has seen. */

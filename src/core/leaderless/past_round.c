@@ -2,15 +2,11 @@
 
 void past_round_begin(struct past_round *round,
                       enum leaderless_level level,
-                      node_id self,
                       uint64_t patience_until_ms,
                       uint64_t deadline_ms)
 {
-    *round = (struct past_round){.level = level,
-                                 .patience_until_ms = patience_until_ms,
-                                 .deadline_ms = deadline_ms,
-                                 .answered_count = 1,
-                                 .answered = {self}};
+    *round = (struct past_round){
+        .level = level, .patience_until_ms = patience_until_ms, .deadline_ms = deadline_ms};
 }
 
 bool past_round_is_due(struct past_round *round, uint64_t now_ms)
@@ -40,17 +36,18 @@ bool past_round_has(const struct past_round *round, node_id node)
     return false;
 }
 
-void past_round_answered(struct past_round *round,
-                         node_id node,
-                         uint64_t map_version,
-                         const struct vector *applied)
+void past_round_answered(struct past_round *round, const struct past_answer *answer)
 {
-    if (map_version > round->map_version) {
-        round->map_version = map_version;
+    if (answer->map_version > round->map_version) {
+        round->map_version = answer->map_version;
     }
-    (void)vector_merge(&round->seen, applied); /* Without room it claims less, which is safe. */
-    if (!past_round_has(round, node) && round->answered_count < REPLICAS_MAX) {
-        round->answered[round->answered_count++] = node;
+    if (answer->time > round->newest) {
+        round->newest = answer->time;
+    }
+    /* Without room it claims less, which is safe. */
+    (void)vector_merge(&round->seen, answer->applied);
+    if (!past_round_has(round, answer->node) && round->answered_count < REPLICAS_MAX) {
+        round->answered[round->answered_count++] = answer->node;
     }
 }
 

@@ -1,4 +1,4 @@
-/* The read that precedes a write whose effect or reply depends on what its key holds.
+/* The read that precedes a write: what its key holds, and what its stamp must be above.
  *
  * DESIGN
  *
@@ -6,6 +6,11 @@
  * copy may lack writes that the request must cover: those in the client's token and, at `quorum`
  * and `all`, every write acknowledged at those levels. So the coordinator first asks the other
  * replicas for the key, and merges their answers into its copy.
+ *
+ * At `quorum` and `all` every write does so, and is stamped above the newest version of all
+ * answers. This is the first phase of ABD (Attiya, Bar-Noy and Dolev 1995; Lynch and Shvartsman
+ * 1997 for several writers), and makes the key a linearizable register whatever the clocks say.
+ * A purged deletion is in no answer, but it is stable, and every new stamp is above that.
  *
  *   WAITS ──> [as many answers as the level needs] ──> [they cover the token] ──> DONE
  *     │                                                  no: DONE when no live replica owes an
@@ -30,6 +35,7 @@ struct past_round {
     uint64_t map_version; /* Newest that was heard of. */
     uint64_t due_at_ms;   /* When to ask those who have not answered. */
     bool wants_values;    /* Else versions are enough. */
+    hlc_time newest;      /* Of the key's versions in all answers. */
     struct vector seen;   /* V of all answers together. */
     size_t answered_count;
     node_id answered[REPLICAS_MAX];
@@ -37,10 +43,16 @@ struct past_round {
 
 enum past_outcome { PAST_WAITS, PAST_DONE, PAST_UNAVAILABLE };
 
-/* The coordinator, `self`, counts as having answered. */
+struct past_answer {
+    node_id node;
+    uint64_t map_version;
+    const struct vector *applied; /* V, as of when the version was read. */
+    hlc_time time;                /* Of the key's version; 0 = there is none. */
+};
+
+/* The coordinator's own copy has to answer like the others. */
 void past_round_begin(struct past_round *round,
                       enum leaderless_level level,
-                      node_id self,
                       uint64_t patience_until_ms,
                       uint64_t deadline_ms);
 /* True when every live replica that has not answered is to be asked now. */
@@ -48,11 +60,8 @@ bool past_round_is_due(struct past_round *round, uint64_t now_ms);
 /* A version has turned out to be news: those who have not answered are asked for the value. */
 void past_round_want_values(struct past_round *round);
 bool past_round_has(const struct past_round *round, node_id node);
-/* The coordinator has merged what that replica held when its V was `applied`. */
-void past_round_answered(struct past_round *round,
-                         node_id node,
-                         uint64_t map_version,
-                         const struct vector *applied);
+/* The coordinator has merged what that replica held, as far as the write does not replace it. */
+void past_round_answered(struct past_round *round, const struct past_answer *answer);
 /* `is_covered`: the coordinator's V and `seen` together cover the client's token. */
 enum past_outcome past_round_judge(const struct past_round *round,
                                    const struct holders *holders,

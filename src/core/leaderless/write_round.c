@@ -1,5 +1,6 @@
 #include "core/leaderless/write_round.h"
 
+#include "base/check.h"
 #include "base/err.h"
 
 int write_round_begin(struct write_round *round,
@@ -24,10 +25,8 @@ int write_round_begin(struct write_round *round,
 
 void write_round_stamped(struct write_round *round, struct dot dot)
 {
+    Q_CHECK(round->dot.hlc == 0);
     round->dot = dot;
-    round->missed_parts = false;
-    round->confirmed_count = 0;
-    round->due_at_ms = 0;
 }
 
 bool write_round_is_due(struct write_round *round, uint64_t now_ms)
@@ -58,10 +57,6 @@ void write_round_confirmed(struct write_round *round, const struct write_confirm
     if (dot_compare(confirm->dot, round->dot) != 0) {
         return;
     }
-    if (dot_compare(confirm->newest, round->newest) > 0) {
-        round->newest = confirm->newest;
-    }
-    round->missed_parts = round->missed_parts || (round->is_blind && confirm->has_parts);
     if (!write_round_has(round, confirm->node) && round->confirmed_count < REPLICAS_MAX) {
         round->confirmed[round->confirmed_count++] = confirm->node;
     }
@@ -76,18 +71,13 @@ enum write_outcome write_round_judge(const struct write_round *round,
         places |= (uint32_t)write_round_has(round, holders->members[i].node) << i;
     }
     const bool is_map_old = round->map_version > holders->map_version;
-    const bool is_older =
-        round->missed_parts || (!round->is_addition && dot_compare(round->newest, round->dot) > 0);
-    if (!is_map_old && !is_older && holders_suffice(holders, round->level, places)) {
+    if (!is_map_old && holders_suffice(holders, round->level, places)) {
         return WRITE_DONE;
     }
     if (now_ms >= round->deadline_ms) {
         return WRITE_UNKNOWN;
     }
-    if (is_map_old) {
-        return WRITE_NEEDS_MAP;
-    }
-    return is_older ? WRITE_AGAIN : WRITE_WAITS;
+    return is_map_old ? WRITE_NEEDS_MAP : WRITE_WAITS;
 }
 
 struct dot write_round_newest(const struct version *current, hlc_time stable)

@@ -4,20 +4,19 @@
  *
  * The node that was asked, a replica of the shard, stamps the write, logs it and streams it like
  * any other. A level only says whom to wait for. Replicas are asked to confirm: "is your V beyond
- * this dot, and what does the key hold now?" That can be asked again at any time, so no
- * acknowledgement can be lost; and it is answered by what is durable there. The first answer
- * usually comes unasked, as a receipt (message.h).
+ * this dot?" That can be asked again at any time, so no acknowledgement can be lost; and it is
+ * answered by what is durable there. The first answer usually comes unasked, as a receipt
+ * (message.h).
  *
  *     begin ──> Q_EUNAVAILABLE: too few replicas are live, nothing was written
  *       │
  *     stamped ──> WAITS ──> DONE
- *       ^           ├─────> UNKNOWN: the deadline came first; the write may yet be seen
- *       └── AGAIN ──┘       NEEDS_MAP: a replica has a newer map; fetch it, then judge again
+ *                   ├─────> UNKNOWN: the deadline came first; the write may yet be seen
+ *                   └─────> NEEDS_MAP: a replica has a newer map; fetch it, then judge again
  *
- * AGAIN is what saves a write from skewed clocks. A replica that already holds a newer version says
- * so, and the write is stamped anew above it instead of being acknowledged and lost. Only under
- * `lww`: siblings would double it. A SET that did not read its key first is also made again when a
- * replica holds counts, members or fields of the key: it has to name those.
+ * A write is stamped once, because clients can read it from then on. At `quorum` and `all` the
+ * stamp is above the versions that past_round.h has found. A newer version that a replica holds by
+ * the time it confirms is of a concurrent write, which is ordered after this one.
  *
  * The caller owns the struct; one write is one of them.
  */
@@ -33,26 +32,20 @@
 struct write_confirm {
     node_id node;
     uint64_t map_version;
-    struct dot dot;    /* The write that it is about: it may have been stamped anew since. */
-    struct dot newest; /* write_round_newest there. */
-    bool has_parts;    /* The key has some there (cells_have_parts). */
+    struct dot dot; /* The write that it is about. */
 };
 
 struct write_round {
     enum leaderless_level level;
     uint64_t deadline_ms;
     uint64_t map_version; /* Newest that was heard of. */
-    bool is_addition;     /* To a value that merges: nothing newer takes it away. */
-    bool is_blind;        /* It was made without asking other replicas for the key, ... */
-    bool missed_parts;    /* ... and one of them has parts of it. */
     struct dot dot;       /* hlc 0 = to be stamped. */
-    struct dot newest;    /* Of the key, anywhere: the stamp must be above newest.hlc. */
     size_t confirmed_count;
     node_id confirmed[REPLICAS_MAX];
     uint64_t due_at_ms; /* When to ask who has not confirmed. */
 };
 
-enum write_outcome { WRITE_WAITS, WRITE_DONE, WRITE_AGAIN, WRITE_NEEDS_MAP, WRITE_UNKNOWN };
+enum write_outcome { WRITE_WAITS, WRITE_DONE, WRITE_NEEDS_MAP, WRITE_UNKNOWN };
 
 /* Before anything is written. `token_map_version` is that of the client's token. Q_OK,
  * Q_EUNAVAILABLE when fewer replicas are live than the level needs, Q_ESTALE when the holders are
@@ -62,7 +55,7 @@ int write_round_begin(struct write_round *round,
                       const struct holders *holders,
                       uint64_t token_map_version,
                       uint64_t deadline_ms);
-/* It has been logged under this dot. Earlier confirmations are void. */
+/* It has been logged under this dot. Call it once. */
 void write_round_stamped(struct write_round *round, struct dot dot);
 /* True when every live replica that has not confirmed is to be asked now: at once, and again after
  * each WRITE_ROUND_RETRY_MS. `one` and `causal` need nobody but this node. */
@@ -70,14 +63,13 @@ bool write_round_is_due(struct write_round *round, uint64_t now_ms);
 bool write_round_has(const struct write_round *round, node_id node);
 /* A replica, this one as well, has it durably. */
 void write_round_confirmed(struct write_round *round, const struct write_confirm *confirm);
-/* After each event, a new map and at the deadline. AGAIN: stamp it above round->newest.hlc and log
- * it once more. */
+/* After each event, a new map and at the deadline. */
 enum write_outcome write_round_judge(const struct write_round *round,
                                      const struct holders *holders,
                                      uint64_t now_ms);
 
-/* What a replica that covers the write says of its key. One that holds nothing has had a deletion
- * that was newer, and purged it below its stable time. */
+/* What a replica that covers the write says of its key; only coordinators of releases before 0.3.0
+ * use it. One that holds nothing has had a newer deletion, and purged it below its stable time. */
 struct dot write_round_newest(const struct version *current, hlc_time stable);
 
 #endif

@@ -211,7 +211,13 @@ void copies_follow_map(struct node *node)
     for (size_t i = 0; i < node_peer_count(node); i++) {
         node_peer_at(node, i)->shares_shard = false;
     }
+    const uint64_t since = copies->stable.since;
     find_stable_nodes(node);
+    if (copies->stable.since != since && copies_know_time(node)) {
+        /* A replica may have left. Tokens that name its lost writes are waived once they are
+         * stable, even if another replica is down by then. */
+        copies_await_stable(node, hlc_from_ms(copies_time_ms(node)));
+    }
     copies->is_moving = false;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, link);

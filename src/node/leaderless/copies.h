@@ -87,6 +87,9 @@ struct copy {
     struct moving *moving;     /* Owned; NULL = it stays where it is. */
     uint64_t ask_at_ms;        /* Peers are not asked before for what they have of others. */
     bool is_new;               /* It has never had a whole state. */
+    /* It is leaving, and the others have all that it had (moving.c). Its STATE says "retired" once
+     * this ticket is durable; 0 = it has not drained. */
+    wal_ticket drained_ticket;
     /* A replica was lost with what it had not passed on. Some of that may have come to others by
      * other ways than its stream, and no vector tells: each is asked for its state once. */
     bool is_apart;
@@ -170,6 +173,8 @@ bool copy_state_read(struct bytes in, struct copy_state *out_state);
 struct copy_state copy_state_of(const struct copy *copy);
 /* Writes it to the log. */
 void copy_save_state(struct copy *copy);
+/* Sets copy->drained_ticket. No start will use this copy again. */
+void copy_save_drained(struct copy *copy);
 /* See copy->is_apart. */
 void copy_fall_apart(struct copy *copy);
 void copy_came_together(struct copy *copy);
@@ -230,6 +235,8 @@ void copy_report(struct copy *copy, node_id to, bool asks);
 /* Tells the time, V and what is stable to whom it concerns. */
 void copies_beat(struct node *node);
 void copies_report(struct node *node);
+/* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
+void copies_await_stable(struct node *node, hlc_time time);
 
 /* ---- copy_pacing.c ---- */
 
@@ -242,6 +249,8 @@ void copies_note_quorum(struct node *node,
                         const struct holders *holders,
                         const struct write_round *write);
 bool node_peer_is_spare(const struct node *node, node_id id);
+/* The holders that are live and not spare, a bit each. */
+uint32_t copies_fastest(const struct node *node, const struct holders *holders);
 /* Sends the streams that are due. */
 void copies_push(struct node *node);
 uint64_t copies_push_deadline(const struct node *node);

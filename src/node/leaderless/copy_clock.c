@@ -299,8 +299,12 @@ void copies_saw(struct node *node, hlc_time time)
 
 void copies_are_busy(struct node *node)
 {
-    node->copies->busy_until_ms = node->now_ms + WANTED_MS;
-    node->copies->wanted_until_ms = node->now_ms + WANTED_MS;
+    struct copies *copies = node->copies;
+    copies->busy_until_ms = node->now_ms + WANTED_MS;
+    copies->wanted_until_ms = node->now_ms + WANTED_MS;
+    if (copies->beat_at_ms > node->now_ms + PACE_MS) {
+        copies->beat_at_ms = node->now_ms + PACE_MS; /* It was set at the slow pace. */
+    }
 }
 
 /* Such a peer's writes are refused here. It waits for the others only while it hears their time, so

@@ -45,6 +45,7 @@ struct copy_state copy_state_of(const struct copy *copy)
         .released = copy->first - 1,
         .gone = copy->gone,
         .is_new = copy->is_new,
+        .is_retired = copy->drained_ticket != 0,
         .is_apart = copy->is_apart,
         .filled = copy->filled,
     };
@@ -59,6 +60,14 @@ void copy_save_state(struct copy *copy)
     Q_CHECK(!w.failed);
     (void)wal_append_state(copy->node->wal, copy->group, bytes_of(bytes, writer_size(&w)));
     copy->released = state.released;
+}
+
+void copy_save_drained(struct copy *copy)
+{
+    copy->drained_ticket = UINT64_MAX; /* For the STATE, which has no ticket yet. */
+    copy_save_state(copy);
+    copy->drained_ticket = wal_appended(copy->node->wal);
+    copy->node->copies->drained_ticket = copy->drained_ticket;
 }
 
 void copy_fall_apart(struct copy *copy)

@@ -52,14 +52,20 @@ bool node_peer_is_spare(const struct node *node, node_id id)
     return peer != NULL && peer->is_spare;
 }
 
+uint32_t copies_fastest(const struct node *node, const struct holders *holders)
+{
+    uint32_t fastest = holders_live(holders);
+    for (size_t i = 0; i < holders->count; i++) {
+        fastest &= ~((uint32_t)node_peer_is_spare(node, holders->members[i].node) << i);
+    }
+    return fastest;
+}
+
 /* To the peers that are not spare, or to all when the level needs more than those. */
 static void push_urgent(struct copy *copy)
 {
     const struct holders holders = copy_holders(copy->node, copy->group);
-    uint32_t fastest = holders_live(&holders);
-    for (size_t i = 0; i < holders.count; i++) {
-        fastest &= ~((uint32_t)node_peer_is_spare(copy->node, holders.members[i].node) << i);
-    }
+    const uint32_t fastest = copies_fastest(copy->node, &holders);
     const bool needs_spares = !holders_suffice(&holders, copy->urgency, fastest);
     copy->urgency = LEADERLESS_ONE;
     for (size_t i = 0; i < copy->core.peer_count; i++) {

@@ -151,17 +151,20 @@ static void say_nothing_to_pass_on(struct node *node, node_id to, group_id group
 
 void copy_report(struct copy *copy, node_id to, bool asks)
 {
+    const bool has_drained =
+        copy->drained_ticket != 0 && copy->drained_ticket <= wal_durable(copy->node->wal);
     if (copy->is_new) {
         /* Otherwise it would be sent streams that it cannot take yet. */
-        if (!groups_wants_replica(copy->node, copy->group)) {
+        if (has_drained) {
             say_nothing_to_pass_on(copy->node, to, copy->group);
         }
         return;
     }
     struct leaderless_message message = message_of(copy->node, LEADERLESS_MSG_REPORT);
     const size_t self = vector_place(&copy->core.applied, copy->node->self);
+    const bool is_wanted = groups_wants_replica(copy->node, copy->group);
     message.asks = asks;
-    message.is_done = (!copy_is_member(copy) || (copy->sealed != 0 && !copy->is_apart)) &&
+    message.is_done = (has_drained || (copy->sealed != 0 && !copy->is_apart && is_wanted)) &&
                       copy->core.origins[self].logged <= copy->core.applied.entries[self].hlc;
     const size_t its = vector_place(&copy->core.applied, to);
     message.written = its < copy->core.applied.count ? copy->core.origins[its].written : 0;
@@ -248,12 +251,20 @@ static bool misses_anybody(const struct copy *copy, const struct holders *holder
     return misses;
 }
 
-/* Time becomes stable only while all nodes beat, those without a copy of that key's shard, too. */
-static void beat_until(struct node *node, hlc_time due)
+void copies_await_stable(struct node *node, hlc_time time)
 {
-    if (due > node->copies->stable.time && hlc_to_ms(due) <= copies_time_ms(node)) {
-        copies_saw(node, due);
+    if (time > node->copies->stable.time && hlc_to_ms(time) <= copies_time_ms(node)) {
+        copies_saw(node, time);
     }
+}
+
+/* Time becomes stable only while all nodes beat, also those that have seen no write. So each node
+ * names a time that it waits for. While it knows of unstable writes that is the next one, which is
+ * in no receiver's future. */
+static hlc_time awaited_time(const struct copies *copies)
+{
+    return copies->newest > copies->stable.time ? copies->stable.time + 1
+                                                : hlc_from_ms(copies->clean_at_ms);
 }
 
 static void say_stable(struct node *node, node_id to)
@@ -261,7 +272,7 @@ static void say_stable(struct node *node, node_id to)
     struct leaderless_message message = message_of(node, LEADERLESS_MSG_STABLE);
     message.low = node->copies->low;
     message.stable = node->copies->stable.time;
-    message.due = hlc_from_ms(node->copies->clean_at_ms);
+    message.due = awaited_time(node->copies);
     if (!node->copies->knows_stable &&
         node->now_ms >= node->copies->clock_asked_ms + ASK_STABLE_MS) {
         /* It cannot write before it hears a stable time, and idle peers that have none are silent.
@@ -330,7 +341,7 @@ void copies_report(struct node *node)
     }
     stable_reported(&copies->stable, &report);
     copies->low = report.low;
-    beat_until(node, hlc_from_ms(copies->clean_at_ms));
+    copies_await_stable(node, hlc_from_ms(copies->clean_at_ms));
     for (size_t i = 0; i < copies->stable.count; i++) {
         if (copies->stable.reports[i].node != node->self) {
             say_stable(node, copies->stable.reports[i].node);
@@ -548,7 +559,7 @@ static void take_stable(struct node *node, node_id from, const struct leaderless
     stable_adopt(&node->copies->stable, message->stable);
     hlc_observe(&node->copies->clock.hlc, node->copies->stable.time);
     node->copies->knows_stable = true;
-    beat_until(node, message->due);
+    copies_await_stable(node, message->due);
     if (message->stable < node->copies->stable.time && copies_pace_ms(node) == 0) {
         say_stable(node, from); /* Who has everything is silent, and others wait for it. */
     }
@@ -613,7 +624,8 @@ static bool take_message(struct node *node, node_id from, group_id group, struct
     if (message.kind == LEADERLESS_MSG_STABLE) {
         take_stable(node, from, &message);
     } else if (copy == NULL && message.kind == LEADERLESS_MSG_REPORT && message.applied.count > 0 &&
-               group_is_leaderless(node, group) && !groups_wants_replica(node, group)) {
+               group_is_leaderless(node, group) && !groups_wants_replica(node, group) &&
+               node->copies->drained_ticket <= wal_durable(node->wal)) {
         say_nothing_to_pass_on(node, from, group);
     } else if (copy != NULL && !is_being_answered(node, from, &message)) {
         take_for_copy(copy, from, &message, operations);

@@ -181,16 +181,17 @@ bool merging_has_parts(struct copy *copy, struct bytes key)
     return has_parts;
 }
 
-size_t merging_size_of(struct copy *copy, struct bytes key)
+struct merging_stored merging_stored_of(struct copy *copy, struct bytes key)
 {
     struct stored_version stored;
+    struct merging_stored found = {0};
     const int err = stored_read(&copy->machine, key, &stored);
-    const size_t size = err == Q_OK ? stored.record.value.size : 0;
     if (err == Q_OK) {
+        found = (struct merging_stored){stored.record.version.dot.hlc, stored.record.value.size};
         stored_release(&copy->machine, &stored);
     }
     node_judge_read(copy->node, err);
-    return size;
+    return found;
 }
 
 /* ---- writes ---- */
@@ -234,16 +235,17 @@ static const struct cells_context *context_of(const struct round *round, struct 
 void merging_begin(struct round *round)
 {
     struct cells_context context;
-    round->write.is_addition = merging_adds(round->request->request.op) || keeps_siblings(round);
+    round->is_addition = merging_adds(round->request->request.op) || keeps_siblings(round);
     if (context_of(round, &context) != NULL && context.count > 0) {
-        round->write.newest = context.dots[context.count - 1];
+        const hlc_time newest = context.dots[context.count - 1].hlc;
+        round->after = newest > round->after ? newest : round->after;
     }
 }
 
 bool merging_is_due(const struct copy *copy, const struct round *round)
 {
     struct cover_gap gap;
-    return round->write.is_addition || merging_is_used(copy) ||
+    return round->is_addition || merging_is_used(copy) ||
            (round_find_gap(round, copy, &gap) && node_has_version(copy->node, CLUSTER_VERSION_2));
 }
 

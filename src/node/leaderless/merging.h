@@ -31,14 +31,17 @@ bool merging_is_used(const struct copy *copy);
 /* As cells_have_parts: of a record, and of what the state has of a key. */
 bool merging_record_has_parts(const struct leaderless_record *record);
 bool merging_has_parts(struct copy *copy, struct bytes key);
-/* Of the value that the state has of a key. */
-size_t merging_size_of(struct copy *copy, struct bytes key);
+/* The version that the state has of a key; zeroed when there is none. */
+struct merging_stored {
+    hlc_time time;
+    size_t size; /* Of the value. */
+};
+struct merging_stored merging_stored_of(struct copy *copy, struct bytes key);
 /* Another replica's record, or its head with a key, has a write that neither the state nor the log
  * has. */
 bool merging_is_news(struct copy *copy, const struct leaderless_record *record);
 
-/* Of a write that was just begun: what its stamp must be above, and whether it is never repeated.
- */
+/* Of a write that was just begun: what its stamp must be above, and whether it is an addition. */
 void merging_begin(struct round *round);
 /* INCRBY, SADD, SREM, HSET, HDEL, RESTORE: it adds to a value that merges. */
 bool merging_adds(enum op op);

@@ -44,6 +44,7 @@ struct copies {
     uint64_t report_at_ms;
     uint64_t flush_at_ms;
     uint64_t life_at_ms;
+    wal_ticket drained_ticket; /* The last that any copy was given, also one that has gone. */
     struct scrubs scrubs;
     struct list talking;                 /* Peers with messages that have not left yet. */
     struct rounds *rounds;               /* Owned. */

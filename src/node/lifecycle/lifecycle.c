@@ -126,7 +126,10 @@ static void follow_replicas(struct node *node)
     for (size_t i = 0; i < node_route_count(node) && node->failure == Q_OK; i++) {
         const struct route *route = node_route_at(node, i);
         const bool is_kept = groups_keeps_replica(node, route->group);
-        if (route->is_leaderless && route->copy != NULL && !is_kept) {
+        /* A copy that has drained may have been dropped meanwhile: a new one takes its place. */
+        const bool is_outdated = route->copy != NULL && route->copy->drained_ticket != 0 &&
+                                 groups_wants_replica(node, route->group);
+        if (route->is_leaderless && route->copy != NULL && (!is_kept || is_outdated)) {
             groups_retire_copy(node, route->copy);
         } else if (route->is_leaderless) {
             continue;

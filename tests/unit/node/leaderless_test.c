@@ -695,6 +695,18 @@ TEST(who_dies_while_its_copy_goes_is_rid_of_it_all_the_same)
     }
     world.places[leaver].disk_holds = true;
     change_state(leaver, CLUSTER_NODE_DRAINING);
+    const struct copy *copy = node_copy(loose_node(leaver), loose_shard());
+    for (int i = 0; i < PATIENCE_MS && copy->drained_ticket == 0; i++) {
+        root_step(&world);
+    }
+    root_run_for(&world, 1000);
+    REQUIRE(cluster_members_have(&shard_now()->abandoned, leaver)); /* Until its log says so. */
+    world.places[leaver].disk_holds = false;
+    for (int i = 0; i < PATIENCE_MS && wal_durable(loose_node(leaver)->wal) < copy->drained_ticket;
+         i++) {
+        root_step(&world);
+    }
+    world.places[leaver].disk_holds = true;
     for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)) > 0; i++) {
         root_step(&world);
     }

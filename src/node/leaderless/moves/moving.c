@@ -12,6 +12,10 @@
  * second it is everybody who leaves. Reports count when they were made under the map that began the
  * step: who has it no longer coordinates by the one before.
  *
+ * One that leaves says that it is done only when the target has all that it had, and its log
+ * durably marks the copy as retired. Once it is dropped the others purge deletions without it. So
+ * its copy must never be used again, even if it misses that map and later gets the shard back.
+ *
  * A replica that leaves and cannot be reached is waited for, unless its node is being removed: that
  * is how an operator says that it will not come back. When that goes for all of them, there is no
  * one to fetch anything from: the shard begins empty only with node_options.gives_up_lost, or when
@@ -85,7 +89,8 @@ static uint64_t step_version(const struct cluster_map *map, const struct cluster
 static struct moving *step_of(struct copy *copy, const struct cluster_shard *shard)
 {
     const bool is_due = shard != NULL && cluster_shard_is_moving(shard) &&
-                        cluster_members_have(&shard->target, copy->node->self);
+                        (cluster_members_have(&shard->target, copy->node->self) ||
+                         cluster_members_same(&shard->replicas, &shard->target));
     const uint64_t about = is_due ? step_version(copy->node->view.map, shard) : 0;
     if (copy->moving != NULL && (!is_due || copy->moving->about != about)) {
         moving_stop(copy);
@@ -296,12 +301,32 @@ static bool is_first_alive(const struct node *node, const struct cluster_members
     return at < target->count && target->nodes[at] == node->self;
 }
 
+/* The second step, at a replica that leaves. */
+static void drain(struct copy *copy, const struct cluster_shard *shard)
+{
+    struct moving *moving = copy->moving;
+    const struct leaderless *core = &copy->core;
+    const size_t self = vector_place(&core->applied, core->self);
+    if (!moving->has_aim && core->origins[self].logged <= core->applied.entries[self].hlc) {
+        moving->aim = core->applied;
+        moving->has_aim = true;
+    }
+    if (copy->drained_ticket == 0 &&
+        (copy->is_new || (moving->has_aim && is_reached(copy, shard)))) {
+        copy_save_drained(copy);
+    }
+}
+
 void moving_turn(struct copy *copy)
 {
     const struct node *node = copy->node;
     const struct cluster_shard *shard = shard_of(copy);
     struct moving *moving = step_of(copy, shard);
     if (moving == NULL) {
+        return;
+    }
+    if (!cluster_members_have(&shard->target, node->self)) {
+        drain(copy, shard);
         return;
     }
     if (!copy->is_new) {

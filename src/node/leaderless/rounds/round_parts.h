@@ -22,12 +22,14 @@ struct round {
     enum leaderless_level level;
     bool is_write;
     bool is_deletion;
+    bool is_addition; /* Writes: to a value that merges, so nothing newer takes it away. */
+    uint64_t epoch;   /* Of the shard's replicas, when the first question was asked. */
     /* Until then the copy here may get what the client has seen; then it is refused. 0 = others are
      * asked at once. */
     uint64_t alone_until_ms;
     bool is_begun;     /* Else it waits for a newer map, or for a time to stamp it with. */
     bool is_going_on;  /* On the stack: what is answered at once is looked at there. */
-    bool is_streamed;  /* Writes: durable under the last stamp, and the stream was hurried. */
+    bool is_streamed;  /* Writes: durable here, and the stream was hurried. */
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* Of what adds to a value that merges. */
     uint64_t sealed;   /* copy->sealed, when the copy has gone. */
@@ -35,7 +37,8 @@ struct round {
     struct bytes key;   /* Borrowed from the request's payload, as ... */
     struct bytes value; /* ... of a SET, or the member asked for. */
     hlc_time expires;
-    struct payload *record; /* Writes: as it was logged last. */
+    hlc_time after;         /* Writes: the newest time in the context or in the key's past. */
+    struct payload *record; /* Writes: as it was logged. */
     struct write_round write;
     enum past_stage past_stage;
     struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
@@ -60,8 +63,8 @@ void round_scan_free(struct round *round);
 /* Answers from the keys that this copy has: what others may have besides is not looked for. */
 void rounds_read_here(struct copy *copy, struct node_request *request);
 
-/* round_past.c: brings into the copy what the write has to cover, as far as it can be reached. Call
- * it until it is done. */
+/* round_past.c: brings into the copy what the write has to cover, as far as it can be reached, and
+ * raises round->after. Call it until it is done. */
 enum past_outcome round_learn_past(struct round *round,
                                    struct copy *copy,
                                    const struct holders *holders);
@@ -72,7 +75,7 @@ bool round_find_gap(const struct round *round, const struct copy *copy, struct c
 
 /* With its arguments, which are in node->args until the next request is decoded. */
 struct request round_request(const struct round *round);
-/* The write has a new stamp: receipts find the round by that. */
+/* The write has its stamp: receipts find the round by that. */
 void round_await_receipts(struct round *round);
 /* The copy that coordinates, which may have gone meanwhile. */
 struct copy *round_copy(const struct round *round);

@@ -1,6 +1,7 @@
 /* What a write has to know before it is made (core/leaderless/past_round.h). */
 #include "base/check.h"
 #include "base/err.h"
+#include "node/leaderless/copy_clock.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
@@ -39,7 +40,7 @@ static bool is_overwrite(const struct round *round)
 {
     const struct request *request = &round->request->request;
     return (request->op == OP_SET || request->op == OP_MSET) &&
-           (request->flags & REQUEST_SAY_REPLACED) == 0 && !round->write.is_addition;
+           (request->flags & REQUEST_SAY_REPLACED) == 0 && !round->is_addition;
 }
 
 static bool is_covered(const struct round *round, const struct copy *copy)
@@ -49,18 +50,10 @@ static bool is_covered(const struct round *round, const struct copy *copy)
                                : !find_gap(round, copy, UINT64_MAX, &gap);
 }
 
-/* An overwrite at `quorum` or `all` normally goes ahead without a read: a replica that holds more
- * than a string says so when it confirms, and the write is then made again. */
-static bool must_ask(const struct round *round, struct copy *copy)
+static bool must_ask(const struct round *round, const struct copy *copy)
 {
-    if (round->level == LEADERLESS_ONE) {
-        return false;
-    }
-    if (round->level >= LEADERLESS_QUORUM && (!is_overwrite(round) || round->write.missed_parts ||
-                                              merging_has_parts(copy, round->key))) {
-        return true;
-    }
-    return !is_covered(round, copy);
+    return round->level >= LEADERLESS_QUORUM ||
+           (round->level == LEADERLESS_CAUSAL && !is_covered(round, copy));
 }
 
 static void begin(struct round *round, struct copy *copy)
@@ -69,13 +62,21 @@ static void begin(struct round *round, struct copy *copy)
     const uint64_t deadline_ms = round->request->deadline_ms;
     const uint64_t half_ms = deadline_ms > node->now_ms ? (deadline_ms - node->now_ms) / 2 : 0;
     const uint64_t silence_ms = node->options.election_max_ms;
-    past_round_begin(&round->past, round->level, node->self,
+    past_round_begin(&round->past, round->level,
                      node->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
-    round->past.wants_values = merging_size_of(copy, round->key) <= SMALL_VALUE_SIZE;
+    /* The clock is above the versions that wait in the log, but after a restart not above all that
+     * read repair has stored. */
+    const struct merging_stored stored = merging_stored_of(copy, round->key);
+    const struct past_answer own = {node->self, node->view.map->version, copy_had(copy),
+                                    stored.time};
+    past_round_answered(&round->past, &own);
+    round->past.wants_values =
+        stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || merging_is_used(copy));
     round->past_stage = PAST_ASKING;
 }
 
-static void ask(const struct round *round, const struct holders *holders)
+/* Bit i of `places` stands for holders->members[i]. */
+static void ask(const struct round *round, const struct holders *holders, uint32_t places)
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_ASK,
@@ -87,7 +88,7 @@ static void ask(const struct round *round, const struct holders *holders)
     };
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
-        if (holder->is_live && !past_round_has(&round->past, holder->node)) {
+        if ((places >> i & 1) != 0 && !past_round_has(&round->past, holder->node)) {
             (void)copy_send(round->node, holder->node, round->request->group, &message, 0);
         }
     }
@@ -101,18 +102,23 @@ enum past_outcome round_learn_past(struct round *round,
     if (round->past_stage == PAST_KNOWN) {
         return PAST_DONE;
     }
-    if (round->past_stage == PAST_UNASKED) {
+    const bool is_first = round->past_stage == PAST_UNASKED;
+    if (is_first) {
         if (!must_ask(round, copy)) {
             return PAST_DONE;
         }
         begin(round, copy);
     }
-    const enum past_outcome outcome =
-        past_round_judge(&round->past, holders, is_covered(round, copy), now_ms);
+    const bool covers = is_covered(round, copy);
+    const enum past_outcome outcome = past_round_judge(&round->past, holders, covers, now_ms);
     if (outcome == PAST_DONE) {
         round->past_stage = PAST_KNOWN;
+        round->after = round->past.newest > round->after ? round->past.newest : round->after;
     } else if (outcome == PAST_WAITS && past_round_is_due(&round->past, now_ms)) {
-        ask(round, holders);
+        /* Spare replicas are asked when the others are late, or may lack the client's past. */
+        const uint32_t fastest = copies_fastest(round->node, holders);
+        const bool suffice = is_first && covers && holders_suffice(holders, round->level, fastest);
+        ask(round, holders, suffice ? fastest : holders_live(holders));
     }
     return outcome;
 }
@@ -129,7 +135,12 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
         Q_CHECK(err == Q_OK); /* The message was decoded. */
         record.key = round->key;
     }
-    if (version_exists(&record.version) && merging_is_news(copy, &record)) {
+    /* No stamp can be above a version from a wrong clock yet. Other replicas may be enough. */
+    if (hlc_is_ahead(record.version.dot.hlc, copies_wall_ms(round->node), ORIGIN_CLOCK_DRIFT_MS)) {
+        return;
+    }
+    const bool is_needed = record.is_merged || !is_overwrite(round);
+    if (is_needed && version_exists(&record.version) && merging_is_news(copy, &record)) {
         if (record.is_head) {
             past_round_want_values(&round->past);
             return;
@@ -139,5 +150,7 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
             return;
         }
     }
-    past_round_answered(&round->past, from, answer->map_version, &answer->applied);
+    const struct past_answer past = {from, answer->map_version, &answer->applied,
+                                     record.version.dot.hlc};
+    past_round_answered(&round->past, &past);
 }

@@ -68,12 +68,12 @@ static bool is_too_late(const struct round *round)
            cluster_clock_now(round->node) > (uint64_t)request->b;
 }
 
-/* Logs it under a new stamp, above all that the client has seen and the key has had. NOT_YET: there
+/* Logs it under its stamp, above all that the client has seen and the key has had. NOT_YET: there
  * is no stamp to be had now. */
 static enum written write_once(struct round *round, struct copy *copy)
 {
     struct node *node = round->node;
-    const hlc_time times[] = {token_newest(&round->token), round->write.newest.hlc, copy->since};
+    const hlc_time times[] = {token_newest(&round->token), round->after, copy->since};
     hlc_time after = 0;
     for (size_t i = 0; i < 3; i++) {
         after = times[i] > after ? times[i] : after;
@@ -89,15 +89,12 @@ static enum written write_once(struct round *round, struct copy *copy)
     }
     /* After the stamp is taken: the process may stall at any moment. */
     if (is_too_late(round)) {
-        if (round->is_begun) {
-            return NOT_YET; /* The outcome is unknown at its deadline. */
-        }
         round_refuse(round, "TRYAGAIN", "the write reached its replica too late; nothing was done");
         return REFUSED;
     }
     /* Not earlier: a node that has no stamp to give may not know the time yet. */
     const struct request *request = &round->request->request;
-    if (!round->is_begun && (request->op == OP_SET || request->op == OP_RESTORE)) {
+    if (request->op == OP_SET || request->op == OP_RESTORE) {
         round->expires = expiry_of(node, request);
     }
     struct payload *payload = make_record(round, copy, time);
@@ -106,15 +103,12 @@ static enum written write_once(struct round *round, struct copy *copy)
     }
     const struct origin_operation operation = {time, payload_bytes(payload)};
     const struct copy_return answer_to = {node->self, round->number, 0};
-    payload_unref(round->record);
     round->record = payload_ref(payload);
     copy_make_stream_room(copy, node->self, 1);
     leaderless_write(&copy->core, &operation);
     copies_saw(node, time);
     copy_log(copy, COPY_WRITE, payload, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, node->self});
-    round->write.is_blind = round->past_stage == PAST_UNASKED;
-    round->is_streamed = false;
     if (round->level >= LEADERLESS_QUORUM && node_has_version(node, CLUSTER_VERSION_2)) {
         copy->awaited = time;
         round_await_receipts(round);
@@ -197,7 +191,7 @@ void round_end_write(struct round *round)
         reply_status(&reply, "OK");
     }
     token_need(&round->token, round->request->group, round->write.dot);
-    if (round->write.is_addition) {
+    if (round->is_addition) {
         token_need_merged(&round->token, round->write.dot.hlc);
     }
     round->request->version = round->write.dot;
@@ -232,16 +226,6 @@ bool round_go_on_writing(struct round *round)
                      "- fewer replicas than asked for have confirmed the write in time; it may or "
                      "may not take effect");
         return true;
-    case WRITE_AGAIN:
-        if (!copy_may_serve(copy)) {
-            round_move_on(round);
-            return true;
-        }
-        Q_MARK(LEADERLESS_STAMPED_AGAIN);
-        if (round->write.missed_parts && round_learn_past(round, copy, &holders) != PAST_DONE) {
-            return false;
-        }
-        return write_once(round, copy) == REFUSED;
     case WRITE_WAITS:
         /* Nobody else can have it before it is durable here. */
         if (write_round_has(&round->write, node->self) &&

@@ -85,15 +85,13 @@ void round_move_on(struct round *round)
     struct node *node = round->node;
     struct node_request *request = round->request;
     if (round->is_write && round->is_begun) {
-        if (!has_successor_taken_over(round)) {
-            request_say_unknown(node, request);
-            return;
-        }
         /* Everything that was written is in the new shards: so is this, or what has replaced it. */
-        if (dot_compare(round->write.dot, round->write.newest) >= 0 && !round->write.missed_parts) {
+        if (has_successor_taken_over(round)) {
             round_end_write(round);
-            return;
+        } else {
+            request_say_unknown(node, request);
         }
+        return;
     }
     round_drop(request);
     request_unlink_state(node, request);
@@ -173,6 +171,23 @@ static enum leaderless_level level_of(const struct node *node, const struct node
                                            : LEADERLESS_CAUSAL;
 }
 
+static uint64_t epoch_of(const struct round *round)
+{
+    const struct cluster_shard *shard =
+        cluster_map_shard(round->node->view.map, round->request->group);
+    return shard != NULL ? shard->epoch : round->epoch;
+}
+
+/* Answers that carry an earlier number are ignored from now on. */
+static void take_number(struct round *round)
+{
+    struct rounds *rounds = round->node->copies->rounds;
+    round->number = ++rounds->last_number;
+    round->epoch = epoch_of(round);
+    list_remove(&round->id_link);
+    list_append(&rounds->by_number[round->number % BUCKETS], &round->id_link);
+}
+
 static struct round *round_new(struct node *node, struct node_request *request)
 {
     struct rounds *rounds = node->copies->rounds;
@@ -182,10 +197,11 @@ static struct round *round_new(struct node *node, struct node_request *request)
     const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
     struct round *round = heap_alloc_raw(op_writes(decoded.op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
+    list_init(&round->id_link);
     list_init(&round->time_link);
     round->node = node;
     round->request = request;
-    round->number = ++rounds->last_number;
+    take_number(round);
     /* A SCAN reads any key, to find replicas that suffice. */
     round->key = decoded.op == OP_SCAN ? bytes_of("", 1) : decoded.args[0];
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
@@ -209,14 +225,15 @@ static struct round *round_new(struct node *node, struct node_request *request)
     request->round = round;
     request->state = REQUEST_COORDINATED;
     list_append(&rounds->open, &round->link);
-    list_append(&rounds->by_number[round->number % BUCKETS], &round->id_link);
     if (rounds->look_at_ms > node->now_ms + LOOK_MS) {
         rounds->look_at_ms = node->now_ms + LOOK_MS;
     }
     return round;
 }
 
-/* True: the copy here lacks something that the client has seen, and nobody else is to be asked. */
+/* True: the copy here lacks something that the client has seen, and nobody else is to be asked.
+ * An origin that has left sends nothing any more: the round finds out from the other replicas
+ * whether its write is lost. */
 static bool lacks_past(const struct round *round)
 {
     const struct copy *copy = round_copy(round);
@@ -229,9 +246,11 @@ static bool lacks_past(const struct round *round)
                        UINT64_MAX, &missing);
     bool lacks = round->token.map_version > holders.map_version;
     for (size_t i = 0; i < missing.count; i++) {
-        /* What is stable and of an origin that has left was lost with it. */
-        lacks = lacks || holders_has_origin(&holders, missing.entries[i].origin) ||
-                missing.entries[i].hlc > round->node->copies->stable.time;
+        const struct dot dot = missing.entries[i];
+        if (holders_has_origin(&holders, dot.origin) && dot.hlc > holders.stable) {
+            copies_await_stable(round->node, dot.hlc); /* Only a beat may be missing. */
+            lacks = true;
+        }
     }
     return lacks;
 }
@@ -247,8 +266,27 @@ static bool wait_for_past(struct round *round)
     return true;
 }
 
+/* A node that has become a replica may have answered before it had the state. With that answer a
+ * majority of the new replicas could miss an acknowledged write, so all are asked again. */
+static void forget_old_answers(struct round *round)
+{
+    const bool is_asking = round->is_write ? round->past_stage == PAST_ASKING
+                                           : round->is_begun && !round->read.is_chosen;
+    if (!is_asking || round->epoch == epoch_of(round)) {
+        return;
+    }
+    take_number(round);
+    round->is_begun = false;
+    round->past_stage = PAST_UNASKED;
+    for (size_t i = 0; i < REPLICAS_MAX; i++) {
+        payload_unref(round->answers[i]);
+        round->answers[i] = NULL;
+    }
+}
+
 static bool take_step(struct round *round)
 {
+    forget_old_answers(round);
     if (lacks_past(round)) {
         return wait_for_past(round);
     }
@@ -419,24 +457,18 @@ static void confirmed(struct node *node, uint64_t number, const struct write_con
 void rounds_written(struct node *node, const struct copy_entry *entry)
 {
     struct round *round = find(node, entry->answer_to.request);
-    const struct write_confirm confirm = {.node = node->self,
-                                          .map_version = node->view.map->version,
-                                          .dot = entry->dot,
-                                          .newest = entry->newest};
+    const struct write_confirm confirm = {
+        .node = node->self, .map_version = node->view.map->version, .dot = entry->dot};
     if (round != NULL) {
-        /* Stamped again, it replaces itself. */
-        round->has_replaced = round->has_replaced || entry->has_replaced;
+        round->has_replaced = entry->has_replaced;
     }
     confirmed(node, entry->answer_to.request, &confirm);
 }
 
 void rounds_confirmed(struct node *node, node_id from, const struct leaderless_message *message)
 {
-    const struct write_confirm confirm = {.node = from,
-                                          .map_version = message->map_version,
-                                          .dot = message->dot,
-                                          .newest = message->newest,
-                                          .has_parts = message->has_parts};
+    const struct write_confirm confirm = {
+        .node = from, .map_version = message->map_version, .dot = message->dot};
     confirmed(node, message->request, &confirm);
 }
 
@@ -474,11 +506,8 @@ void rounds_applied(struct node *node, node_id from, const struct leaderless_mes
         if (round == NULL) {
             continue;
         }
-        const struct write_confirm confirm = {.node = from,
-                                              .map_version = message->map_version,
-                                              .dot = {receipt.time, node->self},
-                                              .newest = receipt.newest,
-                                              .has_parts = receipt.has_parts};
+        const struct write_confirm confirm = {
+            .node = from, .map_version = message->map_version, .dot = {receipt.time, node->self}};
         write_round_confirmed(&round->write, &confirm);
         go_on(round);
     }

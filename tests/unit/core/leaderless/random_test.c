@@ -182,13 +182,12 @@ TEST(what_clients_depend_on_is_there_deletions_stay_and_replicas_converge)
     }
     const struct equals_tally *tally = &equals_memory.tally;
     (void)fprintf(stderr,
-                  "# %llu runs: %llu writes and %llu reads answered, %llu stamped again, "
+                  "# %llu runs: %llu writes and %llu reads answered, "
                   "%llu unsatisfied, %llu unknown, %llu purged, %llu crashes, %llu folded\n",
                   (unsigned long long)seeds.count, (unsigned long long)tally->writes,
-                  (unsigned long long)tally->reads, (unsigned long long)tally->stamped_again,
-                  (unsigned long long)tally->unsatisfied, (unsigned long long)tally->unknown,
-                  (unsigned long long)tally->purges, (unsigned long long)tally->crashes,
-                  (unsigned long long)tally->folded);
+                  (unsigned long long)tally->reads, (unsigned long long)tally->unsatisfied,
+                  (unsigned long long)tally->unknown, (unsigned long long)tally->purges,
+                  (unsigned long long)tally->crashes, (unsigned long long)tally->folded);
     /* Otherwise the faults left nothing to check. */
     EXPECT(tally->writes > seeds.count * 10 && tally->reads > seeds.count * 10);
 }

@@ -24,10 +24,9 @@ static struct write_round begun(const struct holders *holders)
     return round;
 }
 
-static void confirm(struct write_round *round, node_id node, hlc_time hlc, hlc_time newest)
+static void confirm(struct write_round *round, node_id node, hlc_time hlc)
 {
-    const struct write_confirm confirm = {
-        .node = node, .map_version = 1, .dot = {hlc, 1}, .newest = {newest, 1}};
+    const struct write_confirm confirm = {.node = node, .map_version = 1, .dot = {hlc, 1}};
     write_round_confirmed(round, &confirm);
 }
 
@@ -46,12 +45,12 @@ TEST(a_quorum_write_is_done_when_a_majority_has_it)
 {
     const struct holders holders = live_holders(3);
     struct write_round round = begun(&holders);
-    confirm(&round, 1, 50, 50);
-    confirm(&round, 1, 50, 50); /* Twice the same. */
+    confirm(&round, 1, 50);
+    confirm(&round, 1, 50); /* Twice the same. */
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
-    confirm(&round, 9, 50, 50); /* No replica. */
+    confirm(&round, 9, 50); /* No replica. */
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
-    confirm(&round, 3, 50, 50);
+    confirm(&round, 3, 50);
     EXPECT(write_round_has(&round, 3) && !write_round_has(&round, 2));
     EXPECT(write_round_judge(&round, &holders, DEADLINE) == WRITE_DONE);
 }
@@ -60,28 +59,18 @@ TEST(at_the_deadline_the_outcome_is_unknown)
 {
     const struct holders holders = live_holders(3);
     struct write_round round = begun(&holders);
-    confirm(&round, 1, 50, 50);
+    confirm(&round, 1, 50);
     EXPECT(write_round_judge(&round, &holders, DEADLINE - 1) == WRITE_WAITS);
     EXPECT(write_round_judge(&round, &holders, DEADLINE) == WRITE_UNKNOWN);
 }
 
-TEST(a_write_that_would_lose_is_stamped_anew)
+TEST(a_confirmation_of_another_write_does_not_count)
 {
     const struct holders holders = live_holders(3);
     struct write_round round = begun(&holders);
-    confirm(&round, 1, 50, 50);
-    confirm(&round, 2, 50, 77);
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_AGAIN);
-    confirm(&round, 3, 50, 60); /* Not the newest. */
-    EXPECT(round.newest.hlc == 77);
-    EXPECT(write_round_is_due(&round, 10) && !write_round_is_due(&round, 10));
-    write_round_stamped(&round, (struct dot){78, 1});
-    EXPECT(write_round_is_due(&round, 10)); /* The others have to be asked at once. */
-    confirm(&round, 3, 50, 50);             /* Of the first stamp. */
-    confirm(&round, 1, 78, 78);
+    confirm(&round, 1, 50);
+    confirm(&round, 2, 49);
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
-    confirm(&round, 2, 78, 78);
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_DONE);
 }
 
 TEST(a_replica_that_holds_nothing_has_forgotten_a_newer_deletion)
@@ -96,9 +85,8 @@ TEST(a_quorum_is_counted_by_the_newest_map)
 {
     const struct holders holders = live_holders(3);
     struct write_round round = begun(&holders);
-    confirm(&round, 1, 50, 50);
-    const struct write_confirm newer = {
-        .node = 2, .map_version = 2, .dot = {50, 1}, .newest = {50, 1}};
+    confirm(&round, 1, 50);
+    const struct write_confirm newer = {.node = 2, .map_version = 2, .dot = {50, 1}};
     write_round_confirmed(&round, &newer);
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_NEEDS_MAP);
     EXPECT(write_round_judge(&round, &holders, DEADLINE) == WRITE_UNKNOWN);
@@ -106,7 +94,7 @@ TEST(a_quorum_is_counted_by_the_newest_map)
     next.map_version = 2;
     next.members[0].node = 4;
     EXPECT(write_round_judge(&round, &next, 0) == WRITE_WAITS);
-    confirm(&round, 4, 50, 50);
+    confirm(&round, 4, 50);
     EXPECT(write_round_judge(&round, &next, 0) == WRITE_DONE);
 }
 
@@ -121,7 +109,7 @@ TEST(replicas_are_asked_again_and_one_needs_nobody_else)
     write_round_stamped(&round, (struct dot){50, 1});
     EXPECT(!write_round_is_due(&round, 10));
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS); /* Not durable here. */
-    confirm(&round, 1, 50, 50);
+    confirm(&round, 1, 50);
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_DONE);
 }
 
@@ -130,7 +118,7 @@ TEST(more_replicas_than_there_can_be_confirm_nothing)
     const struct holders holders = live_holders(3);
     struct write_round round = begun(&holders);
     for (node_id node = 11; node <= 11 + REPLICAS_MAX; node++) {
-        confirm(&round, node, 50, 50);
+        confirm(&round, node, 50);
     }
     EXPECT(round.confirmed_count == REPLICAS_MAX && !write_round_has(&round, 11 + REPLICAS_MAX));
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
@@ -139,7 +127,7 @@ TEST(more_replicas_than_there_can_be_confirm_nothing)
 TEST_MAIN(CASE(too_few_live_replicas_refuse_a_write_before_it_is_made),
           CASE(a_quorum_write_is_done_when_a_majority_has_it),
           CASE(at_the_deadline_the_outcome_is_unknown),
-          CASE(a_write_that_would_lose_is_stamped_anew),
+          CASE(a_confirmation_of_another_write_does_not_count),
           CASE(a_replica_that_holds_nothing_has_forgotten_a_newer_deletion),
           CASE(a_quorum_is_counted_by_the_newest_map),
           CASE(replicas_are_asked_again_and_one_needs_nobody_else),

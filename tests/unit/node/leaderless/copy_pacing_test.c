@@ -17,11 +17,24 @@ struct traffic {
     size_t asking_stretches;
     size_t confirms;
     size_t receipts;
+    size_t newer_receipts; /* They name a newer version, ... */
+    size_t part_receipts;  /* ... or parts of the key. */
+    size_t questions[WORLD_NODES_MAX + 1];
     bool loses_receipts;
 };
 
 static struct traffic traffic;
 static node_id replicas[3]; /* The first one takes the writes. */
+
+static void count_receipts(struct bytes receipts)
+{
+    struct reader r = reader_of(receipts);
+    struct leaderless_receipt receipt;
+    while (leaderless_receipt_next(&r, &receipt)) {
+        traffic.newer_receipts += receipt.newest.hlc != 0;
+        traffic.part_receipts += receipt.has_parts;
+    }
+}
 
 static enum world_verdict count_traffic(struct world *of, const struct world_message *sent)
 {
@@ -44,6 +57,8 @@ static enum world_verdict count_traffic(struct world *of, const struct world_mes
         traffic.repairs += message.kind == LEADERLESS_MSG_ASK && message.record.size > 0;
         traffic.confirms += message.kind == LEADERLESS_MSG_CONFIRM;
         traffic.receipts += message.kind == LEADERLESS_MSG_APPLIED;
+        traffic.questions[sent->to] += message.kind == LEADERLESS_MSG_ASK;
+        count_receipts(message.receipts);
     }
     return traffic.loses_receipts && traffic.receipts > receipts_before ? WORLD_DROP : WORLD_PASS;
 }
@@ -102,6 +117,7 @@ TEST(one_peer_gets_each_quorum_write_and_the_other_batches)
         EXPECT(traffic.confirms == 0 && traffic.receipts >= WRITES);
         const size_t count = traffic.stretches[replicas[1]] + traffic.stretches[replicas[2]];
         EXPECT(count > WRITES && count < WRITES + WRITES / 4);
+        EXPECT(traffic.questions[replicas[1]] + traffic.questions[replicas[2]] <= WRITES + 1);
         for (node_id at = 1; at <= nodes; at++) {
             char value[16];
             (void)snprintf(value, sizeof value, "at %u", at);
@@ -181,20 +197,57 @@ TEST(a_write_whose_receipts_are_lost_is_confirmed_by_a_question)
     loose_close();
 }
 
-TEST(a_receipt_that_names_a_newer_version_has_the_write_stamped_again)
+/* The first replica takes no streams for a second, and the second one stamps ahead of it. */
+static void fall_behind(void)
 {
-    open_cluster(3, lingering);
     struct node *behind = loose_node(replicas[0]);
     struct node *ahead = loose_node(replicas[1]);
     for (size_t i = 1; i <= 2; i++) {
-        node_peer(behind, replicas[i])->resumes_at_ms = behind->now_ms + 1000; /* No streams. */
+        node_peer(behind, replicas[i])->resumes_at_ms = behind->now_ms + 1000;
     }
     hlc_observe(&ahead->copies->clock.hlc, hlc_from_ms(copies_time_ms(ahead) + 400));
+}
+
+TEST(a_quorum_write_is_logged_once_and_above_what_a_faster_clock_wrote)
+{
+    open_cluster(3, lingering);
+    const struct copy *copy = node_copy(loose_node(replicas[0]), loose_shard());
+    fall_behind();
     (void)set(replicas[1], LEVEL_QUORUM, "first");
+    const raft_index before = copy->last;
     (void)set(replicas[0], LEVEL_QUORUM, "second");
-    EXPECT(traffic.confirms == 0);
+    EXPECT(copy->last == before + 1 && traffic.newer_receipts == 0);
     EXPECT(loose_holds(replicas[2], LEVEL_QUORUM, "k", "second"));
     loose_close();
+}
+
+/* A coordinator of release 0.2.0 asks nothing before a SET, and relies on them. */
+TEST(receipts_still_name_newer_versions_and_parts)
+{
+    static struct answer slow;
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("slow")};
+    for (int adds = 0; adds <= 1; adds++) {
+        open_cluster(3, lingering);
+        loose_set(replicas[0], LEVEL_ALL, "k", "1");
+        world.places[replicas[0]].disk_holds = true;
+        struct request request = {
+            .op = OP_SET, .level = LEVEL_ALL, .keyspace = loose, .args = args, .arg_count = 2};
+        answer_ask(&world, replicas[0], &slow, request, 1000);
+        root_run_for(&world, 20);
+        if (adds) {
+            EXPECT(loose_run(replicas[1], OP_INCRBY, LEVEL_QUORUM, "k", NULL)->kind ==
+                   REPLY_INTEGER);
+        } else {
+            (void)set(replicas[1], LEVEL_QUORUM, "fast");
+        }
+        world.places[replicas[0]].disk_holds = false;
+        answer_wait(&world, &slow);
+        EXPECT(slow.item.kind == REPLY_STATUS);
+        EXPECT(adds ? traffic.part_receipts > 0 : traffic.newer_receipts > 0);
+        EXPECT(adds || loose_holds(replicas[0], LEVEL_ALL, "k", "fast"));
+        answer_deinit(&slow);
+        loose_close();
+    }
 }
 
 /* More than the receipts of one message. Later writes of the same node are no reason to repeat one.
@@ -249,7 +302,8 @@ TEST_MAIN(CASE(one_peer_gets_each_quorum_write_and_the_other_batches),
           CASE(a_quorum_read_asks_the_peer_that_has_the_latest_writes),
           CASE(no_receipt_leaves_before_the_write_is_durable),
           CASE(a_write_whose_receipts_are_lost_is_confirmed_by_a_question),
-          CASE(a_receipt_that_names_a_newer_version_has_the_write_stamped_again),
+          CASE(a_quorum_write_is_logged_once_and_above_what_a_faster_clock_wrote),
+          CASE(receipts_still_name_newer_versions_and_parts),
           CASE(concurrent_writes_of_one_key_are_each_logged_once),
           CASE(weaker_levels_ask_for_no_receipts),
           CASE(there_are_no_receipts_before_the_cluster_is_finalized))

@@ -151,6 +151,46 @@ TEST(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed)
     loose_close();
 }
 
+/* Leaderless messages between `ends` and `others` are dropped; a bit for each node. */
+static struct {
+    uint32_t ends;
+    uint32_t others;
+} gap;
+
+static enum world_verdict drop_across_gap(struct world *of, const struct world_message *sent)
+{
+    (void)of;
+    const uint32_t pair = UINT32_C(1) << sent->from | UINT32_C(1) << sent->to;
+    const bool is_across = (pair & gap.ends) != 0 && (pair & gap.others) != 0;
+    return is_across && world_message_type(sent) == PEER_LEADERLESS ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_the_move)
+{
+    loose_open(4, 3, 1);
+    const struct cluster_members old = shard_now()->replicas;
+    const node_id behind = old.nodes[2];
+    const node_id comes = outsider();
+    loose_set(behind, LEVEL_ALL, "k", "old");
+    gap.ends = UINT32_C(1) << behind | UINT32_C(1) << comes;
+    gap.others = UINT32_C(1) << old.nodes[0] | UINT32_C(1) << old.nodes[1];
+    world.judge = drop_across_gap;
+    loose_set(old.nodes[0], LEVEL_QUORUM, "k", "new");
+    move_to((node_id[]){old.nodes[0], comes, behind}, 3);
+    root_run_for(&world, 50);
+    const struct bytes key = bytes_of_text("k");
+    const struct request read = {
+        .op = OP_GET, .level = LEVEL_QUORUM, .keyspace = loose, .args = &key, .arg_count = 1};
+    answer_ask(&world, behind, &answer, read, 4000);
+    root_run_for(&world, 200);
+    gap.ends = UINT32_C(1) << behind;
+    /* The new replica must not pass on what it gets. */
+    node_peer(loose_node(behind), comes)->resumes_at_ms = UINT64_MAX;
+    answer_wait(&world, &answer);
+    EXPECT(answer.item.kind == REPLY_BULK && bytes_equal(answer.item.bytes, bytes_of_text("new")));
+    loose_close();
+}
+
 static void replace_stopped(const struct world_place *place, struct node_options *options)
 {
     (void)place;
@@ -187,4 +227,5 @@ TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later)
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed),
+          CASE(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_the_move),
           CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once))
