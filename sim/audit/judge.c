@@ -2,6 +2,7 @@
 #include "core/hlc/hlc.h"
 #include "node/leaderless/copy_status.h"
 #include "sim/fault/atlas.h"
+#include "sim/fault/departures.h"
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
 #include "sim/fault/new_addresses.h"
@@ -296,6 +297,7 @@ void judge_run(struct world *world)
         check_maps_committed(&world->maps);
         judge_states(world);
         judge_history(world);
+        contenders_judge(world);
         judge_local_reads(world);
         onlooker_judge(&world->onlooker);
         alone_judge(world);
@@ -311,6 +313,9 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         empty_restarts_judge(world->options.seed, &world->violation);
+    }
+    if (!world->violation.found) {
+        departures_judge(world->options.seed, &world->violation);
     }
     if (!world->violation.found) {
         disk_pressure_judge(world->options.seed, &world->violation);

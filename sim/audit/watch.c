@@ -10,8 +10,7 @@
 #define ANSWER_TIMEOUTS 3
 #define CLOCK_TENTHS    11
 
-/* A message and its answer with a save in between, nearly always. */
-static uint64_t round_trip_us(const struct sim_options *options)
+uint64_t watch_round_trip_us(const struct sim_options *options)
 {
     const struct network_options *network = &options->network;
     return 2 * (network->delay_min_us + 4 * network->delay_mean_us + options->turn_delay_us) +
@@ -93,7 +92,7 @@ void watch_progress(struct world *world)
         return;
     }
     const uint64_t timeout_us = options->election_max_ms * MILLISECOND * CLOCK_TENTHS / 10;
-    const uint64_t round_us = round_trip_us(options);
+    const uint64_t round_us = watch_round_trip_us(options);
     const struct progress_limits limits = {
         .settle_us = SETTLE_TIMEOUTS * timeout_us + 40 * round_us,
         .answer_us = ANSWER_TIMEOUTS * timeout_us + 20 * round_us};

@@ -114,6 +114,9 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
             out->cache_every_us = draw_log_uniform(&prng, SECOND / 50, 2 * SECOND);
         }
         out->hints = prng_chance(&prng, 1, 2);
+        if (prng_chance(&prng, 2, 3)) {
+            out->contender_count = (uint32_t)prng_between(&prng, 3, CONTENDERS_MAX);
+        }
     }
 }
 

@@ -18,6 +18,7 @@
 #define PIPELINERS_MAX      4
 #define PIPELINER_DEPTH_MAX 32
 #define CONSUMERS_MAX       8
+#define CONTENDERS_MAX      4
 #define MODEL_CLIENTS_MAX   4
 #define PUBLISHERS_MAX      2
 #define IDLE_MAX            20
@@ -81,6 +82,8 @@
     X(uint32_t, odd_percent, "odd_percent", 0, 100, 0, "requests that no history holds")           \
     X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
+    X(uint32_t, contender_count, "contenders", 0, CONTENDERS_MAX, 0,                               \
+      "clients that overwrite the same keys in the rovers' keyspace")                              \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
     X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \
     X(uint32_t, pipeliner_count, "pipeliners", 0, PIPELINERS_MAX, 0,                               \

@@ -16,7 +16,7 @@
 #define COMMAND_SIZE_MAX 4096
 #define SHOWN_SIZE_MAX   160
 
-static void wake_after(struct actor *actor, uint64_t delay_us)
+void actor_wake_after(struct actor *actor, uint64_t delay_us)
 {
     events_push(&actor->world->events, (struct event){.at_us = actor->world->now_us + delay_us,
                                                       .kind = EVENT_ACTOR,
@@ -41,7 +41,7 @@ void actors_add(struct world *world,
     prng_init(&actor->prng, hash_bytes_seeded(bytes_of_text(role->name), options->seed) ^
                                 (uint64_t)options->variation << 40 ^ number);
     world->operations_left -= batches < world->operations_left ? batches : 0;
-    wake_after(actor, actor->place);
+    actor_wake_after(actor, actor->place);
 }
 
 void actors_deinit(struct world *world)
@@ -121,6 +121,21 @@ static void send_batch(struct actor *actor)
     }
 }
 
+static uint64_t draw_gap(struct actor *actor)
+{
+    const struct world *world = actor->world;
+    const bool is_in_step = actor->role->wakes_in_step;
+    if (world->phase != PHASE_FIRE) {
+        return is_in_step ? POLL_US - world->now_us % POLL_US : POLL_US;
+    }
+    const uint64_t gap_us = is_in_step ? actor->gap_mean_us - world->now_us % actor->gap_mean_us
+                                       : 1 + draw_exponential(&actor->prng, actor->gap_mean_us);
+    const uint64_t left_us =
+        world->phase_until_us > world->now_us ? world->phase_until_us - world->now_us : 0;
+    /* It must not sleep into the closing phase. */
+    return gap_us < left_us ? gap_us : left_us + POLL_US;
+}
+
 void actor_wake(struct actor *actor, const struct event *event)
 {
     const struct world *world = actor->world;
@@ -139,11 +154,7 @@ void actor_wake(struct actor *actor, const struct event *event)
         (has_faults || (world->phase == PHASE_CLOSING && actor->role->has_work(actor)))) {
         send_batch(actor);
     }
-    const uint64_t gap_us = has_faults ? 1 + draw_exponential(&actor->prng, actor->gap_mean_us) : 0;
-    const uint64_t left_us =
-        world->phase_until_us > world->now_us ? world->phase_until_us - world->now_us : 0;
-    /* It must not sleep into the closing phase. */
-    wake_after(actor, !has_faults ? POLL_US : gap_us < left_us ? gap_us : left_us + POLL_US);
+    actor_wake_after(actor, draw_gap(actor));
 }
 
 /* ---- replies ---- */

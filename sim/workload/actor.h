@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 8
+#define ACTORS_MAX 16
 /* In place of a reply's number: a message that was not asked for. */
 #define ACTOR_PUSH UINT32_MAX
 
@@ -26,6 +26,7 @@ struct actor_role {
     /* The connection was lost before the last reply. May be NULL. */
     void (*lose)(struct actor *actor);
     bool takes_pushes;
+    bool wakes_in_step; /* All actors of the role send their batches at the same moments. */
 };
 
 struct actor {
@@ -63,6 +64,8 @@ void actors_collect(struct world *world, uint32_t host);
 void actors_disconnect(struct world *world, uint32_t host);
 /* EVENT_ACTOR. */
 void actor_wake(struct actor *actor, const struct event *event);
+/* Replaces the time of its next batch. */
+void actor_wake_after(struct actor *actor, uint64_t delay_us);
 
 /* Adds a command to the batch, as resp_append_words. */
 void actor_say(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));

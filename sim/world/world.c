@@ -627,6 +627,7 @@ struct world *world_new(const struct sim_options *options)
     consumers_init(world);
     model_clients_init(world);
     pubsub_init(world);
+    contenders_init(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
@@ -648,6 +649,7 @@ void world_free(struct world *world)
     consumers_deinit(world);
     actors_deinit(world);
     model_clients_deinit(world);
+    contenders_deinit(world);
     bank_deinit(&world->bank);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_deinit(&world->hosts[id]);

@@ -28,6 +28,7 @@
 #include "sim/workload/cache.h"
 #include "sim/workload/client.h"
 #include "sim/workload/consumer.h"
+#include "sim/workload/contender.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/expiring.h"
 #include "sim/workload/model_client.h"
@@ -114,6 +115,7 @@ struct world {
     struct actors actors;
     struct model_client model_clients[MODEL_CLIENTS_MAX];
     struct pubsub pubsub;
+    struct contenders contenders;
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */
@@ -212,6 +214,8 @@ void rescue_judge(struct world *world);
 /* watch.c: */
 /* A look at whether the cluster goes on as it should while there are faults. */
 void watch_progress(struct world *world);
+/* A message and its answer with a save in between, nearly always. */
+uint64_t watch_round_trip_us(const struct sim_options *options);
 /* The node has been given the operation. */
 void watch_asked(struct world *world, node_id id, const struct operation *operation);
 

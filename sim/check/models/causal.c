@@ -56,7 +56,7 @@ static bool may_be_deleted(const struct causal *causal, uint32_t key, struct cau
     for (size_t i = 1; i < causal->write_count; i++) {
         const struct causal_write *write = &causal->writes[i];
         if (write->key == key && write->is_deletion &&
-            (is_none(write->last) || compare(write->last, version) >= 0)) {
+            (is_none(write->version) || compare(write->version, version) >= 0)) {
             return true;
         }
     }
@@ -97,21 +97,22 @@ static bool are_comparable(const struct causal *causal, uint32_t key, uint32_t o
 static void learn(struct causal *causal, uint32_t number, struct causal_version version)
 {
     struct causal_write *write = &causal->writes[number];
-    if (is_none(write->first) || compare(version, write->first) < 0) {
-        write->first = version;
+    if (!is_none(write->version) && compare(version, write->version) != 0) {
+        violation_report(causal->violation, "causal",
+                         "write %u to key %u has two versions, %llu.%u and %llu.%u", number,
+                         write->key, (unsigned long long)write->version.time, write->version.origin,
+                         (unsigned long long)version.time, version.origin);
     }
-    if (compare(version, write->last) > 0) {
-        write->last = version;
-    }
+    write->version = version;
     for (size_t i = 1; i < number; i++) {
         const struct causal_write *cause = &causal->writes[i];
         if (has(&write->past, i) && are_comparable(causal, write->key, cause->key) &&
-            compare(cause->first, version) >= 0) {
+            compare(cause->version, version) >= 0) {
             violation_report(causal->violation, "causal",
                              "write %u to key %u has version %llu.%u, and write %zu, which it "
                              "depends on, has %llu.%u",
                              number, write->key, (unsigned long long)version.time, version.origin,
-                             i, (unsigned long long)cause->first.time, cause->first.origin);
+                             i, (unsigned long long)cause->version.time, cause->version.origin);
         }
     }
 }
@@ -131,7 +132,6 @@ void causal_written(struct causal *causal,
     learn(causal, ask->write, version);
     write->is_acknowledged = true;
     write->is_on_many = is_by_quorum(ask->level);
-    write->last = version;
     take(&causal->pasts[ask->client], &write->past);
     if (!is_by_quorum(ask->level)) {
         return;
@@ -158,13 +158,13 @@ void causal_read(struct causal *causal,
     for (size_t i = 1; i < causal->write_count && ask->level != CAUSAL_ONE; i++) {
         const struct causal_write *wanted = &causal->writes[i];
         if (wanted->key == ask->key && has(past, i) &&
-            !suffices(causal, ask->key, version, wanted->first)) {
+            !suffices(causal, ask->key, version, wanted->version)) {
             violation_report(causal->violation, "causal",
                              "client %u reads key %u at node %u and finds write %u, version "
                              "%llu.%u; it depends on write %zu, version %llu.%u",
                              ask->client, ask->key, ask->node, write,
                              (unsigned long long)version.time, version.origin, i,
-                             (unsigned long long)wanted->first.time, wanted->first.origin);
+                             (unsigned long long)wanted->version.time, wanted->version.origin);
             return;
         }
     }
@@ -192,13 +192,13 @@ void causal_close(struct causal *causal,
 {
     for (size_t i = 1; i < causal->write_count; i++) {
         const struct causal_write *write = &causal->writes[i];
-        const bool is_owed =
-            write->is_acknowledged && (write->is_on_many || survives(context, write->last.origin));
-        if (write->key == key && is_owed && !suffices(causal, key, version, write->last)) {
+        const bool is_owed = write->is_acknowledged &&
+                             (write->is_on_many || survives(context, write->version.origin));
+        if (write->key == key && is_owed && !suffices(causal, key, version, write->version)) {
             violation_report(causal->violation, "causal",
                              "write %zu to key %u, version %llu.%u, was acknowledged and is gone: "
                              "in the end the key has version %llu.%u",
-                             i, key, (unsigned long long)write->last.time, write->last.origin,
+                             i, key, (unsigned long long)write->version.time, write->version.origin,
                              (unsigned long long)version.time, version.origin);
             return;
         }

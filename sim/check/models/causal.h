@@ -5,7 +5,7 @@
  * - a bound read (`causal` and above) finds the newest write of its client's past, or a newer one.
  *   That past is everything it has written and read, and everything that whoever wrote that had.
  *   Read your writes, monotonic reads, writes follow reads and monotonic writes are cases of it
- * - a write is newer than all of its past
+ * - a write has one version, which is newer than all of its past
  * - quorum reads never go back, and an acknowledged quorum write is newer than what quorums had
  *   shown before
  * - what was acknowledged is there in the end, unless something newer is
@@ -44,12 +44,9 @@ struct causal_write {
     uint32_t key;
     bool is_deletion;
     bool is_acknowledged;
-    bool is_on_many; /* ... by a quorum. */
-    /* None while nobody has told it. A write that is stamped again has several: the first one that
-     * was met, and the last. */
-    struct causal_version first;
-    struct causal_version last;
-    struct causal_past past; /* With itself. */
+    bool is_on_many;               /* ... by a quorum. */
+    struct causal_version version; /* None while nobody has told it. */
+    struct causal_past past;       /* With itself. */
 };
 
 struct causal {
