@@ -49,6 +49,7 @@ void failures_strike(struct session *session)
     if (ward_node(&fleet->ward, place) == NULL) {
         return;
     }
+    session->failure_count++;
     switch (prng_below(&fleet->prng, 6)) {
     case 0:
     case 1:

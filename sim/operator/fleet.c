@@ -211,7 +211,11 @@ void fleet_start(struct fleet *fleet, node_id place)
         disk_power_loss(machine->storage.disk);
         sim_engine_power_off(machine->storage.engine);
         handle_exit(fleet, place, err, error);
+        return;
     }
+    /* As the server does. Nodes that share no group hear of each other only through this list. */
+    const struct client_address none = {0};
+    node_advertise(ward_node(&fleet->ward, place), &none, 0);
 }
 
 void fleet_stop(struct fleet *fleet, node_id place)
@@ -318,11 +322,14 @@ void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct viol
     tolerance_init(&fleet->tolerance, violation);
     fleet->founder_count = prng_between(&fleet->prng, 1, FOUNDERS_MAX);
     const char *profile = profiles_draw(&fleet->prng, fleet->founder_count, &fleet->options);
+    /* A cluster that has not been finalized lacks the newest commands, and must be repaired too. */
+    fleet->options.version_max = prng_chance(&fleet->prng, 1, 5) ? CLUSTER_VERSION_2 : 0;
     ward_init(&fleet->ward, &fleet->options, SIM_WALL_BASE_MS);
     fleet->ward.is_event_driven = true;
-    fleet_trace(fleet, "%zu founders, profile %s, dead after %u ms, replaced after %u ms",
+    fleet_trace(fleet,
+                "%zu founders, profile %s, dead after %u ms, replaced after %u ms, version %u",
                 fleet->founder_count, profile, fleet->options.dead_after_ms,
-                fleet->options.replace_after_ms);
+                fleet->options.replace_after_ms, fleet->options.version_max);
     for (node_id place = 1; place <= fleet->founder_count; place++) {
         fleet->machines[place].command = MACHINE_LISTED;
         fleet_start(fleet, place);

@@ -1,11 +1,11 @@
 #include "sim/operator/operator.h"
 
+#include "base/err.h"
 #include "base/os/heap.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/operator/session.h"
 
-#define ONE_SEED_IN   8
-#define ROUNDS        2
+#define ROUNDS        3
 #define COMMANDS_MAX  4 /* In a round. */
 #define MEMBERS_MAX   7
 #define KEYSPACES_MAX 4
@@ -69,6 +69,20 @@ static void replace(struct session *session)
     }
 }
 
+/* From cluster version 3 on, this is never refused for a member that still has its disk. */
+static void undo_for(struct session *session, node_id number)
+{
+    const struct cluster_map *map = session->fleet.map;
+    session->change.result = Q_OK;
+    (void)command_set_state(session, number, CLUSTER_NODE_NORMAL);
+    if (session->change.result == Q_EINVAL && map->cluster_version >= CLUSTER_VERSION_3 &&
+        fleet_place_of(&session->fleet, number) != NODE_NONE &&
+        cluster_map_node(map, number)->state != CLUSTER_NODE_JOINING) {
+        violation_report(session->fleet.violation, "repair", "a change cannot be cancelled: %s",
+                         session->change.text);
+    }
+}
+
 /* Takes back a drain, a removal or a replacement. */
 static void undo(struct session *session)
 {
@@ -77,7 +91,7 @@ static void undo(struct session *session)
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[(first + i) % map->node_count];
         if (node->state != CLUSTER_NODE_NORMAL) {
-            (void)command_set_state(session, node->id, CLUSTER_NODE_NORMAL);
+            undo_for(session, node->id);
             return;
         }
     }
@@ -230,17 +244,9 @@ struct operator_result operator_run(uint64_t seed, bool is_verbose, struct viola
         probe_keys_verify(session);
     }
     result.simulated_ms = fleet->ward.now_ms;
-    result.map_changes = fleet->map_changes;
+    result.failures = session->failure_count;
+    result.hash = prng_next(&fleet->prng) ^ fleet->map_changes << 32 ^ fleet->ward.now_ms;
     fleet_deinit(fleet);
     heap_free(session);
     return result;
-}
-
-void operator_judge(uint64_t seed, bool is_verbose, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x4F50455241544F53));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        (void)operator_run(seed, is_verbose, violation);
-    }
 }

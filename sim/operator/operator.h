@@ -16,11 +16,10 @@
 struct operator_result {
     uint64_t simulated_ms;
     uint64_t commands;
-    uint64_t map_changes;
+    uint64_t failures;
+    uint64_t hash; /* Differs if the run took another course. */
 };
 
 struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation);
-/* Runs it for a share of the seeds. */
-void operator_judge(uint64_t seed, bool is_verbose, struct violation *violation);
 
 #endif

@@ -32,6 +32,7 @@ struct probe_key {
 struct session {
     struct fleet fleet;
     struct failure failures[FAILURES_MAX];
+    uint64_t failure_count;
     uint64_t mend_at_ms[SIM_NODES_MAX + 1]; /* By place: it restarts or is reconnected; 0 = no. */
     node_id newest_place;                   /* Of the machine that was set up last. */
     struct probe_key keys[PROBE_KEYS_MAX];

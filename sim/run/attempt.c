@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/clock.h"
+#include "sim/run/seed.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -44,7 +45,7 @@ static _Noreturn void run_child(const struct sim_options *options, int results, 
     if (dup2(errors, STDERR_FILENO) < 0) {
         _exit(1);
     }
-    world_run(options, &result);
+    seed_run(options, &result);
     _exit(write_all(results, &result, sizeof result) ? 0 : 1);
 }
 
@@ -203,7 +204,7 @@ void attempt_trace(const struct sim_options *options, size_t lines, struct buf *
         if (dup2(pipe_fds[1], STDOUT_FILENO) < 0 || dup2(nowhere, STDERR_FILENO) < 0) {
             _exit(1);
         }
-        world_run(&verbose, &result);
+        seed_run(&verbose, &result);
         (void)fflush(stdout);
         _exit(0);
     }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/clock.h"
+#include "sim/run/seed.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -91,10 +92,10 @@ void campaign_run_seed(const struct campaign_options *options,
     struct sim_options world = {.verbose = options->verbose};
     const char *error = NULL;
     Q_CHECK(option_changes_resolve(&options->changes, seed, &world, &error));
-    world_run(&world, out);
+    seed_run(&world, out);
     if (out->violation.found && !world.verbose) { /* Shown to a human: it had better be true. */
         struct world_result again;
-        world_run(&world, &again);
+        seed_run(&world, &again);
         out->hash_again = again.hash;
     }
 }
