@@ -96,7 +96,7 @@ static struct zset_member member_in_index(const struct tree_entry *entry)
     return (struct zset_member){name_of(entry->key), decode_score(prefix_of(entry->value))};
 }
 
-static void index_member(struct zset *zset, struct zset_member member)
+void zset_add_to_index(struct zset *zset, struct zset_member member)
 {
     uint8_t room[PREFIX_SIZE];
     (void)tree_put(index_of(zset), index_key(zset, member.name),
@@ -171,7 +171,7 @@ static void reindex(struct zset *zset)
     tree_remove_range(index_of(zset), 0, tree_count(index_of(zset)));
     struct zset_member member;
     for (uint64_t rank = 0; zset_at(zset, rank, &member); rank++) {
-        index_member(zset, member);
+        zset_add_to_index(zset, member);
     }
 }
 
@@ -308,10 +308,15 @@ uint64_t zset_scan(
 
 /* ---- changing ---- */
 
-void zset_add(struct zset *zset, struct zset_member member)
+void zset_add_to_order(struct zset *zset, struct zset_member member)
 {
     (void)tree_put(order_of(zset), order_key(zset, member), bytes_of(NULL, 0));
-    index_member(zset, member);
+}
+
+void zset_add(struct zset *zset, struct zset_member member)
+{
+    zset_add_to_order(zset, member);
+    zset_add_to_index(zset, member);
 }
 
 void zset_rescore(struct zset *zset, struct zset_member member, double new_score)

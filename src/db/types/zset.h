@@ -60,6 +60,9 @@ uint64_t zset_count_below(struct zset *zset, double score, bool or_equal);
 
 /* Adds a member that is not there. Its score is no NaN; -0 is stored as 0. */
 void zset_add(struct zset *zset, struct zset_member member);
+/* The two halves of zset_add, for a caller that fills each tree in that tree's own order. */
+void zset_add_to_index(struct zset *zset, struct zset_member member);
+void zset_add_to_order(struct zset *zset, struct zset_member member);
 /* Of a member that is there with that score. */
 void zset_rescore(struct zset *zset, struct zset_member member, double new_score);
 void zset_remove(struct zset *zset, struct zset_member member);

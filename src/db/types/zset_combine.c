@@ -325,12 +325,21 @@ static int compute_up_to_limit(struct combination *c)
 
 /* ---- results ---- */
 
+/* The items are sorted by hash. Filling a tree in its own order keeps its last pages in the
+ * processor's cache. It gives other pages, so entries of cluster version 2 do not. */
 static int store(const struct combination *c, struct bytes key)
 {
     struct zset target;
     zset_open_new(&target, c->machine, key);
+    const bool fills_in_order = c->machine->follows_version_3 && c->item_count > 1;
     for (size_t i = 0; i < c->item_count; i++) {
-        zset_add(&target, c->items[i].member);
+        (fills_in_order ? zset_add_to_index : zset_add)(&target, c->items[i].member);
+    }
+    if (fills_in_order) {
+        qsort(c->items, c->item_count, sizeof *c->items, compare_scores);
+        for (size_t i = 0; i < c->item_count; i++) {
+            zset_add_to_order(&target, c->items[i].member);
+        }
     }
     zset_save(&target);
     return zset_close(&target);
