@@ -11,16 +11,25 @@
 #define WALK_KEYS_MAX 4000000
 #define PAGE_KEYS     1000
 
-/* SCAN reads the engine, so the overlay is laid over it for as long as the walk takes. */
-static struct engine *begin_walk(struct calls *calls)
+/* SCAN reads the engine, so the overlay is laid over it for as long as the walk takes. A script
+ * that scans and deletes has most of its writes before the place `from`, and those are left out. */
+static struct engine *begin_walk(struct calls *calls, uint64_t from)
 {
     struct machine *machine = calls->evaluation->machine;
     struct engine *engine = machine->engine;
     const struct overlay *overlay = &machine->overlay;
     machine->engine = layered_new(engine);
-    (void)machine->engine->ops->write(machine->engine, overlay->operations,
-                                      overlay->operation_count); /* It cannot fail. */
-    calls->steps += KEY_STEPS * overlay->operation_count + overlay->bytes / 32;
+    for (size_t i = 0; i < overlay->operation_count; i++) {
+        const struct engine_operation *operation = &overlay->operations[i];
+        uint64_t place = 0;
+        struct bytes key;
+        calls->steps++;
+        if (operation->kind == ENGINE_DELETE_RANGE ||
+            !storage_key_split(operation->key, &place, &key) || place >= from) {
+            (void)machine->engine->ops->write(machine->engine, operation, 1); /* It cannot fail. */
+            calls->steps += KEY_STEPS + operation->value.size / 32;
+        }
+    }
     return engine;
 }
 
@@ -57,7 +66,7 @@ void calls_scan(struct calls *calls, const struct request *asked)
         reply_error(&calls->reply, "ERR", "invalid cursor");
         return;
     }
-    struct engine *engine = begin_walk(calls);
+    struct engine *engine = begin_walk(calls, (uint64_t)scan.a);
     const size_t count = read_page(calls, &scan, &keys);
     end_walk(calls, engine);
     const bool is_short = scan.a != 0 && calls->evaluation->machine->follows_version_3;
@@ -72,7 +81,7 @@ void calls_scan(struct calls *calls, const struct request *asked)
 
 void calls_list_keys(struct calls *calls, struct bytes pattern)
 {
-    struct engine *engine = begin_walk(calls);
+    struct engine *engine = begin_walk(calls, 0);
     struct request scan = {.op = OP_SCAN, .b = PAGE_KEYS, .args = &pattern, .arg_count = 1};
     struct buf keys = {0};
     size_t count = 0;
@@ -95,7 +104,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern)
 
 void calls_random_key(struct calls *calls)
 {
-    struct engine *engine = begin_walk(calls);
+    struct engine *engine = begin_walk(calls, 0);
     struct request scan = {
         .op = OP_SCAN, .a = (int64_t)prng_below(&calls->random, KEY_PLACE_END), .b = 16};
     struct buf keys = {0};
@@ -117,7 +126,7 @@ void calls_random_key(struct calls *calls)
 
 void calls_count_keys(struct calls *calls)
 {
-    struct engine *engine = begin_walk(calls);
+    struct engine *engine = begin_walk(calls, 0);
     uint64_t count = 0;
     uint64_t expiring = 0;
     if (machine_count_keys(calls->evaluation->machine, &count, &expiring)) {

@@ -120,6 +120,19 @@ TEST(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes)
     scripted_close(&s);
 }
 
+TEST(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_cursor)
+{
+    struct scripted s;
+    scripted_open(&s);
+    EXPECT(says(&s,
+                "for i = 1, 100 do redis.call('set', i, 1) end local cursor, removed = 0, 0 "
+                "repeat local page = redis.call('scan', cursor, 'count', 7) cursor = page[1] "
+                "removed = removed + redis.call('del', unpack(page[2])) until cursor == '0' "
+                "return {removed, #redis.call('keys', '*')}",
+                ":100\r\n:0"));
+    scripted_close(&s);
+}
+
 static bool share_a_slot(void *context, struct bytes key, struct bytes other)
 {
     (void)context;
@@ -277,7 +290,8 @@ TEST(copying_what_a_script_computed_equals_executing_its_entry)
     buf_deinit(&code);
 }
 
-TEST_MAIN(CASE(copying_what_a_script_computed_equals_executing_its_entry),
+TEST_MAIN(CASE(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_cursor),
+          CASE(copying_what_a_script_computed_equals_executing_its_entry),
           CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
           CASE(an_entry_does_nothing_at_another_place_time_or_state),
           CASE(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes),
