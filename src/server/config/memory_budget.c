@@ -31,6 +31,9 @@
 /* Of the whole budget, for the largest value: it is copied about ten times between the client's
  * socket and a compaction. */
 #define VALUE_PART 32
+/* A script may use this part besides the budget, and at least so much. */
+#define SCRIPT_PART 8
+#define SCRIPT_MIN  (64 * MIB)
 /* The hard limit of the log, in multiples of log-keep-bytes: as far as it grows for a snapshot. */
 #define LOG_PER_KEPT 4
 /* Of the budget, for each connection and each request in flight that is allowed: a
@@ -128,11 +131,13 @@ bool memory_budget_plan(struct options *options,
         return false;
     }
     const uint64_t unit = (size - cells * CELL_RESERVE) / SHARES / KIB * KIB;
+    const uint64_t for_script = size / SCRIPT_PART > SCRIPT_MIN ? size / SCRIPT_PART : SCRIPT_MIN;
     const struct setting_share settings[] = {
         {"table-memory", SHARE_TABLE * unit, GIB},
         {"log-keep-bytes", SHARE_LOG * unit / LOG_PER_KEPT, GIB},
         {"client-memory-max", SHARE_CLIENTS * unit, 0},
         {"value-size-max", size / VALUE_PART, 0},
+        {"script-memory-max", options_switch(options, "scripts") ? for_script : UINT64_MAX, 0},
         {"clients-max", size / BYTES_PER_CLIENT, 0},
         {"waiting-max", size / BYTES_PER_REQUEST, 0},
     };
