@@ -171,6 +171,20 @@ def node_dies():
     contains(started.stdout(), "all 3010 keys")
 
 
+@case("a bitmap of 12.5 MB and a stream entry of 5.7 MB come into a keyspace with default settings")
+def large():
+    create("roomy", 13)
+    with Resp(REDIS_PORT) as there:
+        there.ok("SELECT", 13)
+        there.ok("SETBIT", "users", 100_000_000, 1)
+        value = "x" * 1_900_000
+        there.ok("XADD", "events", "*", "a", value, "b", value, "c", value)
+    equal(told(["redis", ADDRESS], "--db", "13", "--keyspace", "13")["same"], 2)
+    with Resp(REDIS_PORT) as there:
+        there.ok("SELECT", 13)
+        there.ok("FLUSHDB")
+
+
 @case("what has no place here is named, and the rest comes all the same")
 def left_out():
     create("picky", 3, "--value-size-max", "1000")
