@@ -2,8 +2,8 @@
 """DUMP and RESTORE move values of every type between Quorate, redis-server and Valkey."""
 import random
 
-from harness import (IO_LIMIT_S, STEADY_LEADERS, Dev, Error, Process, Resp, answers_ping, case,
-                     contains, encode, equal, free_base_port, main, need, new_directory, wait_until)
+from harness import STEADY_LEADERS, Dev, Error, Resp, case, contains, encode, equal, main
+from peer_server import start_peer
 
 dev = Dev(3, options=["--", *STEADY_LEADERS])
 FAR = 4000000000123
@@ -81,14 +81,6 @@ def move_all(source, target):
         equal(contents(target, key), contents(source, key), key)
     # The checks of a payload walk a stream's nodes forwards only.
     equal(target.ok("XREVRANGE", "stream", "+", "-"), source.ok("XREVRANGE", "stream", "+", "-"))
-
-
-def start_peer(program):
-    port = free_base_port(1)
-    Process([need(program), "--port", port, "--bind", "127.0.0.1", "--save", "",
-             "--sanitize-dump-payload", "yes"], new_directory(), program)
-    wait_until(lambda: answers_ping(port), IO_LIMIT_S, f"{program} answers")
-    return Resp(port)
 
 
 def payload_of(value, version=10):

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""Hash fields that expire, on a cluster: feeds, notifications, scripts, reshards and backups."""
+"""Hash fields that expire, in feeds, notifications, scripts, reshards, backups and imports."""
 import json
 
 from harness import (IO_LIMIT_S, QUORATE, STEADY_LEADERS, Dev, Resp, case, contains, equal, main,
                      new_directory, run, wait_until)
+from peer_server import start_peer
 
 dev = Dev(3, options=["--", "--shards", "2", *STEADY_LEADERS])
 FAR = 4000000000123
@@ -97,6 +98,27 @@ def reshard_and_backup():
             equal([times(client, key) for key in keys], wanted)
             equal(client.ok("HPEXPIRETIME", "mixed", "FIELDS", 2, "a", "b"), soon)
             equal((client.ok("HLEN", "soon"), client.ok("TTL", "soon")), (1, -1))
+
+
+@case("an import from Valkey brings the times of fields, and its check compares them")
+def imported():
+    with start_peer("valkey-server") as valkey, Resp(dev.resp(1)) as client:
+        client.ok("FLUSHDB")
+        set_fields(valkey, "large", NAMES)
+        set_fields(valkey, "large", NAMES[::7], "PXAT", FAR)
+        set_fields(valkey, "small", NAMES[:2], "PXAT", FAR + 1)
+        set_fields(valkey, "plain", NAMES[:2])
+        valkey.ok("PEXPIREAT", "large", FAR + 2)
+        words = [QUORATE, "import", "redis", f"redis://127.0.0.1:{valkey.socket.getpeername()[1]}",
+                 "--port", dev.resp(1)]
+        code, out, err = run(words)
+        equal(code, 0, out + err)
+        for key in ("large", "small", "plain"):
+            equal(times(client, key), times(valkey, key), key)
+        client.ok("HPERSIST", "large", "FIELDS", 1, NAMES[7])
+        code, out, err = run([*words, "--verify-only"])
+        equal(code, 1, out + err)
+        contains(out + err, "large")
 
 
 if __name__ == "__main__":

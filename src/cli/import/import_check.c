@@ -316,11 +316,31 @@ static void take_score(struct import_check *check, struct bytes text)
     (void)snprintf(check->score, sizeof check->score, "%.17g", score != 0 ? score : 0);
 }
 
+static void ask_field_time(struct import_check *check, struct bytes name)
+{
+    const struct bytes words[] = {bytes_of_text("HPEXPIRETIME"),
+                                  name_of(check, check->key_count - 1), bytes_of_text("FIELDS"),
+                                  bytes_of_text("1"), name};
+    const size_t at = buf_size(&check->answers);
+    resp_command(&check->commands, words, 5);
+    buf_append_format(&check->answers, "*1\r\n:%lld\r\n", (long long)check->field_ms);
+    add_question(check, at, 0);
+}
+
 static int take_element(struct import_check *check, const struct record *record)
 {
     if (check->kind == RECORD_SET && check->has_whole_sets) {
         return take_whole_set(check, record);
     }
+    if (check->has_times && check->field_ms < 0 && !check->has_field) {
+        struct reader r = reader_of(record->value);
+        check->field_ms = (int64_t)read_u64(&r);
+        return Q_OK;
+    }
+    if (check->field_ms > 0) {
+        ask_field_time(check, record->value);
+    }
+    check->field_ms = -1;
     const bool is_zset = check->kind == RECORD_ZSET;
     check->has_field = (check->kind == RECORD_HASH || is_zset) && !check->has_field;
     if (check->has_field) {
@@ -421,7 +441,9 @@ int import_check_take(void *context, const struct record *record)
         return (check->kind == RECORD_STREAM ? take_stream_element : take_element)(check, record);
     }
     begin_key(check, record->key, record->expires_ms);
-    check->kind = record->kind;
+    check->has_times = record->kind == RECORD_EXPIRING_HASH;
+    check->field_ms = -1;
+    check->kind = check->has_times ? RECORD_HASH : record->kind;
     check->count = record->count;
     check->asked = 0;
     check->has_field = false;

@@ -48,10 +48,12 @@ struct import_check {
     struct buf part_names; /* Members and fields that wait, ... */
     struct buf part;       /* ... and the answers for these elements; of a whole set its members. */
     size_t part_count;
-    uint64_t digest; /* Of a stream's pairs: the source's, less the target's. */
-    bool has_field;  /* The next element is its value; in a sorted set, the member of that score. */
-    char score[32];  /* As ZMSCORE prints it. */
-    bool is_alone;   /* The last name is asked for without others. */
+    uint64_t digest;  /* Of a stream's pairs: the source's, less the target's. */
+    bool has_times;   /* Each field of the hash comes behind its expiry time, ... */
+    int64_t field_ms; /* ... this one; -1 = the next element is that time. */
+    bool has_field; /* The next element is its value; in a sorted set, the member of that score. */
+    char score[32]; /* As ZMSCORE prints it. */
+    bool is_alone;  /* The last name is asked for without others. */
 };
 
 void import_check_deinit(struct import_check *check);

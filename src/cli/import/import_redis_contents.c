@@ -14,6 +14,8 @@
 #define PART_COUNT_MAX 1000
 /* Where the source does not tell, elements are thought to be so large. */
 #define ELEMENT_SIZE 1024
+/* What HPEXPIRETIME says of a field that has expired or was removed meanwhile. */
+#define FIELD_IS_GONE (-2)
 
 /* Types that a record can have. */
 static const struct {
@@ -244,6 +246,75 @@ static int ask_part(struct redis *redis,
     return Q_OK;
 }
 
+/* Such hashes are read one by one, because the times of their fields take another command. */
+static bool may_have_times(const struct redis *redis, const struct redis_key *key)
+{
+    return redis->has_expiring_fields && key->kind == RECORD_HASH;
+}
+
+/* The last reply has the times of the fields in `pairs`, which are sized names and values. */
+static int take_timed_pairs(struct redis *redis,
+                            const struct import_sink *sink,
+                            const struct redis_key *key,
+                            uint64_t count,
+                            struct bytes pairs)
+{
+    const struct redis_key hash = {
+        .key = key->key, .kind = RECORD_EXPIRING_HASH, .expires_ms = key->expires_ms};
+    struct reader r = reader_of(pairs);
+    int result = Q_OK;
+    for (size_t i = 1; i < redis->connection->item_count && result == Q_OK; i++) {
+        const int64_t time = redis->connection->items[i].number;
+        const uint64_t expires_ms = time > 0 ? (uint64_t)time : 0;
+        struct bytes elements[3] = {bytes_of(&expires_ms, RECORD_TIME_SIZE), read_sized(&r)};
+        elements[2] = read_sized(&r);
+        for (size_t k = 0; k < 3 && time != FIELD_IS_GONE && result == Q_OK; k++) {
+            result = take_element(redis, sink, &hash, count, elements[k]);
+        }
+    }
+    return result;
+}
+
+/* As take_elements, for a part of a hash whose fields may expire. */
+static int take_timed_fields(struct redis *redis,
+                             const struct import_sink *sink,
+                             const struct redis_key *key,
+                             uint64_t count,
+                             size_t from)
+{
+    const struct resp_connection *connection = redis->connection;
+    const size_t field_count =
+        from < connection->item_count ? (connection->item_count - from) / 2 : 0;
+    if (field_count == 0) {
+        return Q_OK;
+    }
+    uint8_t text[20];
+    struct buf pairs = {0}; /* The next reply takes the place of this one. */
+    buf_append_format(&redis->commands, "*%zu\r\n", 4 + field_count);
+    resp_word(&redis->commands, bytes_of_text("HPEXPIRETIME"));
+    resp_word(&redis->commands, key->key);
+    resp_word(&redis->commands, bytes_of_text("FIELDS"));
+    resp_word(&redis->commands, bytes_of(text, bytes_from_int64((int64_t)field_count, text)));
+    for (size_t i = 0; i < 2 * field_count; i++) {
+        const struct bytes word = connection->items[from + i].bytes;
+        buf_append_uint(&pairs, word.size, 4);
+        buf_append(&pairs, word);
+        if (i % 2 == 0) {
+            resp_word(&redis->commands, word);
+        }
+    }
+    int result = redis_send(redis);
+    result = result == Q_OK ? redis_next(redis) : result;
+    if (result == Q_OK && connection->item_count == 1 + field_count) {
+        result = take_timed_pairs(redis, sink, key, count, buf_bytes(&pairs));
+    } else if (result == Q_OK && !resp_connection_failed(connection, "WRONGTYPE")) {
+        const bool is_refused = redis_reply(redis)->type == RESP_TYPE_ERROR;
+        result = redis_fail(redis, is_refused ? Q_OK : Q_EPROTO, "HPEXPIRETIME");
+    }
+    buf_deinit(&pairs);
+    return result;
+}
+
 static int read_in_parts(struct redis *redis,
                          const struct import_sink *sink,
                          const struct redis_key *key,
@@ -256,7 +327,10 @@ static int read_in_parts(struct redis *redis,
     while (!walk.is_over && result == Q_OK) {
         size_t from = 0;
         result = ask_part(redis, key, &walk, &from);
-        result = result == Q_OK ? take_elements(redis, sink, key, count, from) : result;
+        if (result == Q_OK) {
+            result = (may_have_times(redis, key) ? take_timed_fields
+                                                 : take_elements)(redis, sink, key, count, from);
+        }
         progress_tell(sink->progress, redis->source.part, redis->source.bytes);
     }
     return result == Q_OK ? end_elements(redis, sink) : result;
@@ -346,7 +420,7 @@ static size_t ask_group(struct redis *redis, size_t from)
     uint64_t size = 0;
     size_t at = from;
     while (at < redis->count && size < GROUP_SIZE && redis->keys[at].size <= SMALL_SIZE &&
-           redis->keys[at].kind != RECORD_STREAM) {
+           redis->keys[at].kind != RECORD_STREAM && !may_have_times(redis, &redis->keys[at])) {
         if (redis->keys[at].kind != 0) {
             add_whole(redis, &redis->keys[at]);
             size += redis->keys[at].size;

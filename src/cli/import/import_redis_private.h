@@ -18,6 +18,7 @@ struct redis {
     struct resp_connection *connection; /* Owned. */
     bool has_expiretime;                /* PEXPIRETIME, since Redis 7. */
     bool has_usage;                     /* MEMORY USAGE, where it is allowed. */
+    bool has_expiring_fields;           /* INFO counts hashes with such fields. */
     bool is_surveyed;                   /* It has told which databases have keys. */
     char address[IMPORT_NAME_SIZE];     /* options.address points here. */
     uint64_t total;                     /* Keys, when it began. */

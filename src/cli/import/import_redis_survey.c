@@ -85,18 +85,16 @@ static int64_t statistic(struct bytes list, const char *name)
 static void survey_database(struct redis *redis, int64_t number, struct bytes statistics)
 {
     const int64_t keys = statistic(statistics, "keys"); /* A Quorate node does not count them. */
-    const int64_t hashes = statistic(statistics, "subexpiry");
     if (number != redis->options.database && keys != 0) {
         json_t *other = json_pack("{s:I}", "database", (json_int_t)number);
         if (keys > 0) {
             (void)json_object_set_new(other, "keys", json_integer(keys));
         }
         (void)json_array_append_new(redis->source.not_imported, other);
-    } else if (hashes > 0) {
-        (void)snprintf(redis->source.note, IMPORT_ERROR_SIZE,
-                       "%lld hashes have fields with a time to live (HEXPIRE); these fields do "
-                       "not expire here",
-                       (long long)hashes);
+    } else if (number == redis->options.database) {
+        /* The first name is Redis's, the second Valkey's. */
+        redis->has_expiring_fields = statistic(statistics, "subexpiry") > 0 ||
+                                     statistic(statistics, "keys_with_volatile_items") > 0;
     }
 }
 
