@@ -33,10 +33,10 @@ struct bytes packed_text(struct packed *packed, uint8_t room[20]);
 /* The next element, which must be an integer. */
 int64_t packed_integer(struct packed *packed);
 
-/* The low `bits` bits as a signed number. */
+/* A value of 1 to 64 bits as a signed number. */
 static inline int64_t sign_extend(uint64_t value, size_t bits)
 {
-    const uint64_t sign = UINT64_C(1) << (bits - 1);
+    const uint64_t sign = UINT64_C(1) << (bits - 1) % 64;
     return (int64_t)((value ^ sign) - sign);
 }
 

@@ -1,4 +1,5 @@
 /* Geohashes, distances, and the ranges that cover a shape. */
+#include "base/check.h"
 #include "base/hash.h"
 #include "base/prng.h"
 #include "db/types/geohash.h"
@@ -64,6 +65,15 @@ static struct geo_point draw_near(struct prng *prng, const struct geo_shape *sha
                               fmax(-GEO_LATITUDE_MAX, fmin(GEO_LATITUDE_MAX, latitude))};
 }
 
+static size_t count_covers(const struct geo_range *ranges, size_t count, double score)
+{
+    size_t covers = 0;
+    for (size_t i = 0; i < count; i++) {
+        covers += score >= ranges[i].from && score < ranges[i].end;
+    }
+    return covers;
+}
+
 TEST(every_point_of_a_shape_is_in_exactly_one_of_its_ranges)
 {
     const struct seeds seeds = seeds_of("GEO", seeds_count(3000, 300000));
@@ -71,6 +81,7 @@ TEST(every_point_of_a_shape_is_in_exactly_one_of_its_ranges)
     for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
         struct prng prng;
         struct geo_range ranges[GEO_RANGES_MAX];
+        seeds_announce(seed);
         prng_init(&prng, seed);
         struct geo_shape shape = {.center = draw_point(&prng), .is_box = seed % 2 == 0};
         shape.half_width = seed % 101 == 0 ? INFINITY : draw_meters(&prng);
@@ -79,14 +90,9 @@ TEST(every_point_of_a_shape_is_in_exactly_one_of_its_ranges)
         for (int i = 0; i < 40; i++) {
             const double score = geohash_score(draw_near(&prng, &shape));
             double distance = 0;
-            size_t covers = 0;
-            for (size_t k = 0; k < count; k++) {
-                covers += score >= ranges[k].from && score < ranges[k].end;
-            }
+            const size_t covers = count_covers(ranges, count, score);
             const bool is_inside = geo_shape_contains(&shape, geohash_point(score), &distance);
-            if (covers > 1 || covers < is_inside) {
-                fail_msg("GEO_SEED=%llu: in %zu ranges", (unsigned long long)seed, covers);
-            }
+            Q_CHECK(covers <= 1 && covers >= is_inside); /* Which names the seed. */
             inside += is_inside;
         }
     }
