@@ -109,4 +109,15 @@ def second_replacement():
             cluster.expect_three_replicas_throughout()
 
 
+@case("a replacement that dies is cancelled, and the old node stays")
+def cancel():
+    for _ in range(REPEATS):
+        with Cluster("--dead-after-ms", "1500", "--shards", "64", "--moves-max", "1") as cluster:
+            cluster.replace(3, 4, "--no-wait")
+            cluster.processes[4].kill()
+            contains(cluster.quorate("member", "drain", "3", "--undo"), "is normal again")
+            cluster.quorate("member", "remove", "4", "--wait-s", "40")
+            cluster.wait_for_members([1, 2, 3])
+
+
 main()

@@ -326,7 +326,8 @@ static int make_normal(struct change *change, struct cluster_node *node)
 static int make_drain(struct change *change, struct cluster_node *node)
 {
     const enum cluster_node_state wanted = change->command->node.state;
-    if (node->state == CLUSTER_NODE_JOINING) {
+    if (node->state == CLUSTER_NODE_JOINING &&
+        (wanted == CLUSTER_NODE_DRAINING || !has_version_3(change->map))) {
         say_node(change, node->id);
         return change_refuse(change, " is still joining and holds nothing: remove it");
     }

@@ -4,9 +4,9 @@
 
 #include "core/cluster/change/change.h"
 
-/* The command that makes the node normal, draining or removing. A node that is still joining holds
- * nothing, so removing it makes it leave at once. The node need not be in the map: applying the
- * command then says whether it ever was. */
+/* The command that makes the node normal, draining or removing. Below cluster version 3 a joining
+ * node cannot be removing; it holds nothing, so it leaves at once. The node need not be in the map:
+ * applying the command then says whether it ever was. */
 void cluster_command_for_state(const struct cluster_map *map,
                                node_id id,
                                enum cluster_node_state state,

@@ -250,6 +250,18 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
     return count > (shard->target.count - lost) / 2;
 }
 
+/* The aim may hold what only a lost replica had, and could never be reached: it is found anew. */
+static void forget_lost_reports(const struct copy *copy)
+{
+    struct moving *moving = copy->moving;
+    for (size_t i = moving->count; i > 0; i--) {
+        if (is_lost(copy->node, moving->reports[i - 1].node)) {
+            moving->reports[i - 1] = moving->reports[--moving->count];
+            moving->has_aim = false;
+        }
+    }
+}
+
 /* ---- steps ---- */
 
 static void answered(struct map_change *change)
@@ -329,6 +341,7 @@ void moving_turn(struct copy *copy)
         drain(copy, shard);
         return;
     }
+    forget_lost_reports(copy);
     if (!copy->is_new) {
         note(moving, node->self, false, &copy->core.applied);
     }
