@@ -92,3 +92,13 @@ bool planner_target_is_lost(const struct planner *planner, const struct cluster_
            planner_has_majority(planner, &shard->replicas, planner->is_dead) &&
            !cluster_shard_is_leaderless(planner->map, shard);
 }
+
+bool planner_cannot_return(const struct planner *planner, const struct cluster_shard *shard)
+{
+    bool has_dead_leaver = false;
+    for (size_t i = 0; i < shard->replicas.count && shard->abandoned.count > 0; i++) {
+        const size_t place = planner_place(planner, &shard->replicas, i);
+        has_dead_leaver |= planner->is_dead[place] && !planner->spread.nodes[place].may_keep;
+    }
+    return has_dead_leaver && cluster_members_same(&shard->replicas, &shard->target);
+}

@@ -64,6 +64,10 @@ bool planner_is_stalled(const struct planner *planner, const struct cluster_shar
  * group its majority. */
 bool planner_target_is_lost(const struct planner *planner, const struct cluster_shard *shard);
 
+/* A Raft group is going back to its replicas, one of which is dead and leaving. It may have dropped
+ * that one for the target that was given up, and then it cannot get back. */
+bool planner_cannot_return(const struct planner *planner, const struct cluster_shard *shard);
+
 /* zone_max and shares. */
 void planner_share_out(struct planner *planner);
 /* The node beside `members` that a replica of a shard is to go to; SPREAD_NOBODY when there is none

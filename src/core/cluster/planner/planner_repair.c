@@ -188,7 +188,8 @@ static bool next_step(struct planner *planner, struct repair *repair)
 static bool is_under_way(const struct planner *planner, const struct cluster_shard *shard)
 {
     return !cluster_members_same(&shard->replicas, &shard->target) ||
-           (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard));
+           (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard) &&
+            !planner_cannot_return(planner, shard));
 }
 
 /* A leaderless move ends when a majority of its target has the data, not counting members whose

@@ -103,7 +103,7 @@ void planner_vote(struct planner *planner)
 {
     const struct cluster_shard *root = &planner->map->root;
     const bool is_lost = planner_target_is_lost(planner, root);
-    if (cluster_shard_is_moving(root) && !is_lost) {
+    if (cluster_shard_is_moving(root) && !is_lost && !planner_cannot_return(planner, root)) {
         return;
     }
     struct cluster_members voters = root->replicas;

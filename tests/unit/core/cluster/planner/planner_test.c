@@ -392,6 +392,20 @@ TEST(a_shrink_whose_only_voter_dies_gets_another_target)
     EXPECT(map.shards[0].target.count == 1 && map.shards[0].target.nodes[0] != chosen);
 }
 
+TEST(a_group_does_not_wait_to_get_back_to_a_dead_node_that_it_may_have_dropped)
+{
+    begin(3, 0, 1, 3);
+    view.silent_ms[2] = view.dead_after_ms;
+    set_state(replace(3), CLUSTER_NODE_NORMAL);
+    EXPECT(propose() == 2);
+    const node_id last = replace(4);
+    EXPECT(propose() == 2 && map.root.abandoned.count == 1);
+    set_state(last, CLUSTER_NODE_NORMAL);
+    EXPECT(propose() == 2);
+    EXPECT(cluster_members_have(&map.root.target, last));
+    EXPECT(cluster_members_have(&map.shards[0].target, last));
+}
+
 TEST(a_dead_node_gets_nothing_new_and_loses_nothing_until_it_is_given_up)
 {
     begin(5, 0, 16, 3);
@@ -662,6 +676,7 @@ TEST_MAIN(CASE(a_new_cluster_has_nothing_to_plan),
           CASE(nothing_moves_to_a_node_that_has_not_answered),
           CASE(a_group_that_shrinks_drops_its_silent_members),
           CASE(a_shrink_whose_only_voter_dies_gets_another_target),
+          CASE(a_group_does_not_wait_to_get_back_to_a_dead_node_that_it_may_have_dropped),
           CASE(a_dead_node_gets_nothing_new_and_loses_nothing_until_it_is_given_up),
           CASE(a_target_whose_new_node_dies_is_given_up),
           CASE(too_few_nodes_keep_what_they_have),
