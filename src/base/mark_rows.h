@@ -115,6 +115,13 @@
     X(WAITER_REGISTERED_AGAIN, "a blocked command is registered with a leader again")              \
     X(ATTACHED_READ_AT_FOLLOWER, "a follower serves a read before the write that it forwarded")    \
     X(ATTACHED_READ_RELEASED, "the write that a read was attached to is not taken")                \
+    X(FORWARD_FOUND_LOST, "a peer's list of pending forwards shows that one was lost")             \
+    X(MESSAGE_RELAYED, "a node passes a forward or its answer on")                                 \
+    X(LEADER_NAMED_BY_PEER, "a replica that hears no leader is told who leads")                    \
+    X(LINK_REDIALLED, "a connection whose peer does not answer is replaced")                       \
+    X(WAITER_CUT_OFF, "a blocked command ends because no leader answers")                          \
+    X(WAITER_MISSED_ENTRIES, "a stream reader is given entries that were deleted at once")         \
+    X(RESOLVED_BY_REPLICA, "a replica tells the outcome of a write that no leader can tell")       \
     X(RESOLVED_ABSENT, "a write in doubt was never applied, and is sent again")                    \
     X(RESOLVED_APPLIED, "a write in doubt gets its original reply")                                \
     /* node: snapshots */                                                                          \

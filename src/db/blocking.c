@@ -230,6 +230,41 @@ struct request blocking_attempt(const struct blocking *blocking,
     return attempt;
 }
 
+struct request blocking_stream_read(struct bytes key,
+                                    struct bytes id,
+                                    struct bytes room[BLOCKING_ATTEMPT_WORDS])
+{
+    room[0] = bytes_of_text("COUNT");
+    room[1] = bytes_of_text(WAIT_STREAM_READ_MAX);
+    room[2] = bytes_of_text("STREAMS");
+    room[3] = key;
+    room[4] = id;
+    return (struct request){.op = command_rows[CMD_XREAD].op, .args = room, .arg_count = 5};
+}
+
+bool blocking_limit_entries(const struct blocking *blocking, struct bytes reply, struct buf *out)
+{
+    const struct bytes *count_word = stream_positions(&blocking->command).count;
+    int64_t count = 0;
+    const bool is_limited = count_word != NULL && bytes_to_int64(*count_word, &count) && count > 0;
+    struct reader r = reader_of(reply);
+    struct reply_item item = {0};
+    bool has_entries = false;
+    for (uint64_t left = 1; left > 0; left--) {
+        if (!reply_read(&r, &item)) {
+            return false;
+        }
+        /* The first array holds the entries of the one stream. */
+        if (item.kind == REPLY_ARRAY && !has_entries) {
+            has_entries = true;
+            item.integer = is_limited && count < item.integer ? count : item.integer;
+        }
+        reply_write(out, item);
+        left += reply_child_count(&item);
+    }
+    return has_entries;
+}
+
 bool blocking_found_nothing(struct bytes reply)
 {
     return reply.size > 0 && (reply.data[0] == REPLY_NIL || reply.data[0] == REPLY_NIL_ARRAY);

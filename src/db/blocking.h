@@ -67,6 +67,14 @@ void blocking_take_last_ids(struct blocking *blocking, struct bytes reply);
 struct request blocking_attempt(const struct blocking *blocking,
                                 uint32_t key,
                                 struct bytes room[BLOCKING_ATTEMPT_WORDS]);
+/* An XREAD of up to WAIT_STREAM_READ_MAX entries after `id`. It borrows `room`. */
+#define WAIT_STREAM_READ_MAX "1000"
+struct request blocking_stream_read(struct bytes key,
+                                    struct bytes id,
+                                    struct bytes room[BLOCKING_ATTEMPT_WORDS]);
+/* Appends the reply of such an XREAD, cut to the COUNT of the blocked one. False if it is
+ * malformed. */
+bool blocking_limit_entries(const struct blocking *blocking, struct bytes reply, struct buf *out);
 /* The non-blocking form has replied that nothing is there. */
 bool blocking_found_nothing(struct bytes reply);
 /* A reply to the condition shows a key with a supply. */

@@ -466,6 +466,13 @@ void peer_link_redial(struct peer_link *link)
     }
 }
 
+void peer_link_reset(struct peer_link *link)
+{
+    if (link->state == LINK_CONNECTED) {
+        break_off(link, "the peer does not answer over this connection");
+    }
+}
+
 struct buf *peer_link_begin(struct peer_link *link)
 {
     Q_CHECK(!link->in_message);

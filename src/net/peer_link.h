@@ -20,7 +20,8 @@
  * for one without TLS, and the next dial is plain.
  *
  * A peer that is gone without a word is noticed by TCP_USER_TIMEOUT: unacknowledged bytes for 3 s
- * break the connection.
+ * break the connection. A proxy may acknowledge bytes and never pass them on, so the owner also
+ * resets a link over which the peer does not answer (node/health/reachability.h).
  */
 #ifndef Q_NET_PEER_LINK_H
 #define Q_NET_PEER_LINK_H
@@ -71,6 +72,9 @@ void peer_link_close(struct peer_link *link);
 
 /* The peer may be back: if the last dial has failed, the next one is made now. */
 void peer_link_redial(struct peer_link *link);
+
+/* The peer does not answer over this connection: breaks it off, and dials again. */
+void peer_link_reset(struct peer_link *link);
 
 /* Append the message's body to the result, then call peer_link_end. NULL: it cannot be sent. */
 struct buf *peer_link_begin(struct peer_link *link);

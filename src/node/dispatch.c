@@ -17,6 +17,7 @@
 #include "node/peer/cluster_clock.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
+#include "node/peer/relay.h"
 #include "node/peer/strangers.h"
 #include "node/peer/upgrade.h"
 #include "node/replica/busy.h"
@@ -28,10 +29,12 @@
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/forward_check.h"
 #include "node/request/requests.h"
+#include "node/request/resolver.h"
 
 /* Takes note of the sender's incarnation. False: the message is from an earlier one. */
-static bool note_peer(struct node *node, node_id from, const struct peer_header *header)
+static bool note_incarnation(struct node *node, node_id from, const struct peer_header *header)
 {
     struct peer *peer = node_peer(node, from);
     if (header->from_incarnation < peer->incarnation) {
@@ -51,8 +54,20 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
         }
         liveness_renewed(node, peer);
         about_tell(node, peer, true);
-    } else if (node->options.resume_delay_ms > 0 && sight_was_away(node, peer)) {
+    }
+    return true;
+}
+
+/* As note_incarnation, of a message that is a sign of life. */
+static bool note_peer(struct node *node, node_id from, const struct peer_header *header)
+{
+    struct peer *peer = node_peer(node, from);
+    if (header->from_incarnation == peer->incarnation && node->options.resume_delay_ms > 0 &&
+        sight_was_away(node, peer)) {
         peer->resumes_at_ms = node->now_ms + node->options.resume_delay_ms;
+    }
+    if (!note_incarnation(node, from, header)) {
+        return false;
     }
     peer->heard_at_ms = node->now_ms;
     peer->may_have_restarted = false;
@@ -138,6 +153,9 @@ static void receive_by_type(struct node *node,
     case PEER_RESUME_ANSWER: resume_driver_answer(node, from, r); return;
     case PEER_FORWARD:
     case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
+    case PEER_FORWARD_CHECK: forward_check_receive(node, from, header, r); return;
+    case PEER_OUTCOMES: resolver_receive(node, from, header, r); return;
+    case PEER_RELAY: return; /* receive_relayed. */
     case PEER_BROADCAST: broadcasts_receive(node, from, header, r); return;
     case PEER_BROADCAST_ACK: broadcasts_acknowledged(node, from, header, r); return;
     case PEER_WAIT:
@@ -168,6 +186,18 @@ static void receive_by_type(struct node *node,
             snapshot_send_ack(node, from, &ack);
         }
         return;
+    }
+}
+
+static void receive_relayed(struct node *node, node_id relay, struct reader *r)
+{
+    node_id sender = NODE_NONE;
+    struct peer_header header;
+    if (relay_open(node, relay, r, &sender, &header) && note_incarnation(node, sender, &header)) {
+        struct peer *peer = node_peer(node, sender);
+        peer->map_version =
+            header.map_version > peer->map_version ? header.map_version : peer->map_version;
+        receive_by_type(node, sender, &header, r);
     }
 }
 
@@ -229,7 +259,11 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     if (peer_message_is_sign_of_life(header.type) && !note_peer(node, from, &header)) {
         return; /* Of an earlier process. */
     }
-    receive_by_type(node, from, &header, &r);
+    if (header.type == PEER_RELAY) {
+        receive_relayed(node, from, &r);
+    } else {
+        receive_by_type(node, from, &header, &r);
+    }
     map_heard(node, from, header.map_version);
 }
 
@@ -249,6 +283,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     }
     schedule_peer_changed(node, id, connected);
     if (connected) {
+        forward_check_reconnected(node, id);
         copies_met(node, id);
         copies_rejoin(node, id);
         resume_driver_hurry(node); /* It may not have got the last question. */

@@ -38,6 +38,15 @@ static void peer_removed(struct node *node, struct peer *peer)
     forward_peer_lost(node, peer->id); /* Nobody will answer what it was asked. */
 }
 
+static bool entry_due(struct replica *replica,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      struct buf *replies)
+{
+    blocking_entry_due(replica, index, entry);
+    return replica->node->failure == Q_OK && attached_reads_serve(replica, index, entry, replies);
+}
+
 static void entry_applied(struct replica *replica,
                           raft_index index,
                           raft_term term,
@@ -80,7 +89,7 @@ static const struct node_hooks NODE_HOOKS = {
     .peer_removed = peer_removed,
     .clock_changed = schedule_touch_leaders,
     .time_settled = requests_retry_parked,
-    .entry_due = attached_reads_serve,
+    .entry_due = entry_due,
     .entries_logged = fetching_warm_entries,
     .entry_applied = entry_applied,
     .batch_committed = requests_deliver,

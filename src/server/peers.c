@@ -123,6 +123,14 @@ static void send_back(void *context, node_id to, struct bytes body)
     }
 }
 
+static void reset_link(void *context, node_id to)
+{
+    struct peer_link *link = server_link_to(context, to);
+    if (link != NULL) {
+        peer_link_reset(link);
+    }
+}
+
 static bool is_connected(const struct server_link *link)
 {
     return link->is_local || (link->link != NULL && peer_link_is_connected(link->link));
@@ -226,7 +234,7 @@ void server_follow_peers(struct server *server)
     }
     server->partition = partition;
     server->peers_version = version;
-    node_watch_links(server->node, send_back); /* The node may be a new one. */
+    node_watch_links(server->node, send_back, reset_link); /* The node may be a new one. */
     const size_t count = node_link_count(server->node);
     struct server_link *links = heap_alloc((count + 1) * sizeof *links);
     for (size_t i = 0; i < count; i++) {

@@ -78,6 +78,12 @@ struct world {
 
 /* What a message is, by its header. */
 enum peer_message_type world_message_type(const struct world_message *message);
+/* It may show that a forward was lost. A case that needs a request to stay unanswered drops it. */
+static inline bool world_message_finds_losses(const struct world_message *message)
+{
+    const enum peer_message_type type = world_message_type(message);
+    return type == PEER_FORWARD_CHECK || type == PEER_RELAY;
+}
 /* The wall clock of a place: struct env's. */
 uint64_t world_wall(void *context);
 /* Puts a copy of `model` into the queue, to arrive at `at_ms`. */

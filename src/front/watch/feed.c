@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "node/request/watching.h"
 
 #include <stdio.h>
 
@@ -173,7 +174,7 @@ static bool take_answer(struct feed *feed)
     struct change_page page;
     struct bytes error;
     if (!change_page_read(buf_bytes(&feed->answer), &page, &error)) {
-        if (!feed->asks_leader) {
+        if (!feed->asks_leader && !feed->is_confirming) {
             feed->asks_leader = true; /* Which may make it wait, and so it is no loop. */
             return true;
         }
@@ -207,9 +208,9 @@ static void ask(struct feed *feed)
     feed->request = (struct node_request){
         .request = {.op = OP_CHANGES,
                     .flags = feed->wants_events ? CHANGES_AS_EVENTS : 0,
-                    .level = feed->asks_leader     ? LEVEL_LINEARIZABLE
-                             : feed->token != NULL ? LEVEL_CAUSAL
-                                                   : LEVEL_LOCAL,
+                    .level = feed->asks_leader || feed->is_confirming ? LEVEL_LINEARIZABLE
+                             : feed->token != NULL                    ? LEVEL_CAUSAL
+                                                                      : LEVEL_LOCAL,
                     .keyspace = feed->keyspace,
                     .a = (int64_t)place->next,
                     .b = (int64_t)(feed->count_max - feed->found_count),
@@ -234,28 +235,71 @@ static bool may_pass_over(const struct feed *feed)
            feed_hub_has_nothing(feed, &feed->places[feed->at]);
 }
 
-/* Asks one shard after the other, as long as they answer at once. */
-static void step(struct feed *feed)
+static bool is_time_up(const struct feed *feed)
 {
-    feed->is_stepping = true;
+    const struct env *env = feed->front->env;
+    return feed->wait_ms == 0 || env->monotonic_ms(env->context) >= feed->until_ms;
+}
+
+/* Whether this node may be unaware of changes in the shard at hand. A feed that goes on waiting
+ * leaves it to the hub to find out. */
+static bool needs_confirming(const struct feed *feed)
+{
+    const struct feed_place *place = &feed->places[feed->at];
+    if (node_shard_contact(feed->front->node, place->group) == SHARD_IN_CONTACT) {
+        return false;
+    }
+    return is_time_up(feed) || feed_hub_has_lost(feed, place);
+}
+
+/* Asks one shard after the other, as long as they answer at once. True when all have. */
+static bool ask_shards(struct feed *feed)
+{
     while (feed->at < feed->place_count && feed->found_count < feed->count_max) {
-        if (may_pass_over(feed)) {
+        if (feed->is_confirming ? !needs_confirming(feed) : may_pass_over(feed)) {
             feed->at++;
             continue;
+        }
+        if (feed->is_confirming &&
+            node_shard_contact(feed->front->node, feed->places[feed->at].group) == SHARD_CUT_OFF) {
+            finish(feed, bytes_of_text("NOREPLICAS this node reaches too few replicas to tell "
+                                       "whether anything has changed; ask another node"));
+            return false;
         }
         ask(feed);
         if (!feed->is_answered) {
             feed->is_stepping = false;
-            return;
+            return false;
         }
         if (!take_answer(feed)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_news(const struct feed *feed)
+{
+    return feed->found_count > 0 || feed->has_missed;
+}
+
+static void step(struct feed *feed)
+{
+    feed->is_stepping = true;
+    if (!ask_shards(feed)) {
+        return;
+    }
+    /* Keyspace notifications promise nothing about the time between two of them. */
+    if (!has_news(feed) && !feed->is_confirming && !feed->wants_events) {
+        feed->is_confirming = true;
+        feed->at = 0;
+        if (!ask_shards(feed)) {
             return;
         }
     }
     feed->is_stepping = false;
-    const struct env *env = feed->front->env;
-    const bool has_news = feed->found_count > 0 || feed->has_missed || feed->wait_ms == 0;
-    if (has_news || env->monotonic_ms(env->context) >= feed->until_ms) {
+    feed->is_confirming = false;
+    if (has_news(feed) || is_time_up(feed)) {
         finish(feed, (struct bytes){0});
         return;
     }
@@ -303,6 +347,7 @@ void feed_go(struct feed *feed)
     feed->found_count = 0;
     feed->has_missed = false;
     feed->asks_leader = false;
+    feed->is_confirming = false;
     feed->woken = 0;
     feed->at = 0;
     feed->until_ms = env->monotonic_ms(env->context) + feed->wait_ms;

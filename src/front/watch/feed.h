@@ -8,6 +8,9 @@
  * and good at every node. In a leaderless keyspace the numbers are those of one copy of the shard,
  * which is named behind each: @<node>.<epoch>.
  *
+ * Changes are read from the nearest replica. That there are none is said only of shards whose
+ * leader this node follows or has asked; otherwise the feed ends with the error of that read.
+ *
  * What is read is bounded by `count_max`, and what waits is the feed
  * alone: any number of them cost one request for each shard and node (feed_hub.c).
  */
@@ -55,8 +58,9 @@ struct feed {
     uint64_t until_ms;
     struct node_request request;
     enum { FEED_IDLE, FEED_ASKING, FEED_WAITING } state;
-    bool asks_leader; /* The replica here would not answer: it is being replaced, say. */
-    bool is_stepping; /* An answer that comes meanwhile is looked at afterwards. */
+    bool asks_leader;   /* The replica here would not answer: it is being replaced, say. */
+    bool is_confirming; /* It has found nothing, and asks the leaders that may know more. */
+    bool is_stepping;   /* An answer that comes meanwhile is looked at afterwards. */
     bool is_answered;
     uint64_t woken;        /* By the hub, when it had had so many answers; 0 = not since feed_go. */
     bool has_news;         /* WAITING: there is something for it. */
@@ -82,6 +86,8 @@ void feed_print_position(const struct feed *feed, struct buf *out);
 void feed_hub_wait(struct feed *feed);
 /* Whether the hub would know of changes behind that place of the feed, and knows of none. */
 bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *place);
+/* Whether the hub's last request to that shard found no leader, or too few replicas. */
+bool feed_hub_has_lost(const struct feed *feed, const struct feed_place *place);
 /* The feed is about keys with another prefix from now on. */
 void feed_set_prefix(struct feed *feed, struct bytes prefix);
 void feed_woken(struct feed *feed, struct bytes error);

@@ -4,7 +4,9 @@
  */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "front/watch/feed.h"
+#include "node/request/watching.h"
 
 /* How long one request may wait; feeds end when their time is up, to that precision. */
 #define POLL_MS 500
@@ -30,8 +32,10 @@ struct poll {
     uint64_t next; /* There is nothing yet from that entry on; 0 = nobody knows. */
     uint64_t from; /* That it was asked for last. */
     struct node_request request;
+    uint64_t asked_at_ms;
     bool is_asked;
     bool asks_leader; /* The replica here would not answer. */
+    bool is_lost;     /* Its last request found no leader, or too few replicas. */
     bool is_gone;     /* The keyspace has other shards now, or the source is no more. */
 };
 
@@ -43,6 +47,12 @@ static struct feed *feed_at(struct list *link)
 static struct poll *poll_at(struct list *link)
 {
     return LIST_ITEM(link, struct poll, link);
+}
+
+static uint64_t clock_ms(const struct feed_hub *hub)
+{
+    const struct env *env = hub->front->env;
+    return env->monotonic_ms(env->context);
 }
 
 static struct feed_hub *find_hub(struct front *front, keyspace_id keyspace)
@@ -115,8 +125,7 @@ static void wake(struct feed_hub *hub)
     struct buf said = hub->error;
     const struct bytes error = buf_bytes(&said);
     hub->error = (struct buf){0};
-    const struct env *env = hub->front->env;
-    const uint64_t now_ms = env->monotonic_ms(env->context);
+    const uint64_t now_ms = clock_ms(hub);
     struct list woken;
     list_init(&woken);
     for (struct list *at = hub->waiting.next, *next = at->next; at != &hub->waiting;
@@ -162,6 +171,7 @@ static void ask(struct poll *poll)
     uint8_t source[CHANGE_SOURCE_SIZE];
     const struct bytes args[] = {bytes_of(NULL, 0), change_source_encode(poll->source, source)};
     poll->is_asked = true;
+    poll->asked_at_ms = clock_ms(poll->hub);
     poll->from = poll->next > 0 ? poll->next : first_place(poll);
     poll->request = (struct node_request){
         .request = {.op = OP_CHANGES,
@@ -295,13 +305,20 @@ static void on_answer(struct node_request *request, struct bytes reply)
     poll->is_gone = is_error
                         ? cluster_map_shard(node_map(poll->hub->front->node), poll->group) == NULL
                         : page.next != 0 && !change_source_is_same(page.source, poll->source);
-    if (poll->is_gone) {
-        wake_all(poll->hub); /* They have to look for the new ones. */
+    const struct node *node = poll->hub->front->node;
+    /* An immediate refusal, as from a node that is stopping, counts as an error: a lost poll is
+     * repeated, and that would never end. */
+    const bool has_waited = clock_ms(poll->hub) > poll->asked_at_ms;
+    poll->is_lost = has_waited && (reply_is_error(reply, "CLUSTERDOWN") ||
+                                   node_shard_contact(node, poll->group) == SHARD_CUT_OFF);
+    if (poll->is_gone || poll->is_lost) {
+        /* They have to look for the new shards, or wait for an election by reads of their own. */
+        wake_all(poll->hub);
     } else if (is_error && poll->asks_leader) {
         buf_clear(&poll->hub->error);
         buf_append(&poll->hub->error, error);
     }
-    poll->asks_leader = is_error && !poll->asks_leader;
+    poll->asks_leader = is_error && !poll->asks_leader && !poll->is_lost;
     poll->is_asked = false;
     poll->hub->answers++;
     if (!is_error && !poll->is_gone) {
@@ -317,17 +334,30 @@ static void on_answer(struct node_request *request, struct bytes reply)
     look(poll->hub);
 }
 
-bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *place)
+/* NULL when nobody waits for that place. */
+static const struct poll *poll_for(const struct feed *feed, const struct feed_place *place)
 {
     const struct list *hubs = &feed->front->feed_hubs;
     for (struct list *at = hubs->next; at != NULL && at != hubs; at = at->next) {
         struct feed_hub *hub = LIST_ITEM(at, struct feed_hub, link);
         if (hub->keyspace == feed->keyspace) {
-            const struct poll *poll = find_poll(hub, place);
-            return poll != NULL && poll->is_asked && poll->next > 0 && place->next >= poll->next;
+            return find_poll(hub, place);
         }
     }
-    return false;
+    return NULL;
+}
+
+bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *place)
+{
+    const struct poll *poll = poll_for(feed, place);
+    return poll != NULL && poll->is_asked && !poll->is_lost && poll->next > 0 &&
+           place->next >= poll->next;
+}
+
+bool feed_hub_has_lost(const struct feed *feed, const struct feed_place *place)
+{
+    const struct poll *poll = poll_for(feed, place);
+    return poll != NULL && poll->is_lost;
 }
 
 void feed_hub_wait(struct feed *feed)

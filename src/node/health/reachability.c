@@ -1,6 +1,7 @@
 #include "node/health/reachability.h"
 
 #include "base/check.h"
+#include "base/mark.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/health/link_graph.h"
@@ -20,6 +21,9 @@
 #define AWAY_MS 3000
 /* After so long without a report of a fault, another member's link is taken to work. */
 #define WITNESS_TICKS ((REACHABILITY_SILENT_MS + 2 * REPEAT_MS) / TICK_MS)
+/* The pause between two new connections to a silent peer doubles so often: a paused process accepts
+ * none, and they pile up in its backlog. */
+#define REDIAL_DOUBLINGS_MAX 3
 
 struct member {
     node_id id;
@@ -31,6 +35,8 @@ struct member {
     uint32_t witnessed_ticks; /* Its link with this node is broken, and that with another is not. */
     /* It has just started or come back: until then connections to and from it are being made. */
     uint64_t settles_at_ms;
+    uint64_t redial_at_ms; /* Not before, while it stays silent. */
+    uint32_t redials;      /* Since it was last in contact. */
     uint64_t report_until_ms;
     struct link_report report; /* Its last one; of this node, what it sends. */
     bool is_cut_off;
@@ -38,6 +44,7 @@ struct member {
 
 struct reachability {
     send_back_fn send_back;
+    reset_link_fn reset_link;
     uint64_t tick_at_ms;
     uint64_t report_at_ms;
     uint64_t peers_version; /* That `members` follows. */
@@ -122,6 +129,21 @@ static void note_return(const struct node *node, struct member *member, const st
     member->heard_at_ms = peer->heard_at_ms;
 }
 
+static void redial_if_stuck(struct node *node, struct member *member, const struct peer *peer)
+{
+    const bool is_stuck = member->unanswered == UNANSWERED_MAX ||
+                          (said_of(node, member, node->self) & LINK_SILENT) != 0;
+    if (!is_stuck) {
+        member->redials = 0;
+        member->redial_at_ms = 0;
+    } else if (peer->connected && node->now_ms >= member->redial_at_ms) {
+        Q_MARK(LINK_REDIALLED);
+        member->redial_at_ms = node->now_ms + ((uint64_t)REACHABILITY_SILENT_MS << member->redials);
+        member->redials += member->redials < REDIAL_DOUBLINGS_MAX;
+        node->health->reachability->reset_link(node->env->context, peer->id);
+    }
+}
+
 /* Returns the faults of the links with that peer. */
 static uint8_t check_link(struct node *node, struct member *member, const struct peer *peer)
 {
@@ -138,6 +160,7 @@ static uint8_t check_link(struct node *node, struct member *member, const struct
         member->unanswered += member->unanswered < UNANSWERED_MAX;
         liveness_ask(node, peer->id);
     }
+    redial_if_stuck(node, member, peer);
     const bool is_unheard = (said_of(node, member, node->self) & LINK_SILENT) != 0 &&
                             node_has_version(node, CLUSTER_VERSION_3);
     return (uint8_t)((is_unheard ? LINK_UNHEARD : 0) |
@@ -282,12 +305,13 @@ static void count_witnesses(struct node *node, const struct member *self)
 
 /* ---- what others call ---- */
 
-void node_watch_links(struct node *node, send_back_fn send_back)
+void node_watch_links(struct node *node, send_back_fn send_back, reset_link_fn reset_link)
 {
     if (node->health->reachability == NULL) {
         node->health->reachability = heap_alloc(sizeof *node->health->reachability);
     }
     node->health->reachability->send_back = send_back;
+    node->health->reachability->reset_link = reset_link;
 }
 
 bool node_is_up(const struct node *node, node_id id)

@@ -7,6 +7,9 @@
  * have dialled. Each node then decides from the same reports who is left out
  * (node/health/link_graph.h).
  *
+ * A connection is judged by the peer's answers, since a proxy may acknowledge what it never passes
+ * on. One over which the peer stays silent, or hears nothing by its report, is dialled again.
+ *
  * Elections and the planner do not use this, and a report is no sign of life for them.
  */
 #ifndef Q_NODE_HEALTH_REACHABILITY_H
@@ -35,8 +38,11 @@ struct broken_link {
  * none. `context` is that of the node's env. */
 typedef void (*send_back_fn)(void *context, node_id to, struct bytes body);
 
+/* Closes this node's connection to the peer, and dials it again. `context` as above. */
+typedef void (*reset_link_fn)(void *context, node_id to);
+
 /* Begins to watch, or goes on. Until then a member is up when it is alive (node/health/sight.h). */
-void node_watch_links(struct node *node, send_back_fn send_back);
+void node_watch_links(struct node *node, send_back_fn send_back, reset_link_fn reset_link);
 /* It runs, and is not cut off. */
 bool node_is_up(const struct node *node, node_id id);
 /* It runs, but is left out because of broken links. That can be this node. */

@@ -112,8 +112,7 @@ static void drop_routes(struct node *node)
             groups_forget(node, route->group);
             route->is_gone = true;
         }
-        requests_group_gone(node, route->group);
-        if (!list_is_empty(&route->forwarded)) {
+        if (!requests_group_gone(node, route->group)) {
             continue; /* Their answers are on the way; the next map will do. */
         }
         groups_free_route(node, i - 1);
@@ -173,6 +172,7 @@ void groups_remove(struct node *node, struct replica *replica)
     placing_leave(replica);
     resharding_leave(replica);
     groups_take_out(node, replica);
+    outcomes_leave(replica);
     requests_leave(replica);
     replica_free(replica);
 }

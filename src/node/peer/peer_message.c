@@ -23,6 +23,9 @@ void peer_header_write(struct writer *w, const struct peer_header *header)
 
 static bool is_known(uint8_t type)
 {
+    if (type >= PEER_FORWARD_CHECK && type <= PEER_OUTCOMES) {
+        return true;
+    }
     return type == PEER_CLOCK || (type >= PEER_HELLO && type <= PEER_ALIVE) ||
            type == PEER_VERSION || (type >= PEER_CHECKSUM && type <= PEER_LEADERLESS) ||
            type == PEER_HINTS || type == PEER_HINTS_ACK || type == PEER_WAIT ||
@@ -38,6 +41,7 @@ void peer_header_read(struct reader *r, struct peer_header *out_header)
     if (!is_known(type)) {
         r->failed = true;
     }
+    out_header->via = NODE_NONE;
     out_header->type = (enum peer_message_type)type;
     out_header->from_incarnation = read_u64(r);
     out_header->to_incarnation = read_u64(r);

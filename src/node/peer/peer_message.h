@@ -54,6 +54,9 @@ enum peer_message_type {
     PEER_REBUILD = 22,
     PEER_LEADERLESS = 23,
     PEER_FORWARD_ORDERED = 30,
+    PEER_FORWARD_CHECK = 70, /* node/request/check_message.h */
+    PEER_RELAY = 71,         /* node/peer/relay.h */
+    PEER_OUTCOMES = 72,      /* node/request/outcome_message.h */
     PEER_VERSION = 34,
     PEER_PROBE = 45, /* node/membership/roll_call_message.h */
     PEER_PROBE_ANSWER = 46,
@@ -80,6 +83,7 @@ struct peer_header {
      * that it supports. 0 = not stated, else at least 2. Except in a JOIN, a stated version sets
      * bit 7 of the type byte, so that release 0.1.0 drops the message. */
     uint16_t cluster_version;
+    node_id via; /* Not transmitted: the node that relayed the message; NODE_NONE = none did. */
 };
 
 void peer_header_write(struct writer *w, const struct peer_header *header);

@@ -45,6 +45,16 @@ struct about_peer {
     uint64_t again_at_ms;
 };
 
+/* The path of forwarded requests to a peer (node/request/forward_check.h). */
+struct peer_path {
+    node_id via;             /* The node that relays them; NODE_NONE = they go directly. */
+    node_id waits_via;       /* The path of the peer's last PEER_WAIT, which the answers take. */
+    uint32_t next_relay;     /* Place among the peers of the next node to be tried. */
+    bool is_wanted;          /* It is probed at the next look. */
+    uint64_t asked_at_ms;    /* First probe since the last answer; 0 = none is unanswered. */
+    uint64_t works_until_ms; /* The last answer counts until then. */
+};
+
 struct peer {
     node_id id;
     bool connected;
@@ -97,6 +107,7 @@ struct peer {
     uint64_t stale_incarnation; /* One that asked and was found to be an old copy. */
     uint64_t asked_at_ms;       /* First FORWARD since it last answered one; 0 = it owes nothing. */
     struct forwards_taken forwards;
+    struct peer_path path;
 };
 
 /* NULL when there is no such peer; this node is none. Good until the peers change. O(log n). */

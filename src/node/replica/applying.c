@@ -128,6 +128,21 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     return true;
 }
 
+bool replica_read_before(struct replica *replica,
+                         const struct raft_entry *entry,
+                         const struct request *read,
+                         struct buf *reply)
+{
+    struct machine *machine = &replica->machine;
+    const int err = machine->overlay.operation_count > 0 ? machine_commit(machine) : Q_OK;
+    if (err != Q_OK) {
+        node_fail_storage(replica->node, err, "writing applied entries to db/ failed");
+        return false;
+    }
+    node_judge_read(replica->node, machine_read_before(machine, entry, read, reply));
+    return true;
+}
+
 void replica_apply(struct replica *replica, raft_index first, raft_index last)
 {
     struct node *node = replica->node;

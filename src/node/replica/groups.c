@@ -62,6 +62,7 @@ void groups_init(struct node *node)
     list_init(&node->groups->dirty);
     list_init(&node->groups->saving);
     list_init(&node->groups->batches);
+    list_init(&node->groups->kept_outcomes);
     liveness_init(node);
     list_init(&node->groups->change_memory.blocks);
     node->groups->change_memory.notifications = notifications_new();
@@ -73,6 +74,7 @@ void groups_deinit(struct node *node)
 {
     Q_CHECK(node->groups->replica_count == 0);
     groups_free_routes(node);
+    outcomes_expire(node, UINT64_MAX);
     agenda_deinit(&node->groups->agenda);
     buf_deinit(&node->groups->replies);
     notifications_free(node->groups->change_memory.notifications);

@@ -35,7 +35,8 @@ struct groups {
     struct list fenced;  /* Replicas whose state is to be replaced. */
     struct buf replies;  /* Replies of the batch being applied. */
     struct change_memory change_memory;
-    size_t outcome_bytes; /* Of all replicas. */
+    size_t outcome_bytes;      /* Of all replicas, and of those that are kept. */
+    struct list kept_outcomes; /* Of removed shards, the oldest first (outcomes.c). */
 };
 
 /* replica.c */

@@ -165,6 +165,12 @@ void replica_note_log(struct replica *replica);
 wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard);
 /* Age of local state in ms, as told by the leader; UINT64_MAX when never heard. */
 uint64_t replica_age_ms(const struct replica *replica);
+/* applying.c: while entries are applied, appends the reply of a read between the last one and
+ * `entry`. False, without a reply, when the node has failed. */
+bool replica_read_before(struct replica *replica,
+                         const struct raft_entry *entry,
+                         const struct request *read,
+                         struct buf *reply);
 struct group_state {
     struct raft_hard_state hard;
     raft_index start_index;

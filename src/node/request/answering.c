@@ -127,6 +127,13 @@ void request_refused_elsewhere(struct node *node, struct node_request *request, 
     }
 }
 
+bool request_survives_doubt(const struct node_request *request)
+{
+    return request_is_write(request) && !request_is_remote(request) &&
+           (request->request.request_id.size > 0 || resolver_covers(request) ||
+            request->request.op == OP_RESOLVE);
+}
+
 void request_unknown(struct node *node, struct node_request *request)
 {
     Q_CHECK(request_is_write(request));

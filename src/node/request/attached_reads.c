@@ -7,6 +7,7 @@
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/peer/peers.h"
 #include "node/replica/groups.h"
 #include "node/request/private.h"
 #include "node/request/resolver.h"
@@ -75,7 +76,9 @@ bool attached_reads_fit(const struct node *node, const struct node_request *writ
     if (replica->raft.role == RAFT_LEADER) {
         return request_keys_stay(replica);
     }
-    return resolver_covers(write) && replica->raft.leader != NODE_NONE &&
+    /* A leader that is reached through another node does not replicate to this one. */
+    const struct peer *leader = node_peer(node, replica->raft.leader);
+    return resolver_covers(write) && leader != NULL && leader->path.via == NODE_NONE &&
            replica_age_ms(replica) < node->options.election_min_ms;
 }
 
@@ -170,15 +173,12 @@ bool attached_reads_serve(struct replica *replica,
     }
     Q_MARK_IF(ATTACHED_READ_AT_FOLLOWER, read->term == TERM_OF_FORWARD);
     struct request decoded;
-    int err = request_decode(payload_bytes(read->payload), &decoded, node->args);
+    const int err = request_decode(payload_bytes(read->payload), &decoded, node->args);
     Q_CHECK(err == Q_OK);
-    err = replica->machine.overlay.operation_count > 0 ? machine_commit(&replica->machine) : Q_OK;
-    if (err != Q_OK) {
-        node_fail_storage(node, err, "writing applied entries to db/ failed");
+    const size_t start = buf_size(replies);
+    if (!replica_read_before(replica, entry, &decoded, replies)) {
         return false;
     }
-    const size_t start = buf_size(replies);
-    err = machine_read_before(&replica->machine, entry, &decoded, replies);
     struct reply_elsewhere elsewhere;
     const struct bytes all = buf_bytes(replies);
     if (reply_is_elsewhere(bytes_of(all.data + start, all.size - start), &elsewhere)) {
@@ -191,7 +191,6 @@ bool attached_reads_serve(struct replica *replica,
     read->reply_start = start;
     read->reply_size = buf_size(replies) - start;
     list_append(&replica->completing, &read->link);
-    node_judge_read(node, err);
     return node->failure == Q_OK;
 }
 

@@ -11,7 +11,8 @@
  * delayed cannot enter the log behind a later one of its connection, under this leader or any
  * other.
  *
- * A write that gets no answer is handed to node/request/resolver.h.
+ * node/request/forward_check.h notices forwards that get no answer, and node/request/resolver.h
+ * finds out what became of such a write.
  */
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -21,9 +22,11 @@
 #include "node/context/payload.h"
 #include "node/peer/peer_message.h"
 #include "node/peer/peers.h"
+#include "node/peer/relay.h"
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
@@ -69,6 +72,11 @@ static struct remote_request *remote_of(struct node_request *request)
 
 /* ---- the asking side ---- */
 
+bool route_knows_leader(const struct route *route)
+{
+    return route->replica != NULL && route->replica->raft.leader != NODE_NONE;
+}
+
 raft_term forward_term(const struct node *node, group_id group)
 {
     const struct route *route = node_route(node, group);
@@ -106,19 +114,38 @@ static void write_order(struct node *node,
     write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0)));
 }
 
+/* Whether a forward can be sent to the peer now, and on which path. */
+static bool find_path(struct node *node,
+                      const struct node_request *request,
+                      struct peer *peer,
+                      node_id *out_via)
+{
+    /* A leaderless shard has other replicas to ask. */
+    const bool may_relay = !group_is_leaderless(node, request->group);
+    const node_id via = may_relay ? peer->path.via : NODE_NONE;
+    const bool is_open = peer->incarnation != 0 && (via != NODE_NONE || !peer->may_have_restarted);
+    Q_MARK_IF(FORWARD_NOT_SENT, !is_open && peer->may_have_restarted);
+    if (may_relay && (via != NODE_NONE || !is_open || !peer->connected)) {
+        forward_check_path(node, peer);
+    }
+    *out_via = via;
+    return is_open;
+}
+
 bool forward_send(struct node *node, struct node_request *request, node_id to)
 {
     struct peer *peer = node_peer(node, to);
-    if (peer == NULL || peer->incarnation == 0 || peer->may_have_restarted ||
+    node_id via = NODE_NONE;
+    if (peer == NULL || !find_path(node, request, peer, &via) ||
         request->deadline_ms <= node->now_ms || !groups_any_takes_part(node)) {
-        Q_MARK_IF(FORWARD_NOT_SENT, peer != NULL && peer->may_have_restarted);
         return false;
     }
     const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
                             !group_is_leaderless(node, request->group) &&
                             (request->order.is_queued || request_is_write(request)) &&
                             node_has_version(node, CLUSTER_VERSION_2);
-    struct buf *out = node_send_begin(node, to, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
+    struct buf *out =
+        relay_send_begin(node, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
     if (out == NULL) {
         return false;
     }
@@ -135,13 +162,12 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     }
     write_bytes(&w, payload_bytes(request->payload));
     buf_added(out, writer_size(&w));
-    node_send_end(node, to);
+    relay_send_end(node, to, via);
     request->state = REQUEST_FORWARDED;
     request->forwarded_to = to;
     resolver_note_attempt(node, request);
-    if (node->requests->silence_at_ms == 0 && request->pipeline != NULL) {
-        node->requests->silence_at_ms = node->now_ms + node->options.election_max_ms;
-    }
+    request->attempt.via = via;
+    forward_check_arm(node);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : node->now_ms;
     list_append(&node->requests->forwarded[request->id % ID_BUCKETS], &request->id_link);
     list_append(&node_route(node, request->group)->forwarded, &request->link);
@@ -245,14 +271,14 @@ static void take_answer(struct node *node,
         return; /* The request ends at its deadline. */
     }
     struct route *route = node_route(node, request->group);
-    if (route->replica == NULL && !route->is_leaderless && request->only_to == NODE_NONE) {
+    if (!route_knows_leader(route) && !route->is_leaderless && request->only_to == NODE_NONE) {
         /* One here knows earlier when that leader is none any more. */
         route->hint = request->forwarded_to;
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
-    if (resolver_covers(request) && reply_is_error(answer, "OUTCOMEUNKNOWN") &&
+    if (request_survives_doubt(request) && reply_is_error(answer, "OUTCOMEUNKNOWN") &&
         !is_past_leaders_deadline(node, request)) {
-        resolver_begin(node, request); /* The leader stops, or has lost track of the entry. */
+        request_unknown(node, request); /* The leader stops, or has lost track of the entry. */
         return;
     }
     if (resolver_covers(request) && request->version.hlc != 0) {
@@ -293,32 +319,36 @@ void forward_reply_receive(struct node *node, node_id from, struct reader *r)
     forward_retried(node, request, rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
 }
 
-/* Moves out what was forwarded of the group to `peer`, or to all but `peer`. Gathered before
- * anything is done with it: what is tried again may be forwarded anew, and would be met a second
- * time. */
-static void gather(struct route *route, node_id peer, bool to_peer, struct list *out)
+/* Moves the selected forwards of the route to `out`. They are gathered before anything is done with
+ * them: one that is tried again may be forwarded anew, and would be met a second time. */
+static void gather(const struct node *node,
+                   struct route *route,
+                   forward_filter_fn is_selected,
+                   const void *context,
+                   struct list *out)
 {
     list_init(out);
     struct list *link = route->forwarded.next;
     while (link != &route->forwarded) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         link = link->next;
-        /* Who was asked for what it has itself is asked whoever leads. */
-        const bool may_move = to_peer || request->only_to == NODE_NONE;
-        if ((request->forwarded_to == peer) == to_peer && may_move) {
+        if (is_selected(node, request, context)) {
             list_remove(&request->link);
             list_append(out, &request->link);
         }
     }
 }
 
-static void route_lost(struct node *node, struct route *route, node_id peer)
+size_t forward_give_up(struct node *node,
+                       struct route *route,
+                       forward_filter_fn is_lost,
+                       const void *context)
 {
     struct list lost;
-    gather(route, peer, true, &lost);
-    struct list *link = list_first(&lost);
-    while (link != NULL) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+    gather(node, route, is_lost, context, &lost);
+    size_t count = 0;
+    for (; !list_is_empty(&lost); count++) {
+        struct node_request *request = LIST_ITEM(lost.next, struct node_request, link);
         if (request_is_write(request)) {
             Q_MARK(FORWARD_LOST_WRITE);
             request_unknown(node, request);
@@ -326,25 +356,48 @@ static void route_lost(struct node *node, struct route *route, node_id peer)
             Q_MARK(FORWARD_LOST_READ);
             request_retry(node, request);
         }
-        link = list_first(&lost);
     }
+    return count;
+}
+
+static bool went_over(const struct node *node, const struct node_request *request, const void *peer)
+{
+    (void)node;
+    const node_id id = *(const node_id *)peer;
+    return request->forwarded_to == id || request->attempt.via == id;
+}
+
+/* A node that was asked for its own data is asked whoever leads. */
+static bool went_to_another(const struct node *node,
+                            const struct node_request *request,
+                            const void *leader)
+{
+    (void)node;
+    return request->forwarded_to != *(const node_id *)leader && request->only_to == NODE_NONE;
 }
 
 void forward_peer_lost(struct node *node, node_id peer)
 {
     blocking_peer_lost(node, peer);
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        struct peer_path *path = &node_peer_at(node, i)->path;
+        if (path->via == peer || node_peer_at(node, i)->id == peer) {
+            path->via = NODE_NONE;
+            path->works_until_ms = 0;
+        }
+    }
     for (size_t i = 0; i < node_route_count(node); i++) {
         if (node_route_at(node, i)->hint == peer) {
             node_route_at(node, i)->hint = NODE_NONE;
         }
-        route_lost(node, node_route_at(node, i), peer);
+        (void)forward_give_up(node, node_route_at(node, i), went_over, &peer);
     }
 }
 
 void forward_leader_changed(struct node *node, struct route *route, node_id leader)
 {
     struct list others;
-    gather(route, leader, false, &others);
+    gather(node, route, went_to_another, &leader, &others);
     const uint64_t patience_ms = node->now_ms + node->options.election_max_ms;
     struct list *link = list_first(&others);
     while (link != NULL) {
@@ -355,7 +408,7 @@ void forward_leader_changed(struct node *node, struct route *route, node_id lead
         } else if (request->request.request_id.size > 0) {
             Q_MARK(FORWARD_MOVED_ID);
             request_unknown(node, request);
-        } else if (resolver_covers(request) || request->request.op == OP_RESOLVE) {
+        } else if (request_survives_doubt(request)) {
             Q_MARK(FORWARD_MOVED_WRITE);
             request_unknown(node, request);
         } else {
@@ -370,68 +423,6 @@ void forward_leader_changed(struct node *node, struct route *route, node_id lead
             }
         }
         link = list_first(&others);
-    }
-}
-
-/* A node without a replica hears of no election, and a leader that is paused or cut off breaks no
- * connection. With a replica, this is only for messages that were lost. */
-static bool has_waited_too_long(const struct node *node,
-                                const struct route *route,
-                                const struct node_request *request)
-{
-    const uint64_t sent_ms = request->attempt.sent_ms;
-    const struct peer *peer = node_peer(node, request->forwarded_to);
-    if (route->replica == NULL && node->now_ms >= sent_ms + node->options.election_max_ms &&
-        (peer == NULL || !peer_answers(node, peer))) {
-        return true;
-    }
-    return resolver_covers(request) &&
-           node->now_ms >= sent_ms + node->options.request_timeout_ms / 2;
-}
-
-static bool may_be_given_up(const struct node_request *request)
-{
-    if (request->pipeline == NULL || request->only_to != NODE_NONE) {
-        return false;
-    }
-    return request_is_write(request)
-               ? resolver_covers(request) || request->request.request_id.size > 0
-               : request->order.is_queued;
-}
-
-/* Returns whether any is left that may have to be given up later. */
-static bool give_up_silent(struct node *node, struct route *route)
-{
-    struct list silent;
-    list_init(&silent);
-    bool has_any = false;
-    for (struct list *link = route->forwarded.next; link != &route->forwarded;) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
-        link = link->next;
-        has_any = has_any || may_be_given_up(request);
-        if (may_be_given_up(request) && has_waited_too_long(node, route, request)) {
-            list_remove(&request->link);
-            list_append(&silent, &request->link);
-        }
-    }
-    while (!list_is_empty(&silent)) {
-        struct node_request *request = LIST_ITEM(silent.next, struct node_request, link);
-        (request_is_write(request) ? request_unknown : request_retry)(node, request);
-    }
-    return has_any;
-}
-
-void forward_tick(struct node *node)
-{
-    if (node->requests->silence_at_ms == 0 || node->now_ms < node->requests->silence_at_ms) {
-        return;
-    }
-    node->requests->silence_at_ms = 0;
-    for (size_t i = 0; i < node_route_count(node); i++) {
-        struct route *route = node_route_at(node, i);
-        if (!route->is_leaderless && give_up_silent(node, route)) {
-            node->requests->silence_at_ms = node->now_ms + node->options.election_max_ms / 4 + 1;
-        }
     }
 }
 
@@ -460,7 +451,7 @@ static void send_reply(struct node *node,
     const bool is_large = goes_in_pieces(node, remote, size);
     struct buf *out =
         is_large ? node->leaderless->begin_large_reply(node, remote, 22 + TOKEN_SIZE_MAX + size)
-                 : node_send_begin(node, remote->origin, PEER_FORWARD_REPLY);
+                 : relay_send_begin(node, remote->origin, remote->via, PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }
@@ -483,7 +474,7 @@ static void send_reply(struct node *node,
     }
     buf_append(out, reply);
     if (!is_large) {
-        node_send_end(node, remote->origin);
+        relay_send_end(node, remote->origin, remote->via);
     }
 }
 
@@ -674,6 +665,7 @@ void forward_receive(struct node *node,
     struct remote_request *remote = heap_alloc(sizeof *remote);
     remote->base.group = group;
     remote->origin = from;
+    remote->via = header->via;
     remote->origin_incarnation = header->from_incarnation;
     remote->origin_id = id;
     remote->is_ordered = header->type == PEER_FORWARD_ORDERED;

@@ -34,7 +34,7 @@ struct requests {
     size_t scan_snapshot_count;
     struct waits *waits;         /* Owned; NULL until a command blocks. */
     struct list inquiries;       /* Shards with writes in doubt (resolver.c). */
-    uint64_t silence_at_ms;      /* The next look for forwards that get no answer; 0 = none. */
+    uint64_t check_at_ms;        /* The next look of forward_check.c; 0 = none. */
     struct scripting *scripting; /* Owned; NULL until it is needed. */
 };
 
@@ -79,6 +79,8 @@ void request_unlink(struct node *node, struct node_request *request);
 /* Another node refused it without doing anything: passed on, unless an earlier attempt is in doubt.
  */
 void request_refused_elsewhere(struct node *node, struct node_request *request, struct bytes reply);
+/* It is a write that request_unknown goes on with, instead of ending it. */
+bool request_survives_doubt(const struct node_request *request);
 /* The write may or may not happen: it is resolved, tried again when its id makes that safe, or else
  * answered so. */
 void request_unknown(struct node *node, struct node_request *request);
@@ -129,8 +131,17 @@ bool forward_confirms_read(const struct replica *replica,
                            raft_index *out_index);
 /* A remote write is in the log, and the next one of its lane may follow it. */
 void forward_note_chainable(struct node *node, const struct node_request *request);
-/* Gives up on forwards that get no answer. */
-void forward_tick(struct node *node);
+/* Gives up the forwards of the route that `is_lost` selects: reads are sent again, and writes are
+ * in doubt. Returns their number. */
+typedef bool (*forward_filter_fn)(const struct node *node,
+                                  const struct node_request *request,
+                                  const void *context);
+size_t forward_give_up(struct node *node,
+                       struct route *route,
+                       forward_filter_fn is_lost,
+                       const void *context);
+/* A replica of the group is here and knows its leader. Otherwise route->hint says who leads. */
+bool route_knows_leader(const struct route *route);
 /* `leader` is known to lead the group: what was forwarded to others will hardly be answered by
  * them. */
 void forward_leader_changed(struct node *node, struct route *route, node_id leader);
@@ -154,6 +165,8 @@ void acknowledged_time_is_up(struct node *node, struct node_request *request);
 void changes_read(struct replica *replica,
                   struct node_request *request,
                   const struct request *asked);
+/* It waits for changes, and the replica here would not hear of any: the leader has to answer. */
+bool changes_need_leader(const struct replica *replica, const struct node_request *request);
 /* It has waited for as long as it may: its answer has the entry 0. */
 void changes_answer_nothing(struct node *node, struct node_request *request);
 

@@ -6,6 +6,7 @@
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
@@ -65,7 +66,7 @@ static void expire(struct node *node, struct node_request *request)
         request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
     (void)snprintf(text, sizeof text,
                    "no leader confirmed by a majority within %u ms; nothing was done", timeout_ms);
-    if (request->request.op == OP_CHANGES && request->request.b == CHANGES_WAIT) {
+    if (request->request.op == OP_CHANGES && request->state == REQUEST_DUE) {
         changes_answer_nothing(node, request);
     } else if (request->request.op == OP_ACKNOWLEDGED && request->state == REQUEST_DUE) {
         acknowledged_time_is_up(node, request);
@@ -107,7 +108,7 @@ static void expire(struct node *node, struct node_request *request)
 
 void requests_tick(struct node *node)
 {
-    forward_tick(node);
+    forward_check_tick(node);
     resolver_turn(node);
     struct list *link = list_first(&node->requests->deadlines);
     while (link != NULL) {
@@ -170,9 +171,9 @@ uint64_t requests_deadline(const struct node *node)
         const uint64_t first_ms =
             LIST_ITEM(node->requests->deadlines.next, struct node_request, deadline_link)
                 ->deadline_ms;
-        const uint64_t silence_ms = node->requests->silence_at_ms;
+        const uint64_t check_ms = node->requests->check_at_ms;
         at_ms = first_ms < at_ms ? first_ms : at_ms;
-        at_ms = silence_ms != 0 && silence_ms < at_ms ? silence_ms : at_ms;
+        at_ms = check_ms != 0 && check_ms < at_ms ? check_ms : at_ms;
     }
     const uint64_t resolver_ms = resolver_deadline(node);
     return resolver_ms < at_ms ? resolver_ms : at_ms;

@@ -18,6 +18,7 @@
 #include "node/replica/shard_clock.h"
 #include "node/request/admission.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/resolver.h"
@@ -70,6 +71,7 @@ void request_park(struct node *node, struct node_request *request)
     }
     request->state = REQUEST_PARKED;
     node->requests->parked_count++;
+    forward_check_arm(node);
     list_append(&node_route(node, request->group)->parked, &request->link);
 }
 
@@ -176,13 +178,21 @@ static node_id hint_of(const struct node *node, const struct route *route)
     return peer != NULL && !peer_answers(node, peer) ? NODE_NONE : route->hint;
 }
 
+/* A leader steps down when the entry that removes it is committed, and would not learn what becomes
+ * of later ones. */
+static bool is_being_removed(const struct replica *leader)
+{
+    return !raft_configuration_has_voter(&leader->raft.configuration, leader->node->self);
+}
+
 static void take_as_leader(struct replica *replica, struct node_request *request)
 {
     if (!lanes_may_send(request, NODE_NONE, replica->raft.hard.term)) {
         request_park(replica->node, request);
     } else if (elsewhere_turns_away(replica, request)) {
         return;
-    } else if (!shard_clock_admits(replica, &request->request)) {
+    } else if (!shard_clock_admits(replica, &request->request) ||
+               (request_is_write(request) && is_being_removed(replica))) {
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(replica->node, request);
     } else if (request_is_write(request)) {
         propose(replica, request);
@@ -199,7 +209,8 @@ static void dispatch(struct node *node, struct node_request *request)
         request_refuse(node, request, "TRYAGAIN", "the replica has gone, or its keys have");
         return;
     }
-    if (node_route(node, request->group) == NULL) {
+    const struct route *route = node_route(node, request->group);
+    if (route == NULL || (route->is_gone && !route->is_leaderless)) {
         if (request_is_remote(request)) {
             forward_reply_retry(node, request);
         } else {
@@ -267,7 +278,8 @@ void request_first_try(struct node *node, struct node_request *request)
     if (request->request.op == OP_INSPECT) {
         request_inspect(node, request);
     } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
-               !request_is_write(request) && !replica_is_filling(replica)) {
+               !request_is_write(request) && !replica_is_filling(replica) &&
+               !changes_need_leader(replica, request)) {
         request_read_local(replica, request);
     } else {
         dispatch(node, request);
@@ -566,11 +578,21 @@ void requests_leave(struct replica *replica)
     requests_route_all(node, &replica->due_reads);
 }
 
-void requests_group_gone(struct node *node, group_id group)
+/* A write without an id cannot: only its answer, or the resolver, can tell whether it took effect
+ * before its keys left. Nothing will be learnt of one whose keyspace was dropped. */
+static bool can_leave_group(const struct node *node,
+                            const struct node_request *request,
+                            const void *unused)
+{
+    (void)unused;
+    return !request_is_write(request) || request->request.request_id.size > 0 ||
+           node_keyspace(node, request->request.keyspace) == NULL;
+}
+
+bool requests_group_gone(struct node *node, group_id group)
 {
     struct route *route = node_route(node, group);
-    Q_CHECK(route != NULL && route->replica == NULL);
-    resolver_group_gone(node, group);
+    Q_CHECK(route != NULL && route->replica == NULL && route->is_gone);
     blocking_group_gone(node, group);
     struct list *link = list_first(&route->parked);
     while (link != NULL) {
@@ -578,20 +600,11 @@ void requests_group_gone(struct node *node, group_id group)
         request_regroup(node, item(link));
         link = list_first(&route->parked);
     }
-    /* Replicas that take writes answer for the last of them, too. */
-    link = route->is_leaderless ? NULL : list_first(&route->forwarded);
-    while (link != NULL) {
-        struct node_request *request = item(link);
-        const bool is_write = request_is_write(request);
-        if (is_write && request->request.request_id.size == 0) {
-            request_say_unknown(node, request);
-        } else {
-            request->maybe_executed = request->maybe_executed || is_write;
-            request_unlink_state(node, request);
-            request_regroup(node, request);
-        }
-        link = list_first(&route->forwarded);
+    /* Leaderless replicas answer for the last of their requests, too. */
+    if (!route->is_leaderless) {
+        (void)forward_give_up(node, route, can_leave_group, NULL);
     }
+    return resolver_group_gone(node, group) && list_is_empty(&route->forwarded);
 }
 
 void requests_begin_turn(struct node *node)

@@ -42,9 +42,10 @@ struct request_load {
 struct request_load requests_load(const struct node *node);
 /* node_submit of a request that concerns one group, which is there. */
 void request_submit(struct node *node, struct node_request *request, group_id group);
-/* The group is no more, because its keyspace was dropped: what waits for it, or was sent elsewhere,
- * is answered. Its replica is gone already, the route not yet. */
-void requests_group_gone(struct node *node, group_id group);
+/* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
+ * requests go to their new groups. False while writes wait for their outcome: the route must stay.
+ */
+bool requests_group_gone(struct node *node, group_id group);
 /* Sends a request on its way again; it must be in no list but `deadlines`. */
 void request_route(struct node *node, struct node_request *request);
 /* Leaves it waiting for a leader; it must be in no list but `deadlines`. */
@@ -119,6 +120,7 @@ uint64_t elsewhere_deadline(const struct node *node);
 struct remote_request {
     struct node_request base;
     node_id origin;
+    node_id via; /* The node that relayed it, and will relay the reply; NODE_NONE = none. */
     uint64_t origin_incarnation;
     uint64_t origin_id;
     bool is_ordered; /* It may be proposed when it arrives, and never later. */

@@ -8,15 +8,16 @@
 #include "node/context/payload.h"
 #include "node/peer/peers.h"
 #include "node/replica/groups.h"
+#include "node/request/outcome_message.h"
 #include "node/request/private.h"
 
 #include <stdlib.h>
 
 #define QUESTION_SIZE 16
-/* Writes in one OP_RESOLVE. */
-#define QUESTIONS_MAX 4096
 /* After an OP_RESOLVE that did not resolve everything. */
 #define PAUSE_MS 20
+/* Between two rounds of questions to the replicas. */
+#define RECALL_EVERY_MS 50
 /* An OP_RESOLVE gets one election time, and twice as long after each failure: the node that it
  * went to may be dead, or slow. */
 #define DOUBLINGS_MAX 2
@@ -25,12 +26,14 @@
 struct inquiry {
     struct list link;
     struct node *node;
-    struct list waiting; /* Not asked about yet. */
-    struct list asked;   /* In the OP_RESOLVE under way, by sequence. */
+    struct list waiting;   /* Not asked about yet. */
+    struct list asked;     /* In the OP_RESOLVE under way, by sequence. */
+    struct list recalling; /* No leader can tell: the replicas are asked. */
     struct buf questions;
     struct node_request resolve;
     struct token token;
     uint64_t again_ms;
+    uint64_t recall_at_ms;
     group_id group;
     uint32_t failures;
     bool is_asking;
@@ -41,9 +44,14 @@ static struct node_request *request_at(struct list *link)
     return LIST_ITEM(link, struct node_request, link);
 }
 
+static uint64_t process_of(node_id id, uint64_t incarnation)
+{
+    return (uint64_t)id << 32 | (uint32_t)incarnation;
+}
+
 uint64_t resolver_process(const struct node *node)
 {
-    return (uint64_t)node->self << 32 | (uint32_t)node->identity.incarnation;
+    return process_of(node->self, node->identity.incarnation);
 }
 
 /* ---- before a write is in doubt ---- */
@@ -87,7 +95,7 @@ void resolver_note_committed(struct node *node, group_id group, hlc_time time)
 bool resolver_lacks_recent_commit(const struct node *node, group_id group)
 {
     const struct route *route = node_route(node, group);
-    return route->replica == NULL &&
+    return !route_knows_leader(route) &&
            node->now_ms > route->committed_at_ms + node->options.election_max_ms;
 }
 
@@ -111,6 +119,24 @@ static void move_to(struct list *list, struct node_request *request)
     list_append(list, &request->link);
 }
 
+static bool is_empty(const struct inquiry *inquiry)
+{
+    return list_is_empty(&inquiry->waiting) && list_is_empty(&inquiry->asked) &&
+           list_is_empty(&inquiry->recalling);
+}
+
+/* Only the former replicas of a shard that is gone can tell. Those of a dropped keyspace keep
+ * nothing. */
+static void recall_from_gone(struct inquiry *inquiry, struct node_request *request)
+{
+    if (node_keyspace(inquiry->node, request->request.keyspace) == NULL) {
+        request_say_unknown(inquiry->node, request);
+        return;
+    }
+    request->attempt.resolved = OUTCOME_SHARD_GONE;
+    move_to(&inquiry->recalling, request);
+}
+
 void resolver_begin(struct node *node, struct node_request *request)
 {
     Q_CHECK(resolver_covers(request));
@@ -128,27 +154,16 @@ void resolver_begin(struct node *node, struct node_request *request)
         inquiry->group = request->group;
         list_init(&inquiry->waiting);
         list_init(&inquiry->asked);
+        list_init(&inquiry->recalling);
         list_append(&node->requests->inquiries, &inquiry->link);
     }
     request->state = REQUEST_RESOLVING;
     request->order.is_chainable = false;
-    move_to(&inquiry->waiting, request);
-}
-
-/* The leader cannot tell, but the replica here may have a longer memory. False: it has to apply
- * more entries first. */
-static bool look_here(struct node *node,
-                      struct node_request *request,
-                      struct outcome_lookup *outcome)
-{
-    const struct replica *replica = node_replica(node, request->group);
-    if (replica == NULL || replica->fence.is_up || snapshot_is_installing(replica)) {
-        return true;
+    if (node_route(node, request->group)->is_gone) {
+        recall_from_gone(inquiry, request);
+    } else {
+        move_to(&inquiry->waiting, request);
     }
-    outcome->after = request->attempt.after;
-    outcomes_find(replica, resolver_process(node), outcome, 1);
-    return outcome->kind != OUTCOME_ABSENT ||
-           replica->machine.meta.shard_time >= request->attempt.resolved;
 }
 
 static void take_outcome(struct inquiry *inquiry,
@@ -156,16 +171,8 @@ static void take_outcome(struct inquiry *inquiry,
                          struct outcome_lookup outcome)
 {
     struct node *node = inquiry->node;
-    if (request->attempt.resolved == 0) {
-        request->attempt.resolved = inquiry->resolve.version.hlc;
-    }
-    if (outcome.kind == OUTCOME_FORGOTTEN && !look_here(node, request, &outcome)) {
-        inquiry->again_ms = node->now_ms + PAUSE_MS;
-        move_to(&inquiry->waiting, request);
-        return;
-    }
     switch (outcome.kind) {
-    case OUTCOME_FORGOTTEN: request_say_unknown(node, request); return;
+    case OUTCOME_FORGOTTEN: move_to(&inquiry->recalling, request); return;
     case OUTCOME_ABSENT:
         Q_MARK(RESOLVED_ABSENT);
         request_retry(node, request);
@@ -175,6 +182,7 @@ static void take_outcome(struct inquiry *inquiry,
         request->version = (struct dot){outcome.version, ORIGIN_RAFT};
         if (request->token != NULL) {
             token_merge(request->token, &inquiry->token);
+            token_need(request->token, request->group, request->version);
         }
         request_finish(node, request, outcome.reply);
         return;
@@ -214,6 +222,7 @@ static void on_outcomes(struct node_request *resolve, struct bytes reply)
         /* Some have been answered or cancelled meanwhile. */
         struct node_request *request = request_at(inquiry->asked.next);
         if (request->request.origin.sequence == outcome.sequence) {
+            request->attempt.resolved = resolve->version.hlc;
             take_outcome(inquiry, request, outcome);
         }
     }
@@ -232,16 +241,25 @@ static int compare_sequences(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-static void ask(struct inquiry *inquiry)
+/* The first OUTCOME_ROWS_MAX writes of the list, by sequence. The caller frees the array. */
+static struct node_request **sorted_batch(struct list *writes, size_t *out_count)
 {
-    struct node *node = inquiry->node;
-    struct node_request **batch = heap_alloc_raw(QUESTIONS_MAX * sizeof(struct node_request *));
+    struct node_request **batch = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof(struct node_request *));
     size_t count = 0;
-    for (struct list *link = inquiry->waiting.next;
-         link != &inquiry->waiting && count < QUESTIONS_MAX; link = link->next) {
+    for (struct list *link = writes->next; link != writes && count < OUTCOME_ROWS_MAX;
+         link = link->next) {
         batch[count++] = request_at(link);
     }
     qsort(batch, count, sizeof(struct node_request *), compare_sequences);
+    *out_count = count;
+    return batch;
+}
+
+static void ask(struct inquiry *inquiry)
+{
+    struct node *node = inquiry->node;
+    size_t count = 0;
+    struct node_request **batch = sorted_batch(&inquiry->waiting, &count);
     buf_clear(&inquiry->questions);
     for (size_t i = 0; i < count; i++) {
         move_to(&inquiry->asked, batch[i]);
@@ -270,41 +288,158 @@ static void ask(struct inquiry *inquiry)
     request_submit(node, &inquiry->resolve, inquiry->group);
 }
 
-static void inquiry_free(struct inquiry *inquiry)
+/* ---- asking the replicas ---- */
+
+/* Takes the rows that tell an outcome. A row is about one attempt of its write: `resolved` says
+ * which. */
+static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, size_t count)
 {
-    Q_CHECK(list_is_empty(&inquiry->waiting) && list_is_empty(&inquiry->asked));
+    /* Moved aside first: an answered client may cancel its other writes. */
+    struct list due;
+    list_init(&due);
+    while (!list_is_empty(&inquiry->recalling)) {
+        move_to(&due, request_at(inquiry->recalling.next));
+    }
+    while (!list_is_empty(&due)) {
+        struct node_request *request = request_at(due.next);
+        const struct outcome_lookup *row =
+            outcome_lookup_of(request->request.origin.sequence, rows, count);
+        const bool is_told = row != NULL && row->resolved == request->attempt.resolved &&
+                             row->kind != OUTCOME_FORGOTTEN;
+        Q_MARK_IF(RESOLVED_BY_REPLICA, is_told);
+        take_outcome(inquiry, request,
+                     is_told ? *row : (struct outcome_lookup){.kind = OUTCOME_FORGOTTEN});
+    }
+}
+
+static void send_rows(struct node *node, node_id to, const struct outcome_message *message)
+{
+    struct buf *out = node_send_begin(node, to, PEER_OUTCOMES);
+    if (out != NULL) {
+        outcome_message_write(out, message);
+        node_send_end(node, to);
+    }
+}
+
+static void recall(struct inquiry *inquiry)
+{
+    struct node *node = inquiry->node;
+    struct outcome_message question = {.group = inquiry->group};
+    struct node_request **batch = sorted_batch(&inquiry->recalling, &question.row_count);
+    question.rows = heap_alloc_raw(question.row_count * sizeof *question.rows);
+    for (size_t i = 0; i < question.row_count; i++) {
+        question.rows[i] = (struct outcome_lookup){.sequence = batch[i]->request.origin.sequence,
+                                                   .after = batch[i]->attempt.after,
+                                                   .resolved = batch[i]->attempt.resolved};
+    }
+    heap_free(batch);
+    inquiry->recall_at_ms = node->now_ms + RECALL_EVERY_MS;
+    /* The map does not say who had a replica of a shard that is gone. */
+    for (size_t i = 0; i < node_peer_count(node) && node_has_version(node, CLUSTER_VERSION_3);
+         i++) {
+        send_rows(node, node_peer_at(node, i)->id, &question);
+    }
+    outcomes_recall(node, inquiry->group, resolver_process(node), question.rows,
+                    question.row_count);
+    take_recalled(inquiry, question.rows, question.row_count);
+    heap_free(question.rows);
+}
+
+static void answer_peer(struct node *node,
+                        node_id from,
+                        uint64_t incarnation,
+                        struct outcome_message message)
+{
+    outcomes_recall(node, message.group, process_of(from, incarnation), message.rows,
+                    message.row_count);
+    message.is_answer = true;
+    for (size_t i = 0; i < message.row_count; i++) {
+        if (message.rows[i].kind != OUTCOME_FORGOTTEN) {
+            send_rows(node, from, &message);
+            return;
+        }
+    }
+}
+
+void resolver_receive(struct node *node,
+                      node_id from,
+                      const struct peer_header *header,
+                      struct reader *r)
+{
+    struct outcome_lookup *rows = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof *rows);
+    struct outcome_message message;
+    if (outcome_message_read(r, rows, &message)) {
+        struct inquiry *inquiry = find_inquiry(node, message.group);
+        if (!message.is_answer) {
+            answer_peer(node, from, header->from_incarnation, message);
+        } else if (inquiry != NULL && header->to_incarnation == node->identity.incarnation) {
+            take_recalled(inquiry, rows, message.row_count);
+        }
+    }
+    heap_free(rows);
+}
+
+/* ---- turns ---- */
+
+static void stop_asking(struct inquiry *inquiry)
+{
     if (inquiry->is_asking) {
+        inquiry->is_asking = false;
         node_cancel(inquiry->node, &inquiry->resolve);
     }
+}
+
+static void inquiry_free(struct inquiry *inquiry)
+{
+    Q_CHECK(is_empty(inquiry));
+    stop_asking(inquiry);
     list_remove(&inquiry->link);
     buf_deinit(&inquiry->questions);
     heap_free(inquiry);
 }
 
-void resolver_group_gone(struct node *node, group_id group)
+bool resolver_group_gone(struct node *node, group_id group)
 {
     struct inquiry *inquiry = find_inquiry(node, group);
     if (inquiry == NULL) {
-        return;
+        return true;
+    }
+    stop_asking(inquiry);
+    while (!list_is_empty(&inquiry->recalling)) {
+        move_to(&inquiry->asked, request_at(inquiry->recalling.next));
     }
     while (!list_is_empty(&inquiry->asked)) {
-        request_say_unknown(node, request_at(inquiry->asked.next));
+        recall_from_gone(inquiry, request_at(inquiry->asked.next));
     }
     while (!list_is_empty(&inquiry->waiting)) {
-        request_say_unknown(node, request_at(inquiry->waiting.next));
+        recall_from_gone(inquiry, request_at(inquiry->waiting.next));
     }
-    inquiry_free(inquiry);
+    return is_empty(inquiry);
+}
+
+static uint64_t ask_at_ms(const struct inquiry *inquiry)
+{
+    return inquiry->is_asking || list_is_empty(&inquiry->waiting) ? UINT64_MAX : inquiry->again_ms;
+}
+
+static uint64_t recall_at_ms(const struct inquiry *inquiry)
+{
+    return list_is_empty(&inquiry->recalling) ? UINT64_MAX : inquiry->recall_at_ms;
 }
 
 void resolver_turn(struct node *node)
 {
+    outcomes_expire(node, node->now_ms);
     struct list *all = &node->requests->inquiries;
     for (struct list *link = all->next; link != all;) {
         struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         link = link->next;
-        if (list_is_empty(&inquiry->waiting) && list_is_empty(&inquiry->asked)) {
+        if (node->now_ms >= recall_at_ms(inquiry)) {
+            recall(inquiry);
+        }
+        if (is_empty(inquiry)) {
             inquiry_free(inquiry);
-        } else if (!inquiry->is_asking && node->now_ms >= inquiry->again_ms) {
+        } else if (node->now_ms >= ask_at_ms(inquiry)) {
             ask(inquiry);
         }
     }
@@ -312,13 +447,12 @@ void resolver_turn(struct node *node)
 
 uint64_t resolver_deadline(const struct node *node)
 {
-    uint64_t at_ms = UINT64_MAX;
+    uint64_t at_ms = outcomes_deadline(node);
     const struct list *all = &node->requests->inquiries;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
-        if (!inquiry->is_asking && inquiry->again_ms < at_ms) {
-            at_ms = inquiry->again_ms;
-        }
+        at_ms = ask_at_ms(inquiry) < at_ms ? ask_at_ms(inquiry) : at_ms;
+        at_ms = recall_at_ms(inquiry) < at_ms ? recall_at_ms(inquiry) : at_ms;
     }
     return at_ms > node->now_ms ? at_ms : node->now_ms;
 }
@@ -340,7 +474,7 @@ void resolver_answer(struct replica *replica, struct node_request *request)
     Q_CHECK(err == Q_OK);
     struct reader r = reader_of(resolve.args[0]);
     const size_t asked = resolve.args[0].size / QUESTION_SIZE;
-    const size_t count = asked < QUESTIONS_MAX ? asked : QUESTIONS_MAX;
+    const size_t count = asked < OUTCOME_ROWS_MAX ? asked : OUTCOME_ROWS_MAX;
     struct outcome_lookup *outcomes = heap_alloc((count + 1) * sizeof *outcomes);
     for (size_t i = 0; i < count; i++) {
         outcomes[i].sequence = read_u64(&r);

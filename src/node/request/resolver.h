@@ -6,6 +6,10 @@
  * can never be committed, and the leader tells which from its recent replies
  * (node/replica/outcomes.h). An applied write gets its original reply; the others are sent again.
  *
+ * If the leader has forgotten a write, or a reshard has removed the shard, any replica that
+ * remembers can tell. The node asks its own, and its peers with PEER_OUTCOMES
+ * (node/request/outcome_message.h), until the write's deadline.
+ *
  *   OP_RESOLVE  a = process; one argument: sequence u64 and `after` u64 of each write, ascending
  *   reply       an array with, for each write, [version, its reply], 0 (absent) or nil (unknown)
  */
@@ -31,8 +35,13 @@ bool resolver_lacks_recent_commit(const struct node *node, group_id group);
 /* Takes over a covered write that was proposed or forwarded. A late answer to its forward is still
  * accepted. */
 void resolver_begin(struct node *node, struct node_request *request);
-/* The group is no more: its writes stay in doubt. */
-void resolver_group_gone(struct node *node, group_id group);
+/* The group has left the map. False while writes to it wait for their outcome. */
+bool resolver_group_gone(struct node *node, group_id group);
+/* PEER_OUTCOMES. */
+void resolver_receive(struct node *node,
+                      node_id from,
+                      const struct peer_header *header,
+                      struct reader *r);
 void resolver_turn(struct node *node);
 uint64_t resolver_deadline(const struct node *node);
 /* After all requests have been answered. */

@@ -1,10 +1,51 @@
 /* Answers those who watch keys, from the changes that replicas and copies remember. */
+#include "node/request/watching.h"
+
 #include "node/context/change_page.h"
 #include "node/context/context.h"
+#include "node/peer/peers.h"
 #include "node/replica/changes.h"
+#include "node/replica/groups.h"
 #include "node/replica/replica.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
+
+/* A quiet group has no heartbeats, and loses its leader when that node falls silent. */
+static bool follows_leader(const struct replica *replica)
+{
+    const uint64_t age_max_ms = (uint64_t)2 * replica->node->options.election_max_ms;
+    return replica->raft.leader != NODE_NONE &&
+           (replica->raft.quiet || replica_age_ms(replica) <= age_max_ms);
+}
+
+static bool reaches_default_level(const struct node *node, const struct cluster_shard *shard)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(node->view.map, shard->keyspace);
+    size_t count = 0;
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const struct peer *peer = node_peer(node, shard->replicas.nodes[i]);
+        count += shard->replicas.nodes[i] == node->self || (peer != NULL && peer->connected);
+    }
+    const bool needs_majority =
+        keyspace->level == CLUSTER_LEVEL_QUORUM || keyspace->level == CLUSTER_LEVEL_ALL;
+    return !needs_majority || 2 * count > shard->replicas.count;
+}
+
+enum shard_contact node_shard_contact(const struct node *node, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    if (shard != NULL && group_is_leaderless(node, group)) {
+        return reaches_default_level(node, shard) ? SHARD_IN_CONTACT : SHARD_CUT_OFF;
+    }
+    const struct replica *replica = node_replica(node, group);
+    return replica != NULL && follows_leader(replica) ? SHARD_IN_CONTACT : SHARD_UNCERTAIN;
+}
+
+bool changes_need_leader(const struct replica *replica, const struct node_request *request)
+{
+    return request->request.op == OP_CHANGES && request->request.b == CHANGES_WAIT &&
+           !follows_leader(replica);
+}
 
 static void answer(struct node *node, struct node_request *request, const struct change_page *page)
 {

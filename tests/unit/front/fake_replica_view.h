@@ -5,6 +5,14 @@
 #include "node/health/placement_view.h"
 #include "node/leaderless/copy_status.h"
 #include "node/replica/replica_view.h"
+#include "node/request/watching.h"
+
+enum shard_contact node_shard_contact(const struct node *node, group_id group)
+{
+    (void)node;
+    (void)group;
+    return SHARD_IN_CONTACT;
+}
 
 bool node_replica_view(const struct node *node, group_id group, struct replica_view *out_view)
 {

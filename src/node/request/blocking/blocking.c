@@ -5,7 +5,9 @@
 #include "db/machine/layout.h"
 #include "node/context/context.h"
 #include "node/peer/peers.h"
+#include "node/peer/relay.h"
 #include "node/request/blocking/wait_queues.h"
+#include "node/request/forward_check.h"
 #include "node/request/private.h"
 
 /* Exchanges with itself in one call; the rest waits for the next turn. */
@@ -31,6 +33,7 @@ struct waits *waits_of(struct node *node)
     list_init(&waits->all_sessions);
     list_init(&waits->unplaced);
     list_init(&waits->changed);
+    list_init(&waits->uncaptured);
     waits->tick_at_ms = UINT64_MAX;
     node->requests->waits = waits;
     return waits;
@@ -67,11 +70,19 @@ void waits_send(struct node *node, node_id to, const struct wait_message *messag
         write_u32(&w, (uint32_t)(buf_size(out) - start - 4));
         return;
     }
-    struct buf *out = node_send_begin(
-        node, to, wait_message_is_for_leader(message) ? PEER_WAIT : PEER_WAIT_REPLY);
+    struct peer *peer = node_peer(node, to);
+    if (peer == NULL) {
+        return;
+    }
+    const bool is_for_leader = wait_message_is_for_leader(message);
+    const node_id via = is_for_leader ? peer->path.via : peer->path.waits_via;
+    if (is_for_leader && via != NODE_NONE) {
+        forward_check_path(node, peer);
+    }
+    struct buf *out = relay_send_begin(node, to, via, is_for_leader ? PEER_WAIT : PEER_WAIT_REPLY);
     if (out != NULL) {
         wait_message_write(out, message);
-        node_send_end(node, to);
+        relay_send_end(node, to, via);
     }
 }
 
@@ -89,6 +100,9 @@ void blocking_receive(struct node *node,
                       const struct peer_header *header,
                       struct reader *r)
 {
+    if (header->type == PEER_WAIT) {
+        node_peer(node, from)->path.waits_via = header->via;
+    }
     /* Epochs begin anew in each process. */
     if (header->to_incarnation == node->identity.incarnation) {
         receive(node, from, r);
@@ -117,6 +131,14 @@ void blocking_serve(struct node *node)
 }
 
 /* ---- events ---- */
+
+void blocking_entry_due(struct replica *replica, raft_index index, const struct raft_entry *entry)
+{
+    const struct waits *waits = replica->node->requests->waits;
+    if (waits != NULL && !list_is_empty(&waits->uncaptured)) {
+        queues_capture(replica, index, entry);
+    }
+}
 
 void blocking_entry_applied(struct replica *replica, raft_index index)
 {

@@ -22,6 +22,8 @@ void blocking_receive(struct node *node,
                       node_id from,
                       const struct peer_header *header,
                       struct reader *r);
+/* Entry `index` is applied next. */
+void blocking_entry_due(struct replica *replica, raft_index index, const struct raft_entry *entry);
 /* Entry `index` was applied; its batch is not committed. */
 void blocking_entry_applied(struct replica *replica, raft_index index);
 /* The replica has another role or leader, is quarantined, or goes. */

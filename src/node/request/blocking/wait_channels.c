@@ -10,6 +10,7 @@
 #include "node/peer/peers.h"
 #include "node/replica/groups.h"
 #include "node/request/blocking/waits.h"
+#include "node/request/private.h"
 #include "node/request/resolver.h"
 
 /* Before a search for the leader: a session that fails at once must not keep both nodes busy. */
@@ -121,21 +122,8 @@ node_id channel_leader_of_read(const struct node *node, const struct node_reques
     return replica != NULL && replica->raft.role == RAFT_LEADER ? node->self : read->forwarded_to;
 }
 
-static void on_search(struct node_request *search, struct bytes reply)
-{
-    struct wait_channel *channel = search->owner;
-    channel->is_searching = false;
-    const node_id leader = channel_leader_of_read(channel->node, search);
-    if (reply_error_text(reply).size == 0 && search->group == channel->group &&
-        leader != NODE_NONE) {
-        attach(channel, leader);
-    } else {
-        detach(channel);
-    }
-}
-
-/* Commands that no leader has answered yet will not be served at once either. */
-static void block_all(struct wait_channel *channel)
+/* Calls `act` for each waiter that has no step under way. It may end the waiter, or add others. */
+static void each_idle_waiter(struct wait_channel *channel, void (*act)(struct waiter *waiter))
 {
     struct list pending;
     list_init(&pending);
@@ -149,8 +137,21 @@ static void block_all(struct wait_channel *channel)
         list_remove(&waiter->link);
         list_append(&channel->waiters, &waiter->link);
         if (waiter->state == WAITER_WAITING) {
-            waiter_blocked(waiter);
+            act(waiter);
         }
+    }
+}
+
+static void on_search(struct node_request *search, struct bytes reply)
+{
+    struct wait_channel *channel = search->owner;
+    channel->is_searching = false;
+    const node_id leader = channel_leader_of_read(channel->node, search);
+    if (reply_error_text(reply).size == 0 && search->group == channel->group &&
+        leader != NODE_NONE) {
+        attach(channel, leader);
+    } else {
+        detach(channel);
     }
 }
 
@@ -167,7 +168,10 @@ static void search(struct wait_channel *channel)
         .is_part = true,
     };
     if (has_failed) {
-        block_all(channel);
+        /* Commands that no leader has answered yet will not be served at once either. */
+        const bool is_cut_off =
+            node->now_ms >= channel->heard_ms + node->options.request_timeout_ms;
+        each_idle_waiter(channel, is_cut_off ? waiter_cut_off : waiter_blocked);
     }
     channel->is_searching = true;
     request_submit(node, &channel->search, channel->group);
@@ -193,6 +197,7 @@ void channel_join(struct waiter *waiter, group_id group, node_id leader)
         channel = heap_alloc(sizeof *channel);
         channel->node = node;
         channel->group = group;
+        channel->heard_ms = node->now_ms;
         list_init(&channel->waiters);
         list_append(&waits_of(node)->channels[group % SHARD_BUCKETS], &channel->bucket_link);
         list_append(&waits_of(node)->all_channels, &channel->link);
@@ -225,7 +230,7 @@ static void take_grant(struct wait_channel *channel,
     struct route *route = node_route(channel->node, channel->group);
     if (message->term >= route->leader_term) {
         route->leader_term = message->term;
-        route->hint = route->replica == NULL ? channel->leader : route->hint;
+        route->hint = route_knows_leader(route) ? route->hint : channel->leader;
     }
     resolver_note_committed(channel->node, channel->group, message->shard_time);
     waiter_granted(waiter, message->key);
@@ -253,6 +258,8 @@ void channels_receive(struct node *node, node_id from, const struct wait_message
         take_grant(channel, waiter, message);
     } else if (message->kind == WAIT_MOVED) {
         waiter_displace(waiter);
+    } else if (message->kind == WAIT_MISSED && waiter->state != WAITER_TRYING) {
+        waiter_missed(waiter, message->reply);
     } else if (message->kind == WAIT_QUEUED && waiter->state != WAITER_TRYING) {
         waiter->is_new = false;
         waiter_blocked(waiter);

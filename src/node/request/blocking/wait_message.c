@@ -15,6 +15,8 @@ void wait_message_write(struct buf *out, const struct wait_message *message)
         buf_append_uint(out, message->key, 4);
         buf_append_uint(out, message->term, 8);
         buf_append_uint(out, message->shard_time, 8);
+    } else if (message->kind == WAIT_MISSED) {
+        buf_append(out, message->reply);
     }
 }
 
@@ -35,8 +37,10 @@ bool wait_message_read(struct reader *r, struct wait_message *out_message)
         message.key = read_u32(r);
         message.term = read_u64(r);
         message.shard_time = read_u64(r);
+    } else if (kind == WAIT_MISSED) {
+        message.reply = read_bytes(r, reader_left(r));
     }
-    if (!reader_is_done(r) || kind < WAIT_REGISTER || kind > WAIT_RESET || is_new > 1) {
+    if (!reader_is_done(r) || kind < WAIT_REGISTER || kind > WAIT_MISSED || is_new > 1) {
         return false;
     }
     message.kind = (enum wait_message_kind)kind;

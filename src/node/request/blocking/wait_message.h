@@ -3,6 +3,7 @@
  *   group u32, epoch u64, number u64, kind u8, waiter u64, and then by kind:
  *     REGISTER   waited ms u64, is new u8, the encoded condition
  *     GRANT      key u32, term u64, shard time u64
+ *     MISSED     the reply (cluster version 3)
  *
  * Each side numbers the messages of an epoch from 0. A gap ends the epoch: the client's node then
  * begins a higher one and registers all its waiters again. So nothing is ever retransmitted.
@@ -25,7 +26,10 @@ enum wait_message_kind {
     WAIT_GRANT = 6,
     WAIT_MOVED = 7, /* A key of the waiter is not in this shard; it is not registered. */
     WAIT_PONG = 8,
-    WAIT_RESET = 9 /* The epoch is over. Its number means nothing. */
+    WAIT_RESET = 9, /* The epoch is over. Its number means nothing. */
+    /* In place of QUEUED, to a stream reader whose attempt found nothing: the entries that woke it,
+     * which have been deleted since. */
+    WAIT_MISSED = 10
 };
 
 struct wait_message {
@@ -42,6 +46,8 @@ struct wait_message {
     uint32_t key; /* Its index in the condition, or WAIT_ALL_KEYS. */
     raft_term term;
     hlc_time shard_time;
+    /* MISSED. */
+    struct bytes reply; /* Borrowed. */
 };
 
 void wait_message_write(struct buf *out, const struct wait_message *message);

@@ -4,12 +4,15 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/reply.h"
 #include "node/context/context.h"
+#include "node/context/payload.h"
 #include "node/replica/groups.h"
 
 struct wait_queue {
     struct list bucket_link;
     struct list changed_link;
+    struct list uncaptured_link;
     struct list places;
     struct list *last_added; /* Where the search for the next one's place begins. */
     /* The session whose granted attempts have yet to arrive, if there are any. */
@@ -36,6 +39,12 @@ struct wait_entry {
     struct list session_link;
     struct wait_session *session;
     struct wait_queue *granted; /* NULL = it waits. */
+    /* A stream reader: the reply that it would have had when it was woken. One reference; NULL =
+     * none. */
+    struct payload *captured;
+    /* The last entry in the log when it came. A later one is committed after its command began, so
+     * even a deposed leader may show it. UINT64_MAX = nothing is captured for it. */
+    raft_index since_index;
     uint64_t waiter;
     int64_t since_ms;
     int64_t demand;
@@ -87,6 +96,7 @@ static struct wait_queue *queue_for(struct waits *waits,
     queue->group = group;
     queue->kind = kind;
     list_init(&queue->changed_link);
+    list_init(&queue->uncaptured_link);
     list_init(&queue->places);
     queue->last_added = &queue->places;
     list_append(bucket, &queue->bucket_link);
@@ -127,6 +137,7 @@ static void dequeue(struct wait_place *place)
         Q_CHECK(queue->demand == 0 && queue->promised == 0 && queue->awaited_count == 0);
         list_remove(&queue->bucket_link);
         list_remove(&queue->changed_link);
+        list_remove(&queue->uncaptured_link);
         heap_free(queue);
     }
 }
@@ -136,8 +147,12 @@ void queues_key_changed(struct waits *waits, group_id group, struct bytes key)
     struct list *bucket = queue_bucket(waits, key);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
-        if (queue->group == group && bytes_equal(queue->key, key)) {
-            mark_changed(waits, queue);
+        if (queue->group != group || !bytes_equal(queue->key, key)) {
+            continue;
+        }
+        mark_changed(waits, queue);
+        if (queue->kind == WAIT_STREAM && list_is_empty(&queue->uncaptured_link)) {
+            list_append(&waits->uncaptured, &queue->uncaptured_link);
         }
     }
 }
@@ -262,6 +277,68 @@ static bool grant_on_arrival(struct replica *replica, struct wait_entry *entry)
     return false;
 }
 
+/* ---- entries that stream readers could miss ---- */
+
+static bool wants_capture(const struct wait_entry *entry, raft_index applied)
+{
+    return entry->captured == NULL && applied > entry->since_index;
+}
+
+/* What the queue's readers would get before `next` is applied; NULL = nothing. */
+static struct payload *read_stream(struct replica *replica,
+                                   const struct wait_queue *queue,
+                                   const struct raft_entry *next)
+{
+    struct bytes room[BLOCKING_ATTEMPT_WORDS];
+    const struct request read = blocking_stream_read(queue->key, queue->detail, room);
+    struct buf reply = {0};
+    struct payload *found = NULL;
+    if (replica_read_before(replica, next, &read, &reply) && buf_size(&reply) > 0 &&
+        buf_bytes(&reply).data[0] == REPLY_ENTRIES) {
+        found = payload_new(buf_size(&reply));
+        memcpy(found->data, buf_bytes(&reply).data, found->size);
+    }
+    buf_deinit(&reply);
+    return found;
+}
+
+static void capture(struct replica *replica,
+                    struct wait_queue *queue,
+                    raft_index applied,
+                    const struct raft_entry *next)
+{
+    struct payload *found = NULL;
+    for (struct list *link = queue->places.next; link != &queue->places; link = link->next) {
+        struct wait_entry *entry = place_at(link)->entry;
+        if (!wants_capture(entry, applied)) {
+            continue;
+        }
+        found = found != NULL ? found : read_stream(replica, queue, next);
+        if (found == NULL) {
+            return;
+        }
+        entry->captured = payload_ref(found);
+        if (entry->granted == NULL) {
+            /* The stream may be empty again by the time that the queue is served. */
+            grant(replica, place_at(link), (uint32_t)(place_at(link) - entry->places));
+        }
+    }
+    payload_unref(found);
+}
+
+void queues_capture(struct replica *replica, raft_index index, const struct raft_entry *next)
+{
+    struct list *all = &waits_of(replica->node)->uncaptured;
+    for (struct list *link = all->next; link != all;) {
+        struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, uncaptured_link);
+        link = link->next;
+        if (queue->group == replica->group) {
+            list_remove(&queue->uncaptured_link);
+            capture(replica, queue, index - 1, next);
+        }
+    }
+}
+
 /* ---- waiters ---- */
 
 static struct list *entry_bucket(const struct wait_session *session, uint64_t waiter)
@@ -291,6 +368,7 @@ static struct wait_entry *entry_new(struct wait_session *session,
     struct wait_entry *entry = heap_alloc(sizeof *entry + count * sizeof *entry->places);
     entry->session = session;
     entry->waiter = message->waiter;
+    entry->since_index = UINT64_MAX;
     entry->since_ms = (int64_t)(node->now_ms - message->waited_ms);
     entry->demand = condition->b;
     entry->place_count = (uint32_t)count;
@@ -308,6 +386,7 @@ static struct wait_entry *entry_new(struct wait_session *session,
 static void entry_free(struct wait_entry *entry)
 {
     take_back_grant(entry);
+    payload_unref(entry->captured);
     for (size_t i = 0; i < entry->place_count; i++) {
         dequeue(&entry->places[i]);
     }
@@ -334,6 +413,13 @@ static bool keys_fit(const struct request *condition)
     return true;
 }
 
+static void capture_from_now(const struct replica *replica, struct wait_entry *entry)
+{
+    if (entry->since_index == UINT64_MAX && node_has_version(replica->node, CLUSTER_VERSION_3)) {
+        entry->since_index = replica->raft.log.last_index;
+    }
+}
+
 void queues_register(struct wait_session *session, const struct wait_message *message)
 {
     struct node *node = session->node;
@@ -342,6 +428,12 @@ void queues_register(struct wait_session *session, const struct wait_message *me
     struct wait_entry *entry = find_entry(session, message->waiter);
     if (entry != NULL) {
         take_back_grant(entry);
+        if (entry->captured != NULL) {
+            Q_MARK(WAITER_MISSED_ENTRIES);
+            answer.kind = WAIT_MISSED;
+            answer.reply = payload_bytes(entry->captured);
+        }
+        capture_from_now(replica, entry);
         session_tell(session, answer);
         return;
     }
@@ -359,6 +451,7 @@ void queues_register(struct wait_session *session, const struct wait_message *me
     if (message->is_new && grant_on_arrival(replica, entry)) {
         return;
     }
+    capture_from_now(replica, entry);
     for (size_t i = 0; !message->is_new && i < entry->place_count; i++) {
         mark_changed(waits_of(node), entry->places[i].queue);
     }

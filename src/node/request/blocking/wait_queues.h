@@ -40,6 +40,9 @@ void queues_leave_all(struct wait_session *session);
 void queues_drop_moved(struct wait_session *session);
 void queues_key_changed(struct waits *waits, group_id group, struct bytes key);
 void queues_all_changed(struct waits *waits, group_id group);
+/* Before entry `index` is applied: keeps what has arrived for stream readers, in case it is deleted
+ * before their attempts. */
+void queues_capture(struct replica *replica, raft_index index, const struct raft_entry *next);
 /* Grants what the changed queues allow. */
 void queues_serve(struct node *node);
 

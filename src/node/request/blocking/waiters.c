@@ -5,6 +5,7 @@
  * A waiter's requests may be answered from within node_submit, which may free it: each is sent
  * last. */
 #include "base/check.h"
+#include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -161,13 +162,13 @@ static void go_on_waiting(struct waiter *waiter)
     }
 }
 
-/* The step did nothing for want of a leader, which a command that has blocked outlasts. */
+/* The step did nothing for a passing reason, which a command that has blocked outlasts. A shard
+ * without a leader for a whole request timeout is none: its client should ask another node. */
 static bool can_outlast(const struct waiter *waiter, struct bytes reply)
 {
     const struct pipeline *pipeline = waiter->request->pipeline;
     return waiter->is_blocked && !waiter->is_expired && buf_size(&waiter->last_reply) == 0 &&
-           (pipeline == NULL || !pipeline->is_halted) &&
-           (reply_is_error(reply, "CLUSTERDOWN") || reply_is_error(reply, "TRYAGAIN"));
+           (pipeline == NULL || !pipeline->is_halted) && reply_is_error(reply, "TRYAGAIN");
 }
 
 static bool has_lost_group(const struct waiter *waiter, struct bytes reply)
@@ -280,7 +281,11 @@ void blocking_submit(struct node *node, struct node_request *request)
     const group_id group = keyspace_group_of(node, &waiter->blocking.condition);
     const node_id leader = channel_known_leader(node, group);
     const bool is_halted = request->pipeline != NULL && request->pipeline->is_halted;
-    if (leader == NODE_NONE || is_halted || blocking_needs_last_ids(&waiter->blocking)) {
+    /* A stream reader must not be shown entries that its own earlier commands add and delete. */
+    const bool must_follow = waiter->blocking.condition.a == WAIT_STREAM &&
+                             request->pipeline != NULL && request->pipeline->queued_count > 0;
+    if (leader == NODE_NONE || is_halted || must_follow ||
+        blocking_needs_last_ids(&waiter->blocking)) {
         locate(waiter);
         return;
     }
@@ -301,6 +306,22 @@ void waiter_blocked(struct waiter *waiter)
         waiter->is_blocked = true;
         waiter->request->blocked(waiter->request);
     }
+}
+
+void waiter_missed(struct waiter *waiter, struct bytes reply)
+{
+    struct buf limited = {0};
+    if (blocking_limit_entries(&waiter->blocking, reply, &limited)) {
+        finish(waiter, buf_bytes(&limited));
+    }
+    buf_deinit(&limited);
+}
+
+void waiter_cut_off(struct waiter *waiter)
+{
+    Q_MARK(WAITER_CUT_OFF);
+    refuse(waiter, "CLUSTERDOWN",
+           "no leader has answered this node while the command was blocked; nothing was done");
 }
 
 void waiter_displace(struct waiter *waiter)

@@ -29,6 +29,7 @@ struct waits {
     struct list entries[WAIT_BUCKETS]; /* By session and waiter. */
     struct list queues[WAIT_BUCKETS];  /* By key. */
     struct list changed;               /* Queues to look at. */
+    struct list uncaptured;            /* Queues of stream readers whose key has just changed. */
 
     struct buf loopback; /* Messages to this node itself: size u32, message. */
     uint64_t tick_at_ms; /* The next look at channels and sessions; UINT64_MAX = there are none. */
@@ -94,6 +95,10 @@ struct waiter *waiter_find(struct node *node, uint64_t id);
 void waiter_granted(struct waiter *waiter, uint32_t key);
 /* It will not be served at once. The last call on it: its client may end it. */
 void waiter_blocked(struct waiter *waiter);
+/* WAIT_MISSED. The last call on it. */
+void waiter_missed(struct waiter *waiter, struct bytes reply);
+/* No leader has answered for a request timeout: it ends with an error. */
+void waiter_cut_off(struct waiter *waiter);
 /* Takes it out of its channel: it has to find its shard again. */
 void waiter_displace(struct waiter *waiter);
 void waiters_place(struct node *node);

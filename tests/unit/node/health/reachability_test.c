@@ -25,6 +25,12 @@ static enum world_verdict judge(struct world *world, const struct world_message 
     return scene->faults[message->from][message->to] == WHOLE ? WORLD_PASS : WORLD_DROP;
 }
 
+static void reset_link(void *context, node_id to)
+{
+    (void)context;
+    (void)to;
+}
+
 static void send_back(void *context, node_id to, struct bytes body)
 {
     struct world_place *place = context;
@@ -61,7 +67,7 @@ static void open_scene(struct scene *scene, size_t count, uint16_t version_max)
     world->judge_context = scene;
     root_open(world);
     for (node_id id = 1; id <= count; id++) {
-        node_watch_links(node_of(scene, id), send_back);
+        node_watch_links(node_of(scene, id), send_back, reset_link);
     }
     root_run_for(world, REACHABILITY_CONNECT_MS + 500);
 }

@@ -298,7 +298,7 @@ TEST(a_reply_of_unknown_status_is_not_taken_for_not_done)
     world_run_for(&world, 1);
     world.judge = NULL;
     forge_reply(&world, tap.copy, FORWARD_REFUSED + 1);
-    world_run_for(&world, 200);
+    world_run_for(&world, 100);
     EXPECT(answer.count == 0);
     world_run_for(&world, 5000);
     EXPECT(answer_starts(&answer, "OUTCOMEUNKNOWN - "));

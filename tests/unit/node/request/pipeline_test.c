@@ -89,7 +89,7 @@ static enum world_verdict tap_judge(struct world *world, const struct world_mess
     struct tap *tap = world->judge_context;
     const enum peer_message_type type = world_message_type(message);
     if (type != PEER_FORWARD && type != PEER_FORWARD_ORDERED) {
-        return WORLD_PASS;
+        return world_message_finds_losses(message) ? WORLD_DROP : WORLD_PASS;
     }
     if (type == PEER_FORWARD && is_resolve(message)) {
         return WORLD_DROP;

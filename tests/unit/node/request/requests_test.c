@@ -138,7 +138,9 @@ TEST(a_confirmed_read_that_waits_for_the_state_is_answered_at_its_deadline)
 static enum world_verdict lose_forwards(struct world *world, const struct world_message *message)
 {
     (void)world;
-    return world_message_type(message) == PEER_FORWARD ? WORLD_DROP : WORLD_PASS;
+    return world_message_type(message) == PEER_FORWARD || world_message_finds_losses(message)
+               ? WORLD_DROP
+               : WORLD_PASS;
 }
 
 TEST(a_forwarded_write_is_in_doubt_at_its_deadline_and_a_read_is_not)

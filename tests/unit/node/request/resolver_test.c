@@ -1,6 +1,10 @@
 /* Writes whose answers were lost are completed exactly once, in order, with their replies. */
 #include "base/os/heap.h"
+#include "harness/root_world.h"
+#include "node/context/payload.h"
 #include "unit/node/request/caller.h"
+
+#include <stdio.h>
 
 static struct world world;
 static struct world_message *kept;
@@ -147,6 +151,114 @@ TEST(a_leader_that_cannot_tell_says_so_and_nothing_is_repeated)
     }
 }
 
+static node_id lagging;
+
+static enum world_verdict lose_replies_and_lag(struct world *same,
+                                               const struct world_message *message)
+{
+    const bool has_entries = world_message_type(message) == PEER_RAFT && message->to == lagging;
+    return has_entries ? WORLD_DROP : lose_replies(same, message);
+}
+
+static enum world_verdict only_lag(struct world *unused, const struct world_message *message)
+{
+    (void)unused;
+    return world_message_type(message) == PEER_RAFT && message->to == lagging ? WORLD_DROP
+                                                                              : WORLD_PASS;
+}
+
+/* Leaves in the replica's memory what an earlier attempt would, had it met a reshard. */
+static void remember_earlier_attempt(struct replica *replica, const struct node_request *write)
+{
+    struct buf reply = {0};
+    reply_elsewhere(&reply, (struct reply_elsewhere){.job = 1});
+    const struct raft_entry entry = {.kind = RAFT_ENTRY_COMMAND,
+                                     .hlc = write->attempt.after + 1,
+                                     .payload = payload_bytes(write->payload)};
+    outcomes_note(replica, replica->outcomes.last + 1, &entry, 0, buf_bytes(&reply));
+    replica->outcomes.last--;
+    buf_deinit(&reply);
+}
+
+TEST(a_replica_that_has_only_an_earlier_attempt_does_not_make_a_write_run_twice)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    struct caller caller = {.world = &world, .node = node_beside(&world, leader, true)};
+    EXPECT(answer_says(&world, caller_send(&caller, "INCR n"), "1"));
+    world_run_for(&world, 100);
+    lagging = caller.node;
+    world.judge = lose_replies_and_lag;
+    const struct answer *lost = caller_send(&caller, "INCR n");
+    world_run_for(&world, 20);
+    remember_earlier_attempt(shard_at(&world, caller.node), &lost->request);
+    forget_replies_except_at(caller.node);
+    world.judge = only_lag;
+    world_run_for(&world, world.options.election_max_ms);
+    EXPECT(lost->request.state == REQUEST_RESOLVING && lost->request.attempt.resolved != 0);
+    world.judge = NULL;
+    EXPECT(answer_says(&world, lost, "2"));
+    EXPECT(node_says(&world, leader, "GET n", "2"));
+    caller_close(&caller);
+    world_close(&world);
+}
+
+static enum world_verdict lose_all_answers(struct world *unused,
+                                           const struct world_message *message)
+{
+    (void)unused;
+    const enum peer_message_type type = world_message_type(message);
+    const bool is_answer =
+        type == PEER_FORWARD_REPLY || type == PEER_OUTCOMES || world_message_finds_losses(message);
+    return is_answer && message->to == lagging ? WORLD_DROP : WORLD_PASS;
+}
+
+/* A node that has no replica of the shard, and a key of that shard. */
+static node_id find_outsider(group_id group, char *command, size_t size)
+{
+    node_id id = 1;
+    while (node_replica(world.places[id].node, group) != NULL) {
+        id++;
+    }
+    const struct node *node = world.places[id].node;
+    for (int i = 0; i == 0 || view_group_of_key(&node->view, node->view.map->keyspaces[0].id,
+                                                bytes_of_text(command + strlen("INCR "))) != group;
+         i++) {
+        (void)snprintf(command, size, "INCR k%d", i);
+    }
+    return id;
+}
+
+TEST(the_former_replicas_of_a_removed_shard_tell_what_became_of_a_write)
+{
+    world_prepare(&world, 5);
+    world.options.replication = 3;
+    world.options.shard_count = 2;
+    world.options.request_timeout_ms = 15000;
+    world.dials = true;
+    root_open(&world);
+    world_run_for(&world, 2000);
+    char command[32];
+    struct caller caller = {.world = &world,
+                            .node = find_outsider(GROUP_FIRST + 1, command, sizeof command)};
+    EXPECT(answer_says(&world, caller_send(&caller, command), "1"));
+    lagging = caller.node;
+    world.judge = lose_all_answers;
+    const struct answer *lost = caller_send(&caller, command);
+    world_run_for(&world, 20);
+    struct cluster_command reshard = {.kind = CLUSTER_COMMAND_RESHARD,
+                                      .made_for = root_map(&world)->keyspaces[0].changed,
+                                      .keyspace = root_map(&world)->keyspaces[0]};
+    reshard.keyspace.shard_count = 1;
+    REQUIRE(root_change(&world, root_leader(&world), &reshard) == Q_OK);
+    world_run_for(&world, 6000);
+    REQUIRE(node_map(world.places[caller.node].node)->shard_count == 1 && lost->count == 0);
+    world.judge = NULL;
+    EXPECT(answer_says(&world, lost, "2"));
+    EXPECT(answer_says(&world, caller_send(&caller, command), "3"));
+    caller_close(&caller);
+    world_close(&world);
+}
+
 TEST(without_a_leader_the_outcome_is_unknown_at_the_deadline)
 {
     const node_id leader = open_one_shard(&world, 3);
@@ -204,6 +316,8 @@ TEST_MAIN(CASE(a_pipeline_survives_a_leader_that_dies_or_falls_silent),
           CASE(a_delayed_write_cannot_land_after_it_was_found_absent),
           CASE(a_deposed_leader_repeats_the_writes_that_only_it_had),
           CASE(a_leader_that_cannot_tell_says_so_and_nothing_is_repeated),
+          CASE(a_replica_that_has_only_an_earlier_attempt_does_not_make_a_write_run_twice),
+          CASE(the_former_replicas_of_a_removed_shard_tell_what_became_of_a_write),
           CASE(without_a_leader_the_outcome_is_unknown_at_the_deadline),
           CASE(a_read_at_a_node_without_a_replica_outlasts_a_silent_leader),
           CASE(remembered_replies_are_bounded_in_size_and_age))

@@ -167,11 +167,12 @@ TEST(a_timeout_is_not_answered_by_a_deposed_leader)
     const struct answer *patient = block(leader, "BLPOP r 0");
     isolate(&world, leader, true);
     EXPECT(node_says(&world, follower, "RPUSH q a", "1"));
-    EXPECT(says(waiter, "CLUSTERDOWN") && patient->count == 0);
+    EXPECT(says(waiter, "CLUSTERDOWN") && says(patient, "CLUSTERDOWN"));
     EXPECT(says(block(leader, "BLPOP q 0"), "CLUSTERDOWN"));
     isolate(&world, leader, false);
     EXPECT(node_says(&world, follower, "BLPOP q 0.001", "q a"));
-    EXPECT(node_says(&world, follower, "RPUSH r b", "1") && says(patient, "r b"));
+    EXPECT(node_says(&world, follower, "RPUSH r b", "1") &&
+           says(block(leader, "BLPOP r 0"), "r b"));
     close_all();
 }
 
