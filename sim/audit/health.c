@@ -21,13 +21,23 @@ static void send_back(void *context, node_id to, struct bytes body)
     network_carry(&world->network, world->now_us, &way);
 }
 
+static void reset_link(void *context, node_id to)
+{
+    struct host *host = context;
+    const node_id place = host_place_of(host, to);
+    if (place != NODE_NONE) {
+        world_trace(host->world, "node %u dials node %u again", host->id, place);
+        faults_break(host->world, host->id, place);
+    }
+}
+
 /* Its questions keep silent peers talking, which would hide a fault of the protocols that must do
  * without them. So half of the random runs go without. */
 void health_watch(struct host *host)
 {
     const struct sim_options *options = &host->world->options;
-    if (options->partition_nodes > 0 || options->seed % 2 == 0) {
-        node_watch_links(host->node, send_back);
+    if (options->partition_nodes > 0 || options->benign != BENIGN_OFF || options->seed % 2 == 0) {
+        node_watch_links(host->node, send_back, reset_link);
     }
 }
 

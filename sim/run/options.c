@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "core/raft/configuration.h"
 #include "db/machine/machine.h"
+#include "sim/fault/benign.h"
 #include "sim/run/partitions.h"
 #include "sim/workload/teller.h"
 #include "sim/workload/workload.h"
@@ -527,12 +528,34 @@ static void make_overloaded(struct sim_options *out)
     out->fault_interval_us[FAULT_RESET] = SECOND / 50;
 }
 
+/* Only faults and changes that no client should notice (sim/fault/benign.h). */
+static void make_benign(struct sim_options *out, uint64_t seed, enum benign_mode mode)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("benign"), seed));
+    out->benign = mode;
+    out->node_count = (uint32_t)prng_between(&prng, 3, 5);
+    out->replication = 3;
+    out->shard_count = (uint32_t)prng_between(&prng, 1, 3);
+    out->operation_count = 100;
+    out->request_timeout_ms = 3000;
+    out->duration_us = (mode == BENIGN_LINKS ? 90 : 12) * SECOND;
+    out->steward_every_us = mode == BENIGN_CHANGES ? SECOND / 3 : 0;
+    out->joiner_count = mode == BENIGN_CHANGES ? (uint32_t)prng_below(&prng, 2) : 0;
+    out->network.delay_mean_us = draw_log_uniform(&prng, 200, 4000);
+    draw_quiet(out, seed);
+}
+
 /* False for most seeds: they draw all their options. */
 static bool make_scenario(struct sim_options *out, uint64_t seed)
 {
     switch (seed % 48) {
     case 19:
     case 43: make_churning(out); break;
+    case 7:
+    case 31: make_benign(out, seed, BENIGN_LINKS); return true;
+    case 11:
+    case 35: make_benign(out, seed, BENIGN_CHANGES); return true;
     case 23: make_deposing(out); break;
     case 47: make_overloaded(out); break;
     default: return false;
@@ -631,6 +654,8 @@ bool sim_options_fit(const struct sim_options *options, const char **out_error)
         *out_error = "heartbeat_ms must be below election_min_ms";
     } else if (options->node_count + options->joiner_count > SIM_NODES_MAX) {
         *out_error = "nodes and joiners together are too many";
+    } else if (options->benign != BENIGN_OFF && options->node_count < 3) {
+        *out_error = "benign needs at least 3 nodes";
     } else if (!partition_fits(options)) {
         *out_error = "partition_nodes must be 0, 3 or 5 and equal to nodes, with a pattern and a "
                      "leader of these";

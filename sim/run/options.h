@@ -131,6 +131,7 @@
     X(bool, watch_absent, "watch_absent", 0, 1, 0, "... also keys that they create after WATCH")   \
     X(bool, scripts, "scripts", 0, 1, 0, "tellers run Lua scripts")                                \
     X(bool, ids_lag, "ids_lag", 0, 1, 0, "some request ids are of clocks that are wrong")          \
+    X(uint32_t, benign, "benign", 0, 2, 0, "errors are violations: 1 link faults, 2 changes")      \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
     X(bool, selftest, "selftest", 0, 1, 0, "drop one acknowledged write (not drawn)")              \
     X(uint32_t, partition_nodes, "partition_nodes", 0, 5, 0, "enumerated partition (not drawn)")   \

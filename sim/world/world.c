@@ -598,6 +598,7 @@ struct world *world_new(const struct sim_options *options)
     init_groups(world);
     map_book_init(&world->maps, &world->violation);
     steward_init(world);
+    canaries_init(world);
     copier_init(&world->copier, world);
     cache_init(&world->cache, world);
     onlooker_init(&world->onlooker, world);

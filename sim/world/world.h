@@ -19,6 +19,7 @@
 #include "sim/check/history/history.h"
 #include "sim/check/maps.h"
 #include "sim/check/progress.h"
+#include "sim/fault/benign.h"
 #include "sim/fault/silent.h"
 #include "sim/run/coverage.h"
 #include "sim/run/options.h"
@@ -26,6 +27,7 @@
 #include "sim/run/trace.h"
 #include "sim/workload/actor.h"
 #include "sim/workload/cache.h"
+#include "sim/workload/canary.h"
 #include "sim/workload/client.h"
 #include "sim/workload/consumer.h"
 #include "sim/workload/contender.h"
@@ -156,6 +158,8 @@ struct world {
     struct steward steward;
     struct copier copier;
     struct onlooker onlooker;
+    struct benign benign;
+    struct canaries canaries;
     struct cache cache;
     struct violation violation;
     uint64_t undecided; /* Keys whose linearizability took too long to judge. */

@@ -1,0 +1,201 @@
+#include "sim/workload/canary.h"
+
+#include "sim/world/world.h"
+
+#include <stdio.h>
+
+/* A node notices its isolation within two election timeouts, and a feed at its next poll. */
+#define NOTICE_US     (2 * SECOND)
+#define READ_BLOCK_MS 1500
+#define FEED_AFTER_US (SECOND / 2)
+
+static bool has_no_work(const struct actor *actor)
+{
+    (void)actor;
+    return false;
+}
+
+static bool is_excused(const struct world *world, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(world->maps.map, id);
+    return id == world->benign.excused || member == NULL || member->state == CLUSTER_NODE_REMOVING;
+}
+
+/* True if it is an error; one that the cluster could have avoided is reported. */
+static bool is_error(const struct actor *actor, const struct resp_reply *reply)
+{
+    struct world *world = actor->world;
+    if (reply->kind == RESP_ERROR && !is_excused(world, actor->connection.host) &&
+        world->phase == PHASE_FIRE) {
+        violation_report(&world->violation, "avoidable", "%s %u on node %u was answered %.*s",
+                         actor->role->name, actor->number, actor->connection.host,
+                         (int)reply->text.size, (const char *)reply->text.data);
+    }
+    return reply->kind == RESP_ERROR;
+}
+
+/* ---- counters ---- */
+
+static void count(struct actor *actor)
+{
+    struct world *world = actor->world;
+    struct canaries *canaries = &world->canaries;
+    struct canary_counter *counter = &canaries->counters[actor->number];
+    if (counter->is_in_doubt) {
+        *counter = (struct canary_counter){.generation = counter->generation + 1,
+                                           .last_id = counter->last_id};
+    }
+    counter->key = (uint32_t)prng_below(&actor->prng, CANARY_KEYS);
+    char key[48];
+    (void)snprintf(key, sizeof key, "canary:%u:%u:%u", actor->number, counter->generation,
+                   counter->key);
+    const uint64_t wall_ms =
+        sim_clock_wall_ms(&world->hosts[actor->connection.host].clock, &actor->prng, world->now_us);
+    actor_say(actor, "INCR %s", key);
+    actor_say(actor, "Q.WITH REQID %llu-canary%u-%u INCR %s", (unsigned long long)wall_ms,
+              actor->number, ++counter->last_id, key);
+    actor_say(actor, "GET %s", key);
+    if (canaries->entry_due_us != 0 && world->now_us >= canaries->entry_due_us) {
+        canaries->entry_due_us = 0;
+        actor_say(actor, "XADD canary:stream * done 1");
+        actor_say(actor, "DEL canary:stream");
+    }
+    benign_step(world, &actor->prng);
+}
+
+static void hear_count(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    struct canary_counter *counter = &actor->world->canaries.counters[actor->number];
+    counter->is_in_doubt = is_error(actor, reply) || counter->is_in_doubt;
+    if (counter->is_in_doubt || at > 2) {
+        return;
+    }
+    int64_t *value = &counter->values[counter->key];
+    int64_t said = 0;
+    *value += at < 2;
+    if (!bytes_to_int64(reply->text, &said) || said != *value) {
+        violation_report(&actor->world->violation, "exactly_once",
+                         "counter %u was answered %lld, not %lld", actor->number, (long long)said,
+                         (long long)*value);
+    }
+}
+
+static void lose_count(struct actor *actor)
+{
+    actor->world->canaries.counters[actor->number].is_in_doubt = true;
+}
+
+/* ---- those that wait ---- */
+
+static void maybe_isolate(struct actor *actor)
+{
+    if (benign_is_calm(actor->world) && prng_chance(&actor->prng, 1, 2)) {
+        benign_isolate(actor->world, actor->connection.host);
+    }
+}
+
+static void pop(struct actor *actor)
+{
+    maybe_isolate(actor);
+    actor->world->canaries.popper_host = actor->connection.host;
+    actor_say(actor, "BLPOP canary:empty %s", benign_is_calm(actor->world) ? "0.3" : "0");
+}
+
+static void hear_pop(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    (void)is_error(actor, reply);
+}
+
+static void lose_pop(struct actor *actor)
+{
+    struct world *world = actor->world;
+    const uint64_t limit_us = MILLISECOND * world->options.request_timeout_ms + NOTICE_US;
+    const uint64_t isolated_us = benign_isolated_us(world, world->canaries.popper_host);
+    if (isolated_us > limit_us && world->phase == PHASE_FIRE) {
+        violation_report(&world->violation, "avoidable",
+                         "BLPOP goes on waiting on node %u, which has been isolated for %llu ms",
+                         world->canaries.popper_host,
+                         (unsigned long long)(isolated_us / MILLISECOND));
+    }
+}
+
+static void watch(struct actor *actor)
+{
+    const char *position = actor->world->canaries.position;
+    if (position[0] == '\0') {
+        actor_say(actor, "Q.WATCH canary:unchanged");
+        return;
+    }
+    maybe_isolate(actor);
+    actor_say(actor, "Q.WATCH canary:unchanged FROM %s WAIT %u", position,
+              prng_chance(&actor->prng, 1, 2) ? 0U : 2500U);
+}
+
+static void hear_watch(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct world *world = actor->world;
+    if (is_error(actor, reply)) {
+        return;
+    }
+    const uint64_t isolated_us = benign_isolated_us(world, actor->connection.host);
+    if (isolated_us > NOTICE_US && world->phase == PHASE_FIRE) {
+        violation_report(&world->violation, "avoidable",
+                         "node %u says that nothing has changed, %llu ms after it was isolated",
+                         actor->connection.host, (unsigned long long)(isolated_us / MILLISECOND));
+    }
+    /* The reply is the position, no changes, and a flag of one digit. */
+    (void)snprintf(world->canaries.position, CANARY_POSITION_SIZE, "%.*s",
+                   (int)(reply->text.size - 2), (const char *)reply->text.data);
+}
+
+static void read_stream(struct actor *actor)
+{
+    struct world *world = actor->world;
+    struct canaries *canaries = &world->canaries;
+
+    if (benign_is_calm(world)) {
+        benign_keep_calm(world, READ_BLOCK_MS * MILLISECOND);
+        canaries->entry_due_us = world->now_us + FEED_AFTER_US;
+        actor_say(actor, "XREAD BLOCK %u STREAMS canary:stream 0", READ_BLOCK_MS);
+    }
+}
+
+static void hear_stream(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct world *world = actor->world;
+    if (!is_error(actor, reply) && reply->kind == RESP_NIL && world->phase == PHASE_FIRE) {
+        violation_report(&world->violation, "avoidable",
+                         "a blocked XREAD on node %u misses an entry that was deleted at once",
+                         actor->connection.host);
+    }
+}
+
+static const struct actor_role COUNTER = {.name = "counter",
+                                          .has_work = has_no_work,
+                                          .act = count,
+                                          .hear = hear_count,
+                                          .lose = lose_count};
+static const struct actor_role POPPER = {
+    .name = "popper", .has_work = has_no_work, .act = pop, .hear = hear_pop, .lose = lose_pop};
+static const struct actor_role WATCHER = {
+    .name = "watcher", .has_work = has_no_work, .act = watch, .hear = hear_watch};
+static const struct actor_role READER = {
+    .name = "reader", .has_work = has_no_work, .act = read_stream, .hear = hear_stream};
+
+void canaries_init(struct world *world)
+{
+    const struct sim_options *options = &world->options;
+    const uint32_t seconds = (uint32_t)(options->duration_us / SECOND);
+    const uint32_t batches_per_second = options->benign == BENIGN_CHANGES ? 100 : 15;
+    for (uint32_t i = 0; i < CANARY_COUNTERS && options->benign != BENIGN_OFF; i++) {
+        actors_add(world, &COUNTER, i, seconds * batches_per_second);
+    }
+    if (options->benign == BENIGN_LINKS) {
+        actors_add(world, &POPPER, 0, seconds);
+        actors_add(world, &WATCHER, 0, seconds);
+        actors_add(world, &READER, 0, seconds / 4);
+    }
+}

@@ -1,0 +1,43 @@
+/* Clients that accept no error which the cluster could have avoided (checker `avoidable`).
+ *
+ * They run under the faults of sim/fault/benign.h, and only on a node that such a fault isolates or
+ * stops, or that is being removed, may they get an error.
+ *
+ * - Counters pipeline INCR, with and without a request id, and GET. Every reply is the next number.
+ * - A popper blocks in BLPOP, and a watcher waits in Q.WATCH. On an isolated node both must get an
+ *   error instead of silence or "nothing has changed".
+ * - A reader blocks in XREAD, and must see an entry that a counter adds and deletes in one
+ * pipeline.
+ */
+#ifndef Q_SIM_WORKLOAD_CANARY_H
+#define Q_SIM_WORKLOAD_CANARY_H
+
+#include "base/ids.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CANARY_COUNTERS      3
+#define CANARY_KEYS          8
+#define CANARY_POSITION_SIZE 256
+
+struct world;
+
+struct canary_counter {
+    int64_t values[CANARY_KEYS];
+    uint32_t key;        /* Of the batch under way. */
+    uint32_t generation; /* In its keys' names: a write in doubt makes it start over. */
+    uint32_t last_id;
+    bool is_in_doubt;
+};
+
+struct canaries {
+    struct canary_counter counters[CANARY_COUNTERS];
+    char position[CANARY_POSITION_SIZE]; /* Of the watcher; empty = it has none. */
+    uint64_t entry_due_us;               /* When a counter is to feed the reader; 0 = never. */
+    node_id popper_host;
+};
+
+void canaries_init(struct world *world);
+
+#endif
