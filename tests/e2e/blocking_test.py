@@ -5,8 +5,8 @@ import re
 import signal
 import socket
 
-from harness import (DEFAULT_SHARDS, Error, Resp, Serve, case, contains, encode, equal, expect,
-                     main, settled, wait_until)
+from harness import (DEFAULT_SHARDS, LONG, Error, Resp, Serve, case, contains, encode, equal,
+                     expect, main, settled, wait_until)
 
 NODES = 4
 # So that a stalled machine does not turn a pause into an error.
@@ -136,9 +136,9 @@ def count_through(fault, rounds):
     cluster.start(leader)
 
 
-@case("writes and waiters go on when the leader is killed, paused or stopped", long_only=True)
+@case("writes and waiters go on when the leader is killed, paused or stopped")
 def failover():
-    for fault in [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM] * 3:
+    for fault in [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM] * (3 if LONG else 1):
         count_through(fault, 20)
 
 

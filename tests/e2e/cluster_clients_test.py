@@ -535,10 +535,8 @@ def joins():
         for worker in workers:
             equal(worker.result["wrong"], 0, worker.name)
             expect(worker.result["done"] > 0, worker.name)
-            # In doubt is the right answer to what a leader had in its hands when it left;
             # node-redis drops its connection to a node that leads no more, with what it sent there.
-            others = [text for text in worker.result["errors"]
-                      if "OUTCOMEUNKNOWN" not in text and text != DROPPED]
+            others = [text for text in worker.result["errors"] if text != DROPPED]
             equal(others, [], worker.name)
             forwarded = share_after_join(worker)
             if worker.listener == "moved":

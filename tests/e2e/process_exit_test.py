@@ -5,62 +5,16 @@
 Only node 1 has ordinary timeouts, so it leads every shard at first. The others would wait for ten
 minutes: if one of them leads, it has acted on evidence of an exit.
 """
-import contextlib
 import signal
-import socket
-import threading
 
 from harness import Resp, Serve, case, equal, main, wait_until
+from peer_proxy import Proxy
 from tls_harness import Authority, TlsServe, context
 
 OPTIONS = ["--shards", 4, "--prefer-leader-ms", 0]
 PATIENT = {"election_min_ms": 599000, "election_max_ms": 600000}
 LIMIT_S = 30
 KEYS = [f"key{number}" for number in range(20)]
-
-
-class Proxy:
-    """Passes connections on to a port, from its creation until close()."""
-
-    def __init__(self, port, to):
-        self.listener = socket.create_server(("127.0.0.1", port))
-        self.to = to
-        self.sockets = []
-        self.thread = threading.Thread(target=self.accept, daemon=True)
-        self.thread.start()
-
-    def accept(self):
-        while True:
-            try:
-                near, _ = self.listener.accept()
-            except OSError:
-                return
-            self.sockets.append(near)
-            try:
-                far = socket.create_connection(("127.0.0.1", self.to))
-            except OSError:
-                near.close()
-                continue
-            self.sockets.append(far)
-            for pair in ((near, far), (far, near)):
-                threading.Thread(target=self.copy, args=pair, daemon=True).start()
-
-    @staticmethod
-    def copy(source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(data)
-        # Also after a reset, which is what a killed node sends if it had unread input.
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_WR)
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.thread.join()
-        for one in (self.listener, *self.sockets):
-            with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
-            one.close()
 
 
 class Proxied(Serve):

@@ -4,14 +4,13 @@
 import hashlib
 import time
 
-from harness import Error, Resp, Serve, case, contains, encode, equal, main, wait_until
+from harness import Resp, Serve, case, contains, encode, equal, main, wait_until
 
 WAIT_S = 60
-NOT_DONE = ("CLUSTERDOWN", "TRYAGAIN", "BUSY", "OUTCOMEUNKNOWN")
 CALL = "return redis.call(unpack(ARGV))"
 LOADED = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('get', KEYS[1])"
 cluster = Serve(4, options=["--shards", "2", "--replication", "3", "--script-memory-max", "2M",
-                            "--script-time-ms", "200"])
+                            "--script-time-ms", "200", "--request-timeout-ms", "60000"])
 
 
 def sha(script):
@@ -19,14 +18,11 @@ def sha(script):
 
 
 def ask(node, *words, user=None):
-    """The reply to a command that can be repeated, once no election is in its way."""
-    def attempt():
-        with Resp(cluster.resp(node), WAIT_S) as connection:
-            if user is not None and connection.command("AUTH", user, "any") != "OK":
-                return None
-            reply = connection.command(*words)
-        return None if isinstance(reply, Error) and str(reply).startswith(NOT_DONE) else [reply]
-    return wait_until(attempt, WAIT_S, f"an answer to {words[0]}")[0]
+    with Resp(cluster.resp(node), WAIT_S) as connection:
+        if user is not None:
+            # The node may not have the map with that user yet.
+            wait_until(lambda: connection.command("AUTH", user, "any") == "OK", WAIT_S, "a login")
+        return connection.command(*words)
 
 
 @case("a script that one node has loaded runs through every node, in both shards")

@@ -1,0 +1,232 @@
+#!/usr/bin/python3
+# takes: 25 s
+# time limit: 900 s
+"""A client gets no error that the cluster could have avoided, and no silence that hides a fault."""
+import contextlib
+import signal
+import threading
+import time
+
+from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
+                     http_get, main, note, resp, run, wait_until)
+from peer_proxy import Proxy
+
+LIMIT_S = 60
+PATIENT = ["--request-timeout-ms", 600000]
+
+
+class Proxied(Serve):
+    """Every peer port is behind a proxy."""
+
+    def __init__(self, nodes, options):
+        super().__init__(nodes, ["--shards", 1, "--prefer-leader-ms", 0, *options])
+        self.proxies = {node: Proxy(self.peer(node) + 2, self.peer(node))
+                        for node in self.all_nodes()}
+
+    def __exit__(self, *reasons):
+        for proxy in self.proxies.values():
+            proxy.close()
+        super().__exit__(*reasons)
+
+    def cluster(self):
+        return ",".join(f"127.0.0.1:{self.peer(node) + 2}" for node in self.all_nodes())
+
+    def command(self, node, **changes):
+        return super().command(node, advertise=f"127.0.0.1:{self.peer(node) + 2}", **changes)
+
+    def start_led_by_1(self):
+        """The others would wait ten minutes for an election, and as long before they ask about a
+        forward."""
+        self.start(1)
+        for node in self.all_nodes()[1:]:
+            self.start(node, election_min_ms=599000, election_max_ms=600000)
+        self.wait_ready()
+
+    def cut(self, one, other):
+        self.proxies[one].cut.add(other)
+        self.proxies[other].cut.add(one)
+
+
+def quorate(cluster, *words):
+    code, _, errors = run([QUORATE, *words, "--http", f"127.0.0.1:{cluster.http(1)}"], 120)
+    equal(code, 0, errors)
+
+
+def sent(cluster, node, *words):
+    client = Resp(cluster.resp(node), LIMIT_S)
+    client.send(encode(*words))
+    return client
+
+
+def wait_blocked(cluster, node):
+    wait_until(lambda: b"blocked_clients:1" in resp(cluster.resp(node), "INFO", "clients"), LIMIT_S,
+               "the command blocks")
+
+
+@case("answers that the leader's connection lost are noticed when it is replaced")
+def reset_connection():
+    with Proxied(3, PATIENT) as cluster:
+        cluster.start_led_by_1()
+        equal(resp(cluster.resp(2), "SET", "read", "value"), "OK")
+        cluster.proxies[2].stick(1)
+        request_id = f"{int(time.time() * 1000)}-once"
+        clients = [sent(cluster, 2, "GET", "read"),
+                   sent(cluster, 2, "Q.WITH", "REQID", request_id, "INCR", "with id"),
+                   sent(cluster, 2, "INCR", "plain")]
+        wait_until(lambda: resp(cluster.resp(1), "MGET", "with id", "plain") == [b"1", b"1"],
+                   LIMIT_S, "the leader has applied both writes")
+        cluster.proxies[2].reset_stuck()
+        equal([client.read() for client in clients], [b"value", 1, 1])
+        equal(resp(cluster.resp(2), "MGET", "with id", "plain"), [b"1", b"1"])
+
+
+@case("connections that stay open and carry nothing are dialled again")
+def stuck_connections():
+    with Proxied(3, []) as cluster:
+        cluster.start_all()
+        cluster.proxies[3].stick()
+        cluster.processes[3].stop(signal.SIGKILL)
+        cluster.start(3)
+        cluster.wait_ready()
+
+
+@case("a node that cannot reach the leader forwards through one that can")
+def relayed():
+    for nodes in (3, 4):
+        with Proxied(nodes, ["--replication", 3, "--request-timeout-ms", 30000]) as cluster:
+            cluster.start_all()
+            leader = cluster.leader()
+            node = nodes if leader != nodes else 1
+            with Resp(cluster.resp(node), LIMIT_S) as client:
+                equal(client.command("INCR", "n"), 1)
+                cluster.cut(node, leader)
+                client.send((encode("INCR", "n") + encode("GET", "n")) * 20)
+                equal([int(client.read()) for _ in range(40)], sorted([*range(2, 22)] * 2))
+                client.send(encode("BLPOP", "queue", 0))
+                wait_blocked(cluster, node)
+                equal(resp(cluster.resp(leader), "RPUSH", "queue", "job"), 1)
+                equal(client.read(), [b"queue", b"job"])
+
+
+@case("on a node that is cut off, feeds, long polls and blocked commands end with an error")
+def cut_off():
+    with Proxied(3, ["--request-timeout-ms", 2000]) as cluster:
+        cluster.start_all()
+        position = resp(cluster.resp(3), "Q.WATCH", "price:")[0]
+        waiting = [sent(cluster, 3, "BLPOP", "queue", 0)]
+        wait_blocked(cluster, 3)
+        waiting += [sent(cluster, 3, "XREAD", "BLOCK", 0, "STREAMS", "stream", 0),
+                    sent(cluster, 3, "Q.WATCH", "price:", "FROM", position, "WAIT", 300000)]
+        for node in (1, 2):
+            cluster.cut(3, node)
+        for client in waiting:
+            contains(str(client.read()), "CLUSTERDOWN")
+        with sent(cluster, 3, "Q.WATCH", "price:", "FROM", position) as client:
+            path = f"/v1/cluster/keyspaces/default/changes?from={position.decode()}&wait=100"
+            equal(http_get(cluster.http(3), path, limit_s=LIMIT_S)[0], 503)
+            contains(str(client.read()), "CLUSTERDOWN")
+
+
+@case("a leaderless feed ends with an error only where a read at its keyspace's level would")
+def leaderless_feed():
+    with Serve(3, ["--shards", 1]) as cluster:
+        cluster.start_all()
+        clients = {}
+        for number, level in enumerate(("quorum", "causal"), 1):
+            quorate(cluster, "keyspace", "create", level, "--engine", "leaderless", "--rf", 3,
+                    "--shards", 1, "--level", level, "--number", number)
+            client = Resp(cluster.resp(1), LIMIT_S)
+            client.ok("SELECT", number)
+            client.ok("SET", "k", "v")
+            clients[level] = (client, client.ok("Q.WATCH", "price:")[0])
+        for node in (2, 3):
+            cluster.processes[node].kill()
+        client, position = clients["quorum"]
+        contains(str(client.command("Q.WATCH", "price:", "FROM", position, "WAIT", 300000)),
+                 "NOREPLICAS")
+        client, position = clients["causal"]
+        equal(client.command("Q.WATCH", "price:", "FROM", position, "WAIT", 100)[1:], [[], 0])
+
+
+@case("a blocked XREAD gets the entries that the writer's pipeline deletes at once")
+def deleted_entry():
+    with Serve(3, ["--shards", 1]) as cluster:
+        cluster.start_all()
+        for node in cluster.all_nodes():
+            reader = sent(cluster, node, "XREAD", "COUNT", 1, "BLOCK", 0, "STREAMS", "s", 0)
+            with reader, Resp(cluster.resp(1)) as writer:
+                wait_blocked(cluster, node)
+                writer.send(encode("MULTI") + encode("XADD", "s", "1-1", "done", 1)
+                            + encode("XADD", "s", "2-1", "done", 2) + encode("EXEC")
+                            + encode("DEL", "s"))
+                equal(reader.read(), [[b"s", [[b"1-1", [b"done", b"1"]]]]])
+                equal([writer.read() for _ in range(5)][-1], 1)
+                # It does not see what its own connection has added and deleted before.
+                reader.send(encode("XADD", "s", "1-1", "done", 1) + encode("DEL", "s")
+                            + encode("XREAD", "BLOCK", 50, "STREAMS", "s", 0))
+                equal([reader.read() for _ in range(3)], [b"1-1", 1, None])
+
+
+class Counter(threading.Thread):
+    """Pipelines INCR on keys of its own, and keeps every reply that is not the next number."""
+
+    def __init__(self, cluster, node):
+        super().__init__(daemon=True)
+        self.client = Resp(cluster.resp(node), LIMIT_S)
+        self.keys = [f"{node}:{i}" for i in range(8)]
+        self.rounds = 0
+        self.faults = []
+        self.is_stopped = False
+
+    def run(self):
+        while not self.is_stopped and not self.faults:
+            try:
+                self.client.send(b"".join(encode("INCR", key) for key in self.keys))
+                self.rounds += 1
+                self.faults += [reply for reply in (self.client.read() for _ in self.keys)
+                                if isinstance(reply, Error) or reply != self.rounds]
+            except (OSError, EOFError) as error:
+                self.faults.append(error)
+
+
+@contextlib.contextmanager
+def counting(cluster, nodes):
+    counters = [Counter(cluster, node) for node in nodes]
+    for counter in counters:
+        counter.start()
+    yield
+    for counter in counters:
+        counter.is_stopped = True
+        counter.join(LIMIT_S)
+        equal(counter.faults, [], f"after {counter.rounds} rounds")
+        expect(counter.rounds > 0)
+    note(f"{8 * sum(counter.rounds for counter in counters)} writes")
+
+
+@case("reshards up and down under pipelined load give no error")
+def reshards():
+    for nodes in (3, 5) if LONG else (5,):
+        with Serve(nodes, ["--shards", 1, "--replication", 3, *PATIENT]) as cluster:
+            cluster.start_all()
+            with counting(cluster, cluster.all_nodes()):
+                for _ in range(25 if LONG else 2):
+                    for shards in (8, 1):
+                        quorate(cluster, "reshard", "default", "--force", "--shards", shards)
+
+
+@case("a drain, its end, and orderly restarts under pipelined load give no error")
+def maintenance():
+    with Serve(4, ["--shards", 4, "--replication", 3, *PATIENT]) as cluster:
+        cluster.start_all()
+        with counting(cluster, (1, 2)):
+            for _ in range(5 if LONG else 1):
+                quorate(cluster, "member", "drain", 2)
+                quorate(cluster, "member", "drain", 2, "--undo")
+                for node in (3, 4):
+                    equal(cluster.processes[node].stop(), 0)
+                    cluster.start(node)
+                    cluster.wait_ready([node])
+
+
+if __name__ == "__main__":
+    main()
