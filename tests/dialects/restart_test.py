@@ -5,6 +5,7 @@
 Their containers run with --rm, so a restart loses the data directory. Nodes may start in any order
 and with any delay.
 """
+import concurrent.futures
 import http.client
 import json
 import pathlib
@@ -16,7 +17,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
-from harness import (QUORATE, Process, case, contains, equal, expect,  # noqa: E402
+from harness import (LONG, QUORATE, Process, case, contains, equal, expect,  # noqa: E402
                      is_free, main, new_directory, note, run, wait_until)
 
 SETTLE_S = 60
@@ -390,6 +391,29 @@ def raft_keys_majority():
         wait_until(lambda: "'partner_nodes_count': 2" in (page := nodes.ask(
             1, "GET", "/admin/status")[1]) and "'readonly_nodes_count': 0" in page,
             SETTLE_S, "three members")
+
+
+@case("sharded: a valid reshard is never answered with 400 because a node restarts empty meanwhile")
+def restart_during_reshard():
+    def reshard():
+        return nodes.ask(1, "PUT", "/shard/reshard", json.dumps({"shard-count": 3}))
+    six = [1, 2, 3, 4, 5, 6]
+    for delay_s in [0.02 + 0.004 * i for i in range(20)] if LONG else [0.03]:
+        with Sharded(6, 2) as nodes, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            nodes.start(*six)
+            nodes.wait_until_seated(six)
+            nodes.fill(six)
+            answer = pool.submit(reshard)
+            time.sleep(delay_s)
+            nodes.wipe(6)
+            nodes.start(6)
+            status, text = answer.result()
+            note(f"after {delay_s:.3f} s: {status}")
+            expect(status in (200, 503), f"{status} {text}")
+            wait_until(lambda: status == 200 or reshard()[0] == 200, SETTLE_S, "a repeat")
+            equal(len(json.loads(nodes.ask(1, "GET", "/shard/ids")[1])["shard-ids"]), 3)
+            nodes.wait_until_seated(six)
+            nodes.expect_keys(six)
 
 
 if __name__ == "__main__":

@@ -336,6 +336,28 @@ static void go_on(struct seating *seating)
 
 /* ---- the node's turn ---- */
 
+/* Some node of the plan has left, or is leaving, since the plan was made. */
+static bool is_outdated(const struct seating *seating)
+{
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        for (size_t k = 0; k < seating->shards[i].count; k++) {
+            const struct cluster_node *member =
+                cluster_map_node(seating->node->view.map, seating->shards[i].nodes[k]);
+            if (member == NULL || member->state == CLUSTER_NODE_REMOVING) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A step was refused. That is the owner's mistake only if the map is as it was for the plan. */
+static int judge_refusal(const struct seating *seating)
+{
+    return seating->map_version != 0 || (seating->plan != NULL && is_outdated(seating)) ? Q_ESTALE
+                                                                                        : Q_EINVAL;
+}
+
 static void step(struct seating *seating)
 {
     const struct node *node = seating->node;
@@ -350,7 +372,7 @@ static void step(struct seating *seating)
     if (last == Q_EINVAL || last == Q_EUNAVAILABLE || last == Q_EUNKNOWN) {
         char text[sizeof seating->text];
         (void)snprintf(text, sizeof text, "%s", seating->change.text);
-        finish(seating, last == Q_EINVAL ? last : Q_EUNAVAILABLE, text);
+        finish(seating, last == Q_EINVAL ? judge_refusal(seating) : Q_EUNAVAILABLE, text);
         return;
     }
     if (node->now_ms >= seating->deadline_ms) {

@@ -53,8 +53,8 @@ struct seating {
     void *owner; /* For the caller. */
 
     /* Out. Q_OK: it is so, and who left has passed on what only it had; Q_EUNAVAILABLE: the map
-     * cannot be changed now, or it takes longer; Q_ESTALE: another one wants it differently;
-     * Q_EINVAL: refused. */
+     * cannot be changed now, or it takes longer; Q_ESTALE: another one wants it differently,
+     * or the members have changed meanwhile; Q_EINVAL: refused, and nothing was changed. */
     int result;
     char text[CLUSTER_ANSWER_TEXT_MAX]; /* A sentence that says why; empty with Q_OK. */
 

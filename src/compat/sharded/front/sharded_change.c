@@ -30,6 +30,7 @@ struct view_change {
     int status;         /* Of the answer when all is well, and ... */
     const char *result; /* ... its text. */
     uint64_t until_ms;
+    bool was_valid; /* An earlier plan was made, and may have been carried out in part. */
     char peer[NODE_ADDRESS_SIZE_MAX]; /* That is added to the view. */
     uint64_t reserve_at_ms;
     struct node_invitation invitation;
@@ -146,7 +147,14 @@ static int plan_seats(struct view_change *change, struct seating *seating)
 static int plan(struct seating *seating)
 {
     struct view_change *change = seating->owner;
-    const int result = plan_seats(change, seating);
+    int result = plan_seats(change, seating);
+    if (result == Q_EINVAL && change->was_valid) {
+        /* 400 would say that nothing has changed. A node that restarts empty may soon be back. */
+        (void)snprintf(seating->text, sizeof seating->text,
+                       "The view has changed meanwhile, and a part of this may be done");
+        result = Q_EAGAIN;
+    }
+    change->was_valid = change->was_valid || result == Q_OK;
     if (node_sees_majority(front_of(change)->node)) {
         return result;
     }
