@@ -4,7 +4,7 @@
 """The dialect replicas when keys have to move: strategies with a node down, repair, growth."""
 from replicas_manager import Manager  # First: it sets the path to the harness.
 
-from harness import case, contains, equal, expect, main
+from harness import case, contains, equal, expect, main, wait_until
 
 KEYS = 20
 
@@ -33,6 +33,25 @@ def full_with_a_node_down():
     contains(answer["message"], "The strategy is as it was")
     manager.all_readable("k", KEYS)
     manager.recover(1, 2)
+
+
+@case("fail moves only the keys of that node, and recover brings exactly those back")
+def minimal_moves():
+    five = Manager(5)
+    five.start()
+    five.use("consistent", 2)
+
+    def holders():
+        return [set(five.holders(f"k{i}")) for i in range(200)]
+    five.write_all("k", 200)
+    before = holders()
+    five.fail(2)
+    for old, new in zip(before, holders()):
+        expect(len(new) == 2 and 2 not in new and old - {2} <= new, f"from {old} to {new}")
+    five.recover(2)
+    wait_until(lambda: holders() == before, 30, "every key is where it was")
+    five.all_readable("k", 200)
+    five.end()
 
 
 @case("with consistent hashing a failed node's keys are on other nodes when fail answers")

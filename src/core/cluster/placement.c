@@ -521,7 +521,7 @@ static uint64_t range_of_key(const struct placement *placement, struct bytes key
 }
 
 /* Output `label` + 1 of SplitMix64 seeded with the hash. Distinct labels never score the same. */
-static uint64_t score_of(uint64_t hash, uint16_t label)
+uint64_t placement_score(uint64_t hash, uint16_t label)
 {
     uint64_t z = hash + (label + UINT64_C(1)) * UINT64_C(0x9e3779b97f4a7c15);
     z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
@@ -535,7 +535,7 @@ static uint64_t highest_scorer(const struct placement *placement, struct bytes k
     uint64_t highest = 0;
     uint16_t winner = 0;
     for (uint16_t i = 0; i < placement->shard_count; i++) {
-        const uint64_t score = score_of(hash, placement_label(&placement->splits[i], i));
+        const uint64_t score = placement_score(hash, placement_label(&placement->splits[i], i));
         winner = score > highest ? i : winner;
         highest = score > highest ? score : highest;
     }

@@ -74,6 +74,8 @@ struct placement_range {
 /* True when the numbers of a description fit its kind. */
 bool placement_fits(const struct cluster_keyspace *keyspace);
 
+/* Rendezvous: the label with the highest score for a hash wins. */
+uint64_t placement_score(uint64_t hash, uint16_t label);
 /* Rendezvous: the byte in the shard's split, or its index when that is empty. */
 uint16_t placement_label(const struct cluster_split *split, uint16_t index);
 

@@ -78,6 +78,7 @@ static void look_around(const struct node *node, uint64_t since_ms, struct plann
         .dead_after_ms = dead_ms,
         .replace_after_ms = replace_ms == 0 || replace_ms > dead_ms ? replace_ms : dead_ms,
         .moves_max = moves_max > 0 ? moves_max : PLANNER_MOVES_DEFAULT,
+        .ranks_ring_shards = node->options.replaces_stopped,
     };
     if (node->options.replaces_stopped && replace_ms == 0) {
         out->replace_after_ms = UINT64_MAX;

@@ -172,10 +172,12 @@ void planner_plan(const struct cluster_map *map,
     out_plan->target_count = 0;
     out_plan->leave_count = 0;
     begin(&planner);
+    planner_label_nodes(&planner);
     planner_share_out(&planner);
     planner_vote(&planner);
     planner_repair(&planner);
     if (!planner.has_suspect) {
+        planner_follow_ranks(&planner);
         planner_balance(&planner);
         planner_turn_leads(&planner);
     }

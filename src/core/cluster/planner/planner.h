@@ -46,6 +46,9 @@ struct planner_view {
     /* Silent for this long: its replicas are made anew elsewhere. 0 = never. */
     uint64_t replace_after_ms;
     size_t moves_max; /* At a time and node, at least 1. */
+    /* Leaderless ring keyspaces are placed by rank and not by load (planner_ranks.c), unless the
+     * cluster has zones or cells. */
+    bool ranks_ring_shards;
 };
 
 struct planner_target {

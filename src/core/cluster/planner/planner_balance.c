@@ -232,7 +232,8 @@ static struct move find_move(const struct planner *planner, size_t from)
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         if (!planner->is_settled[i] || !cluster_members_have(&shard->replicas, donor) ||
-            !planner_may_place(planner, shard) || planner_is_stalled(planner, shard)) {
+            !planner_may_place(planner, shard) || planner_is_ranked(planner, shard) ||
+            planner_is_stalled(planner, shard)) {
             continue;
         }
         const struct cluster_members others = without(&shard->replicas, donor);

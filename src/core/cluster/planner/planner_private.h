@@ -28,6 +28,8 @@ struct planner {
     /* The most replicas of a shard in one zone, by its replication factor: as few as possible. */
     size_t zone_max[CLUSTER_REPLICAS_MAX + 1];
     struct planner_share shares[CLUSTER_NODES_MAX];
+    bool has_ranks;
+    uint16_t labels[CLUSTER_NODES_MAX]; /* By place; with has_ranks only. */
 };
 
 bool planner_is_full(const struct planner *planner);
@@ -67,6 +69,22 @@ bool planner_target_is_lost(const struct planner *planner, const struct cluster_
 /* A Raft group is going back to its replicas, one of which is dead and leaving. It may have dropped
  * that one for the target that was given up, and then it cannot get back. */
 bool planner_cannot_return(const struct planner *planner, const struct cluster_shard *shard);
+
+/* planner_ranks.c */
+
+/* has_ranks and labels. */
+void planner_label_nodes(struct planner *planner);
+bool planner_is_ranked(const struct planner *planner, const struct cluster_shard *shard);
+/* Of a node for a ranked shard; higher is better. */
+uint32_t planner_rank(const struct planner *planner,
+                      const struct cluster_shard *shard,
+                      size_t place);
+/* As planner_choose, for a ranked shard. */
+size_t planner_choose_ranked(const struct planner *planner,
+                             const struct cluster_shard *shard,
+                             const struct cluster_members *members);
+/* Moves replicas of ranked shards to higher nodes. */
+void planner_follow_ranks(struct planner *planner);
 
 /* zone_max and shares. */
 void planner_share_out(struct planner *planner);

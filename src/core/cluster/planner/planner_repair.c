@@ -12,6 +12,7 @@ struct repair {
 
 /* Which member a shard drops first; larger goes first. */
 static uint64_t surplus_of(const struct planner *planner,
+                           const struct cluster_shard *shard,
                            const struct cluster_members *members,
                            size_t at,
                            bool drops_leavers_first)
@@ -19,20 +20,24 @@ static uint64_t surplus_of(const struct planner *planner,
     const size_t place = planner_place(planner, members, at);
     const struct spread_node *node = &planner->spread.nodes[place];
     const uint64_t crowd = spread_in_zone(&planner->spread, members, node->zone);
+    const uint32_t excess = planner_is_ranked(planner, shard)
+                                ? UINT32_MAX - planner_rank(planner, shard, place)
+                                : node->load;
     return (uint64_t)!node->may_keep << (drops_leavers_first ? 62 : 60) |
-           (uint64_t)planner->is_silent[place] << 61 | crowd << 40 | node->load;
+           (uint64_t)planner->is_silent[place] << 61 | crowd << 40 | excess;
 }
 
 /* The member that the shard can do without best: a silent or leaving one, else of the most crowded
  * zone the most loaded node. */
 static size_t superfluous(const struct planner *planner,
+                          const struct cluster_shard *shard,
                           const struct cluster_members *members,
                           bool drops_leavers_first)
 {
     size_t worst = 0;
     for (size_t i = 1; i < members->count; i++) {
-        if (surplus_of(planner, members, i, drops_leavers_first) >
-            surplus_of(planner, members, worst, drops_leavers_first)) {
+        if (surplus_of(planner, shard, members, i, drops_leavers_first) >
+            surplus_of(planner, shard, members, worst, drops_leavers_first)) {
             worst = i;
         }
     }
@@ -58,11 +63,21 @@ static size_t crowded(const struct planner *planner, const struct repair *repair
     return worst;
 }
 
+static size_t choose(const struct planner *planner,
+                     const struct repair *repair,
+                     const struct cluster_members *members,
+                     bool is_urgent)
+{
+    return planner_is_ranked(planner, repair->shard)
+               ? planner_choose_ranked(planner, repair->shard, members)
+               : planner_choose(planner, members, is_urgent);
+}
+
 static bool grow(struct planner *planner, struct repair *repair)
 {
     struct cluster_members members = repair->members;
     while (members.count < repair->wanted) {
-        const size_t place = planner_choose(planner, &members, true);
+        const size_t place = choose(planner, repair, &members, true);
         if (place == SPREAD_NOBODY) {
             break; /* As many as there are nodes for, or the others are busy. */
         }
@@ -81,12 +96,13 @@ static bool shrink(struct planner *planner, struct repair *repair)
         cluster_map_keyspace(planner->map, repair->shard->keyspace);
     struct cluster_members trial = repair->members;
     while (trial.count > repair->wanted) {
-        planner_drop_member(&trial, superfluous(planner, &trial, true));
+        planner_drop_member(&trial, superfluous(planner, repair->shard, &trial, true));
     }
     const bool drops_leavers_first = keyspace->replication == CLUSTER_RF_ALL &&
                                      planner_has_majority(planner, &trial, planner->is_silent);
     while (repair->members.count > repair->wanted) {
-        const size_t at = superfluous(planner, &repair->members, drops_leavers_first);
+        const size_t at =
+            superfluous(planner, repair->shard, &repair->members, drops_leavers_first);
         spread_remove(&planner->spread, &repair->members,
                       planner_place(planner, &repair->members, at));
     }
@@ -126,7 +142,7 @@ static bool swap(struct planner *planner, struct repair *repair, size_t at)
         return false; /* The seat is kept for it. */
     }
     if (place == SPREAD_NOBODY) {
-        place = planner_choose(planner, &others, false);
+        place = choose(planner, repair, &others, false);
     }
     if (place == SPREAD_NOBODY || place == old) {
         return false;

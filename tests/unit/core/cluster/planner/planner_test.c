@@ -663,6 +663,66 @@ TEST(a_hundred_nodes_with_a_thousand_shards_move_at_most_a_tenth_more_than_they_
     EXPECT(moved >= needed && moved * 10 <= needed * 11);
 }
 
+/* A bit for each node with a replica, for each of the last 16 shards. */
+static void note_holders(uint32_t out_holders[16])
+{
+    for (size_t i = 0; i < 16; i++) {
+        const struct cluster_members *replicas = &map.shards[map.shard_count - 16 + i].replicas;
+        out_holders[i] = 0;
+        for (size_t k = 0; k < replicas->count; k++) {
+            out_holders[i] |= 1U << replicas->nodes[k];
+        }
+    }
+}
+
+static void begin_ranked(size_t nodes, uint8_t replication)
+{
+    begin(nodes, 1, 1, (uint8_t)nodes);
+    view.ranks_ring_shards = true;
+    view.replace_after_ms = view.dead_after_ms;
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
+                                      .made_for = map.version,
+                                      .keyspace = maps_keyspace(1, CLUSTER_PLACEMENT_RING, 16)};
+    command.keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+    command.keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    command.keyspace.floor = CLUSTER_LEVEL_ONE;
+    command.keyspace.replication = replication;
+    apply(&command);
+    settle(NULL);
+}
+
+static void expect_minimal_moves(node_id id, uint8_t replication)
+{
+    uint32_t before[16];
+    uint32_t now[16];
+    note_holders(before);
+    const double excess = (double)load_of(id) - 1 - 16.0 * replication / (double)map.node_count;
+    REQUIRE(load_of(id) > 1 && excess < 2 && excess > -2);
+    view.silent_ms[id - 1] = view.dead_after_ms;
+    settle(NULL);
+    note_holders(now);
+    for (size_t i = 0; i < 16; i++) {
+        REQUIRE((before[i] & ~now[i]) == (before[i] & 1U << id));
+    }
+    view.silent_ms[id - 1] = 0;
+    settle(NULL);
+    note_holders(now);
+    REQUIRE(memcmp(before, now, sizeof now) == 0);
+}
+
+TEST(ranked_shards_are_even_and_lose_and_regain_only_the_node_that_fails)
+{
+    for (size_t nodes = 3; nodes <= 7; nodes++) {
+        for (uint8_t replication = 2; replication < nodes; replication++) {
+            begin_ranked(nodes, replication);
+            EXPECT(map.shard_count == 17);
+            for (node_id id = 1; id <= nodes; id++) {
+                expect_minimal_moves(id, replication);
+            }
+        }
+    }
+}
+
 TEST_MAIN(CASE(a_new_cluster_has_nothing_to_plan),
           CASE(a_node_that_joins_gets_its_share_and_nothing_else_moves),
           CASE(a_draining_node_is_emptied_and_a_removing_one_leaves),
@@ -683,6 +743,7 @@ TEST_MAIN(CASE(a_new_cluster_has_nothing_to_plan),
           CASE(a_changed_replication_factor_is_carried_out),
           CASE(replicas_that_were_given_their_places_move_only_when_a_node_leaves),
           CASE(zones_are_used_as_evenly_as_their_nodes_allow),
+          CASE(ranked_shards_are_even_and_lose_and_regain_only_the_node_that_fails),
           CASE(group_0_has_the_voters_that_are_due),
           CASE(voters_are_spread_over_zones_and_replaced_one_at_a_time),
           CASE(no_node_takes_part_in_more_changes_than_it_may),
