@@ -7,6 +7,7 @@
 #include "sim/fault/empty_restarts.h"
 #include "sim/fault/new_addresses.h"
 #include "sim/fault/split_brain.h"
+#include "sim/workload/leader_moves.h"
 #include "sim/world/world.h"
 
 #define STEPS_MAX           500000 /* Of the search per key: about half a second. */
@@ -212,7 +213,7 @@ bool judge_has_converged(struct world *world)
             return false;
         }
     }
-    return true;
+    return leader_moves_are_done(world);
 }
 
 static void judge_states(struct world *world)

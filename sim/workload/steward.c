@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "sim/fault/atlas.h"
 #include "sim/operator/keyspace_commands.h"
+#include "sim/workload/leader_moves.h"
 #include "sim/world/draw.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
@@ -152,6 +153,9 @@ static bool draw_command(struct world *world,
                          const struct cluster_map *map,
                          struct cluster_command *out)
 {
+    if (leader_moves_draw(world, map, out)) {
+        return true;
+    }
     const uint32_t user_percent = world->options.user_percent;
     if (user_percent > 0 && prng_chance(&world->prng, user_percent, 100)) {
         return draw_user(world, map, out);
@@ -198,6 +202,9 @@ static const char *name_of(enum cluster_command_kind kind)
                                         [CLUSTER_COMMAND_DROP] = "a keyspace less",
                                         [CLUSTER_COMMAND_TARGET] = "a shard elsewhere",
                                         [CLUSTER_COMMAND_FINALIZE] = "finalizing the upgrade",
+                                        [CLUSTER_COMMAND_PIN_LEADER] = "a pinned leader",
+                                        [CLUSTER_COMMAND_EVICT_LEADERS] =
+                                            "an eviction of leaders, or its end",
                                         [CLUSTER_COMMAND_SET_USER] = "a user",
                                         [CLUSTER_COMMAND_DELETE_USER] = "a user less",
                                         [CLUSTER_COMMAND_RESHARD] = "another number of shards"};

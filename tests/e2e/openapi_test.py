@@ -257,6 +257,25 @@ def nodes():
         ask(415, "POST", here, BYTES, b"{}")
 
 
+@case("administration: leaders")
+def leaders():
+    pin, eviction = "/v1/cluster/shards/{}/leader", "/v1/cluster/nodes/{}/eviction"
+    for path, body in ((pin, '{"node": 1}'), (eviction, "{}")):
+        ask(200, "PUT", path.format(1), JSON, body)
+        ask(200, "GET", "/status")
+        ask(200, "GET", "/v1/cluster")
+        ask(200, "DELETE", path.format(1))
+        for missing in (9999, "x"):
+            ask(404, "PUT", path.format(missing), JSON, body)
+            ask(404, "DELETE", path.format(missing))
+        ask(400, "PUT", path.format(1), JSON, '{"node": "one"}')
+        ask(400, "DELETE", path.format(1), JSON, '{"node": 1}')
+        ask(413, "PUT", path.format(1), JSON, TOO_MUCH)
+        ask(415, "PUT", path.format(1), BYTES, body)
+    ask(400, "PUT", pin.format(1), JSON, "{}")
+    ask(409, "PUT", pin.format(1), JSON, '{"node": 99}')
+
+
 @case("administration: upgrades")
 def upgrades():
     path = "/v1/cluster/upgrade"

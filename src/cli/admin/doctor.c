@@ -584,6 +584,20 @@ static void check_sharding(struct doctor *doctor, const json_t *status)
     }
 }
 
+static void check_evictions(struct doctor *doctor, const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const int64_t number = cluster_number(json_array_get(nodes, i), "number");
+        if (cluster_truth(json_array_get(nodes, i), "evicted")) {
+            find(doctor, number, "leaders", WORTH_KNOWING,
+                 "leaders are evicted from it: after the maintenance run quorate leader evict %lld "
+                 "--undo",
+                 (long long)number);
+        }
+    }
+}
+
 static void check_upgrade(struct doctor *doctor, const json_t *status)
 {
     char summary[UPGRADE_SUMMARY_SIZE];
@@ -639,6 +653,7 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     check_cluster(&doctor, status);
     check_keyspaces(&doctor, status);
     check_sharding(&doctor, status);
+    check_evictions(&doctor, status);
     check_upgrade(&doctor, status);
     check_access(&doctor, is_open);
     check_page(&doctor, json_object_get(status, "nodes"), cluster_number(status, "self"), &page);
@@ -659,6 +674,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     check_cluster(&doctor, status);
     check_keyspaces(&doctor, status);
     check_sharding(&doctor, status);
+    check_evictions(&doctor, status);
     check_upgrade(&doctor, status);
     check_access(&doctor, user_default_is_open(client));
     for (size_t i = 0; i < json_array_size(nodes); i++) {

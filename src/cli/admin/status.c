@@ -163,6 +163,29 @@ static void print_unavailable(const json_t *status, FILE *out)
     }
 }
 
+/* What `quorate leader` has set, and stays until it is undone. */
+static void print_leader_settings(const json_t *status, FILE *out)
+{
+    char a[24];
+    char b[24];
+    const json_t *nodes = json_object_get(status, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (json_is_true(json_object_get(node, "evicted"))) {
+            (void)fprintf(out, "leaders are evicted from node %s\n", field(node, "number", a));
+        }
+    }
+    const json_t *shards = json_object_get(status, "shards");
+    for (size_t i = 0; i <= json_array_size(shards); i++) {
+        const json_t *shard =
+            i == 0 ? json_object_get(status, "map_group") : json_array_get(shards, i - 1);
+        if (json_is_integer(json_object_get(shard, "pinned"))) {
+            (void)fprintf(out, "shard %s is pinned to node %s\n", field(shard, "id", a),
+                          field(shard, "pinned", b));
+        }
+    }
+}
+
 static void print_table(const json_t *status, FILE *out)
 {
     char a[24];
@@ -176,6 +199,7 @@ static void print_table(const json_t *status, FILE *out)
         (void)fprintf(out, "%s\n", upgrade);
     }
     print_unavailable(status, out);
+    print_leader_settings(status, out);
     print_progress(status, out);
     print_backlog(status, out);
     print_differences(status, out);

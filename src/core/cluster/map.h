@@ -87,7 +87,8 @@ struct cluster_node {
     /* It runs in the process of the node with that nonce (processes.h); 0 = it is the first cell
      * of its own. Never changes. */
     uint64_t first_cell;
-    node_id replaces; /* This node takes over the replicas of that one, which is removing. */
+    node_id replaces;    /* This node takes over the replicas of that one, which is removing. */
+    bool evicts_leaders; /* core/cluster/leadership.h; since cluster version 3. */
     struct cluster_name zone; /* May be empty: all such nodes are in one zone. */
     struct cluster_address peer;
     uint8_t listener_count;
@@ -164,6 +165,7 @@ struct cluster_shard {
     bool is_giving; /* It has begun, or is about to: there is no way back. */
     /* Of a successor: bit i stands for replicas.nodes[i], which has everything. */
     uint16_t passed;
+    node_id pinned_leader; /* core/cluster/leadership.h; since cluster version 3. */
 };
 
 enum cluster_gone_kind {
@@ -203,7 +205,7 @@ struct cluster_map {
 };
 
 /* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)1232 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)1248 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on

@@ -14,6 +14,11 @@
 #define HAS_CLUSTER_VERSION 0x100
 /* Added to the number of a node's listeners: the nonce of its first cell follows. */
 #define HAS_FIRST_CELL 0x80
+/* Added to a node's state; since cluster version 3. */
+#define EVICTS_LEADERS 0x80U
+/* Flags of a shard. */
+#define SHARD_IS_GIVING 1U
+#define SHARD_IS_PINNED 2U /* Since cluster version 3: the node follows. */
 
 /* What stands before the items. */
 struct head {
@@ -62,7 +67,7 @@ void map_write_places(struct writer *w, const struct cluster_node *node)
 static void write_node(struct writer *w, const struct cluster_node *node)
 {
     write_u32(w, node->id);
-    write_u8(w, (uint8_t)node->state);
+    write_u8(w, (uint8_t)((unsigned)node->state | (node->evicts_leaders ? EVICTS_LEADERS : 0)));
     write_u64(w, node->changed);
     write_u64(w, node->nonce);
     write_u32(w, node->replaces);
@@ -129,8 +134,13 @@ static void write_shard(struct writer *w, const struct cluster_shard *shard)
     map_write_members(w, &shard->abandoned);
     map_write_members(w, &shard->first);
     write_short(w, bytes_of(shard->split.bytes, shard->split.size));
-    write_u8(w, shard->is_giving ? 1 : 0);
+    const bool is_pinned = shard->pinned_leader != NODE_NONE;
+    write_u8(
+        w, (uint8_t)((shard->is_giving ? SHARD_IS_GIVING : 0) | (is_pinned ? SHARD_IS_PINNED : 0)));
     write_u16(w, shard->passed);
+    if (is_pinned) {
+        write_u32(w, shard->pinned_leader);
+    }
 }
 
 static void write_gone(struct writer *w, const struct cluster_gone *gone)
@@ -287,7 +297,11 @@ static void read_node(struct reader *r, struct cluster_node *out_node)
 {
     memset(out_node, 0, sizeof *out_node);
     out_node->id = read_u32(r);
-    out_node->state = (enum cluster_node_state)map_read_choice(r, CLUSTER_NODE_REMOVING);
+    const unsigned byte = read_u8(r);
+    const unsigned state = byte & ~EVICTS_LEADERS;
+    r->failed = r->failed || state < 1 || state > CLUSTER_NODE_REMOVING;
+    out_node->state = (enum cluster_node_state)(r->failed ? 1 : state);
+    out_node->evicts_leaders = (byte & EVICTS_LEADERS) != 0;
     out_node->changed = read_u64(r);
     out_node->nonce = read_u64(r);
     out_node->replaces = read_u32(r);
@@ -373,10 +387,14 @@ static void read_shard(struct reader *r, struct cluster_shard *out_shard)
     if (split.size > 0) {
         memcpy(out_shard->split.bytes, split.data, split.size);
     }
-    const uint8_t giving = read_u8(r);
-    out_shard->is_giving = giving == 1;
+    const unsigned flags = read_u8(r);
+    out_shard->is_giving = (flags & SHARD_IS_GIVING) != 0;
     out_shard->passed = read_u16(r);
-    r->failed = r->failed || giving > 1;
+    if ((flags & SHARD_IS_PINNED) != 0) {
+        out_shard->pinned_leader = read_u32(r);
+        r->failed = r->failed || out_shard->pinned_leader == NODE_NONE;
+    }
+    r->failed = r->failed || flags > (SHARD_IS_GIVING | SHARD_IS_PINNED);
 }
 
 static void read_gone(struct reader *r, struct cluster_gone *out_gone)

@@ -69,6 +69,10 @@ static void compare_nodes(struct node *node, const struct cluster_map *before)
         } else if (memcmp(&was->peer, &now->peer, sizeof now->peer) != 0) {
             say(node, "node %u is at %s now", now->id, now->peer.text);
         }
+        if (was != NULL && was->evicts_leaders != now->evicts_leaders) {
+            say(node, "node %u %s", now->id,
+                now->evicts_leaders ? "gives up its leadership" : "may lead again");
+        }
     }
     for (size_t i = 0; i < before->node_count; i++) {
         if (cluster_map_node(map, before->nodes[i].id) == NULL) {
@@ -115,6 +119,11 @@ static void compare_shard(struct node *node,
         node->metadata->events->moves_done++;
         say(node, "shard %u has moved from nodes %s to %s", now->group,
             nodes_text(&was->replicas, from), nodes_text(&now->replicas, to));
+    }
+    if (was->pinned_leader != now->pinned_leader && now->pinned_leader != NODE_NONE) {
+        say(node, "shard %u is pinned to node %u", now->group, now->pinned_leader);
+    } else if (was->pinned_leader != now->pinned_leader) {
+        say(node, "shard %u is no longer pinned", now->group);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/map/map_change.h"
+#include "node/rebalance/leader_transfer.h"
 #include "node/rebalance/private.h"
 #include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
@@ -28,9 +29,6 @@
 #define ASTRAY_MS 500
 /* Of those, at one look: writes wait while leadership goes over. */
 #define HAND_OVERS_MAX 16
-/* The first pause between two tries to hand over, and the longest. */
-#define HAND_OVER_PAUSE_MS     10000
-#define HAND_OVER_PAUSE_MS_MAX 640000
 
 enum job_state {
     JOB_READY,
@@ -42,13 +40,11 @@ enum job_state {
 /* What is under way for one group. */
 /* A replica's part. */
 struct placing {
-    struct replica *replica;  /* Borrowed. */
-    struct list link;         /* In struct placings: moving or astray. */
-    struct placing_job *job;  /* Owned; while it is moving. */
-    raft_term led_term;       /* The term it leads in, or led last ... */
-    uint64_t led_since_ms;    /* ... and since when. */
-    uint64_t hand_over_at_ms; /* No try to hand over before ... */
-    uint32_t hand_over_pause; /* ... and how long the next one waits after it. */
+    struct replica *replica; /* Borrowed. */
+    struct list link;        /* In struct placings: moving or astray. */
+    struct placing_job *job; /* Owned; while it is moving. */
+    raft_term led_term;      /* The term it leads in, or led last. */
+    struct leader_transfer transfer;
 };
 
 struct placing_job {
@@ -371,50 +367,19 @@ static void step(struct replica *replica)
     }
 }
 
-/* ---- leaders that are not preferred ---- */
-
-/* The first of the replicas, when leadership can be handed to it at once. */
-static bool can_lead(const struct replica *replica, node_id id)
-{
-    const struct raft *raft = &replica->raft;
-    const struct raft_progress *progress = raft_progress_of(raft, id);
-    const struct cluster_node *member = cluster_map_node(replica->node->view.map, id);
-    return member != NULL && member->state == CLUSTER_NODE_NORMAL && progress != NULL &&
-           raft_configuration_keeps_voter(&raft->configuration, id) &&
-           node_disk_level(replica->node, id) == DISK_OK && progress->state == RAFT_REPLICATE &&
-           progress->match_index >= raft->commit_index &&
-           node_silent_ms(replica->node, id) < replica->node->options.election_min_ms;
-}
+/* ---- leaders in the wrong place ---- */
 
 static void hand_over(struct replica *replica)
 {
     struct node *node = replica->node;
-    struct placing *placing = replica->placing;
+    struct placings *all = &node->rebalance->placing;
     const struct cluster_shard *shard = shard_of(replica);
     if (replica->raft.role != RAFT_LEADER || shard == NULL || is_due(replica, shard) ||
-        shard->replicas.nodes[0] == node->self) {
+        !leader_is_misplaced(node, shard)) {
         placing_look(replica);
-        return;
+    } else if (all->hand_overs < HAND_OVERS_MAX && may_act(replica)) {
+        all->hand_overs += leader_transfer_try(&replica->placing->transfer, replica, shard);
     }
-    const node_id preferred = shard->replicas.nodes[0];
-    if (node->rebalance->placing.hand_overs == HAND_OVERS_MAX ||
-        node->now_ms < placing->led_since_ms + node->options.prefer_after_ms ||
-        node->now_ms < node->log_due_ms + node->options.election_max_ms ||
-        node->now_ms < placing->hand_over_at_ms || !may_act(replica) ||
-        !can_lead(replica, preferred)) {
-        return;
-    }
-    /* Whatever makes it come back, it is tried more and more seldom. */
-    const bool is_quick =
-        node->now_ms < placing->hand_over_at_ms + 4 * (uint64_t)placing->hand_over_pause;
-    const uint32_t longer = 2 * placing->hand_over_pause;
-    placing->hand_over_pause = placing->hand_over_pause == 0 || !is_quick ? HAND_OVER_PAUSE_MS
-                               : longer < HAND_OVER_PAUSE_MS_MAX          ? longer
-                                                                          : HAND_OVER_PAUSE_MS_MAX;
-    placing->hand_over_at_ms = node->now_ms + placing->hand_over_pause;
-    node->rebalance->placing.hand_overs++;
-    log_event(LOG_INFO, "hand_over", "group=%u to=%u", replica->group, preferred);
-    node_transfer(node, replica->group, preferred);
 }
 
 /* ---- who needs what ---- */
@@ -449,7 +414,7 @@ void placing_look(struct replica *replica)
         return;
     }
     drop_job(replica);
-    if (leads && node->options.prefer_after_ms > 0 && shard->replicas.nodes[0] != node->self) {
+    if (leads && leader_is_misplaced(node, shard)) {
         list_append(&all->astray, &replica->placing->link);
         if (all->astray_at_ms == UINT64_MAX) {
             all->astray_at_ms = node->now_ms + ASTRAY_MS;
@@ -477,7 +442,7 @@ void placing_role_changed(struct replica *replica)
     const struct raft *raft = &replica->raft;
     if (raft->role == RAFT_LEADER && replica->placing->led_term != raft->hard.term) {
         replica->placing->led_term = raft->hard.term;
-        replica->placing->led_since_ms = replica->node->now_ms;
+        replica->placing->transfer.led_since_ms = replica->node->now_ms;
     }
     placing_look(replica);
 }

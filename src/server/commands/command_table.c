@@ -32,6 +32,7 @@ static const struct program_command commands[] = {
     {"inspect", "what each replica holds of a key", inspect_main, &inspect_ring_options,
      &inspect_command},
     {"member", "add, drain, replace, remove and list nodes", member_main, NULL, &member_command},
+    {"leader", "move the leaders of shards", leader_main, NULL, &leader_command},
     {"keyspace", "create, alter, drop and list keyspaces", keyspace_main, NULL, &keyspace_command},
     {"user", "set, delete and list users", user_main, NULL, &user_command},
     {"cert", "make and show certificates for TLS", cert_main, NULL, &cert_command},

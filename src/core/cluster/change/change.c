@@ -264,6 +264,8 @@ static int apply(struct change *change)
     case CLUSTER_COMMAND_PASSED: return change_passed(change);
     case CLUSTER_COMMAND_FILLED: return change_filled(change);
     case CLUSTER_COMMAND_UNSEAL: return change_unseal(change);
+    case CLUSTER_COMMAND_PIN_LEADER: return change_pin_leader(change);
+    case CLUSTER_COMMAND_EVICT_LEADERS: return change_evict_leaders(change);
     case CLUSTER_COMMAND_SET_USER: return change_set_user(change);
     case CLUSTER_COMMAND_DELETE_USER: return change_delete_user(change);
     case CLUSTER_COMMAND_FINALIZE: return change_finalize(change);

@@ -61,7 +61,12 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_DISPLACE = 17,
     /* Since cluster version 2. A keyspace is in use: it is no longer provisional, and with
      * keyspace.has_cross_slot it gets that mark. Never stale. */
-    CLUSTER_COMMAND_USE
+    CLUSTER_COMMAND_USE,
+    /* Since cluster version 3 (core/cluster/leadership.h). `group` is pinned to node.id, or with
+     * NODE_NONE to none. */
+    CLUSTER_COMMAND_PIN_LEADER = 26,
+    /* Likewise. All cells of the process of node.id get node.evicts_leaders. */
+    CLUSTER_COMMAND_EVICT_LEADERS
 };
 
 /* Only the fields of its kind count; the rest is zero. */

@@ -85,6 +85,14 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u32(w, command->keyspace.id);
         write_u8(w, command->keyspace.has_cross_slot ? 2 : 1);
         break;
+    case CLUSTER_COMMAND_PIN_LEADER:
+        write_u32(w, command->group);
+        write_u32(w, command->node.id);
+        break;
+    case CLUSTER_COMMAND_EVICT_LEADERS:
+        write_u32(w, command->node.id);
+        write_u8(w, command->node.evicts_leaders ? 2 : 1);
+        break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_write(w, &command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_write_name(w, &command->user); break;
     case CLUSTER_COMMAND_FINALIZE: write_u16(w, command->cluster_version); break;
@@ -158,6 +166,13 @@ static void read_shard(struct reader *r, struct cluster_command *out_command)
     }
 }
 
+static enum cluster_command_kind read_kind(struct reader *r)
+{
+    const int kind = map_read_choice(r, CLUSTER_COMMAND_EVICT_LEADERS);
+    r->failed = r->failed || (kind > CLUSTER_COMMAND_USE && kind < CLUSTER_COMMAND_PIN_LEADER);
+    return (enum cluster_command_kind)kind;
+}
+
 int cluster_command_read(struct bytes bytes, struct cluster_command *out_command)
 {
     struct reader r = reader_of(bytes);
@@ -165,7 +180,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     if (read_u8(&r) != COMMAND_FORMAT) {
         return Q_EPROTO;
     }
-    out_command->kind = (enum cluster_command_kind)map_read_choice(&r, CLUSTER_COMMAND_USE);
+    out_command->kind = read_kind(&r);
     out_command->made_for = read_u64(&r);
     switch (out_command->kind) {
     case CLUSTER_COMMAND_JOIN:
@@ -199,6 +214,14 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     case CLUSTER_COMMAND_USE:
         out_command->keyspace.id = read_u32(&r);
         out_command->keyspace.has_cross_slot = map_read_choice(&r, 2) == 2;
+        break;
+    case CLUSTER_COMMAND_PIN_LEADER:
+        out_command->group = read_u32(&r);
+        out_command->node.id = read_u32(&r);
+        break;
+    case CLUSTER_COMMAND_EVICT_LEADERS:
+        out_command->node.id = read_u32(&r);
+        out_command->node.evicts_leaders = map_read_choice(&r, 2) == 2;
         break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;

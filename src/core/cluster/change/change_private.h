@@ -77,6 +77,8 @@ int change_filled(struct change *change);
 int change_unseal(struct change *change);
 int change_target(struct change *change);
 int change_placed(struct change *change);
+int change_pin_leader(struct change *change);
+int change_evict_leaders(struct change *change);
 int change_set_user(struct change *change);
 int change_delete_user(struct change *change);
 

@@ -238,6 +238,33 @@ static bool decide_cross_slot(struct http_change *change,
     return true;
 }
 
+/* False: answered. */
+static bool decide_leader(struct http_change *change,
+                          const struct cluster_map *map,
+                          struct cluster_command *out_command)
+{
+    const struct cluster_node *node = cluster_map_node(map, change->node);
+    const struct cluster_shard *shard = cluster_map_shard(map, change->shard);
+    const bool is_pin = change->kind == HTTP_CHANGE_PIN;
+    if (map->cluster_version < CLUSTER_VERSION_3) {
+        refuse(change, 409, "refused",
+               "moving leaders needs cluster version 3: run `quorate upgrade finalize` first");
+        return false;
+    }
+    if (is_pin ? shard == NULL : node == NULL) {
+        refuse(change, 404, "not_found",
+               is_pin ? "there is no such shard: see quorate status"
+                      : "there is no such node: see quorate member list");
+        return false;
+    }
+    *out_command = (struct cluster_command){
+        .kind = is_pin ? CLUSTER_COMMAND_PIN_LEADER : CLUSTER_COMMAND_EVICT_LEADERS,
+        .made_for = is_pin ? shard->changed : node->changed,
+        .group = change->shard,
+        .node = {.id = change->node, .evicts_leaders = change->evicts}};
+    return true;
+}
+
 /* The command for the map as it is now. False: it comes later, or what it is about is not there and
  * this is answered. */
 static bool decide(struct http_change *change,
@@ -246,6 +273,9 @@ static bool decide(struct http_change *change,
 {
     if (change->kind == HTTP_CHANGE_FINALIZE) {
         return decide_finalize(change, out_command);
+    }
+    if (change->kind == HTTP_CHANGE_PIN || change->kind == HTTP_CHANGE_EVICT) {
+        return decide_leader(change, map, out_command);
     }
     if (change->kind == HTTP_CHANGE_CREATE) {
         http_keyspace_create(&change->keyspace, change->http->session->front, map, out_command);

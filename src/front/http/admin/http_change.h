@@ -15,6 +15,8 @@
 enum http_change_kind {
     HTTP_CHANGE_INVITE, /* A node that waits at an address becomes a member. */
     HTTP_CHANGE_STATE,  /* Of a node. */
+    HTTP_CHANGE_PIN,    /* Of a shard's leader. */
+    HTTP_CHANGE_EVICT,  /* Leaders from a node. */
     HTTP_CHANGE_CREATE,
     HTTP_CHANGE_ALTER,
     HTTP_CHANGE_DROP,
@@ -26,6 +28,8 @@ struct http_change {
     node_id node;                   /* State; invite: the member that it replaces, or NODE_NONE. */
     struct cluster_address address; /* Invite. */
     enum cluster_node_state state;
+    group_id shard;                /* Pin: to `node`, which may be NODE_NONE. */
+    bool evicts;                   /* Evict: whether `node` does from now on. */
     struct cluster_name name;      /* Alter and drop. */
     struct http_keyspace keyspace; /* Owned: create and alter. */
     bool is_forced;                /* Drop, whatever is in it; else its keys are counted first. */

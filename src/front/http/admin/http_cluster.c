@@ -150,6 +150,54 @@ void http_cluster_resume(struct http_session *http, const struct http_words *wor
     change_state(http, words, CLUSTER_NODE_NORMAL);
 }
 
+/* --- Leaders ---------------------------------------------------------------------------------- */
+
+void http_cluster_evict(struct http_session *http, const struct http_words *words)
+{
+    node_id node = NODE_NONE;
+    if (http_cluster_may_change(http) && takes_no_fields(http) &&
+        read_node(http, words->at[0], &node)) {
+        struct http_change *change = http_change_new(http, HTTP_CHANGE_EVICT);
+        change->node = node;
+        change->evicts = http->request.method == HTTP_METHOD_PUT;
+        http_change_start(change);
+    }
+}
+
+static bool take_node(const json_t *value, void *out)
+{
+    int64_t number = 0;
+    const bool is_fine = http_fields_integer(value, &number) && number > 0 && number <= UINT32_MAX;
+    *(node_id *)out = (node_id)number;
+    return is_fine;
+}
+
+void http_cluster_pin(struct http_session *http, const struct http_words *words)
+{
+    static const struct http_field fields[] = {{"node", "the number of a node", take_node}};
+    const bool is_pin = http->request.method == HTTP_METHOD_PUT;
+    struct http_fields_error error = {"say which node is to lead", "node"};
+    node_id node = NODE_NONE;
+    int64_t shard = 0;
+    if (!http_cluster_may_change(http)) {
+        return;
+    }
+    if (!bytes_to_int64(words->at[0], &shard) || shard < 0 || shard > UINT32_MAX) {
+        http_answer_error(http, 404, "not_found",
+                          "a shard is named by its number: see quorate status", words->at[0]);
+        return;
+    }
+    if (!http_fields_read(http->request.body, fields, is_pin ? 1 : 0, &node, &error) ||
+        (is_pin && node == NODE_NONE)) {
+        answer_bad_field(http, &error);
+        return;
+    }
+    struct http_change *change = http_change_new(http, HTTP_CHANGE_PIN);
+    change->shard = (group_id)shard;
+    change->node = node;
+    http_change_start(change);
+}
+
 /* --- Keyspaces -------------------------------------------------------------------------------- */
 
 /* False: answered; nothing can be called that. */

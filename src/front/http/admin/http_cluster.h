@@ -34,6 +34,9 @@ void http_cluster_replace(struct http_session *http, const struct http_words *wo
 void http_cluster_drain(struct http_session *http, const struct http_words *words);
 void http_cluster_remove(struct http_session *http, const struct http_words *words);
 void http_cluster_resume(struct http_session *http, const struct http_words *words);
+/* PUT sets the eviction or the pin, DELETE takes it away. */
+void http_cluster_evict(struct http_session *http, const struct http_words *words);
+void http_cluster_pin(struct http_session *http, const struct http_words *words);
 void http_cluster_create_keyspace(struct http_session *http, const struct http_words *words);
 void http_cluster_alter_keyspace(struct http_session *http, const struct http_words *words);
 void http_cluster_drop_keyspace(struct http_session *http, const struct http_words *words);

@@ -80,6 +80,9 @@ static json_t *make_node(const struct node *self,
     if (first != NULL) {
         (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
     }
+    if (node->evicts_leaders) {
+        (void)json_object_set_new(json, "evicted", json_true());
+    }
     (void)json_object_set_new(json, "listeners", make_listeners(node));
     (void)json_object_set_new(json, "replaces",
                               make_number_or_null(node->replaces, node->replaces != NODE_NONE));
@@ -182,6 +185,9 @@ static json_t *make_shard(const struct cluster_shard *shard,
     (void)json_object_set_new(json, "replicas", make_members(&shard->replicas));
     (void)json_object_set_new(json, "target", make_members(&shard->target));
     (void)json_object_set_new(json, "leader", make_number_or_null(leader, leader != NODE_NONE));
+    if (shard->pinned_leader != NODE_NONE) {
+        (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
+    }
     return json;
 }
 

@@ -271,6 +271,9 @@ static json_t *make_member(const struct overview *overview, size_t at)
     if (first != NULL) {
         (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
     }
+    if (node->evicts_leaders) {
+        (void)json_object_set_new(json, "evicted", json_true());
+    }
     (void)json_object_set_new(json, "leads", overview->led[at]);
     (void)json_object_set_new(
         json, "lag", overview->has_lag[at] ? http_json_of_count(overview->lags[at]) : json_null());
@@ -347,6 +350,9 @@ static json_t *make_shard(const struct overview *overview,
         json, "keyspace",
         keyspace != NULL ? http_json_of_bytes(cluster_name_bytes(&keyspace->name)) : json_null());
     (void)json_object_set_new(json, "leader", make_known(leader, leader != NODE_NONE));
+    if (shard->pinned_leader != NODE_NONE) {
+        (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
+    }
     json_t *replicas = json_array();
     for (size_t i = 0; i < shard->replicas.count; i++) {
         (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));

@@ -1,0 +1,246 @@
+#include "cli/admin/leader.h"
+
+#include "base/os/clock.h"
+#include "cli/member_addresses.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define PATH_SIZE 80
+#define POLL_MS   100
+
+/* What a node says of the groups that it leads. */
+struct lead_count {
+    size_t movable;
+    size_t single; /* They have no other replica. */
+    int64_t first_movable;
+};
+
+/* The cluster map first; NULL past the last one. */
+static const json_t *group_at(const json_t *cluster, size_t place)
+{
+    return place == 0 ? json_object_get(cluster, "map_group")
+                      : json_array_get(json_object_get(cluster, "shards"), place - 1);
+}
+
+static const json_t *find_group(const json_t *cluster, int64_t id)
+{
+    size_t place = 0;
+    while (group_at(cluster, place) != NULL &&
+           cluster_number(group_at(cluster, place), "id") != id) {
+        place++;
+    }
+    return group_at(cluster, place);
+}
+
+/* Only a group's replicas know its leader for certain, so a node is asked about itself. Where it
+ * cannot be reached from here, the view of the first node has to do. The caller owns the result. */
+static json_t *fetch_view(const struct cluster_client *client, const json_t *status, int64_t node)
+{
+    const json_t *member = cluster_node(status, node);
+    struct cluster_client own = *client;
+    char unused[24];
+    own.locator = NULL;
+    own.http = member != NULL && strcmp(cluster_field(member, "state", unused), "unreachable") != 0
+                   ? member_address(member)
+                   : NULL;
+    json_t *cluster = own.http != NULL ? cluster_fetch(&own, NULL) : NULL;
+    return cluster != NULL ? cluster : cluster_fetch(client, NULL);
+}
+
+static json_t *fetch_status(const struct cluster_client *client)
+{
+    json_t *status = cluster_get(client, "/status", "nodes");
+    if (status != NULL) {
+        member_addresses_correct(client, client->http, status);
+    }
+    return status;
+}
+
+/* False when the time is up; else after a pause. */
+static bool waits_on(uint64_t until_ms)
+{
+    if (clock_monotonic_ms() >= until_ms) {
+        return false;
+    }
+    (void)poll(NULL, 0, POLL_MS);
+    return true;
+}
+
+static void print_result(const struct leader_request *request,
+                         const char *kind,
+                         int64_t number,
+                         const char *result,
+                         uint64_t version)
+{
+    const struct cluster_client *client = &request->client;
+    if (client->output == CLI_TABLE) {
+        (void)fprintf(client->out, "%s %lld %s\n", kind, (long long)number, result);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "%s\t%lld\t%s\t%llu\n", kind, (long long)number, result,
+                      (unsigned long long)version);
+    } else {
+        json_t *json = json_pack("{s:I,s:s,s:I}", kind, (json_int_t)number, "result", result,
+                                 "version", (json_int_t)version);
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    }
+}
+
+/* Takes over `body`; NULL = DELETE. */
+static enum cli_exit change(const struct cluster_client *client,
+                            const char *path,
+                            json_t *body,
+                            uint64_t *out_version)
+{
+    uint64_t id = 0;
+    const enum cli_exit code =
+        cluster_change(client, body != NULL ? "PUT" : "DELETE", path, body, &id, out_version);
+    if (code == CLI_OK) {
+        json_decref(cluster_fetch_version(client, *out_version));
+    }
+    return code;
+}
+
+/* ---- one shard ---- */
+
+static bool wait_until_led(const struct leader_request *request, const json_t *status)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + request->wait_ms;
+    bool is_led = false;
+    do {
+        json_t *view = fetch_view(&request->client, status, request->node);
+        is_led = cluster_number(find_group(view, request->shard), "leader") == request->node;
+        json_decref(view);
+    } while (!is_led && waits_on(until_ms));
+    if (!is_led) {
+        cluster_complain(&request->client,
+                         "node %lld does not lead shard %lld yet. It will once it is up, has "
+                         "caught up and has room on its disk, and no replica of the shard moves",
+                         (long long)request->node, (long long)request->shard);
+    }
+    return is_led;
+}
+
+enum cli_exit leader_move(const struct leader_request *request)
+{
+    char path[PATH_SIZE];
+    uint64_t version = 0;
+    (void)snprintf(path, sizeof path, "/v1/cluster/shards/%lld/leader", (long long)request->shard);
+    json_t *body = request->is_undo ? NULL : json_pack("{s:I}", "node", (json_int_t)request->node);
+    const enum cli_exit code = change(&request->client, path, body, &version);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const bool waits = !request->is_undo && request->wait_ms > 0;
+    json_t *status = waits ? fetch_status(&request->client) : NULL;
+    const bool is_done = !waits || (status != NULL && wait_until_led(request, status));
+    json_decref(status);
+    if (!is_done) {
+        return CLI_ERROR;
+    }
+    char result[64] = "is not pinned";
+    if (!request->is_undo) {
+        (void)snprintf(result, sizeof result, "is %s node %lld", waits ? "led by" : "pinned to",
+                       (long long)request->node);
+    }
+    print_result(request, "shard", request->shard, result, version);
+    return CLI_OK;
+}
+
+/* ---- all shards of a node ---- */
+
+static int64_t process_of(const json_t *member)
+{
+    const int64_t first = cluster_number(member, "first_cell");
+    return first != 0 ? first : cluster_number(member, "number");
+}
+
+static void count_leads(const json_t *view, int64_t node, struct lead_count *count)
+{
+    for (size_t i = 0; group_at(view, i) != NULL; i++) {
+        const json_t *group = group_at(view, i);
+        const json_t *replicas = json_object_get(group, "replicas");
+        if (cluster_number(group, "leader") != node || !cluster_list_has(replicas, node)) {
+            continue;
+        }
+        if (json_array_size(replicas) == 1) {
+            count->single++;
+        } else if (count->movable++ == 0) {
+            count->first_movable = cluster_number(group, "id");
+        }
+    }
+}
+
+/* False: some cell could not be asked. */
+static bool count_leads_of_process(const struct leader_request *request,
+                                   const json_t *status,
+                                   struct lead_count *out_count)
+{
+    const json_t *members = json_object_get(status, "nodes");
+    const int64_t process = process_of(cluster_node(status, request->node));
+    bool is_known = true;
+    *out_count = (struct lead_count){0};
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        if (process_of(member) == process) {
+            json_t *view = fetch_view(&request->client, status, cluster_number(member, "number"));
+            is_known = is_known && view != NULL;
+            count_leads(view, cluster_number(member, "number"), out_count);
+            json_decref(view);
+        }
+    }
+    return is_known;
+}
+
+static bool wait_until_evicted(const struct leader_request *request, struct lead_count *out_count)
+{
+    const struct cluster_client *client = &request->client;
+    const uint64_t until_ms = clock_monotonic_ms() + request->wait_ms;
+    json_t *status = fetch_status(client);
+    if (status == NULL) {
+        return false;
+    }
+    bool is_known = false;
+    do {
+        is_known = count_leads_of_process(request, status, out_count);
+    } while ((!is_known || out_count->movable > 0) && waits_on(until_ms));
+    json_decref(status);
+    if (!is_known) {
+        cluster_complain(client, "no node says what node %lld leads", (long long)request->node);
+    } else if (out_count->movable > 0) {
+        cluster_complain(client,
+                         "node %lld still leads %zu shards, the first is %lld. Each moves once "
+                         "another replica is up, has caught up, has room and is not evicted",
+                         (long long)request->node, out_count->movable,
+                         (long long)out_count->first_movable);
+    } else if (out_count->single > 0) {
+        cluster_complain(client,
+                         "warning: node %lld has the only replica of %zu shards, which are down "
+                         "while it is. `quorate member drain` moves them",
+                         (long long)request->node, out_count->single);
+    }
+    return is_known && out_count->movable == 0;
+}
+
+enum cli_exit leader_evict(const struct leader_request *request)
+{
+    char path[PATH_SIZE];
+    uint64_t version = 0;
+    (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/eviction", (long long)request->node);
+    const enum cli_exit code =
+        change(&request->client, path, request->is_undo ? NULL : json_object(), &version);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const char *result = request->is_undo ? "may lead again" : "gives up its leadership";
+    if (!request->is_undo && request->wait_ms > 0) {
+        struct lead_count count = {0};
+        if (!wait_until_evicted(request, &count)) {
+            return CLI_ERROR;
+        }
+        result = count.single > 0 ? "leads only shards with one replica" : "leads no shard";
+    }
+    print_result(request, "node", request->node, result, version);
+    return CLI_OK;
+}

@@ -1,0 +1,18 @@
+/* Where the cluster map wants the leader of a Raft group (docs/decisions/0096).
+ *
+ * By default that is the first of its replicas. An operator can pin a group to another replica, and
+ * evict leaders from a node; an eviction wins over a pin. Neither restricts elections: a leader in
+ * the wrong place hands over when it can (node/rebalance/leader_transfer.h).
+ */
+#ifndef Q_CORE_CLUSTER_LEADERSHIP_H
+#define Q_CORE_CLUSTER_LEADERSHIP_H
+
+#include "core/cluster/map.h"
+
+/* False also for a node that is no member. */
+bool cluster_node_evicts_leaders(const struct cluster_map *map, node_id id);
+/* The node that the group is pinned to. NODE_NONE if there is none, or while that node has no
+ * replica of it or evicts leaders. */
+node_id cluster_pinned_leader(const struct cluster_map *map, const struct cluster_shard *shard);
+
+#endif
