@@ -74,13 +74,15 @@ MSET a 1 b 2; CLIENT TRACKING on; CLIENT TRACKINGINFO; CLIENT GETREDIR; CLIENT T
 GET a; GET missing; SET b 3; SET a 2; SET a 3; SETNX missing 1; GET a; SETNX a 4; DEL a
 HSET h f 1; HGETALL h; HSET h g 2; HGET h f; EXPIRE h 1000; LLEN l; RPUSH l x; LLEN l; LPOP l
 MULTI; PTTL none; GET b; EXEC; INCR b; SET none 1; GET b; MULTI; INCR b; EXEC
-GET b; EVAL return(redis.call('incr',KEYS[1])) 1 b; GET b; RENAME b c; GET c; CLIENT TRACKING off
+GET b; EVAL return(redis.call('incr','b')) 0; GET b; RENAME b c; GET c; CLIENT TRACKING off
 SET c 1; CLIENT TRACKING on OPTIN; CLIENT TRACKING on OPTOUT; CLIENT CACHING no; GET c; SET c 2
 CLIENT CACHING yes; CLIENT TRACKINGINFO; CLIENT CACHING yes; GET c; GET d; SET d 1; SET c 3
 CLIENT CACHING yes; MULTI; PTTL d; GET c; EXEC; GET e; SET e 1; SET c 4; SET d 2
 CLIENT TRACKING off
 CLIENT TRACKING on OPTOUT; CLIENT CACHING no; GET c; GET d; SET c 5; SET d 5; CLIENT TRACKING off
 CLIENT TRACKING on NOLOOP; GET c; SET c 6; CLIENT TRACKING off
+CLIENT TRACKING on; EVAL return(redis.call('get',KEYS[1])) 1 c; SET c 7; GET c; MULTI; FLUSHDB; EXEC
+CLIENT TRACKING off; CLIENT TRACKING on BCAST PREFIX x PREFIX y; MSET x1 1 y1 1; CLIENT TRACKING off
 CLIENT TRACKING on BCAST PREFIX user:; CLIENT TRACKING on BCAST PREFIX us; CLIENT TRACKINGINFO
 SET user:1 a; SET other b; DEL user:1; CLIENT TRACKING on BCAST PREFIX cart: NOLOOP; SET cart:1 a
 RESET; HELLO 3; CLIENT GETREDIR; SET cart:1 b
@@ -165,6 +167,11 @@ def limit():
         equal([push[1][0] for push in client.pushes], keys[:len(client.pushes)])
 
 
+def takes_writes(node):
+    with connect(node) as client:
+        return client.command("SET", "probe", node) == "OK"
+
+
 @case("a node that is cut off flushes its clients' caches")
 def cut_off():
     node = leader()
@@ -175,7 +182,7 @@ def cut_off():
             equal(client.invalidated(), None)
         finally:
             lab("/heal")
-    wait_until(lambda: all(map(cluster.is_ready, cluster.all_nodes())), LIMIT_S, "all are back")
+    wait_until(lambda: all(map(takes_writes, cluster.all_nodes())), LIMIT_S, "all are back")
 
 
 class Cache(Client):

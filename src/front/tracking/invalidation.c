@@ -46,8 +46,7 @@ static void push(struct resp_session *resp, size_t count, struct bytes keys)
         return;
     }
     /* As in Redis, the reply to a write comes before the invalidations that it causes. */
-    struct slot *write =
-        resp->tracker != NULL && count != COUNT_ALL ? resp->tracker->last_write : NULL;
+    struct slot *write = resp->tracker != NULL ? resp->tracker->last_write : NULL;
     struct buf *out = write != NULL ? &write->text : &resp->session->output;
     const size_t before = buf_size(out);
     push_print_head(out, resp->protocol, resp->protocol == RESP2 ? 3 : 2);

@@ -171,8 +171,10 @@ static void note_change(struct registration *registration,
                         const struct change_event *change)
 {
     const struct tracker *tracker = registration->tracker;
-    if (registration->cached != 0 && registration->cached != change->version.hlc &&
-        !(tracker->skips_own && followed_is_own(followed, tracker, change))) {
+    if (tracker->skips_own && followed_is_own(followed, tracker, change)) {
+        return;
+    }
+    if (registration->cached != 0 && registration->cached != change->version.hlc) {
         invalidate_registered(registration);
     }
     if (registration->read_count > 0) {

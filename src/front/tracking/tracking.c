@@ -63,9 +63,11 @@ static bool add_key(void *list, struct bytes key)
 static bool is_tracked_read(const struct tracker *tracker, const struct call *call)
 {
     const struct command *command = call->command;
+    const bool reads =
+        (command->flags & COMMAND_READONLY) != 0 || strcmp(command->group, "scripting") == 0;
     const bool is_wanted = tracker->is_opt_in ? tracker->has_caching : !tracker->has_caching;
-    return is_wanted && !tracker->is_broadcast && command_takes_options(command) &&
-           (command->flags & COMMAND_READONLY) != 0 && command->op != OP_VERSIONS &&
+    return is_wanted && !tracker->is_broadcast && command_takes_options(command) && reads &&
+           command->op != OP_VERSIONS &&
            call->arg_count >= (size_t)(command->arity < 0 ? -command->arity : command->arity) &&
            !call_may_wait(call);
 }
@@ -173,7 +175,7 @@ void tracking_delivered(struct slot *slot)
 {
     const struct tracked_request *request = slot->tracked;
     /* The node names the version of one value only. */
-    const bool has_version = request->count == 1 && slot->node_request.request.op != OP_EXEC &&
+    const bool has_version = request->count == 1 && !op_writes(slot->node_request.request.op) &&
                              slot->node_request.version.hlc != 0;
     const uint64_t version = has_version ? slot->node_request.version.hlc : VERSION_UNKNOWN;
     end_request(slot, request->is_error ? 0 : version);

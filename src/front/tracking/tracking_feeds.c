@@ -42,40 +42,56 @@ bool followed_is_own(const struct followed *followed,
     return false;
 }
 
-static bool has_prefix(const struct tracker *tracker, struct bytes key)
+static bool is_for(const struct tracker *tracker,
+                   const struct followed *followed,
+                   const struct change_event *change,
+                   struct bytes prefix)
 {
-    struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));
-    for (size_t i = 0; i < tracker->prefixes.count; i++) {
-        const struct bytes prefix = read_sized(&r);
-        if (key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix)) {
-            return true;
+    const struct session *session = tracker->resp->session;
+    return change->key.size >= prefix.size &&
+           bytes_equal(bytes_of(change->key.data, prefix.size), prefix) &&
+           (!session->front->checks_access || user_has_key(session_user(session), change->key)) &&
+           !(tracker->skips_own && followed_is_own(followed, tracker, change));
+}
+
+/* One message for each prefix and write, which is how Redis groups them while it is not busy. */
+static void tell_prefix(struct tracker *tracker,
+                        const struct followed *followed,
+                        struct bytes prefix)
+{
+    struct key_list list = {0};
+    uint64_t version = 0;
+    struct reader r = reader_of(buf_bytes(&followed->feed.found));
+    struct change_event change;
+    while (change_event_read(&r, &change)) {
+        if (!is_for(tracker, followed, &change, prefix)) {
+            continue;
         }
+        if (list.count > 0 && change.version.hlc != version) {
+            invalidate(tracker, &list);
+            key_list_clear(&list);
+        }
+        version = change.version.hlc;
+        key_list_add(&list, change.key);
     }
-    return false;
+    if (list.count > 0) {
+        invalidate(tracker, &list);
+    }
+    key_list_clear(&list);
 }
 
 static void tell_broadcaster(struct tracker *tracker, const struct followed *followed)
 {
     const struct session *session = tracker->resp->session;
     const struct front *front = session->front;
-    const struct user *user = front->checks_access ? session_user(session) : NULL;
-    if ((front->checks_access && user == NULL) ||
+    if ((front->checks_access && session_user(session) == NULL) ||
         !session_has_keyspace(session, node_keyspace(front->node, followed->feed.keyspace))) {
         return;
     }
-    struct key_list list = {0};
-    struct reader r = reader_of(buf_bytes(&followed->feed.found));
-    struct change_event change;
-    while (change_event_read(&r, &change)) {
-        if (has_prefix(tracker, change.key) && (user == NULL || user_has_key(user, change.key)) &&
-            !(tracker->skips_own && followed_is_own(followed, tracker, &change))) {
-            key_list_add(&list, change.key);
-        }
+    struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));
+    for (size_t i = 0; i < tracker->prefixes.count; i++) {
+        tell_prefix(tracker, followed, read_sized(&r));
     }
-    if (list.count > 0) {
-        invalidate(tracker, &list);
-    }
-    key_list_clear(&list);
 }
 
 static void tell_changes(struct tracking *tracking, const struct followed *followed)
