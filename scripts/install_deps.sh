@@ -41,6 +41,7 @@ test_packages=(
     ruby-redis libredis-perl php-cli php-redis
     strace iproute2 e2fsprogs util-linux mount procps python3-yaml systemd
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
+    libinih-dev # Release 0.1.0 needs it; the upgrade tests build that release.
 )
 test_long_packages=(
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
