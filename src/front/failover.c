@@ -43,6 +43,11 @@ static void check_peers(struct front *front, uint64_t now_ms)
     }
 }
 
+bool failover_is_isolated(const struct front *front)
+{
+    return front->failover.is_isolated && !hears_majority(front->node);
+}
+
 void failover_turn(struct front *front, uint64_t now_ms)
 {
     struct failover *failover = &front->failover;

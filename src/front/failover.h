@@ -52,4 +52,7 @@ void failover_turn(struct front *front, uint64_t now_ms);
 /* UINT64_MAX = none. */
 uint64_t failover_deadline(const struct failover *failover);
 
+/* Whether the node has stayed without a majority. False as soon as it hears one again. */
+bool failover_is_isolated(const struct front *front);
+
 #endif

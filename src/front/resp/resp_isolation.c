@@ -23,7 +23,7 @@ static bool reaches_a_leader(const struct node *node, keyspace_id keyspace)
 static bool is_unreachable(const struct front *front, keyspace_id id)
 {
     const struct cluster_keyspace *keyspace =
-        front->failover.is_isolated ? node_keyspace(front->node, id) : NULL;
+        failover_is_isolated(front) ? node_keyspace(front->node, id) : NULL;
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
            !reaches_a_leader(front->node, keyspace->id);
 }

@@ -26,7 +26,7 @@ static node_id current_master(const struct front *front)
     const node_id leader = known != NODE_NONE ? known : view.leader;
     const bool is_guess = is_raft && known == NODE_NONE;
     return leader != NODE_NONE && node_is_alive(front->node, leader) &&
-                   !(is_guess && front->failover.is_isolated)
+                   !(is_guess && failover_is_isolated(front))
                ? leader
                : NODE_NONE;
 }

@@ -196,7 +196,7 @@ static bool is_in_contact(const struct feed *feed)
             return false;
         }
     }
-    return !feed->front->failover.is_isolated;
+    return !failover_is_isolated(feed->front);
 }
 
 static void take_result(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
@@ -248,7 +248,7 @@ static void drive(struct tracking *tracking, struct followed *followed, uint64_t
         }
     }
     if (now_ms >= followed->confirmed_at_ms + TRACKING_SILENCE_MS ||
-        tracking->front->failover.is_isolated) {
+        failover_is_isolated(tracking->front)) {
         lose(tracking, followed);
     }
 }
