@@ -49,6 +49,9 @@ static bool is_in(const char *category, const struct command *row, const struct 
     if (is(category, "write") && is(row->name, "function")) {
         return is(command->name, "flush");
     }
+    if (is(category, "read") && is(row->name, "lolwut")) {
+        return true;
+    }
     if (is(category, "read") || is(category, "write")) {
         const unsigned flag = is(category, "read") ? COMMAND_READONLY : COMMAND_WRITE;
         return (command->flags & flag) != 0 && !is(subject, "connection") &&
