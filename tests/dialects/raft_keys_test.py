@@ -416,7 +416,7 @@ def all_down():
         process.wait()
     # From now on with a port for Redis clients, which only a flag opens.
     for node in nodes.all_nodes():
-        nodes.options = ["--listen", f"127.0.0.1:{nodes.resp(node)}"]
+        nodes.options = ["--listen", f"127.0.0.1:{nodes.resp(node)}", "--value-size-max", "2M"]
         nodes.start(node)
     nodes.wait_ready()
     equal((nodes.get(2, "last"), nodes.get(3, "pets")), (["word"], ["fish", "again"]))

@@ -214,7 +214,8 @@ def commands():
             with login(user, database=database) as connection:
                 connection.send(encode(*words))
                 connection.socket.shutdown(socket.SHUT_WR)  # Ends a blocking command.
-                reply = connection.read()
+                is_ended = "blocking" in categories and connection.file.peek(1) == b""
+                reply = None if is_ended else connection.read()
             wanted = expected_refusal(user, database, name, flags, categories)
             if refusal(reply) != wanted:
                 wrong.append(f"{user} in {database}: {words}: {str(reply)[:80]}, wanted {wanted}")

@@ -21,7 +21,7 @@ LINES = {"Accept": "application/x-ndjson"}
 TOO_MUCH = json.dumps({"address": "x" * 70000})
 
 # One node serves; the two others wait until they are invited.
-server = Serve(3, options=["--shards", "2"])
+server = Serve(3, options=["--shards", "2", "--value-size-max", "2M"])
 
 
 def ask(wanted, method, path, headers=None, body=None):

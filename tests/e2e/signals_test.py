@@ -144,6 +144,7 @@ def waits_for_space():
                            'mount -t tmpfs -o size=1m none "$0" && exec "$@"', disk,
                            *alone.command(1)], alone.directory,
                           env={"NOTIFY_SOCKET": path, "WATCHDOG_USEC": "100000"})
+        equal(listener.recv(4096), b"READY=1")
         contains(listener.recv(4096).decode(), "waiting for space")
         process.send_signal(signal.SIGHUP)
         equal([listener.recv(4096) for _ in range(5)], [b"WATCHDOG=1"] * 5)
