@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "wire/rdb/file.h"
 
 #include <inttypes.h>
 
@@ -105,4 +106,37 @@ int rdb_value_print(uint8_t type, uint32_t version, struct bytes value, struct b
         heap_free(printing.rooms[i]);
     }
     return err == Q_OK && !reader_is_done(&printing.input) ? Q_EPROTO : err;
+}
+
+static void print_record(const struct rdb_record *record, struct buf *out)
+{
+    static const char *const kinds[] = {"key", "module key", "module", "aux", "function", "end"};
+    buf_append_format(out, "%s %s", kinds[record->kind], record->module);
+    buf_append_format(out, "%" PRIu64 " %" PRIu64 " ", record->database, record->expires_ms);
+    print_word(out, record->name);
+    print_word(out, record->value);
+}
+
+int rdb_file_print(struct bytes file, struct buf *out, uint64_t *out_size)
+{
+    struct printing printing = {.input = reader_of(file), .out = out};
+    struct rdb_file reader = {
+        .source = {
+            .read = read_input, .room = lend_room, .visit = print_item, .context = &printing}};
+    struct rdb_record record = {0};
+    int err = Q_OK;
+    while (err == Q_OK && record.kind != RDB_RECORD_END) {
+        err = rdb_file_next(&reader, &record);
+        if (err == Q_OK) {
+            print_record(&record, out);
+            err = record.kind == RDB_RECORD_KEY ? rdb_file_read_value(&reader) : Q_OK;
+            buf_append_text(out, "\n");
+        }
+        err = buf_size(out) <= TEXT_MAX ? err : Q_ETOOBIG;
+    }
+    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
+        heap_free(printing.rooms[i]);
+    }
+    *out_size = reader.offset;
+    return err;
 }

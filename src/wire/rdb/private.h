@@ -21,6 +21,8 @@
 
 /* Does nothing if the reader has failed already. */
 void rdb_fail(struct rdb_reader *reader, int err);
+/* The rest of a length whose first byte has been read. */
+uint64_t rdb_read_length_after(struct rdb_reader *reader, uint64_t first);
 /* NULL: the reader has failed. */
 uint8_t *rdb_room(struct rdb_reader *reader, enum rdb_room room, uint64_t size);
 /* Hands the item to the visitor, unless the reader has failed. */

@@ -6,6 +6,7 @@
 
 #include "base/cursor.h"
 
+#define RDB_VERSION_REDIS_5   9
 #define RDB_VERSION_REDIS_7_0 10
 #define RDB_VERSION_REDIS_7_4 12 /* Adds hashes whose fields expire. */
 #define RDB_VERSION_VALKEY_9  80 /* From here on, types above 21 are Valkey's own. */

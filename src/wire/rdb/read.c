@@ -49,7 +49,7 @@ uint64_t rdb_read_uint(struct rdb_reader *reader, size_t width)
     return read_uint(&r, width);
 }
 
-static uint64_t read_length_after(struct rdb_reader *reader, uint64_t first)
+uint64_t rdb_read_length_after(struct rdb_reader *reader, uint64_t first)
 {
     if (first < LENGTH_14_BITS) {
         return first;
@@ -66,7 +66,7 @@ static uint64_t read_length_after(struct rdb_reader *reader, uint64_t first)
 
 uint64_t rdb_read_length(struct rdb_reader *reader)
 {
-    return read_length_after(reader, rdb_read_uint(reader, 1));
+    return rdb_read_length_after(reader, rdb_read_uint(reader, 1));
 }
 
 static struct bytes read_compressed(struct rdb_reader *reader, enum rdb_room room)
@@ -101,7 +101,7 @@ struct bytes rdb_read_string(struct rdb_reader *reader, enum rdb_room room)
         uint8_t *out = rdb_room(reader, room, 20);
         return bytes_of(out, out != NULL ? bytes_from_int64(number, out) : 0);
     }
-    const uint64_t size = read_length_after(reader, first);
+    const uint64_t size = rdb_read_length_after(reader, first);
     return read_into(reader, rdb_room(reader, room, size), size);
 }
 

@@ -1,6 +1,7 @@
 #include "wire/rdb/write.h"
 
 #include "base/check.h"
+#include "wire/rdb/file.h"
 #include "wire/rdb/packed.h"
 #include "wire/rdb/private.h"
 
@@ -63,7 +64,9 @@ static uint64_t field_time(uint64_t ms)
 
 void rdb_write_expiring_head(struct rdb_writer *writer, uint64_t earliest_ms, uint64_t count)
 {
-    rdb_write_uint(writer, field_time(earliest_ms), 8);
+    if (writer->version < RDB_VERSION_VALKEY_9) {
+        rdb_write_uint(writer, field_time(earliest_ms), 8);
+    }
     rdb_write_length(writer, count);
 }
 
@@ -73,9 +76,15 @@ void rdb_write_expiring_field(struct rdb_writer *writer,
 {
     const uint64_t ms = field->expires_ms;
     Q_CHECK(ms == 0 || ms >= earliest_ms);
-    rdb_write_length(writer, ms == 0 ? 0 : field_time(ms) - field_time(earliest_ms) + 1);
+    const bool is_valkey = writer->version >= RDB_VERSION_VALKEY_9;
+    if (!is_valkey) {
+        rdb_write_length(writer, ms == 0 ? 0 : field_time(ms) - field_time(earliest_ms) + 1);
+    }
     rdb_write_string(writer, field->name);
     rdb_write_string(writer, field->value);
+    if (is_valkey) {
+        rdb_write_uint(writer, ms == 0 ? UINT64_MAX : ms, 8);
+    }
 }
 
 /* ---- the listpack of a stream's node ---- */
@@ -85,21 +94,25 @@ struct listpack {
     struct rdb_writer *writer; /* NULL while it is measured. */
     uint64_t size;
     uint64_t count;
+    bool has_short_backlen;
 };
 
 static void add_element(struct listpack *pack, struct bytes head, struct bytes text)
 {
     const uint64_t size = head.size + text.size;
-    /* Redis 7.0 takes one more group for sizes whose groups are all full. */
     size_t groups = 1;
-    while (size > 127 && size >= (UINT64_C(1) << (7 * groups)) - 1) {
+    while (size >> (7 * groups) != 0) {
         groups++;
     }
+    /* Older servers take one more group for sizes whose groups are all full. */
+    const bool is_full = groups > 1 && size + 1 == UINT64_C(1) << (7 * groups);
+    groups += is_full && !pack->has_short_backlen;
     pack->size += size + groups;
     pack->count++;
     if (pack->writer == NULL) {
         return;
     }
+    pack->writer->depends_on_backlen |= is_full;
     rdb_write_bytes(pack->writer, head);
     rdb_write_bytes(pack->writer, text);
     for (size_t i = 0; i < groups; i++) {
@@ -224,7 +237,8 @@ static void write_raw_id(struct rdb_writer *writer, struct rdb_id id)
 void rdb_write_node(struct rdb_writer *writer, const struct rdb_entry *entries, size_t count)
 {
     Q_CHECK(count > 0);
-    struct listpack pack = {.size = LISTPACK_HEADER_SIZE + 1};
+    struct listpack pack = {.size = LISTPACK_HEADER_SIZE + 1,
+                            .has_short_backlen = writer->has_short_backlen};
     add_entries(&pack, entries, count);
     Q_CHECK(pack.size <= UINT32_MAX);
     rdb_write_length(writer, RAW_ID_SIZE);
@@ -233,7 +247,8 @@ void rdb_write_node(struct rdb_writer *writer, const struct rdb_entry *entries, 
     rdb_write_uint(writer, pack.size, 4);
     rdb_write_uint(writer, pack.count < PACKED_COUNT_UNKNOWN ? pack.count : PACKED_COUNT_UNKNOWN,
                    2);
-    add_entries(&(struct listpack){.writer = writer}, entries, count);
+    pack.writer = writer;
+    add_entries(&pack, entries, count);
     rdb_write_uint(writer, PACKED_END, 1);
 }
 
@@ -241,16 +256,20 @@ void rdb_write_stream_state(struct rdb_writer *writer, const struct rdb_stream_s
 {
     rdb_write_length(writer, state->length);
     write_id(writer, state->last_id);
-    write_id(writer, state->first_id);
-    write_id(writer, state->max_deleted_id);
-    rdb_write_length(writer, state->entries_added);
+    if (writer->version != RDB_VERSION_REDIS_5) {
+        write_id(writer, state->first_id);
+        write_id(writer, state->max_deleted_id);
+        rdb_write_length(writer, state->entries_added);
+    }
 }
 
 void rdb_write_group(struct rdb_writer *writer, const struct rdb_group *group)
 {
     rdb_write_string(writer, group->name);
     write_id(writer, group->last_id);
-    rdb_write_length(writer, (uint64_t)group->entries_read);
+    if (writer->version != RDB_VERSION_REDIS_5) {
+        rdb_write_length(writer, (uint64_t)group->entries_read);
+    }
 }
 
 void rdb_write_pending(struct rdb_writer *writer, const struct rdb_pending *pending)
@@ -269,6 +288,23 @@ void rdb_write_consumer(struct rdb_writer *writer, const struct rdb_consumer *co
 void rdb_write_owned(struct rdb_writer *writer, struct rdb_id id)
 {
     write_raw_id(writer, id);
+}
+
+/* ---- files and payloads ---- */
+
+void rdb_begin_file(struct rdb_writer *writer)
+{
+    Q_CHECK(writer->version > 0 && writer->version < 100);
+    const bool is_valkey = writer->version >= RDB_VERSION_VALKEY_9;
+    rdb_write_bytes(writer, bytes_of_text(is_valkey ? "VALKEY0" : "REDIS00"));
+    rdb_write_uint(writer, '0' + writer->version / 10, 1);
+    rdb_write_uint(writer, '0' + writer->version % 10, 1);
+}
+
+void rdb_end_file(struct rdb_writer *writer)
+{
+    rdb_write_uint(writer, RDB_OPCODE_END, 1);
+    rdb_write_uint(writer, writer->checksum, 8);
 }
 
 void rdb_end_payload(struct rdb_writer *writer, uint16_t version)

@@ -9,6 +9,9 @@
  *   RDB_TYPE_STREAM_2       a length and so many nodes; the state; a length and so many groups.
  *                           A group is followed by a length and its pending entries, and a length
  *                           and its consumers; a consumer by a length and the ids that it owns.
+ *
+ * For RDB_VERSION_REDIS_5 the same calls write RDB_TYPE_STREAM_1, and for RDB_VERSION_VALKEY_9
+ * RDB_TYPE_EXPIRING_HASH_1.
  */
 #ifndef Q_WIRE_RDB_WRITE_H
 #define Q_WIRE_RDB_WRITE_H
@@ -22,6 +25,11 @@ struct rdb_writer {
     void (*write)(void *context, struct bytes bytes);
     void *context;
     uint64_t checksum; /* Of all that was written; 0 at first. */
+    uint32_t version;  /* That the reader expects; 0 = that of Redis 7.0 or 7.4. */
+    /* Redis 8.8 and Valkey 9.1 shortened the listpack elements of 2^14 - 1 and 2^21 - 1 bytes, and
+     * no server loads both forms. */
+    bool has_short_backlen;
+    bool depends_on_backlen; /* Out: such an element was written. */
 };
 
 void rdb_write_bytes(struct rdb_writer *writer, struct bytes bytes);
@@ -45,6 +53,10 @@ void rdb_write_group(struct rdb_writer *writer, const struct rdb_group *group);
 void rdb_write_pending(struct rdb_writer *writer, const struct rdb_pending *pending);
 void rdb_write_consumer(struct rdb_writer *writer, const struct rdb_consumer *consumer);
 void rdb_write_owned(struct rdb_writer *writer, struct rdb_id id);
+
+/* Begins a file of writer->version (file.h has the opcodes of its records), and ends it. */
+void rdb_begin_file(struct rdb_writer *writer);
+void rdb_end_file(struct rdb_writer *writer);
 
 /* Ends a DUMP payload, which is a type and a value. */
 void rdb_end_payload(struct rdb_writer *writer, uint16_t version);
