@@ -35,7 +35,12 @@ static void end_command(struct resp_batch *batch)
 
 void resp_word(struct buf *out, struct bytes word)
 {
-    buf_append_format(out, "$%zu\r\n", word.size);
+    uint8_t *head = buf_reserve(out, 23);
+    const size_t digits = bytes_from_int64((int64_t)word.size, head + 1);
+    head[0] = '$';
+    head[digits + 1] = '\r';
+    head[digits + 2] = '\n';
+    buf_added(out, digits + 3);
     buf_append(out, word);
     buf_append_text(out, "\r\n");
 }
@@ -90,7 +95,13 @@ void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *p
     end_command(batch);
 }
 
-static struct bytes command_at(const struct resp_batch *batch, size_t place)
+void resp_batch_add_written(struct resp_batch *batch, struct bytes command)
+{
+    buf_append(&batch->bytes, command);
+    end_command(batch);
+}
+
+struct bytes resp_batch_at(const struct resp_batch *batch, size_t place)
 {
     const size_t start = place == 0 ? 0 : batch->ends[place - 1];
     return bytes_of(buf_bytes(&batch->bytes).data + start, batch->ends[place] - start);
@@ -274,13 +285,12 @@ static int exchange(struct resp_batch *batch,
         (void)snprintf(error, REPLY_SIZE, "%s", is_up ? reply + 1 : "the connection broke");
         if (is_up && !may_pass(reply)) {
             if (target->refused == NULL ||
-                !target->refused(target->refused_context, command_at(batch, i), reply + 1)) {
+                !target->refused(target->refused_context, resp_batch_at(batch, i), reply + 1)) {
                 return Q_EINVAL;
             }
             continue;
         }
-        buf_append(&again->bytes, command_at(batch, i));
-        end_command(again);
+        resp_batch_add_written(again, resp_batch_at(batch, i));
     }
     if (!is_up) {
         resp_target_deinit(target);

@@ -26,6 +26,10 @@ typedef bool (*resp_refused_fn)(void *context, struct bytes command, const char 
 void resp_batch_deinit(struct resp_batch *batch);
 /* Adds a command. */
 void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t count);
+/* Adds one that resp_command has written. */
+void resp_batch_add_written(struct resp_batch *batch, struct bytes command);
+/* Borrowed until the batch changes. */
+struct bytes resp_batch_at(const struct resp_batch *batch, size_t place);
 /* A command in three pieces, of which resp_word has written the middle one. */
 struct resp_pieces {
     const struct bytes *first;

@@ -12,6 +12,10 @@
 /* Of one RPUSH: far below what a request may have. */
 #define ELEMENTS_MAX  1000
 #define ELEMENTS_SIZE ((size_t)512 * 1024)
+/* Of one MSET, and of a value in it. */
+#define STRINGS_SIZE    ((size_t)64 * 1024)
+#define STRINGS_MAX     1000
+#define JOINED_SIZE_MAX 4096
 /* Q.WITH REQID id */
 #define PREFIX_COUNT 3
 /* Clocks may differ: a REQID's time may be 10 minutes behind the leader's and one ahead. */
@@ -23,6 +27,7 @@ void restore_writer_deinit(struct restore_writer *writer)
     resp_batch_deinit(&writer->writes);
     resp_batch_deinit(&writer->expiries);
     part_reader_deinit(&writer->parts);
+    buf_deinit(&writer->strings);
     buf_deinit(&writer->key);
     buf_deinit(&writer->elements);
 }
@@ -32,8 +37,23 @@ static int run(struct restore_writer *writer, struct resp_batch *batch)
     return resp_batch_run(batch, writer->target, writer->error, sizeof writer->error);
 }
 
+static void push_strings(struct restore_writer *writer)
+{
+    const struct bytes name = bytes_of_text("MSET");
+    const struct resp_pieces pieces = {.first = &name,
+                                       .first_count = 1,
+                                       .middle = buf_bytes(&writer->strings),
+                                       .middle_count = 2 * writer->string_count};
+    if (writer->string_count > 0) {
+        resp_batch_add_pieces(&writer->writes, &pieces);
+    }
+    buf_clear(&writer->strings);
+    writer->string_count = 0;
+}
+
 int restore_writer_flush(struct restore_writer *writer)
 {
+    push_strings(writer);
     int result = run(writer, &writer->removals);
     result = result == Q_OK ? run(writer, &writer->writes) : result;
     result = result == Q_OK ? run(writer, &writer->expiries) : result;
@@ -75,6 +95,15 @@ static int take_string(struct restore_writer *writer, const struct record_part *
                                       expiry,
                                       part->value};
         resp_batch_add(&writer->writes, words, 6);
+        return flush_if_full(writer);
+    }
+    if (is_alone && writer->joins_strings && part->expires_ms == 0 &&
+        part->value.size <= JOINED_SIZE_MAX) {
+        resp_word(&writer->strings, key);
+        resp_word(&writer->strings, part->value);
+        if (++writer->string_count >= STRINGS_MAX || buf_size(&writer->strings) >= STRINGS_SIZE) {
+            push_strings(writer);
+        }
         return flush_if_full(writer);
     }
     if (is_alone) {
@@ -210,14 +239,19 @@ static uint64_t collection_expiry(const struct restore_writer *writer)
     return kind == RECORD_STRING || kind == RECORD_SIBLINGS ? 0 : writer->parts.expires_ms;
 }
 
-static void begin_key(struct restore_writer *writer, const struct record *record)
+void restore_writer_begin_key(struct restore_writer *writer,
+                              enum record_kind kind,
+                              struct bytes key,
+                              uint64_t expires_ms)
 {
+    writer->parts.kind = kind;
+    writer->parts.expires_ms = expires_ms;
     writer->is_given_up = false;
     writer->position = 0;
     writer->parts_taken = 0;
     buf_clear(&writer->key);
-    buf_append(&writer->key, record->key);
-    writer->bytes += record->key.size;
+    buf_append(&writer->key, key);
+    writer->bytes += key.size;
 }
 
 /* What an earlier run has left is deleted, unless the write replaces it anyway. */
@@ -250,7 +284,12 @@ static int take_part(struct restore_writer *writer, const struct record_part *pa
                                  : take_element(writer, part, is_last);
 }
 
-static int end_key(struct restore_writer *writer)
+int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part)
+{
+    return take_part(writer, part, false);
+}
+
+int restore_writer_end_key(struct restore_writer *writer)
 {
     if (writer->parts_taken == 0) {
         writer->skipped++;
@@ -273,11 +312,13 @@ int restore_writer_take(void *context, const struct record *record)
     struct restore_writer *writer = context;
     struct record_part part;
     if (record->kind != RECORD_ELEMENT) {
-        begin_key(writer, record);
+        restore_writer_begin_key(writer, record->kind, record->key, record->expires_ms);
     }
     if (writer->is_given_up || !part_reader_take(&writer->parts, record, &part)) {
         return Q_OK;
     }
     const int result = take_part(writer, &part, record->is_last);
-    return result == Q_OK && record->is_last && !writer->is_given_up ? end_key(writer) : result;
+    return result == Q_OK && record->is_last && !writer->is_given_up
+               ? restore_writer_end_key(writer)
+               : result;
 }

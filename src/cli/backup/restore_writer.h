@@ -27,6 +27,7 @@ struct restore_writer {
     uint64_t id;                /* Of the backup; makes REQIDs unique. */
     bool merges;                /* The keyspace is leaderless and has Q.RESTORE. */
     bool keeps_siblings;
+    bool joins_strings; /* Small strings that do not expire are sent together, as MSET. */
     /* Out. */
     uint64_t written;  /* Keys. */
     uint64_t skipped;  /* Keys that were over. */
@@ -39,6 +40,8 @@ struct restore_writer {
     struct resp_batch expiries;
     uint64_t last_push;
     struct part_reader parts;
+    struct buf strings; /* Keys and values that wait for an MSET. */
+    size_t string_count;
     /* The key that is being read. */
     struct buf key;
     bool is_given_up;
@@ -52,6 +55,14 @@ struct restore_writer {
 
 /* Visits a record; `context` is the writer. Q_OK; Q_EUNAVAILABLE or Q_EINVAL with `error`. */
 int restore_writer_take(void *context, const struct record *record);
+/* Instead of records, for a source that does not know a key's last part in advance. `kind` is that
+ * of its parts, and the part of a string repeats `expires_ms`. Results as above. */
+void restore_writer_begin_key(struct restore_writer *writer,
+                              enum record_kind kind,
+                              struct bytes key,
+                              uint64_t expires_ms);
+int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part);
+int restore_writer_end_key(struct restore_writer *writer);
 /* Everything taken so far is written. As above. */
 int restore_writer_flush(struct restore_writer *writer);
 /* A list or set that the cluster does not take: what is there of it is removed, and what is still

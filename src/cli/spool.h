@@ -1,0 +1,26 @@
+/* Bytes that are appended and read back at any offset. Beyond a megabyte they move to an
+ * unnamed file in $TMPDIR, or /tmp, so that memory stays bounded. */
+#ifndef Q_CLI_SPOOL_H
+#define Q_CLI_SPOOL_H
+
+#include "base/os/buf.h"
+
+#define SPOOL_MEMORY_MAX ((size_t)1024 * 1024)
+
+/* Begins all zero. */
+struct spool {
+    struct buf tail;    /* The bytes after those in the file. */
+    uint64_t file_size; /* 0: there is no file. */
+    int fd;
+};
+
+/* $TMPDIR, or /tmp. */
+const char *spool_directory(void);
+/* Empties it and releases everything; it is usable again. */
+void spool_deinit(struct spool *spool);
+uint64_t spool_size(const struct spool *spool);
+/* These two return false with errno. */
+bool spool_append(struct spool *spool, struct bytes bytes);
+bool spool_read(const struct spool *spool, uint64_t offset, void *out, size_t size);
+
+#endif
