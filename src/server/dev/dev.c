@@ -28,13 +28,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LOOK_MS      100
-#define PATIENCE_MS  5000  /* Not ready for so long: say why, and again after as long. */
-#define STOP_MS      10000 /* From TERM to KILL. */
-#define STOP_WAIT_MS 15000 /* `dev stop` waits a little longer than that. */
-#define CLUSTER_SIZE ((size_t)NODES_MAX * 24)
-#define PID_FILE     "dev.pid"
-#define DETACHED_LOG "dev.log"
+#define PORTS_WAIT_MS 2000 /* For the nodes of an earlier run to end. */
+#define LOOK_MS       100
+#define PATIENCE_MS   5000  /* Not ready for so long: say why, and again after as long. */
+#define STOP_MS       10000 /* From TERM to KILL. */
+#define STOP_WAIT_MS  15000 /* `dev stop` waits a little longer than that. */
+#define CLUSTER_SIZE  ((size_t)NODES_MAX * 24)
+#define PID_FILE      "dev.pid"
+#define DETACHED_LOG  "dev.log"
 
 static const struct option_spec specs[] = {
     {"nodes", OPTION_NUMBER, false, "3", "how many nodes", 1, NODES_MAX, NULL},
@@ -157,38 +158,19 @@ static bool write_own_pid(const struct dev *dev)
            pwrite(dev->lock_fd, text, (size_t)length, 0) == length;
 }
 
-static bool port_is_free(uint16_t port)
-{
-    const struct address address = {.host = "127.0.0.1", .port = port};
-    struct sockaddr_storage where;
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int yes = 1;
-    const bool is_free = fd >= 0 && address_resolve(&address, &where) &&
-                         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
-                         bind(fd, (const struct sockaddr *)&where, sizeof where) == 0;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return is_free;
-}
-
 /* The servers of a ring may be on any address of this machine, and say themselves what is wrong
  * with it. */
 static bool check_ports(const struct dev *dev)
 {
-    if (dev->launch.profile != NULL) {
-        return true;
-    }
+    const uint64_t until_ms = clock_monotonic_ms() + PORTS_WAIT_MS;
     for (size_t i = 0; i < dev->count; i++) {
-        for (uint16_t offset = 0; offset < 3; offset++) {
-            const uint16_t port = (uint16_t)(dev->children[i].port + offset);
-            if (!port_is_free(port)) {
-                (void)fprintf(stderr,
-                              "quorate dev: port %u is in use; does another cluster run? "
-                              "--base-port chooses other ports\n",
-                              port);
-                return false;
-            }
+        const uint16_t port = dev_child_await_ports(&dev->children[i], until_ms);
+        if (port != 0 && dev->launch.profile == NULL) {
+            (void)fprintf(stderr,
+                          "quorate dev: port %u is in use; does another cluster run? "
+                          "--base-port chooses other ports\n",
+                          port);
+            return false;
         }
     }
     return true;
@@ -219,7 +201,7 @@ static bool can_open_standalone(const struct dev *dev)
     }
     for (size_t i = 0; i < dev->count; i++) {
         const uint16_t port = (uint16_t)(dev->children[i].port + DEV_STANDALONE_OFFSET);
-        if (!port_is_free(port)) {
+        if (!dev_port_is_free(port)) {
             (void)fprintf(stderr,
                           "quorate dev: there will be no stand-alone ports, because port %u is in "
                           "use; --base-port chooses other ports\n",

@@ -5,11 +5,14 @@
 #include "base/os/heap.h"
 #include "cli/cli_tls.h"
 #include "cli/http_client.h"
+#include "compat/common/server/profile.h"
 #include "compat/ring/cli/ring_client.h"
+#include "net/address.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,6 +25,7 @@
 #define DELAY_MAX_MS   5000
 #define YOUNG_MS       1000 /* A child that dies sooner will likely die again. */
 #define READY_WAIT_MS  500
+#define PORT_LOOK_MS   10
 #define FLAGS_MAX      128
 
 static bool fail(const char *what, const char *path, char *error, size_t size)
@@ -37,6 +41,52 @@ bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size)
         return fail("make directory", child->directory, error, error_size);
     }
     return true;
+}
+
+static bool address_is_free(const struct address *address)
+{
+    struct sockaddr_storage where;
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int yes = 1;
+    const bool is_free = fd >= 0 && address_resolve(address, &where) &&
+                         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+                         bind(fd, (const struct sockaddr *)&where, sizeof where) == 0;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return is_free;
+}
+
+bool dev_port_is_free(uint16_t port)
+{
+    return address_is_free(&(struct address){.host = "127.0.0.1", .port = port});
+}
+
+static uint16_t busy_port(const struct dev_child *child)
+{
+    if (child->server != NULL) {
+        char peer[NODE_ADDRESS_SIZE_MAX];
+        struct address address;
+        const bool has_peer =
+            profile_peer_address(child->server, peer) && address_parse(peer, &address);
+        return has_peer && !address_is_free(&address) ? address.port : 0;
+    }
+    for (uint16_t offset = 0; offset < 3; offset++) {
+        if (!dev_port_is_free((uint16_t)(child->port + offset))) {
+            return (uint16_t)(child->port + offset);
+        }
+    }
+    return 0;
+}
+
+uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms)
+{
+    uint16_t port = busy_port(child);
+    while (port != 0 && clock_monotonic_ms() < until_ms) {
+        (void)poll(NULL, 0, PORT_LOOK_MS);
+        port = busy_port(child);
+    }
+    return port;
 }
 
 static void path_in(const struct dev_child *child, const char *name, char out[PATH_MAX])

@@ -46,6 +46,12 @@ struct dev_launch {
 
 /* Makes the child's directories. False: `error` says why not. */
 bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size);
+/* Nothing listens on that port of 127.0.0.1. */
+bool dev_port_is_free(uint16_t port);
+/* Waits until its ports are free, at most until that monotonic time. Returns one that is not, or 0.
+ * The nodes of a supervisor that was killed stop by themselves, but not at once, and a new node
+ * that met one of them would wait for their cluster for ever. */
+uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms);
 /* Forks and runs it; writes DIR/pid. The child ends when this process does. */
 bool dev_child_start(struct dev_child *child,
                      const struct dev_launch *launch,

@@ -21,6 +21,22 @@ static void pause_ms(int time_ms)
     (void)poll(NULL, 0, time_ms);
 }
 
+static bool await_ports(const struct replicas *replicas, char *error, size_t error_size)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + STOP_MS;
+    for (size_t i = 0; i < replicas->count; i++) {
+        const uint16_t port = dev_child_await_ports(&replicas->nodes[i].child, until_ms);
+        if (port != 0) {
+            (void)snprintf(error, error_size,
+                           "port %u, which node %zu needs, is in use: stop what listens there, or "
+                           "choose another port for this server",
+                           port, i);
+            return false;
+        }
+    }
+    return true;
+}
+
 bool replicas_init(
     struct replicas *replicas, size_t count, uint16_t base_port, char *error, size_t error_size)
 {
@@ -48,7 +64,7 @@ bool replicas_init(
     replicas->program[length > 0 ? length : 0] = '\0';
     replicas->launch.program = replicas->program;
     replicas->launch.cluster = replicas->cluster;
-    return true;
+    return await_ports(replicas, error, error_size);
 }
 
 /* The flag by which a node joins those that have data. False when there are none. */
