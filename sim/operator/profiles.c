@@ -35,6 +35,7 @@ static void tune_raft_keys(struct node_options *options)
 static void tune_ring(struct node_options *options)
 {
     options->resume_alone = true;
+    options->rebuilds_map = true;
     options->request_timeout_ms = 2000;
     options->hint_bytes_max = (size_t)64 * 1024 * 1024;
 }

@@ -84,10 +84,17 @@ static bool read_start(const struct options *options,
     return address_parse(servers.addresses[own], &out_start->own);
 }
 
+/* Any two servers may be a majority of the cluster map's voters, and lose their disks together. */
+static void tune(struct node_options *node)
+{
+    node->rebuilds_map = true;
+}
+
 const struct profile ring_profile = {
     .name = "ring",
     .kind = SESSION_RING,
     .settings = settings,
     .setting_count = sizeof settings / sizeof settings[0],
     .read = read_start,
+    .tune = tune,
 };
