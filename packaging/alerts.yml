@@ -58,6 +58,10 @@ groups:
         expr: max by (job, node) (quorate_backlog_seconds) > 600
         annotations:
           summary: "Node {{ $labels.node }} lacks writes to leaderless keyspaces that are ten minutes old."
+      - alert: QuorateSplitBrain
+        expr: quorate_foreign_clusters > 0
+        annotations:
+          summary: "{{ $labels.instance }} has met another cluster with the same nodes: run quorate split-brain status."
       - alert: QuorateReplicasDiffer
         expr: increase(quorate_fences_total[1h]) + increase(quorate_copy_repairs_total[1h]) > 0
         annotations:

@@ -6,6 +6,7 @@
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
 #include "sim/fault/new_addresses.h"
+#include "sim/fault/refounding.h"
 #include "sim/fault/split_brain.h"
 #include "sim/workload/leader_moves.h"
 #include "sim/world/world.h"
@@ -308,6 +309,9 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         split_brain_judge(world->options.seed, &world->violation);
+    }
+    if (!world->violation.found) {
+        refounding_judge(world->options.seed, &world->violation);
     }
     if (!world->violation.found) {
         new_addresses_judge(world->options.seed, &world->violation);

@@ -44,7 +44,7 @@ static struct ward_place *find_place(const struct ward_place *from, node_id link
         for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
             struct ward_place *place = &from->ward->places[id];
             if (place->node != NULL && strcmp(place->address, link.address) == 0) {
-                return place;
+                return from->is_cut[id] || from->dials_at_ms[id] != 0 ? NULL : place;
             }
         }
     }
@@ -112,6 +112,7 @@ struct node_options ward_default_options(void)
                                  .election_min_ms = 300,
                                  .election_max_ms = 600,
                                  .request_timeout_ms = 1000,
+                                 .founding_wait_ms = 250,
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .log_keep_bytes = UINT64_C(64) * 1024,
                                  .wal_segment_size = UINT64_C(256) * 1024,
@@ -145,12 +146,17 @@ void ward_deinit(struct ward *ward)
     }
 }
 
-/* Every node is told at its next turn which of its links are up. */
+/* The node is told at its next turn which of its links are up. */
+static void renew_links_of(struct ward_place *place)
+{
+    place->links_version = 0;
+    ward_touch(place->ward, place->id);
+}
+
 static void renew_links(struct ward *ward)
 {
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        ward->places[id].links_version = 0;
-        ward_touch(ward, id);
+        renew_links_of(&ward->places[id]);
     }
 }
 
@@ -177,6 +183,10 @@ int ward_start(struct ward *ward,
     ward_address(ward, place_id, place->address);
     options.seed = ward->options.seed + place_id;
     renew_links(ward);
+    for (node_id id = 1; id <= SIM_NODES_MAX && ward->redial_ms > 0; id++) {
+        ward->places[id].dials_at_ms[place_id] =
+            ward->now_ms + prng_between(&ward->prng, 1, ward->redial_ms);
+    }
     place->files = files;
     place->engine = engine;
     place->env = (struct env){.context = place,
@@ -209,7 +219,8 @@ static void deliver(struct ward *ward)
         list_remove(&letter->link);
         const node_id self = to != NULL ? number_of(to) : NODE_NONE;
         if (to != NULL &&
-            (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE)) {
+            (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE ||
+             letter->cluster_id != node_cluster_id(to))) {
             node_receive(to, letter->from_id, letter->cluster_id,
                          bytes_of(letter->body, letter->size));
             ward_touch(ward, letter->to);
@@ -224,6 +235,24 @@ void ward_release(struct ward *ward, node_id place_id)
         struct letter *letter = LIST_ITEM(link, struct letter, link);
         if (letter->to == place_id && letter->at_ms == WARD_PARKED) {
             letter->at_ms = ward->now_ms;
+        }
+    }
+}
+
+void ward_cut(struct ward *ward, node_id a, node_id b, bool is_cut)
+{
+    ward->places[a].is_cut[b] = is_cut;
+    ward->places[b].is_cut[a] = is_cut;
+    renew_links_of(&ward->places[a]);
+    renew_links_of(&ward->places[b]);
+}
+
+static void redial(struct ward_place *place)
+{
+    for (node_id id = 1; id <= SIM_NODES_MAX && place->ward->redial_ms > 0; id++) {
+        if (place->dials_at_ms[id] != 0 && place->dials_at_ms[id] <= place->ward->now_ms) {
+            place->dials_at_ms[id] = 0;
+            renew_links_of(place);
         }
     }
 }
@@ -268,6 +297,7 @@ void ward_step(struct ward *ward)
     deliver(ward);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         struct ward_place *place = &ward->places[id];
+        redial(place);
         if (place->node != NULL && !is_paused(place) && ward->now_ms >= place->turn_at_ms) {
             take_turn(place);
         }

@@ -31,6 +31,8 @@ struct ward_place {
     uint64_t turn_at_ms; /* With ward.is_event_driven: its next turn. */
     /* By place: what it sends there arrives no sooner. WARD_PARKED: at ward_release. */
     uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
+    uint64_t dials_at_ms[SIM_NODES_MAX + 1]; /* By place: when it connects there; 0 = it has. */
+    bool is_cut[SIM_NODES_MAX + 1];          /* By place; see ward_cut. */
 };
 
 struct ward {
@@ -40,7 +42,8 @@ struct ward {
     struct ward_place places[SIM_NODES_MAX + 1];
     struct list mail;
     uint32_t loss_percent; /* Of all messages. */
-    struct prng prng;      /* For that. */
+    uint32_t redial_ms;    /* Running nodes take up to so long to connect to one that starts. */
+    struct prng prng;      /* For both. */
     /* As in the server, a node has a turn only after an event or at its deadline, and is told of
      * refused connections. The caller uses ward_touch after calling into a node. */
     bool is_event_driven;
@@ -75,6 +78,8 @@ void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRE
 void ward_stop(struct ward *ward, node_id place_id);
 /* What is parked for that place arrives now, also from nodes that have stopped since. */
 void ward_release(struct ward *ward, node_id place_id);
+/* Breaks the connections between two places in both directions, or allows them again. */
+void ward_cut(struct ward *ward, node_id a, node_id b, bool is_cut);
 /* One millisecond. */
 void ward_step(struct ward *ward);
 

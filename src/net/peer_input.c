@@ -84,7 +84,10 @@ static bool judge(struct source *source, const struct frame *frame)
     const struct peer_input_options *options = &input->options;
     char reason[200];
     const node_id self = options->self(options->context);
-    if (!frame_is_for(frame, self)) {
+    /* Another cluster's numbers mean nothing here, and the node must learn that it dials in. */
+    const bool is_foreign = frame->cluster_id != 0 && options->cluster_id != NULL &&
+                            frame->cluster_id != options->cluster_id(options->context);
+    if (!is_foreign && !frame_is_for(frame, self)) {
         (void)snprintf(reason, sizeof reason,
                        "frame of node %u for node %u, but this is node %u; does its address "
                        "belong to another node now, or have both started with different lists?",

@@ -21,6 +21,8 @@ struct peer_input_options {
     /* Whose frames these are; NODE_NONE while this node has no number: then it takes those for any,
      * since it may be told its number by one. */
     node_id (*self)(void *context);
+    /* Frames of other clusters are passed on, whomever they are for. May be NULL. */
+    uint64_t (*cluster_id)(void *context);
     /* A message, borrowed during the call. Its cluster id is the receiver's to judge: a node of
      * another cluster, or of none yet, may have to be answered. */
     void (*receive)(void *context, const struct frame *frame);

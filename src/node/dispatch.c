@@ -10,6 +10,7 @@
 #include "node/leaderless/hints/hints.h"
 #include "node/map/map_exchange.h"
 #include "node/membership/about.h"
+#include "node/membership/claims.h"
 #include "node/membership/hosting.h"
 #include "node/membership/joining.h"
 #include "node/membership/map_rebuild.h"
@@ -143,6 +144,7 @@ static void receive_by_type(struct node *node,
     case PEER_JOIN:
     case PEER_INVITE:
     case PEER_JOIN_ANSWER:
+    case PEER_CLAIM:
     case PEER_WHO: return;     /* receive_from_anybody. */
     case PEER_VERSION: return; /* upgrade_admits. */
     case PEER_PROBE:
@@ -220,6 +222,8 @@ static bool receive_from_anybody(struct node *node,
         rescued_told(node, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER) {
         joining_answered(node, r);
+    } else if (header->type == PEER_CLAIM) {
+        claims_receive(node, from, cluster_id, r);
     } else if (header->type == PEER_WHO) {
         joining_asked_who(node, r);
     } else if (header->type == PEER_MAP && is_ours && node_peer(node, from) == NULL) {
@@ -251,6 +255,9 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
         return;
     }
     const bool is_ours = cluster_id == node_cluster_id(node);
+    if (!is_ours) {
+        claims_infer(node, cluster_id, &header);
+    }
     Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->booted);
     if (!node->booted || !is_ours || node_peer(node, from) == NULL ||
         !upgrade_admits(node, from, &header, &r)) {
@@ -284,6 +291,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     schedule_peer_changed(node, id, connected);
     if (connected) {
         forward_check_reconnected(node, id);
+        claims_connected(node, id);
         copies_met(node, id);
         copies_rejoin(node, id);
         resume_driver_hurry(node); /* It may not have got the last question. */

@@ -12,6 +12,7 @@
 #include "node/map/events.h"
 #include "node/map/map_change.h"
 #include "node/map/root.h"
+#include "node/membership/claims.h"
 #include "node/membership/hosting.h"
 #include "node/membership/joining.h"
 #include "node/membership/map_rebuild.h"
@@ -157,6 +158,9 @@ int node_start(const struct node_options *options,
     }
     if (err == Q_OK) {
         err = map_rebuild_start(node, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = claims_start(node, error, error_size);
     }
     if (err == Q_OK) {
         err = groups_open(node, error, error_size);

@@ -82,11 +82,9 @@ struct node_options {
      * dead_after_ms. */
     uint32_t replace_after_ms;
     uint32_t moves_max; /* Replicas that come to or leave a node at a time; 0 = 4. */
-    /* Of its time, in percent, what a shard's leader spends on handing over keys in a reshard; 0 =
-     * 100. */
+    /* The percentage of a leader's time for handing over keys in a reshard; 0 = 100. */
     uint32_t reshard_pace;
-    /* A leader hands over to the node that the map prefers when it has led for so long; 0 = never.
-     */
+    /* A leader hands over to the node that the map prefers after leading so long; 0 = never. */
     uint32_t prefer_after_ms;
     /* Peer addresses of members to be let in by, when the data directory belongs to no cluster. The
      * list is not looked at then. */
@@ -96,6 +94,8 @@ struct node_options {
     /* A majority of the listed nodes may form the cluster (core/cluster/boot/founding.h); the same
      * on all of them. */
     bool boots_by_majority;
+    bool never_founds;         /* It only comes back into a cluster that exists. */
+    uint32_t founding_wait_ms; /* For members of an existing cluster to connect. */
     /* A listed node whose disk was lost comes back as a new one; else it waits for its old disk. */
     bool rejoin;
     /* A node that finds its list in use by a cluster without it joins that; else it says so. */

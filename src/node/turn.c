@@ -14,6 +14,7 @@
 #include "node/map/map_exchange.h"
 #include "node/map/root.h"
 #include "node/membership/about.h"
+#include "node/membership/claims.h"
 #include "node/membership/hosting.h"
 #include "node/membership/joining.h"
 #include "node/membership/map_rebuild.h"
@@ -85,6 +86,7 @@ static const struct task MEMBER_TASKS[] = {
     {snapshot_receive_tick, installing_deadline},
     {snapshot_send_tick, snapshot_send_deadline},
     {about_tick, about_next_deadline},
+    {claims_tick, claims_deadline},
     {map_tick, map_deadline},
     {upgrade_turn, upgrade_deadline},
     {counting_step, NULL},

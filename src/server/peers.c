@@ -277,6 +277,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
         .tls = certificates_policy(&server->certificates),
         .context = server,
         .self = self,
+        .cluster_id = cluster_id,
         .receive = receive,
         .accepted = accepted,
     };

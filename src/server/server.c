@@ -243,12 +243,13 @@ static void compare_list(const struct server *server)
     struct node_status status;
     node_status(server->node, &status);
     const bool has_list = options->address_count > 1 && server->place.cell == 0;
-    /* A node that has moved uses its list to find the others. */
-    if (!has_list || !status.booted ||
-        strcmp(node_address(server->node, status.self), options->self) != 0) {
+    if (!has_list || !status.booted) {
         return;
     }
     const size_t members = cluster_count_processes(node_map(server->node), NULL);
+    if (members > 1 && strcmp(node_address(server->node, status.self), options->self) != 0) {
+        return; /* A node that has moved uses its list to find the others. */
+    }
     bool is_same = members == options->address_count;
     for (size_t i = 0; i < options->address_count && is_same; i++) {
         is_same = false;
@@ -259,7 +260,8 @@ static void compare_list(const struct server *server)
     if (!is_same) {
         log_event(LOG_WARN, "cluster_list_ignored", "members=%zu listed=%zu reason=\"%s\"", members,
                   options->address_count,
-                  "the cluster has other members; they are changed with quorate member");
+                  "the data directory belongs to a cluster with other members; they are changed "
+                  "with quorate member");
     }
 }
 

@@ -70,6 +70,12 @@ def keyspaces():
                    for number, count in enumerate(counts)}, ("KeyspaceUnavailable", "down"))
 
 
+@case("a node that has met another cluster raises an alert")
+def split_brain():
+    expect_firing({f'quorate_foreign_clusters{{job="{job}"}}': f"{count}x30"
+                   for job, count in (("alone", 0), ("split", 1))}, ("SplitBrain", "split"))
+
+
 @case("a certificate raises an alert 14 days before it expires, and when it cannot be reloaded")
 def certificates():
     series = {f'quorate_tls_expiry_timestamp_seconds{{job="in-{days}", certificate="node"}}':

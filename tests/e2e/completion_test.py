@@ -41,11 +41,12 @@ def bash():
 @case("fish is told of every command and flag")
 def fish():
     out = run([QUORATE, "completion", "fish"])[1]
-    commands = re.findall(r"^  (\w+) ", run([QUORATE, "help"])[1].split("commands:")[1]
+    commands = re.findall(r"^  ([\w-]+) ", run([QUORATE, "help"])[1].split("commands:")[1]
                           .split("examples:")[0], re.M)
     for command in commands:
         expect(command == "help" or f"-a {command} -d" in out, command)
-    expect("-l bootstrap -d" in out and "-x -a 'all majority'" in out, "flags with their values")
+    expect("-l bootstrap -d" in out and "-x -a 'all majority never'" in out,
+           "flags with their values")
     if shutil.which("fish"):
         equal(subprocess.run(["fish", "-n"], input=out.encode(), check=False).returncode, 0)
     equal(run([QUORATE, "completion", "tcsh"])[0], 2)

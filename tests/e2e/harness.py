@@ -482,6 +482,10 @@ class Ports:
         return json.loads(body)
 
 
+# Hundreds of tests found a cluster; second_cluster_test.py and the dialects keep the default.
+FOUND_AT_ONCE = {"QUORATE_FOUNDING_WAIT_MS": "0"}
+
+
 def sharded(options):
     """The options, with 16 shards unless they say otherwise: several shards show more faults.
     DEFAULT_SHARDS among them stands for no --shards at all."""
@@ -516,7 +520,7 @@ class Dev(Ports):
         self.process = Process([QUORATE, "dev", "--nodes", self.nodes, "--dir",
                                 self.directory / "data", "--base-port", self.base,
                                 *sharded(self.options + ["--"] * ("--" not in self.options))],
-                               self.directory, "dev")
+                               self.directory, "dev", env=FOUND_AT_ONCE)
         self.process.more_logs = [self.directory / "data" / "nodes" / str(node) / "log"
                                   for node in self.all_nodes()]
         self.wait_ready()
@@ -571,7 +575,7 @@ class Serve(Ports):
 
     def start(self, node, env=None, name=None, **changes):
         process = Process(self.command(node, **changes), self.directory, name or f"node{node}",
-                          env=env)
+                          env={**FOUND_AT_ONCE, **(env or {})})
         if name is None:
             self.processes[node] = process
         return process

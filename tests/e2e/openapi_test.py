@@ -286,6 +286,18 @@ def upgrades():
     ask(415, "POST", f"{path}/finalize", BYTES, b"{}")
 
 
+@case("administration: the choice between two clusters")
+def split_brain():
+    path = "/v1/cluster/split-brain/keep"
+    own = ask(200, "GET", "/status")["cluster_id"]
+    expect(not ask(200, "POST", path, JSON, json.dumps({"cluster_id": own}))["stops"])
+    ask(409, "POST", path, JSON, json.dumps({"cluster_id": "0123456789abcdef"}))
+    for body in ({}, {"cluster_id": 1}, {"cluster_id": "0" * 16}, {"cluster_id": own + "0"}):
+        ask(400, "POST", path, JSON, json.dumps(body))
+    ask(413, "POST", path, JSON, TOO_MUCH)
+    ask(415, "POST", path, BYTES, b"{}")
+
+
 @case("a web page of another host changes nothing, whatever it asks for")
 def foreign_pages():
     for template, item in API.document["paths"].items():

@@ -12,6 +12,7 @@
 #include "db/transaction.h"
 #include "front/session.h"
 #include "harness/cluster_maps.h"
+#include "harness/fake_claims.h"
 #include "harness/fake_probe.h"
 #include "harness/session_waits.h"
 #include "node/backup/cut.h"

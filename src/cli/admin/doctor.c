@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/admin/doctor_founding.h"
 #include "cli/admin/doctor_time.h"
 #include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"
@@ -379,6 +380,26 @@ static void check_page(struct doctor *doctor,
     check_lag(doctor, nodes, number, page);
 }
 
+struct examined {
+    struct doctor *doctor;
+    int64_t node;
+};
+
+static void found_wrong(void *context, const char *check, const char *text)
+{
+    const struct examined *examined = context;
+    find(examined->doctor, examined->node, check, WRONG, "%s", text);
+}
+
+static void check_founding(struct doctor *doctor, int64_t number, const char *address)
+{
+    struct cluster_client client = *doctor->client;
+    client.http = address;
+    json_t *status = cluster_get(&client, "/status", "nodes");
+    doctor_founding_check(status, found_wrong, &(struct examined){doctor, number});
+    json_decref(status);
+}
+
 static void check_node(struct doctor *doctor, const json_t *nodes, const json_t *node)
 {
     const int64_t number = cluster_number(node, "number");
@@ -394,6 +415,9 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
         find(doctor, number, "answers", WRONG, "%.200s: start it, or look at its log and network",
              error);
         return;
+    }
+    if (doctor_founding_is_suspect(text_on(&page))) {
+        check_founding(doctor, number, address);
     }
     char scratch[24];
     const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
@@ -656,6 +680,8 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     check_evictions(&doctor, status);
     check_upgrade(&doctor, status);
     check_access(&doctor, is_open);
+    doctor_founding_check(status, found_wrong,
+                          &(struct examined){&doctor, cluster_number(status, "self")});
     check_page(&doctor, json_object_get(status, "nodes"), cluster_number(status, "self"), &page);
     buf_deinit(&page.text);
     return doctor.findings;

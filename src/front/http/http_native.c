@@ -9,6 +9,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/admin/http_readiness.h"
+#include "front/http/admin/http_split_brain.h"
 #include "front/http/console/http_console.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_openapi.h"
@@ -39,6 +40,7 @@ static void serve_metrics(struct http_session *http, const struct http_words *wo
     (void)words;
     struct buf body = {0};
     metrics_print(&body, http->session->front);
+    http_split_brain_print_metrics(&body, http->session->front->node);
     http_answer_as(http, 200, "text/plain; version=0.0.4", buf_bytes(&body));
     buf_deinit(&body);
 }
@@ -140,6 +142,8 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/leader", http_cluster_pin,
      NO_KEYS},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/slowlog", http_inspect_slow_log, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/split-brain/keep", http_split_brain_keep,
+     NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/upgrade", http_cluster_upgrade, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/upgrade/finalize", http_cluster_finalize,
      NO_KEYS | BODY},

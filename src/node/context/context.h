@@ -37,10 +37,10 @@ struct node {
     uint64_t incarnation_before; /* Of the start before this one. */
     struct cluster_list list;    /* That boot works on. Sorted; ids are places + 1. */
     node_id self;
-    struct view view; /* Before it is booted: as the genesis will make it. */
-    bool booted;      /* The map is stored and the replicas run. */
-    bool has_joined;  /* It has joined its cluster since its start. */
-    /* `ready` is under way. */
+    struct view view;      /* Before it is booted: as the genesis will make it. */
+    bool booted;           /* The map is stored and the replicas run. */
+    bool has_joined;       /* It has joined its cluster since its start. */
+    bool has_split_brain;  /* Its cluster refuses writes (node/membership/claims.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     int failure;           /* Q_OK, or why the node must stop. */
     char failure_text[1024];

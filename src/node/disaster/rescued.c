@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/disaster/abandoned.h"
 #include "node/health/sight.h"
 #include "node/peer/join_message.h"
 #include "node/peer/peer_message.h"
@@ -130,7 +131,7 @@ int rescued_store(struct files *files, const struct rescue_plan *plan)
         heap_free(body);
     }
     heap_free(rescued);
-    return err;
+    return err == Q_OK ? abandoned_clear(files) : err;
 }
 
 /* ---- a start ---- */
@@ -160,7 +161,10 @@ int rescued_load(struct node *node, char *error, size_t error_size)
     if (node->options.is_in_jar) {
         return Q_OK; /* It is a recovery that has started it. */
     }
-    const int refused = expect_no_order(node->files, error, error_size);
+    int refused = expect_no_order(node->files, error, error_size);
+    if (refused == Q_OK) {
+        refused = abandoned_check(node->files, error, error_size);
+    }
     if (refused != Q_OK) {
         return refused;
     }
@@ -186,7 +190,7 @@ void rescued_free(struct node *node)
 
 /* ---- those who come back ---- */
 
-static void tell(struct node *node, struct lost *lost)
+static void tell(struct node *node, const struct lost *lost)
 {
     struct join_answer answer = {.nonce = lost->nonce};
     (void)snprintf(answer.text, sizeof answer.text,
@@ -216,6 +220,27 @@ void rescued_hear(struct node *node, node_id from, uint64_t cluster_id)
     }
 }
 
+void rescued_dismiss(struct node *node,
+                     node_id from,
+                     uint64_t nonce,
+                     const struct known_cluster *former)
+{
+    for (size_t i = 0; node->rescued != NULL && i < node->rescued->count; i++) {
+        if (node->rescued->lost[i].nonce == nonce) {
+            return; /* rescued_hear tells it. */
+        }
+    }
+    const struct lost lost = {
+        .cluster_id = former->cluster_id, .id = from, .nonce = nonce, .address = former->member};
+    tell(node, &lost);
+}
+
+uint64_t rescued_former_cluster_at(const struct node *node, size_t place)
+{
+    const bool has = node->rescued != NULL && place < node->rescued->count;
+    return has ? node->rescued->lost[place].cluster_id : 0;
+}
+
 uint64_t node_former_cluster(const struct node *node)
 {
     const bool has_former =
@@ -230,6 +255,6 @@ void rescued_told(struct node *node, uint64_t cluster_id, struct reader *r)
     /* Its own cluster refuses wishes in the same words; they are no reason to stop. */
     if (!r->failed && answer.nonce == node->identity.nonce && cluster_id != 0 &&
         cluster_id != node_cluster_id(node)) {
-        node_fail(node, Q_EGONE, "%s", answer.text);
+        abandoned_stop(node, answer.text);
     }
 }

@@ -92,6 +92,8 @@ static int start_boot(struct node *node, char *error, size_t error_size)
         .nonce = node->identity.nonce,
         .map = node->identity.map,
         .by_majority = node->options.boots_by_majority,
+        .never_founds = node->options.never_founds,
+        .wait_ms = node->options.founding_wait_ms,
         .voter_count = cluster_voters_wanted(node->list.count),
         .joins_formed = node->options.joins_formed,
     };
@@ -373,6 +375,17 @@ void boot_driver_receive(struct node *node, struct bytes body)
     if (boot_receive(&node->membership->boot, node->now_ms, body, &effects) == Q_OK) {
         do_effects(node, &effects);
     }
+}
+
+void boot_driver_claimed(struct node *node, const struct known_cluster *cluster)
+{
+    const struct cluster_notice notice = {
+        .standing = NOTICE_LISTED, .sender = cluster->member, .cluster = *cluster};
+    uint8_t body[CLUSTER_NOTICE_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    cluster_notice_write(&w, &notice);
+    Q_CHECK(!w.failed);
+    boot_driver_receive(node, bytes_of(body, writer_size(&w)));
 }
 
 uint64_t boot_driver_deadline(const struct node *node)

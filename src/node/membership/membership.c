@@ -36,3 +36,12 @@ void membership_text(const struct node *node, char *out, size_t size)
         (void)boot_text(&node->membership->boot, node->now_ms, out, size);
     }
 }
+
+struct node_origin node_origin(const struct node *node)
+{
+    return (struct node_origin){.nonce = node->identity.nonce,
+                                .incarnation = node->identity.incarnation,
+                                .is_first_start = node->incarnation_before == 0,
+                                .is_founder = node->identity.map.version > 0,
+                                .is_recovered = node->rescued != NULL};
+}

@@ -3,6 +3,7 @@
 #define Q_NODE_MEMBERSHIP_PRIVATE_H
 
 #include "core/cluster/boot/boot.h"
+#include "core/cluster/boot/claim.h"
 #include "node/map/map_change.h"
 #include "node/peer/join_message.h"
 
@@ -24,10 +25,21 @@ struct joining {
     bool is_reporting;
 };
 
+struct claims {
+    /* When the cluster was founded, by this node's wall clock; or CLAIM_AGE_UNKNOWN or
+     * CLAIM_AGE_OLDEST. */
+    uint64_t founded_ms;
+    struct foreign_clusters foreign;
+    bool is_unstored;     /* The file lacks the age or a verdict. */
+    uint64_t send_at_ms;  /* The next round of claims; UINT64_MAX = none is needed. */
+    uint64_t stops_at_ms; /* The operator has kept another cluster; 0 = no. */
+};
+
 struct membership {
     struct boot boot;
     bool has_boot; /* `boot` runs: this node is a founder, or wants to be one. */
     struct joining joining;
+    struct claims claims;
     struct hosting *hosting;         /* Owned. */
     struct about_book *about;        /* Owned. */
     struct map_rebuild *map_rebuild; /* Owned. */

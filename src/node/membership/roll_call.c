@@ -147,20 +147,16 @@ static void answer(struct node *node, node_id to, const struct probe *probe, uin
  * is no invitation: the sender's map may be older than the removal of this node. */
 static void learn_of_cluster(struct node *node, uint64_t cluster_id, const struct probe *probe)
 {
-    uint8_t body[CLUSTER_NOTICE_SIZE_MAX];
-    struct writer w = writer_of(body, sizeof body);
     if (node->membership->has_boot) {
-        const struct cluster_notice notice = {.standing = NOTICE_LISTED,
-                                              .sender = probe->sender,
-                                              .cluster = {cluster_id, probe->sender}};
-        cluster_notice_write(&w, &notice);
-        boot_driver_receive(node, bytes_of(body, writer_size(&w)));
+        boot_driver_claimed(node, &(struct known_cluster){cluster_id, probe->sender});
     } else if (node->options.invited_only) {
+        uint8_t body[WHO_SIZE_MAX];
+        struct writer w = writer_of(body, sizeof body);
         join_who_write(&w, &probe->sender);
+        Q_CHECK(!w.failed);
         struct reader r = reader_of(bytes_of(body, writer_size(&w)));
         joining_asked_who(node, &r);
     }
-    Q_CHECK(!w.failed);
 }
 
 static void answer_as_empty(struct node *node,

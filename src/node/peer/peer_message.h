@@ -69,6 +69,7 @@ enum peer_message_type {
     PEER_BROADCAST_ACK = 64,
     PEER_SPACE = 68, /* node/replica/disk_space.h */
     PEER_BUSY = 69,  /* node/replica/busy.h */
+    PEER_CLAIM = 75, /* core/cluster/boot/claim.h */
     PEER_CLOCK = 39  /* node/peer/cluster_clock.h */
 };
 

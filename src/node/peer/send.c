@@ -13,8 +13,9 @@ bool peer_message_is_sign_of_life(enum peer_message_type type)
 {
     return type != PEER_CLOCK && type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
            type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
-           type != PEER_PROBE && type != PEER_PROBE_ANSWER && type != PEER_LINKS &&
-           type != PEER_BROADCAST && type != PEER_BROADCAST_ACK && type != PEER_VERSION;
+           type != PEER_CLAIM && type != PEER_PROBE && type != PEER_PROBE_ANSWER &&
+           type != PEER_LINKS && type != PEER_BROADCAST && type != PEER_BROADCAST_ACK &&
+           type != PEER_VERSION;
 }
 
 void node_write_header(const struct node *node,

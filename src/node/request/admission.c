@@ -104,8 +104,22 @@ static bool is_overloaded(const struct node *node)
     return false;
 }
 
+/* False for entries that only keep the shard itself going. */
+static bool is_client_write(const struct node_request *request)
+{
+    const enum op op = request->request.op;
+    return request->group != CLUSTER_GROUP_ROOT && op != OP_OUTCOME && op != OP_RESOLVE &&
+           op != OP_TICK && op != OP_HAND_OVER && op != OP_TAKE;
+}
+
 bool admission_takes_write(struct node *node, struct node_request *request)
 {
+    if (node->has_split_brain && is_client_write(request)) {
+        request_refuse(node, request, "CLUSTERDOWN",
+                       "split brain: another cluster has the same nodes, so this one refuses "
+                       "writes; nothing was done; see `quorate split-brain status`");
+        return false;
+    }
     char why[DISK_REFUSAL_SIZE];
     if (disk_space_is_short(node, request->group, why) && adds_data(node, request)) {
         disk_space_count_refusal(node);

@@ -1,5 +1,6 @@
 /* What is refused before it reaches a log, so that the client knows that nothing was done: writes
- * that there is no room or no time for, and requests with too many arguments. */
+ * that there is no room or no time for, writes in a split brain, and requests with too many
+ * arguments. */
 #ifndef Q_NODE_REQUEST_ADMISSION_H
 #define Q_NODE_REQUEST_ADMISSION_H
 

@@ -42,6 +42,8 @@ static const struct program_command commands[] = {
     {"restore", "fill a new cluster from a backup", restore_main, &restore_options, NULL},
     {"import", "bring keys from Redis, Valkey or etcd", import_main, NULL, &import_command},
     {"recover", "go on after a majority was lost for ever", recover_main, NULL, &recover_command},
+    {"split-brain", "choose between two clusters with the same nodes", split_brain_main, NULL,
+     &split_brain_command},
     {"bench", "measure throughput and latency", bench_main, &bench_options, &bench_command},
     {"completion", "print what makes a shell complete all this", completion_main,
      &completion_options, NULL},

@@ -18,6 +18,9 @@
 #include <string.h>
 #include <unistd.h>
 
+/* Members redial a loopback address every 100 ms, and others every 500 ms (net/peer_link.c). */
+#define FOUNDING_WAIT_LOOPBACK_MS 250
+
 static const struct option_spec specs[] = {
     {"profile", OPTION_CHOICE, false, PROFILE_NONE,
      "start as an older system was, and answer as it did; its arguments follow", 0, 0,
@@ -35,8 +38,13 @@ static const struct option_spec specs[] = {
      "peer addresses of all nodes, the same list on each; empty: a cluster of one", PORT_PEER, 0,
      NULL},
     {"bootstrap", OPTION_CHOICE, false, "all",
-     "who must be up at the same time before the nodes of --cluster form it; the same on each", 0,
-     0, "all|majority"},
+     "who must be up at the same time before the nodes of --cluster form it, the same on each; "
+     "never: an empty data directory only returns to an existing cluster",
+     0, 0, "all|majority|never"},
+    {"founding-wait-ms", OPTION_NUMBER, false, "1000",
+     "before it founds a cluster, a node waits so long for members of an existing one to connect; "
+     "by default 250 on a loopback address",
+     0, 600000, NULL},
     {"join", OPTION_ADDRESSES, false, "",
      "peer addresses of members: a new data directory joins their cluster; not with --cluster",
      PORT_PEER, 0, NULL},
@@ -530,9 +538,21 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->reshard_pace = (uint32_t)options_number(options, "reshard-pace");
     node->parked_max = options_number(options, "waiting-max");
     node->rejoin = true;
-    node->boots_by_majority = strcmp(options_text(options, "bootstrap"), "majority") == 0;
     node->resume_alone = options_switch(options, "resume-alone");
     node->hint_bytes_max = options_number(options, "hint-bytes-max");
+}
+
+/* After the node's own address is known. */
+static void read_founding(const struct options *options, struct node_options *node)
+{
+    struct address self;
+    const bool is_local = address_parse(node->self, &self) && address_names_loopback(self.host);
+    const bool is_default = strcmp(options_origin(options, "founding-wait-ms"), "default") == 0;
+    node->founding_wait_ms = is_local && is_default
+                                 ? FOUNDING_WAIT_LOOPBACK_MS
+                                 : (uint32_t)options_number(options, "founding-wait-ms");
+    node->boots_by_majority = strcmp(options_text(options, "bootstrap"), "majority") == 0;
+    node->never_founds = strcmp(options_text(options, "bootstrap"), "never") == 0;
 }
 
 static bool check_times(const struct node_options *node, char *error, size_t error_size)
@@ -632,6 +652,7 @@ bool config_from_options(struct options *options,
     config.connections_max = options_number(options, "clients-max");
     config.table_memory = options_number(options, "table-memory");
     read_disk(options, &config);
+    read_founding(options, &config.node);
     config.client_memory_max = options_number(options, "client-memory-max");
     config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
     config.slow_log_us = options_number(options, "slow-log-us");

@@ -19,6 +19,7 @@ void unused_settings_warn(struct options *options)
     const bool has_profile =
         strcmp(profile, options_find(options->table, "profile")->fallback) != 0;
     const bool joins = options_is_set(options, "join") || options_switch(options, "await-invite");
+    const bool never_founds = strcmp(options_text(options, "bootstrap"), "never") == 0;
     const bool has_scripts = options_switch(options, "scripts");
     /* The container image sets QUORATE_BIND, whatever it is started as. */
     const bool is_bind_of_image = strcmp(options_origin(options, "bind"), "QUORATE_BIND") == 0;
@@ -32,7 +33,8 @@ void unused_settings_warn(struct options *options)
         {"bind", !has_profile && !is_bind_of_image,
          "without a --profile; use listen, http and peer"},
         {"linger-ms", has_profile, "with a --profile"},
-        {"bootstrap", !has_profile && !options_is_set(options, "cluster"), "without cluster"},
+        {"bootstrap", !has_profile && !options_is_set(options, "cluster") && !never_founds,
+         "without cluster"},
         {"shards", !has_profile && joins, "on a node that joins a cluster; see quorate reshard"},
         {"replication", !has_profile && joins,
          "on a node that joins a cluster; see quorate keyspace alter"},

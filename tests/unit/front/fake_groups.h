@@ -2,6 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 
+#include "harness/fake_claims.h"
 #include "harness/fake_probe.h"
 #include "node/health/readiness.h"
 #include "node/leaderless/conflicts.h"

@@ -251,6 +251,9 @@ static uint64_t run_seed(uint64_t seed, int milliseconds, bool moves)
     world->options.request_timeout_ms = 1500;
     /* Faults may leave no majority for all of a short run. */
     for (int i = 0; i < milliseconds || (run->done == 0 && i < 10 * milliseconds); i++) {
+        if (i >= milliseconds && i % 1000 == 0) {
+            heal(run);
+        }
         for (size_t c = 0; c < CLIENTS; c++) {
             client_step(run, &run->clients[c]);
         }

@@ -3,28 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "core/cluster/boot/hello.h"
 #include "core/cluster/text.h"
-
-#define HELLO_ASKS 1u /* The sender wants a hello back. */
-#define HELLO_MAP  2u /* A map follows, not a list with the nonces heard so far. */
-#define HELLO_VOTE                                                                                 \
-    4u /* A majority decides on the map; at the end comes a vote. Never with MAP.                  \
-        */
-
-/* A decoded HELLO. Layout: u8 flags, u16-sized own address, u64 own nonce, u64 own round, then with
- * HELLO_MAP a map, else a list and for each address the u64 nonce known (0 = not heard yet); at the
- * end for each address the u64 round last heard, and with HELLO_VOTE the vote (founding.h). */
-struct hello {
-    bool asks;
-    bool has_map;
-    struct cluster_address self;
-    uint64_t nonce;
-    uint64_t round;
-    struct cluster_genesis map; /* Without HELLO_MAP: version 0, list and nonces as sent. */
-    uint64_t rounds[CLUSTER_NODES_MAX];
-    bool has_vote;
-    struct founding_vote vote;
-};
 
 /* --- Texts ------------------------------------------------------------------------------------ */
 
@@ -168,7 +148,14 @@ static void complain_not_listed(struct boot *boot,
     text_address(&text, &hello->self);
     TEXT(&text, " lists ");
     text_list(&text, &hello->map.list);
-    TEXT(&text, ": correct the list of this node, or start it with --join to add it");
+    if (hello->map.list.count == 1) {
+        TEXT(&text,
+             ": that node was once started alone, and ignores its list now. Stop all listed "
+             "nodes and empty their data directories; or, to keep its data, correct the list "
+             "of this node or start it with --join to add it");
+    } else {
+        TEXT(&text, ": correct the list of this node, or start it with --join to add it");
+    }
     complain(boot, now_ms, &text, effects);
 }
 
@@ -207,7 +194,9 @@ static void complain_stranger(struct boot *boot,
         text_hex(&text, boot->map.cluster_id);
         TEXT(&text, " of ");
         text_list(&text, &boot->map.list);
-        TEXT(&text, ": correct the list of that node");
+        TEXT(&text, ": start that node with --join, or empty the data directories of both");
+        boot->refused = hello->self;
+        boot->refused_until_ms = now_ms + BOOT_COMPLAINT_KEEP_MS;
     } else {
         TEXT(&text, " came back with an empty data directory, but this node (");
         text_address(&text, &boot->config.self);
@@ -265,7 +254,18 @@ static void complain_twin(struct boot *boot, uint64_t now_ms, struct boot_effect
 
 static bool may_found(const struct boot *boot)
 {
-    return boot->existing.cluster_id == 0;
+    return boot->existing.cluster_id == 0 && !boot->config.never_founds;
+}
+
+/* Until members of an existing cluster have had time to connect, the node sends no hello. */
+static bool is_listening(const struct boot *boot, uint64_t now_ms)
+{
+    return boot->state == BOOT_WAITING && may_found(boot) && now_ms < boot->listens_until_ms;
+}
+
+static bool may_found_now(const struct boot *boot, uint64_t now_ms)
+{
+    return may_found(boot) && now_ms >= boot->listens_until_ms && now_ms >= boot->held_until_ms;
 }
 
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
@@ -307,47 +307,6 @@ void boot_write_notice(const struct boot *boot, struct writer *w)
                                           .list_hash = cluster_list_hash(&boot->config.list),
                                           .cluster = boot->existing};
     cluster_notice_write(w, &notice);
-}
-
-/* Says what it does: the sender is in its own list, under its own nonce. */
-static bool hello_is_consistent(const struct hello *hello)
-{
-    const node_id id = cluster_list_find(&hello->map.list, cluster_address_bytes(&hello->self));
-    return hello->nonce != 0 && id != NODE_NONE && hello->map.nonces[id - 1] == hello->nonce;
-}
-
-static int hello_read(struct bytes body, struct hello *out_hello)
-{
-    struct reader r = reader_of(body);
-    const uint8_t flags = read_u8(&r);
-    const size_t size = read_u16(&r);
-    const struct bytes self = read_bytes(&r, size);
-    if (r.failed || flags >= (HELLO_MAP | HELLO_VOTE) ||
-        cluster_address_set(&out_hello->self, self) != Q_OK) {
-        return Q_EPROTO;
-    }
-    out_hello->asks = (flags & HELLO_ASKS) != 0;
-    out_hello->has_map = (flags & HELLO_MAP) != 0;
-    out_hello->has_vote = (flags & HELLO_VOTE) != 0;
-    out_hello->nonce = read_u64(&r);
-    out_hello->round = read_u64(&r);
-    if (out_hello->has_map) {
-        cluster_genesis_read(&r, &out_hello->map);
-    } else {
-        out_hello->map.version = 0;
-        out_hello->map.cluster_id = 0;
-        cluster_list_read(&r, &out_hello->map.list);
-        for (size_t i = 0; i < out_hello->map.list.count && !r.failed; i++) {
-            out_hello->map.nonces[i] = read_u64(&r);
-        }
-    }
-    for (size_t i = 0; i < out_hello->map.list.count && !r.failed; i++) {
-        out_hello->rounds[i] = read_u64(&r);
-    }
-    if (out_hello->has_vote && !r.failed) {
-        founding_vote_read(&r, out_hello->map.list.count, &out_hello->vote);
-    }
-    return reader_is_done(&r) && hello_is_consistent(out_hello) ? Q_OK : Q_EPROTO;
 }
 
 bool boot_hello_seeks_cluster(struct bytes body, struct cluster_address *out_sender)
@@ -415,6 +374,7 @@ int boot_init(struct boot *boot,
     boot->round = config->run;
     boot->hello_at_ms = now_ms;
     boot->log_at_ms = now_ms + BOOT_LOG_EVERY_MS;
+    boot->listens_until_ms = config->wait_ms > 0 ? UINT64_MAX : 0;
     if (has_map) {
         Q_MARK(BOOT_REMEMBERED);
         boot->state = BOOT_DONE;
@@ -438,6 +398,11 @@ void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool con
     }
 }
 
+void boot_hold(struct boot *boot, uint64_t now_ms)
+{
+    boot->held_until_ms = now_ms + BOOT_HOLD_MS;
+}
+
 /* A listed node that is reachable and has not said yet whether it has a cluster, or NODE_NONE. */
 static node_id awaited_node(const struct boot *boot, uint64_t now_ms)
 {
@@ -451,7 +416,7 @@ static node_id awaited_node(const struct boot *boot, uint64_t now_ms)
 
 static bool may_vote(const struct boot *boot, uint64_t now_ms)
 {
-    return boot->state == BOOT_WAITING && boot->config.by_majority && may_found(boot) &&
+    return boot->state == BOOT_WAITING && boot->config.by_majority && may_found_now(boot, now_ms) &&
            awaited_node(boot, now_ms) == NODE_NONE;
 }
 
@@ -460,7 +425,7 @@ static void note_existing(struct boot *boot,
                           const struct known_cluster *cluster,
                           struct boot_effects *effects)
 {
-    if (!may_found(boot)) {
+    if (boot->existing.cluster_id != 0) {
         return;
     }
     boot->existing = *cluster;
@@ -468,6 +433,7 @@ static void note_existing(struct boot *boot,
     memset(boot->known, 0, sizeof boot->known);
     boot->known[boot->self - 1] = boot->config.nonce;
     effects->store_existing = true;
+    boot->hello_at_ms = 0; /* The other listed nodes must hear of it. */
 }
 
 static bool knows_all(const struct boot *boot)
@@ -512,10 +478,10 @@ static bool find_nonces(const struct boot *boot, uint64_t out_nonces[CLUSTER_NOD
     return all_agree(boot);
 }
 
-static void try_to_form(struct boot *boot, struct boot_effects *effects)
+static void try_to_form(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
     uint64_t nonces[CLUSTER_NODES_MAX];
-    if (boot->state != BOOT_WAITING || !may_found(boot) || !find_nonces(boot, nonces)) {
+    if (boot->state != BOOT_WAITING || !may_found_now(boot, now_ms) || !find_nonces(boot, nonces)) {
         return;
     }
     Q_MARK(BOOT_FORMED);
@@ -550,7 +516,7 @@ static void hear_waiting(struct boot *boot,
         }
         return;
     }
-    if (!may_found(boot)) {
+    if (!may_found_now(boot, now_ms)) {
         return;
     }
     if (hello->has_vote != boot->config.by_majority) {
@@ -582,7 +548,7 @@ static void hear_waiting(struct boot *boot,
         effects->store_vote = true;
         send_to_all(boot, effects);
     }
-    try_to_form(boot, effects);
+    try_to_form(boot, now_ms, effects);
 }
 
 /* The sender has a map and this node has none. Adopts it, or says why not. */
@@ -684,10 +650,15 @@ void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
     memset(effects, 0, sizeof *effects);
     boot_check(boot);
-    if (may_vote(boot, now_ms)) {
+    if (boot->listens_until_ms == UINT64_MAX) {
+        boot->listens_until_ms = now_ms + boot->config.wait_ms;
+    }
+    if (is_listening(boot, now_ms)) {
+        boot->hello_at_ms = boot->listens_until_ms;
+    } else if (may_vote(boot, now_ms)) {
         effects->store_vote = founding_tick(&boot->founding, now_ms, boot->known);
     }
-    try_to_form(boot, effects); /* A list of one has nobody to hear from. */
+    try_to_form(boot, now_ms, effects); /* A list of one has nobody to hear from. */
     if (now_ms >= boot->hello_at_ms || effects->store_vote) {
         send_to_all(boot, effects);
         boot->hello_at_ms =
@@ -719,7 +690,6 @@ int boot_receive(struct boot *boot,
     if (result != Q_OK) {
         return result;
     }
-    effects->reply = hello.asks;
     effects->reply_to = hello.self;
     switch (boot->state) {
     case BOOT_WAITING:
@@ -732,6 +702,7 @@ int boot_receive(struct boot *boot,
     case BOOT_STORING:
     case BOOT_DONE: hear_done(boot, now_ms, &hello, effects); break;
     }
+    effects->reply = hello.asks && !is_listening(boot, now_ms);
     boot_check(boot);
     return Q_OK;
 }
@@ -749,6 +720,20 @@ uint64_t boot_next_deadline(const struct boot *boot)
     return boot->hello_at_ms < boot->log_at_ms ? boot->hello_at_ms : boot->log_at_ms;
 }
 
+/* Why the node takes no part in a founding now; NULL when it does. */
+static const char *founding_obstacle(const struct boot *boot, uint64_t now_ms)
+{
+    if (boot->config.never_founds) {
+        return "waiting for a member of its cluster: --bootstrap never forbids founding a new one";
+    }
+    if (now_ms < boot->held_until_ms) {
+        return "a running cluster sends messages to this address, so no new one is founded: start "
+               "this node with --join, or stop that cluster";
+    }
+    return is_listening(boot, now_ms) ? "waiting for members of an existing cluster to connect"
+                                      : NULL;
+}
+
 size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_t size)
 {
     struct text text = text_of(out_text, size);
@@ -762,6 +747,11 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
         known_cluster_explain(&boot->existing, &text);
     }
     if (text.used > 0 || boot->state != BOOT_WAITING) {
+        return text.used;
+    }
+    const char *obstacle = founding_obstacle(boot, now_ms);
+    if (obstacle != NULL) {
+        text_word(&text, obstacle);
         return text.used;
     }
     const node_id awaited = boot->config.by_majority ? awaited_node(boot, now_ms) : NODE_NONE;

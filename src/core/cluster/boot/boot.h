@@ -27,6 +27,9 @@
  * a map that lists its nonce, or join. So that a majority cannot outrun the answer of a surviving
  * member, nobody votes while a listed address accepts connections and has not answered.
  *
+ * Members outside the list can only dial in. So for `wait_ms` from its first tick a node without a
+ * map sends nothing and agrees to nothing, while the others see it connected and wait for it.
+ *
  * A disk with a map wins over the list, which then is not looked at. Conditions that need a human
  * (different lists, different clusters, a lost disk) are texts, not states: hellos go on, and the
  * text goes away when its cause does.
@@ -61,6 +64,7 @@
 #define BOOT_HELLO_EVERY_DONE_MS 1000 /* A node with a map, to those it has not heard from. */
 #define BOOT_LOG_EVERY_MS        5000
 #define BOOT_COMPLAINT_KEEP_MS   5000 /* A complaint is shown this long after its last cause. */
+#define BOOT_HOLD_MS             3000
 /* A replaced nonce is not believed again for this long: it may come from an old connection. After
  * that somebody has put the old disk back. */
 #define BOOT_TEXT_SIZE_MAX 1024
@@ -81,6 +85,8 @@ struct boot_config {
     uint64_t nonce;             /* Own, random, not 0, stored before boot_init. */
     struct cluster_genesis map; /* As the disk has it; version 0 = none. */
     bool by_majority;
+    bool never_founds;             /* It only adopts a map that has its nonce, or joins. */
+    uint32_t wait_ms;              /* For members of an existing cluster to connect. */
     size_t voter_count;            /* By majority: founding.voter_count. */
     bool joins_formed;             /* Not listed by a cluster that has formed, it may join that. */
     struct founding_vote vote;     /* By majority: as the disk has it; all zero = none. */
@@ -117,6 +123,12 @@ struct boot {
     uint64_t awaited_until_ms[CLUSTER_NODES_MAX]; /* It was connected lately: its answer may be
                                                      coming. */
 
+    uint64_t listens_until_ms; /* The end of config.wait_ms; UINT64_MAX before the first tick. */
+    uint64_t held_until_ms;    /* See boot_hold. */
+    /* With a map: the last node outside it that wanted to found a cluster with this one. */
+    struct cluster_address refused;
+    uint64_t refused_until_ms;
+
     uint64_t hello_at_ms; /* Next hellos. */
     uint64_t log_at_ms;
     uint64_t complaint_at_ms;           /* Last time its cause was seen. */
@@ -133,6 +145,10 @@ int boot_init(struct boot *boot,
 
 /* Whether the listed node `id` accepts a connection from this one now. Cannot fail. */
 void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool connected);
+
+/* A message of some cluster has arrived that does not say who sent it, or for which directory. No
+ * cluster is founded for BOOT_HOLD_MS; a map can still be adopted. Cannot fail. */
+void boot_hold(struct boot *boot, uint64_t now_ms);
 
 /* Call at boot_next_deadline, or more often. Overwrites *effects. Cannot fail. */
 void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects);

@@ -6,6 +6,7 @@
 #include "front/metrics.h"
 #include "node/health/probe.h"
 #include "node/health/readiness.h"
+#include "node/membership/claims.h"
 
 struct readiness_check {
     struct http_errand errand;
@@ -64,6 +65,11 @@ static bool may_probe(struct http_session *http, enum level *out_level)
     node_status(http->session->front->node, &status);
     if (!status.booted) {
         answer_not_ready(http, "starting", bytes_of_text(status.waiting_for));
+        return false;
+    }
+    if (node_refuses_writes(http->session->front->node)) {
+        answer_not_ready(http, "split brain",
+                         bytes_of_text("writes are refused: see quorate split-brain status"));
         return false;
     }
     if (front_awaits_users(http->session->front)) {

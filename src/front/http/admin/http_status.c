@@ -1,5 +1,6 @@
 /* The JSON of /status: the cluster as this node sees it. */
 #include "front/http/admin/http_cluster.h"
+#include "front/http/admin/http_split_brain.h"
 #include "front/http/admin/http_upgrade.h"
 #include "front/http/http_answer.h"
 #include "node/health/availability.h"
@@ -213,6 +214,7 @@ static json_t *make_verdict(const struct overview *overview)
         buf_append_format(&text, "starting: %s", waiting_for);
     } else {
         print_known(&text, overview);
+        http_split_brain_print_verdict(&text, overview->front->node);
         if (waiting_for[0] != '\0') {
             buf_append_format(&text, "; %s", waiting_for);
         }
@@ -553,5 +555,6 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));
     (void)json_object_set_new(root, "upgrade", http_upgrade_json(front->node));
     (void)json_object_set_new(root, "waiting_for", json_string(overview.status.waiting_for));
+    http_split_brain_add(root, front);
     http_print_json(out, root);
 }

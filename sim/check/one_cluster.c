@@ -1,0 +1,212 @@
+#include "sim/check/one_cluster.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "core/cluster/version.h"
+#include "node/membership/claims.h"
+#include "node/membership/membership.h"
+
+#define CHECKER "one_cluster"
+/* Claims are repeated every second. */
+#define NOTICE_MS 3000
+
+static int health_of(const struct node *node)
+{
+    const char *error = NULL;
+    return node_health(node, &error);
+}
+
+static struct seen_cluster *find_cluster(struct one_cluster *checker, uint64_t id)
+{
+    for (size_t i = 0; i < checker->cluster_count; i++) {
+        if (checker->clusters[i].id == id) {
+            return &checker->clusters[i];
+        }
+    }
+    Q_CHECK(checker->cluster_count < ONE_CLUSTER_SEEN_MAX);
+    checker->clusters[checker->cluster_count] = (struct seen_cluster){.id = id};
+    return &checker->clusters[checker->cluster_count++];
+}
+
+static bool is_older(const struct seen_cluster *a, const struct seen_cluster *b)
+{
+    return !b->is_recovered && (a->is_recovered || a < b);
+}
+
+static bool is_oldest(const struct one_cluster *checker, const struct seen_cluster *cluster)
+{
+    for (size_t i = 0; i < checker->cluster_count; i++) {
+        if (is_older(&checker->clusters[i], cluster)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- fencing ---- */
+
+static void check_fence(struct one_cluster *checker,
+                        const struct node *node,
+                        node_id place,
+                        struct violation *violation)
+{
+    const struct fenced_directory own = {node_cluster_id(node), node_origin(node).nonce};
+    bool is_fenced = false;
+    for (size_t i = 0; i < checker->fenced_count; i++) {
+        is_fenced = is_fenced || (checker->fenced[i].cluster_id == own.cluster_id &&
+                                  checker->fenced[i].nonce == own.nonce);
+    }
+    if (is_fenced && health_of(node) == Q_OK) {
+        violation_report(violation, CHECKER,
+                         "the node at %u was told that it has left its cluster, and runs again",
+                         place);
+    } else if (!is_fenced && health_of(node) == Q_EGONE) {
+        Q_CHECK(checker->fenced_count < ONE_CLUSTER_FENCED_MAX);
+        checker->fenced[checker->fenced_count++] = own;
+    }
+}
+
+/* ---- claims ---- */
+
+static bool is_heard(const struct ward *ward, node_id from, node_id to)
+{
+    const struct ward_place *place = &ward->places[from];
+    return place->node != NULL && health_of(place->node) == Q_OK && ward->loss_percent == 0 &&
+           place->paused_until_ms <= ward->now_ms && !place->is_cut[to] && !place->is_isolated &&
+           place->delayed_until_ms[to] <= ward->now_ms;
+}
+
+static bool claims(const struct ward *ward, node_id from, node_id to, uint64_t cluster_id)
+{
+    const struct node *claimant = ward_node(ward, from);
+    if (claimant == NULL || node_cluster_id(claimant) == cluster_id ||
+        !node_has_version(claimant, CLUSTER_VERSION_3) || !is_heard(ward, from, to) ||
+        !is_heard(ward, to, from)) {
+        return false;
+    }
+    const struct node *node = ward_node(ward, to);
+    const struct cluster_map *map = node_map(claimant);
+    bool is_member = false;
+    for (size_t i = 0; i < map->node_count; i++) {
+        is_member = is_member || (map->nodes[i].state != CLUSTER_NODE_REMOVING &&
+                                  strcmp(map->nodes[i].peer.text, ward->places[to].address) == 0);
+    }
+    return is_member && cluster_map_node_by_nonce(map, node_origin(node).nonce) == NULL;
+}
+
+static bool reports(const struct node *node, uint64_t cluster_id)
+{
+    struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
+    const size_t count = node_foreign_clusters(node, foreign);
+    for (size_t i = 0; i < count; i++) {
+        if (foreign[i].cluster_id == cluster_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_claim(struct one_cluster *checker,
+                        const struct ward *ward,
+                        node_id from,
+                        node_id to,
+                        struct violation *violation)
+{
+    const struct node *node = ward_node(ward, to);
+    const struct node *claimant = ward_node(ward, from);
+    const struct seen_process *process = &checker->processes[to];
+    const uint64_t since_ms = process->claimed_since_ms[from];
+    if (node_cluster_id(node) == 0 || node_cluster_id(node) == node_cluster_id(claimant)) {
+        return;
+    }
+    const struct seen_cluster *own = find_cluster(checker, node_cluster_id(node));
+    const struct seen_cluster *other = find_cluster(checker, node_cluster_id(claimant));
+    if (!is_older(other, own) || own->is_resolved) {
+        return;
+    }
+    if (process->cluster_id == 0 && node_origin(node).is_founder &&
+        since_ms == process->started_at_ms) {
+        violation_report(violation, CHECKER,
+                         "the node at %u has founded a second cluster, although the node at %u "
+                         "could reach it and counts it as a member",
+                         to, from);
+    } else if (ward->now_ms >= since_ms + NOTICE_MS &&
+               ward->now_ms >= process->member_since_ms + NOTICE_MS &&
+               (!node_refuses_writes(node) || !reports(node, other->id) ||
+                !reports(claimant, own->id))) {
+        violation_report(violation, CHECKER,
+                         "the older cluster at %u counts the node at %u as a member, which %s",
+                         from, to, node_refuses_writes(node) ? "is not reported" : "takes writes");
+    }
+}
+
+static void check_process(struct one_cluster *checker,
+                          const struct ward *ward,
+                          node_id place,
+                          struct violation *violation)
+{
+    const struct node *node = ward_node(ward, place);
+    struct seen_process *process = &checker->processes[place];
+    for (node_id from = 1; from <= SIM_NODES_MAX; from++) {
+        if (from == place || !claims(ward, from, place, process->cluster_id)) {
+            process->claimed_since_ms[from] = 0;
+            continue;
+        }
+        if (process->claimed_since_ms[from] == 0) {
+            process->claimed_since_ms[from] = ward->now_ms;
+        }
+        check_claim(checker, ward, from, place, violation);
+    }
+    process->cluster_id = node_cluster_id(node);
+    if (node_refuses_writes(node)) {
+        const struct seen_cluster *own = find_cluster(checker, process->cluster_id);
+        if (!own->is_resolved && is_oldest(checker, own)) {
+            violation_report(violation, CHECKER, "the oldest cluster refuses writes at %u", place);
+        }
+    }
+}
+
+/* ---- a step ---- */
+
+static void note_process(struct one_cluster *checker, const struct ward *ward, node_id place)
+{
+    const struct node *node = ward_node(ward, place);
+    struct seen_process *process = &checker->processes[place];
+    if (process->nonce != node_origin(node).nonce ||
+        process->incarnation != node_origin(node).incarnation) {
+        *process = (struct seen_process){
+            .nonce = node_origin(node).nonce,
+            .incarnation = node_origin(node).incarnation,
+            .started_at_ms = ward->now_ms,
+            .cluster_id = node_origin(node).is_first_start ? 0 : node_cluster_id(node)};
+    }
+    if (process->cluster_id == 0) {
+        process->member_since_ms = ward->now_ms;
+    }
+    if (node_cluster_id(node) != 0) {
+        struct seen_cluster *cluster = find_cluster(checker, node_cluster_id(node));
+        cluster->is_recovered = cluster->is_recovered || node_origin(node).is_recovered;
+    }
+}
+
+void one_cluster_check(struct one_cluster *checker,
+                       const struct ward *ward,
+                       struct violation *violation)
+{
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        if (ward_node(ward, place) != NULL) {
+            note_process(checker, ward, place);
+            check_fence(checker, ward_node(ward, place), place, violation);
+        }
+    }
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        if (ward_node(ward, place) != NULL) {
+            check_process(checker, ward, place, violation);
+        }
+    }
+}
+
+void one_cluster_resolved(struct one_cluster *checker, uint64_t cluster_id)
+{
+    find_cluster(checker, cluster_id)->is_resolved = true;
+}

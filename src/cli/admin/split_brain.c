@@ -1,0 +1,101 @@
+#include "cli/admin/split_brain.h"
+
+#include <string.h>
+
+void split_brain_explain(const json_t *status,
+                         const json_t *foreign,
+                         char out_text[SPLIT_BRAIN_TEXT_SIZE])
+{
+    char scratch[4][24];
+    const char *state = cluster_field(foreign, "state", scratch[0]);
+    const char *meaning = "has a peer address in common with";
+    const char *advice = "the newer one refuses writes if the older one counts on its nodes; stop "
+                         "one of them with `quorate split-brain keep`, or remove that member";
+    if (strcmp(state, "older") == 0) {
+        meaning = "is older, and counts as its member a node of";
+        advice = "writes are refused until you choose with `quorate split-brain keep ID`";
+    } else if (strcmp(state, "overruled") == 0) {
+        meaning = "still runs, although you have kept";
+        advice = "run the same `quorate split-brain keep` there, or remove that member from it";
+    } else if (strcmp(state, "kept") == 0) {
+        meaning = "was kept instead of";
+        advice = "its nodes are stopping";
+    }
+    (void)snprintf(out_text, SPLIT_BRAIN_TEXT_SIZE, "cluster %.16s (%.100s) %s cluster %.16s: %s",
+                   cluster_field(foreign, "cluster_id", scratch[1]),
+                   json_is_string(json_object_get(foreign, "member"))
+                       ? cluster_field(foreign, "member", scratch[2])
+                       : "of an earlier release",
+                   meaning, cluster_field(status, "cluster_id", scratch[3]), advice);
+}
+
+static void print_rows(const struct cluster_client *client, const json_t *status)
+{
+    const json_t *all = json_object_get(status, "foreign_clusters");
+    const bool is_plain = client->output == CLI_PLAIN;
+    char scratch[3][24];
+    (void)fprintf(client->out, is_plain ? "own\t%s\t%s\n" : "this is cluster %s, which %s writes\n",
+                  cluster_field(status, "cluster_id", scratch[0]),
+                  cluster_truth(status, "refuses_writes") ? "refuses" : "takes");
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *foreign = json_array_get(all, i);
+        char text[SPLIT_BRAIN_TEXT_SIZE];
+        split_brain_explain(status, foreign, text);
+        if (is_plain) {
+            (void)fprintf(client->out, "other\t%s\t%s\t%s\n",
+                          cluster_field(foreign, "cluster_id", scratch[0]),
+                          cluster_field(foreign, "state", scratch[1]),
+                          cluster_field(foreign, "member", scratch[2]));
+        } else {
+            (void)fprintf(client->out, "%s\n", text);
+        }
+    }
+    if (!is_plain && json_array_size(all) == 0) {
+        (void)fprintf(client->out, "no other cluster is in contact with this node\n");
+    }
+}
+
+enum cli_exit split_brain_status(const struct cluster_client *client)
+{
+    json_t *status = cluster_get(client, "/status", "nodes");
+    if (status == NULL) {
+        return CLI_ERROR;
+    }
+    json_t *id = json_object_get(status, "cluster_id");
+    if (!json_is_string(id)) {
+        cluster_complain(client, "the node at %s %s", client->http,
+                         id == NULL ? "runs a release before 0.3.0" : "has no cluster yet");
+        json_decref(status);
+        return CLI_ERROR;
+    }
+    if (client->output == CLI_JSON) {
+        json_t *json = json_pack("{s:O,s:O?,s:O?}", "cluster_id", id, "refuses_writes",
+                                 json_object_get(status, "refuses_writes"), "foreign_clusters",
+                                 json_object_get(status, "foreign_clusters"));
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    } else {
+        print_rows(client, status);
+    }
+    json_decref(status);
+    return CLI_OK;
+}
+
+enum cli_exit split_brain_keep(const struct cluster_client *client, const char *cluster_id)
+{
+    json_t *body = json_object();
+    (void)json_object_set_new(body, "cluster_id", json_string(cluster_id));
+    json_t *answer = NULL;
+    const int status = cluster_ask(client, "POST", "/v1/cluster/split-brain/keep", body, &answer);
+    const enum cli_exit code = status == 200 ? CLI_OK : cluster_complain_of(client, status, answer);
+    if (code == CLI_OK && client->output == CLI_JSON) {
+        cluster_print_json(answer, client->out);
+    } else if (code == CLI_OK && client->output == CLI_TABLE) {
+        (void)fprintf(client->out, "the cluster at %s %s\n", client->http,
+                      cluster_truth(answer, "stops")
+                          ? "is given up: its nodes stop, and keep their data directories"
+                          : "takes writes; to stop the other cluster, run the same command there");
+    }
+    json_decref(answer);
+    return code;
+}

@@ -1,0 +1,102 @@
+#!/usr/bin/python3
+# takes: 15 s
+# time limit: 600 s
+"""Empty restarts that race with nodes which still run: of their cluster, or of the one before."""
+import os
+import pathlib
+import shutil
+import signal
+import sys
+import threading
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
+
+from harness import LONG, case, equal, main, wait_until  # noqa: E402
+from replicas_manager import Manager  # noqa: E402
+from ring_servers import SERVERS, Ring, generate  # noqa: E402
+from view_cluster import SETTLE_S, Client, Partitioned, Sharded  # noqa: E402
+
+RACES = 20 if LONG else 1
+
+
+def restart_first_view(cluster):
+    """Node 3 has been added, and holds the key."""
+    for _ in range(RACES):
+        cluster.wait_until_stable([1, 2, 3])
+        cluster.kill(1, 2)
+        cluster.start(1, is_empty=True)
+        cluster.start(2, is_empty=True)
+        for node in (1, 2):
+            status, answer = Client(cluster).ask(node, "GET", "x")
+            equal(status, 200, f"node {node}: {answer}")
+
+
+@case("sharded: the first view restarts empty beside an added node, and finds its keys")
+def sharded():
+    with Sharded([1, 2], 1) as cluster:
+        cluster.form()
+        equal(Client(cluster).ask(1, "PUT", "x", value="1")[0], 201)
+        cluster.start(3)
+        cluster.wait_until_stable([1, 2, 3])
+        equal(cluster.add_member(1, next(iter(cluster.groups(1))), 3)[0], 200)
+        restart_first_view(cluster)
+
+
+@case("partitioned: the first view restarts empty beside an added node, and finds its keys",
+      long_only=True)
+def partitioned():
+    with Partitioned([1, 2], 3) as cluster:
+        cluster.form()
+        Client(cluster).ask(1, "PUT", "x", value="1")
+        cluster.start(3)
+        equal(cluster.add(1, 3)[0], 200)
+        restart_first_view(cluster)
+
+
+@case("replicas: killed and started at once on a new directory, it serves")
+def replicas():
+    manager = Manager()
+    manager.start()
+    for _ in range(RACES):
+        # One of the old nodes is slow to stop, as on a busy machine.
+        slow = manager.pids()[0]
+        os.kill(slow, signal.SIGSTOP)
+        os.kill(manager.process.pid, signal.SIGKILL)
+        manager.process.wait()
+        threading.Timer(0.3, resume, [slow]).start()
+        manager = Manager(port=manager.port)
+        manager.start()
+        equal(manager.write("k", 1), 200)
+    manager.end()
+
+
+def resume(pid):
+    try:
+        os.kill(pid, signal.SIGCONT)
+    except ProcessLookupError:
+        pass  # The kernel continues a stopped process whose group is orphaned.
+
+
+@case("ring: any two servers that restart empty come back with their keys")
+def ring():
+    generate()
+    keys = [0, 64, 128, 192]
+    servers = Ring()
+    servers.start(*SERVERS)
+    for key in keys:
+        servers.put(3, key, f"value{key}", "QUORUM")
+    for pair in ((0, 1), (0, 2), (1, 2), (2, 3)) if LONG else ((0, 1),):
+        wait_until(lambda: all(servers.held((key // 64 + i) % 4, key) for key in keys
+                               for i in range(3)), SETTLE_S, "every replica has its keys")
+        servers.kill(*pair)
+        for server in pair:
+            shutil.rmtree(servers.data_directory(server))
+        servers.start(*pair)
+        for key in keys:
+            wait_until(lambda k=key, s=pair[0]: servers.value(s, k) == (f"value{k}",), SETTLE_S,
+                       f"key {key} is back")
+    servers.kill(*SERVERS)
+
+
+if __name__ == "__main__":
+    main()
