@@ -13,6 +13,7 @@
 #include <string.h>
 
 #define FOUNDERS_MAX 5
+#define REDIAL_MS    100
 /* Between two looks at who answers and who leads the cluster map. */
 #define SAMPLE_MS 10
 
@@ -305,6 +306,7 @@ static void look_at(struct fleet *fleet, node_id place)
 void fleet_step(struct fleet *fleet)
 {
     ward_step(&fleet->ward);
+    one_cluster_check(&fleet->one_cluster, &fleet->ward, fleet->violation);
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         if (ward_node(&fleet->ward, place) != NULL) {
             look_at(fleet, place);
@@ -326,6 +328,7 @@ void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct viol
     fleet->options.version_max = prng_chance(&fleet->prng, 1, 5) ? CLUSTER_VERSION_2 : 0;
     ward_init(&fleet->ward, &fleet->options, SIM_WALL_BASE_MS);
     fleet->ward.is_event_driven = true;
+    fleet->ward.redial_ms = REDIAL_MS;
     fleet_trace(fleet,
                 "%zu founders, profile %s, dead after %u ms, replaced after %u ms, version %u",
                 fleet->founder_count, profile, fleet->options.dead_after_ms,

@@ -2,12 +2,14 @@
  *
  * A machine is a place of a ward with a disk and the command line that it was first started with.
  * Node numbers are not places: a machine gets a new number with each empty disk. Every step checks
- * invariant 2 (sim/check/tolerance.h), and that no node stops without a reason.
+ * invariants 1 and 4 (sim/check/one_cluster.h) and 2 (sim/check/tolerance.h), and that no node
+ * stops without a reason.
  */
 #ifndef Q_SIM_OPERATOR_FLEET_H
 #define Q_SIM_OPERATOR_FLEET_H
 
 #include "core/cluster/epoch.h"
+#include "sim/check/one_cluster.h"
 #include "sim/check/tolerance.h"
 #include "sim/world/ward_storage.h"
 
@@ -41,6 +43,7 @@ struct fleet {
     struct cluster_map *map;
     uint64_t map_changes; /* How often it has changed. */
     struct tolerance tolerance;
+    struct one_cluster one_cluster;
     struct fleet_machine machines[SIM_NODES_MAX + 1]; /* By place, from 1. */
     struct ward ward;
 };

@@ -108,6 +108,23 @@ static void restart_empty(struct session *session)
     }
 }
 
+/* Only members that joined later can tell the founders that their cluster exists. */
+static void restart_founders_empty(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    bool is_wiped[SIM_NODES_MAX + 1] = {false};
+    for (node_id place = 1; place <= fleet->founder_count; place++) {
+        is_wiped[place] =
+            fleet->machines[place].command == MACHINE_LISTED && failures_lose_disk(session, place);
+    }
+    fleet_trace(fleet, "operator: the founders restart with their original command");
+    for (node_id place = 1; place <= fleet->founder_count; place++) {
+        if (is_wiped[place]) {
+            fleet_start(fleet, place);
+        }
+    }
+}
+
 /* ---- commands about keyspaces ---- */
 
 static void create(struct session *session, node_id via, enum cluster_engine engine)
@@ -162,7 +179,7 @@ static void issue_command(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
     const node_id via = fleet_draw_reachable(fleet);
-    const uint64_t kind = prng_below(&fleet->prng, 32);
+    const uint64_t kind = prng_below(&fleet->prng, 33);
     if (kind < 9) {
         replace(session);
     } else if (kind < 12) {
@@ -177,6 +194,8 @@ static void issue_command(struct session *session)
         restart_empty(session);
     } else if (kind == 24) {
         command_recover(session, fleet_address_of(fleet, draw_member(fleet)));
+    } else if (kind == 25) {
+        restart_founders_empty(session);
     } else if (via != NODE_NONE) {
         change_keyspace(session, via);
     }
