@@ -112,7 +112,7 @@ def refusals():
     contains(err, "QUORATE_URL")
     contains(err, "%2C")
     expect("hunter" not in err, err)
-    contains(cli("import", "redis", "dump.rdb", url=redis(1), code=2), "start a redis-server")
+    contains(cli("import", "redis", "dump.rdb", url=redis(1), code=2), "quorate import rdb")
 
 
 @case("keyspaces go by name or number, also one that has no number")

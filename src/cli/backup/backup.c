@@ -193,41 +193,48 @@ static json_t *make_manifest(const struct backup *backup)
     return json;
 }
 
-static void print_result(const struct backup *backup, const char *path)
+static void summarize(const struct backup *backup, const char *path, struct backup_result *out)
 {
-    const struct cluster_client *client = &backup->request->client;
-    uint64_t keys = 0;
+    *out = (struct backup_result){.shards = backup->shard_count,
+                                  .users = json_array_size(backup->users),
+                                  .fetched = backup->fetched,
+                                  .reused = backup->reused,
+                                  .ms = progress_ms(&backup->progress)};
+    (void)snprintf(out->path, sizeof out->path, "%s", path);
     for (size_t i = 0; i < backup->shard_count; i++) {
-        keys += (uint64_t)cluster_number(backup->shards[i].data, "keys");
+        out->keys += (uint64_t)cluster_number(backup->shards[i].data, "keys");
     }
-    const uint64_t ms = progress_ms(&backup->progress);
+}
+
+void backup_print(const struct cluster_client *client, const struct backup_result *result)
+{
     if (client->output == CLI_JSON) {
         json_t *json = json_object();
-        (void)json_object_set_new(json, "directory", json_string(path));
-        (void)json_object_set_new(json, "shards", json_integer((json_int_t)backup->shard_count));
-        (void)json_object_set_new(json, "keys", json_integer((json_int_t)keys));
-        (void)json_object_set_new(json, "users",
-                                  json_integer((json_int_t)json_array_size(backup->users)));
-        (void)json_object_set_new(json, "fetched", json_integer((json_int_t)backup->fetched));
-        (void)json_object_set_new(json, "reused", json_integer((json_int_t)backup->reused));
-        (void)json_object_set_new(json, "ms", json_integer((json_int_t)ms));
+        (void)json_object_set_new(json, "directory", json_string(result->path));
+        (void)json_object_set_new(json, "shards", json_integer((json_int_t)result->shards));
+        (void)json_object_set_new(json, "keys", json_integer((json_int_t)result->keys));
+        (void)json_object_set_new(json, "users", json_integer((json_int_t)result->users));
+        (void)json_object_set_new(json, "fetched", json_integer((json_int_t)result->fetched));
+        (void)json_object_set_new(json, "reused", json_integer((json_int_t)result->reused));
+        (void)json_object_set_new(json, "ms", json_integer((json_int_t)result->ms));
         cluster_print_json(json, client->out);
         json_decref(json);
     } else if (client->output == CLI_PLAIN) {
-        (void)fprintf(client->out, "%s\t%zu\t%llu\t%llu\t%llu\t%llu\n", path, backup->shard_count,
-                      (unsigned long long)keys, (unsigned long long)backup->fetched,
-                      (unsigned long long)backup->reused, (unsigned long long)ms);
+        (void)fprintf(client->out, "%s\t%zu\t%llu\t%llu\t%llu\t%llu\n", result->path,
+                      result->shards, (unsigned long long)result->keys,
+                      (unsigned long long)result->fetched, (unsigned long long)result->reused,
+                      (unsigned long long)result->ms);
     } else {
         const double mebibyte = 1024.0 * 1024.0;
         (void)fprintf(client->out,
                       "%s is complete: %llu keys of %zu shards, %.1f MiB sent by the cluster, %.1f "
                       "MiB taken from an earlier backup, %.1f s\n",
-                      path, (unsigned long long)keys, backup->shard_count,
-                      (double)backup->fetched / mebibyte, (double)backup->reused / mebibyte,
-                      (double)ms / 1000);
-        if (json_array_size(backup->users) > 0) {
+                      result->path, (unsigned long long)result->keys, result->shards,
+                      (double)result->fetched / mebibyte, (double)result->reused / mebibyte,
+                      (double)result->ms / 1000);
+        if (result->users > 0) {
             (void)fprintf(client->out, "it holds %zu users with the hashes of their passwords\n",
-                          json_array_size(backup->users));
+                          result->users);
         }
     }
 }
@@ -269,7 +276,7 @@ static bool open_old(struct backup *backup)
     return false;
 }
 
-enum cli_exit backup_run(const struct backup_request *request)
+bool backup_take(const struct backup_request *request, struct backup_result *out_result)
 {
     struct backup backup = {.request = request};
     struct backup_target target = BACKUP_TARGET_CLOSED;
@@ -282,13 +289,23 @@ enum cli_exit backup_run(const struct backup_request *request)
         progress_end(&backup.progress);
         is_complete = is_complete && backup_target_publish(&target, &request->client);
     }
-    if (is_complete) {
-        print_result(&backup, target.path);
+    if (is_complete && out_result != NULL) {
+        summarize(&backup, target.path, out_result);
     }
     forget_shards(&backup);
     backup_target_close(&target, is_complete);
     backup_old_close(&backup.old);
     json_decref(backup.users);
     cut_client_deinit(&backup.cuts);
-    return is_complete ? CLI_OK : CLI_ERROR;
+    return is_complete;
+}
+
+enum cli_exit backup_run(const struct backup_request *request)
+{
+    struct backup_result result;
+    if (!backup_take(request, &result)) {
+        return CLI_ERROR;
+    }
+    backup_print(&request->client, &result);
+    return CLI_OK;
 }

@@ -10,6 +10,8 @@
 #include "cli/backup/cut_client.h"
 #include "cli/progress.h"
 
+#include <limits.h>
+
 struct backup_request {
     struct cluster_client client;
     const char *directory;
@@ -18,6 +20,19 @@ struct backup_request {
     bool skips_users;     /* As always with `keyspace`. */
 };
 
+struct backup_result {
+    char path[PATH_MAX];
+    size_t shards;
+    uint64_t keys;
+    size_t users;
+    uint64_t fetched; /* Bytes, as in struct backup. */
+    uint64_t reused;
+    uint64_t ms;
+};
+
+/* Takes a backup and prints only errors. `out_result` may be NULL. */
+bool backup_take(const struct backup_request *request, struct backup_result *out_result);
+void backup_print(const struct cluster_client *client, const struct backup_result *result);
 enum cli_exit backup_run(const struct backup_request *request);
 
 /* ---- for backup_shard.c ---- */

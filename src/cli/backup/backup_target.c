@@ -173,3 +173,22 @@ void backup_target_close(struct backup_target *target, bool is_complete)
     }
     *target = BACKUP_TARGET_CLOSED;
 }
+
+bool backup_remove(const char *directory)
+{
+    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW;
+    const int fd = open(directory, flags);
+    if (fd < 0) {
+        return false;
+    }
+    const int partial_fd = openat(fd, PARTIAL, flags);
+    if (partial_fd >= 0) {
+        (void)for_each_name(partial_fd, remove_own_file, -1);
+        (void)close(partial_fd);
+        (void)unlinkat(fd, PARTIAL, AT_REMOVEDIR);
+    }
+    (void)unlinkat(fd, MANIFEST_NAME, 0);
+    (void)for_each_name(fd, remove_own_file, -1);
+    (void)close(fd);
+    return rmdir(directory) == 0;
+}

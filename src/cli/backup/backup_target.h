@@ -28,5 +28,8 @@ bool backup_target_open(struct backup_target *target,
 bool backup_target_publish(const struct backup_target *target, const struct cluster_client *client);
 /* Deletes the files of a backup that is not complete. */
 void backup_target_close(struct backup_target *target, bool is_complete);
+/* Deletes a backup, complete or not, the manifest first. Files that are not of a backup stay, and
+ * then the directory does. False with errno. */
+bool backup_remove(const char *directory);
 
 #endif

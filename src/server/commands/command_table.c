@@ -1,6 +1,7 @@
 #include "server/commands/command_table.h"
 
 #include "server/commands/commands.h"
+#include "server/commands/export_command.h"
 #include "server/config/config.h"
 
 #include <stdio.h>
@@ -41,6 +42,7 @@ static const struct program_command commands[] = {
     {"backup", "copy keyspaces while the cluster serves", backup_main, &backup_options, NULL},
     {"restore", "fill a new cluster from a backup", restore_main, &restore_options, NULL},
     {"import", "bring keys from Redis, Valkey or etcd", import_main, NULL, &import_command},
+    {"export", "write keys for Redis or Valkey", export_main, NULL, &export_command},
     {"recover", "go on after a majority was lost for ever", recover_main, NULL, &recover_command},
     {"split-brain", "choose between two clusters with the same nodes", split_brain_main, NULL,
      &split_brain_command},

@@ -4,6 +4,7 @@
 #include "cli/import/import_etcd.h"
 #include "cli/import/import_redis.h"
 #include "server/commands/commands.h"
+#include "server/commands/import_rdb_command.h"
 
 #define REDIS_PORT 6379
 
@@ -152,7 +153,7 @@ static const char *read_source(const struct options *options, struct url *url, i
     const char *text = options->operands[0];
     const char *suffix = strrchr(text, '.');
     if (suffix != NULL && (strcmp(suffix, ".rdb") == 0 || strcmp(suffix, ".aof") == 0)) {
-        return "files of Redis are not read; start a redis-server on it, and import from there";
+        return "it is a file; `quorate import rdb` reads an RDB file, and a redis-server an AOF";
     }
     const char *problem = url_read(bytes_of_text(text), url);
     if (problem != NULL || url->protocol == URL_HTTP) {
@@ -244,6 +245,7 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
 
 static const struct subcommand subcommands[] = {
     {"redis", &redis_options, run_redis},
+    {"rdb", &import_rdb_options, import_rdb_command},
     {"etcd", &etcd_options, run_etcd},
 };
 

@@ -98,7 +98,8 @@ int subcommand_run(const struct subcommands *commands,
     }
     for (size_t i = 0; i < commands->count; i++) {
         if (strcmp(commands->subcommands[i].name, name) == 0) {
-            return subcommand_run_one(&commands->subcommands[i], argc - 1, argv + 1, environment);
+            return run_one(&commands->subcommands[i], argc - 1, argv + 1, environment,
+                           !commands->is_unlocated);
         }
     }
     (void)fprintf(stderr, "quorate %s: unknown command '%.100s'; `quorate %s --help` lists them\n",

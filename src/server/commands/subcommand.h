@@ -17,6 +17,7 @@ struct subcommands {
     const char *purpose;
     const struct subcommand *subcommands;
     size_t count;
+    bool is_unlocated; /* They are run as by subcommand_run_unlocated. */
 };
 
 /* argv begins with the second word. Returns the exit code. */
@@ -41,8 +42,8 @@ int subcommand_run_unlocated(const struct subcommand *command,
 
 /* The settings of those that ask a node; the others have at least "output" and "timeout-ms". */
 /* clang-format off */
-#define SUBCOMMAND_OPTIONS                                                                         \
-    HTTP_CLUSTER_OPTIONS,                                                                          \
+#define SUBCOMMAND_OPTIONS HTTP_CLUSTER_OPTIONS, ANSWER_OPTIONS
+#define ANSWER_OPTIONS                                                                             \
     {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,                 \
      "table|json|plain"},                                                                          \
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,   \

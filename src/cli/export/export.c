@@ -1,0 +1,268 @@
+#include "cli/export/export.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/backup/backup.h"
+#include "cli/backup/backup_target.h"
+#include "cli/import/import_source.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* ---- the temporary backup ---- */
+
+/* A child process deletes `directory` when this one closes the pipe, also by being killed. */
+static bool start_cleaner(struct exporting *exporting, const char *directory)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return false;
+    }
+    exporting->cleaner_pid = fork();
+    if (exporting->cleaner_pid == 0) {
+        char unused = 0;
+        (void)setsid();
+        (void)signal(SIGTERM, SIG_IGN);
+        (void)close(ends[1]);
+        while (read(ends[0], &unused, 1) < 0 && errno == EINTR) {
+        }
+        _exit(backup_remove(directory) ? 0 : 1);
+    }
+    (void)close(ends[0]);
+    exporting->cleaner_fd = ends[1];
+    return exporting->cleaner_pid > 0;
+}
+
+static bool take_backup(struct exporting *exporting, const char *parent, char directory[PATH_MAX])
+{
+    const struct export_request *request = exporting->request;
+    char name[KEYSPACE_NAME_SIZE];
+    if (request->keyspace != NULL &&
+        !cluster_keyspace_name(&request->client, request->keyspace, name)) {
+        return false;
+    }
+    (void)snprintf(directory, PATH_MAX, "%.4000s/quorate-export-XXXXXX", parent);
+    if (mkdtemp(directory) == NULL || !start_cleaner(exporting, directory)) {
+        cluster_complain(&request->client, "no temporary backup can be made in %s: %s", parent,
+                         strerror(errno));
+        return false;
+    }
+    const struct backup_request backup = {.client = request->client,
+                                          .directory = directory,
+                                          .keyspace = request->keyspace != NULL ? name : NULL,
+                                          .skips_users = true};
+    return backup_take(&backup, NULL);
+}
+
+/* ---- choosing keyspaces ---- */
+
+static uint64_t sum_of(const json_t *keyspace, const char *field)
+{
+    const json_t *data = json_object_get(keyspace, "data");
+    uint64_t sum = 0;
+    for (size_t i = 0; i < json_array_size(data); i++) {
+        sum += (uint64_t)cluster_number(json_array_get(data, i), field);
+    }
+    return sum;
+}
+
+static void add_job(struct exporting *exporting, const json_t *keyspace, int64_t database)
+{
+    const struct export_job job = {keyspace, (uint64_t)database, sum_of(keyspace, "keys")};
+    if (job.keys > 0) {
+        exporting->jobs[exporting->job_count++] = job;
+        exporting->total_bytes += sum_of(keyspace, "size");
+    }
+}
+
+static const json_t *find_keyspace(const json_t *keyspaces, const char *field, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        char scratch[24];
+        if (strcmp(cluster_field(json_array_get(keyspaces, i), field, scratch), text) == 0) {
+            return json_array_get(keyspaces, i);
+        }
+    }
+    return NULL;
+}
+
+static bool choose_jobs(struct exporting *exporting)
+{
+    const struct export_request *request = exporting->request;
+    const json_t *keyspaces = json_object_get(exporting->manifest, "keyspaces");
+    exporting->jobs = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *exporting->jobs);
+    if (request->keyspace == NULL) {
+        for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+            const json_t *keyspace = json_array_get(keyspaces, i);
+            if (json_is_integer(json_object_get(keyspace, "number"))) {
+                add_job(exporting, keyspace, cluster_number(keyspace, "number"));
+            } else if (sum_of(keyspace, "keys") > 0) {
+                (void)json_array_append(exporting->unnumbered, json_object_get(keyspace, "name"));
+            }
+        }
+        return true;
+    }
+    const json_t *keyspace = find_keyspace(keyspaces, "name", request->keyspace);
+    keyspace = keyspace != NULL ? keyspace : find_keyspace(keyspaces, "number", request->keyspace);
+    if (keyspace == NULL) {
+        cluster_complain(&request->client, "the backup has no keyspace %s", request->keyspace);
+        return false;
+    }
+    const int64_t database =
+        request->database >= 0 ? request->database : cluster_number(keyspace, "number");
+    exporting->database = (uint64_t)database;
+    add_job(exporting, keyspace, database);
+    return true;
+}
+
+bool export_open(struct exporting *exporting,
+                 const struct export_request *request,
+                 const char *parent)
+{
+    *exporting = (struct exporting){
+        .request = request, .directory_fd = -1, .unnumbered = json_array(), .cleaner_fd = -1};
+    char temporary[PATH_MAX];
+    char error[600];
+    uint64_t id = 0;
+    if (request->backup == NULL && !take_backup(exporting, parent, temporary)) {
+        return false;
+    }
+    exporting->manifest = manifest_load(request->backup != NULL ? request->backup : temporary,
+                                        &exporting->directory_fd, &id, error, sizeof error);
+    if (exporting->manifest == NULL) {
+        cluster_complain(&request->client, "%s", error);
+        return false;
+    }
+    return choose_jobs(exporting);
+}
+
+void export_close(struct exporting *exporting)
+{
+    value_encoder_deinit(&exporting->encoder);
+    buf_deinit(&exporting->functions);
+    heap_free(exporting->jobs);
+    json_decref(exporting->unnumbered);
+    json_decref(exporting->manifest);
+    if (exporting->directory_fd >= 0) {
+        (void)close(exporting->directory_fd);
+    }
+    if (exporting->cleaner_fd >= 0) {
+        (void)close(exporting->cleaner_fd);
+    }
+    if (exporting->cleaner_pid > 0) {
+        (void)waitpid(exporting->cleaner_pid, NULL, 0);
+    }
+}
+
+/* ---- reading ---- */
+
+struct walk {
+    struct exporting *exporting;
+    int err; /* Of the encoder or its sink, as opposed to the backup's files. */
+};
+
+static int take_record(void *context, const struct record *record)
+{
+    struct walk *walk = context;
+    struct exporting *exporting = walk->exporting;
+    exporting->bytes += record->key.size + record->value.size;
+    if (record->is_last && exporting->encoder.keys % 1024 == 0) {
+        progress_tell(&exporting->progress,
+                      (double)exporting->bytes / (double)exporting->total_bytes, exporting->bytes);
+    }
+    walk->err = value_encoder_take(&exporting->encoder, record);
+    return walk->err;
+}
+
+static bool walk_job(struct exporting *exporting, const struct export_job *job)
+{
+    const struct cluster_client *client = &exporting->request->client;
+    const json_t *data = json_object_get(job->keyspace, "data");
+    struct walk walk = {.exporting = exporting};
+    char error[600] = "";
+    int err = Q_OK;
+    for (size_t i = 0; i < json_array_size(data) && err == Q_OK; i++) {
+        struct shard_file file;
+        manifest_file(json_array_get(data, i), &file);
+        err = shard_file_read(exporting->directory_fd, &file, take_record, &walk, error,
+                              sizeof error);
+    }
+    if (exporting->encoder.problem[0] != '\0') {
+        char key[IMPORT_EXAMPLE_SIZE];
+        char unused[24];
+        import_print_key(buf_bytes(&exporting->encoder.key), key);
+        cluster_complain(client, "key \"%s\" of keyspace %s cannot be exported: %s", key,
+                         cluster_field(job->keyspace, "name", unused), exporting->encoder.problem);
+    } else if (err != Q_OK && walk.err == Q_OK) {
+        cluster_complain(client, "the backup cannot be read: %s", error);
+    }
+    return err == Q_OK;
+}
+
+bool export_walk(struct exporting *exporting,
+                 const struct export_server *server,
+                 const struct value_sink *sink,
+                 int (*select)(void *context, const struct export_job *job))
+{
+    if (exporting->function_count > 0 && server->version < RDB_VERSION_REDIS_7_0) {
+        cluster_complain(&exporting->request->client,
+                         "%s has no functions; --skip-functions leaves them out", server->name);
+        return false;
+    }
+    value_encoder_deinit(&exporting->encoder);
+    exporting->encoder =
+        (struct value_encoder){.sink = *sink, .server = server, .now_ms = clock_wall_ms()};
+    exporting->bytes = 0;
+    progress_begin(&exporting->progress, exporting->request->client.errors, "export");
+    bool is_done = true;
+    for (size_t i = 0; i < exporting->job_count && is_done; i++) {
+        is_done = select(sink->context, &exporting->jobs[i]) == Q_OK &&
+                  walk_job(exporting, &exporting->jobs[i]);
+    }
+    progress_end(&exporting->progress);
+    return is_done;
+}
+
+enum cli_exit export_report(const struct exporting *exporting, const char *target, FILE *out)
+{
+    const struct cluster_client *client = &exporting->request->client;
+    const struct value_encoder *encoder = &exporting->encoder;
+    if (encoder->with_siblings > 0) {
+        cluster_complain(client,
+                         "warning: %" PRIu64 " keys had concurrent values; each has the one that a "
+                         "read returns",
+                         encoder->with_siblings);
+    }
+    for (size_t i = 0; i < json_array_size(exporting->unnumbered); i++) {
+        const char *name = json_string_value(json_array_get(exporting->unnumbered, i));
+        cluster_complain(
+            client, "keyspace %s has no number, and was not exported; use --keyspace %s --db N",
+            name, name);
+    }
+    if (client->output == CLI_JSON) {
+        json_t *json =
+            json_pack("{sI sI sI sI sO}", "keys", (json_int_t)encoder->keys, "expired",
+                      (json_int_t)encoder->expired, "keyspaces", (json_int_t)exporting->job_count,
+                      "functions", (json_int_t)exporting->function_count, "not_exported",
+                      exporting->unnumbered);
+        cluster_print_json(json, out);
+        json_decref(json);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(
+            out, "keys\t%" PRIu64 "\nexpired\t%" PRIu64 "\nkeyspaces\t%zu\nfunctions\t%zu\n",
+            encoder->keys, encoder->expired, exporting->job_count, exporting->function_count);
+    } else {
+        (void)fprintf(out,
+                      "exported %" PRIu64 " keys of %zu keyspaces and %zu function libraries to "
+                      "%s; %" PRIu64 " more keys had expired\n",
+                      encoder->keys, exporting->job_count, exporting->function_count, target,
+                      encoder->expired);
+    }
+    return json_array_size(exporting->unnumbered) == 0 ? CLI_OK : CLI_ERROR;
+}

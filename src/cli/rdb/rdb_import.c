@@ -1,0 +1,250 @@
+#include "cli/rdb/rdb_import.h"
+
+#include "base/err.h"
+#include "cli/endpoints.h"
+#include "cli/import/import.h"
+#include "cli/progress.h"
+#include "cli/rdb/rdb_loader.h"
+#include "cli/resp_connection.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#define PROGRESS_BYTES ((uint64_t)1024 * 1024)
+
+struct importing {
+    const struct rdb_import_request *request;
+    struct endpoints endpoints;
+    FILE *file;
+    uint64_t file_size; /* 0: it is a pipe. */
+    uint64_t offset;
+    uint16_t first_number; /* Of request->keyspace. */
+    char keyspace[24];
+    json_t *filled;   /* Owned: the databases that were seen and are imported, ... */
+    json_t *left_out; /* ... and the others. */
+    /* Not CLI_OK: a callback has printed why the import ends. */
+    enum cli_exit refusal;
+    struct progress progress;
+    struct rdb_loader loader;
+};
+
+static int read_file(void *context, uint8_t *out, size_t size)
+{
+    struct importing *importing = context;
+    if (importing->refusal != CLI_OK) {
+        return Q_EINVAL;
+    }
+    if (fread_unlocked(out, 1, size, importing->file) != size) {
+        if (ferror(importing->file) == 0) {
+            return Q_EAGAIN;
+        }
+        cluster_complain(&importing->request->client, "%s cannot be read: %s",
+                         importing->request->path, strerror(errno));
+        importing->refusal = CLI_ERROR;
+        return Q_EIO;
+    }
+    importing->offset += size;
+    if (importing->offset % PROGRESS_BYTES < size) {
+        const double total = (double)importing->file_size;
+        progress_tell(&importing->progress, total > 0 ? (double)importing->offset / total : 0,
+                      importing->offset);
+    }
+    return Q_OK;
+}
+
+/* ---- keyspaces ---- */
+
+static enum cli_exit check_keyspace(const struct importing *importing,
+                                    uint64_t database,
+                                    const char *keyspace)
+{
+    const struct rdb_import_request *request = importing->request;
+    const struct cluster_client *client = &request->client;
+    if (database != request->database && database == importing->first_number) {
+        cluster_complain(client,
+                         "databases %" PRIu64 " and %" PRIu64 " would both fill keyspace %s",
+                         request->database, database, keyspace);
+        return CLI_USAGE;
+    }
+    char error[RDB_ERROR_SIZE];
+    struct resp_target target = {
+        .address = request->resp, .keyspace_name = keyspace, .timeout_ms = client->timeout_ms};
+    int64_t count = 0;
+    /* Unlike a resp_target, this does not wait for a keyspace that is missing. */
+    int err = resp_connection_open(request->resp, keyspace, client->timeout_ms, &target.connection,
+                                   error, sizeof error);
+    if (err == Q_OK && !request->replaces) {
+        err = resp_ask_number(&target, "DBSIZE", &count, error, sizeof error);
+    }
+    resp_target_deinit(&target);
+    if (err != Q_OK) {
+        cluster_complain(client, "keyspace %s cannot take database %" PRIu64 ": %s", keyspace,
+                         database, error);
+        return CLI_ERROR;
+    }
+    if (count > 0) {
+        cluster_complain(client,
+                         "keyspace %s has %" PRId64 " keys. Name an empty one with --keyspace, or "
+                         "let --replace overwrite the keys that the file has too",
+                         keyspace, count);
+        return CLI_CONDITION_FAILED;
+    }
+    return CLI_OK;
+}
+
+static const char *keyspace_of(void *context, uint64_t database)
+{
+    struct importing *importing = context;
+    const struct rdb_import_request *request = importing->request;
+    const bool is_wanted = request->is_all || database == request->database;
+    json_t *seen = is_wanted ? importing->filled : importing->left_out;
+    (void)snprintf(importing->keyspace, sizeof importing->keyspace, "%" PRIu64, database);
+    const char *keyspace = database == request->database ? request->keyspace : importing->keyspace;
+    if (!cluster_list_has(seen, (int64_t)database)) {
+        (void)json_array_append_new(seen, json_integer((json_int_t)database));
+        importing->refusal = is_wanted ? check_keyspace(importing, database, keyspace) : CLI_OK;
+    }
+    return is_wanted && importing->refusal == CLI_OK ? keyspace : NULL;
+}
+
+/* ---- passes ---- */
+
+static enum cli_exit run_pass(struct importing *importing, bool is_dry)
+{
+    const struct rdb_import_request *request = importing->request;
+    struct rdb_loader *loader = &importing->loader;
+    *loader = (struct rdb_loader){.read = read_file,
+                                  .keyspace_of = keyspace_of,
+                                  .context = importing,
+                                  .target = {.address = request->resp,
+                                             .timeout_ms = request->client.timeout_ms,
+                                             .cluster_id = importing->endpoints.cluster_id},
+                                  .replaces = request->replaces,
+                                  .skips_modules = request->skips_modules,
+                                  .skips_functions = request->skips_functions,
+                                  .is_dry = is_dry};
+    importing->offset = 0;
+    progress_begin(&importing->progress, request->client.errors, is_dry ? "check" : "import");
+    const int err = rdb_loader_run(loader);
+    progress_end(&importing->progress);
+    if (err == Q_OK) {
+        return CLI_OK;
+    }
+    if (importing->refusal == CLI_OK) {
+        const bool is_module = loader->module_keys > 0 && !request->skips_modules;
+        cluster_complain(&request->client, "%s: %s%s", request->path, loader->error,
+                         is_module ? "; --skip-modules leaves such keys out" : "");
+    }
+    cluster_complain(&request->client, "%s",
+                     is_dry || loader->keys + loader->functions == 0
+                         ? "nothing was imported"
+                         : "the import is incomplete; --replace repeats it from the beginning");
+    return importing->refusal != CLI_OK ? importing->refusal : CLI_ERROR;
+}
+
+static void print_sentence(const struct importing *importing)
+{
+    const struct rdb_loader *loader = &importing->loader;
+    FILE *out = importing->request->client.out;
+    (void)fprintf(out,
+                  "imported %" PRIu64 " keys of %zu databases from %s in %.1f s; %" PRIu64
+                  " more had expired",
+                  loader->keys, json_array_size(importing->filled), importing->request->path,
+                  (double)progress_ms(&importing->progress) / 1000, loader->expired);
+    if (loader->functions > 0) {
+        (void)fprintf(out, "; %" PRIu64 " function libraries were %s", loader->functions,
+                      loader->skips_functions ? "left out" : "loaded");
+    }
+    if (loader->module_keys > 0) {
+        (void)fprintf(out, "; %" PRIu64 " keys of modules were left out", loader->module_keys);
+    }
+    for (size_t i = 0; i < json_array_size(importing->left_out); i++) {
+        (void)fprintf(out, "%s %lld", i == 0 ? "; not imported without --all: database" : ",",
+                      json_integer_value(json_array_get(importing->left_out, i)));
+    }
+    (void)fputc('\n', out);
+}
+
+static void print_result(const struct importing *importing)
+{
+    const struct cluster_client *client = &importing->request->client;
+    const struct rdb_loader *loader = &importing->loader;
+    const uint64_t functions = loader->skips_functions ? 0 : loader->functions;
+    if (!loader->has_checksum) {
+        cluster_complain(client, "warning: %s has no checksum, so damage may have gone unnoticed",
+                         importing->request->path);
+    }
+    if (client->output == CLI_TABLE) {
+        print_sentence(importing);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out,
+                      "keys\t%" PRIu64 "\nexpired\t%" PRIu64 "\nfunctions\t%" PRIu64
+                      "\nmodule_keys\t%" PRIu64 "\nnot_imported\t%zu\n",
+                      loader->keys, loader->expired, functions, loader->module_keys,
+                      json_array_size(importing->left_out));
+    } else {
+        json_t *json = json_pack("{sI sI sI sI sO sO}", "keys", (json_int_t)loader->keys, "expired",
+                                 (json_int_t)loader->expired, "functions", (json_int_t)functions,
+                                 "module_keys", (json_int_t)loader->module_keys, "databases",
+                                 importing->filled, "not_imported", importing->left_out);
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    }
+}
+
+static enum cli_exit import_file(struct importing *importing)
+{
+    const struct rdb_import_request *request = importing->request;
+    const struct cluster_client *client = &request->client;
+    char error[ENDPOINT_ERROR_SIZE];
+    if (endpoints_identify(request->resp, client->timeout_ms, &importing->endpoints, error) !=
+        Q_OK) {
+        cluster_complain(client, "%s", error);
+        return CLI_ERROR;
+    }
+    if (!import_keyspace_number(client, request->resp, request->keyspace,
+                                &importing->first_number)) {
+        return CLI_ERROR;
+    }
+    struct stat status;
+    const off_t start = ftello(importing->file);
+    if (start >= 0 && fstat(fileno(importing->file), &status) == 0 && S_ISREG(status.st_mode)) {
+        importing->file_size = (uint64_t)status.st_size;
+        enum cli_exit code = run_pass(importing, true);
+        if (code == CLI_OK && fgetc(importing->file) == '*') {
+            cluster_complain(client,
+                             "%s is an append-only file, whose commands after offset %" PRIu64
+                             " would be lost. Let a Redis server load it, and SAVE",
+                             request->path, importing->offset);
+            code = CLI_ERROR;
+        }
+        if (code != CLI_OK || fseeko(importing->file, start, SEEK_SET) != 0) {
+            return code != CLI_OK ? code : CLI_ERROR;
+        }
+    }
+    return run_pass(importing, false);
+}
+
+enum cli_exit rdb_import_run(const struct rdb_import_request *request)
+{
+    const bool is_stdin = strcmp(request->path, "-") == 0;
+    FILE *file = is_stdin ? stdin : fopen(request->path, "rbe");
+    if (file == NULL) {
+        cluster_complain(&request->client, "%s cannot be opened: %s", request->path,
+                         strerror(errno));
+        return CLI_ERROR;
+    }
+    struct importing importing = {
+        .request = request, .file = file, .filled = json_array(), .left_out = json_array()};
+    const enum cli_exit code = import_file(&importing);
+    if (code == CLI_OK) {
+        print_result(&importing);
+    }
+    json_decref(importing.filled);
+    json_decref(importing.left_out);
+    if (!is_stdin) {
+        (void)fclose(file);
+    }
+    return code;
+}

@@ -1,0 +1,49 @@
+#include "server/commands/import_rdb_command.h"
+
+#include "cli/rdb/rdb_import.h"
+
+static const struct option_spec specs[] = {
+    RESP_CLUSTER_OPTIONS,
+    KEYSPACE_OPTION,
+    {"db", OPTION_NUMBER, false, "0", "database of the file", 0, 65535, NULL},
+    {"all", OPTION_SWITCH, false, "false", "every database, into the keyspace of its number", 0, 0,
+     NULL},
+    {"replace", OPTION_SWITCH, false, "false", "overwrite keys that are there", 0, 0, NULL},
+    {"skip-modules", OPTION_SWITCH, false, "false", "leave out keys that hold a module's value", 0,
+     0, NULL},
+    {"skip-functions", OPTION_SWITCH, false, "false", "leave out the function libraries", 0, 0,
+     NULL},
+    ANSWER_OPTIONS,
+};
+
+const struct option_table import_rdb_options = {
+    .command = "import rdb",
+    .purpose = "Loads an RDB file of Redis or Valkey.",
+    .examples = "  quorate import rdb /var/lib/redis/dump.rdb --all\n"
+                "  gzip -dc dump.rdb.gz | quorate import rdb - --db 2 --keyspace carts\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+    .operands = "FILE|-",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+enum cli_exit import_rdb_command(const struct options *options, const struct cluster_client *client)
+{
+    const struct rdb_import_request request = {
+        .client = *client,
+        .resp = client->locator->address,
+        .path = options->operands[0],
+        .database = options_number(options, "db"),
+        .keyspace = options_text(options, "keyspace"),
+        .is_all = options_switch(options, "all"),
+        .replaces = options_switch(options, "replace"),
+        .skips_modules = options_switch(options, "skip-modules"),
+        .skips_functions = options_switch(options, "skip-functions")};
+    if (request.is_all && request.database != 0) {
+        cluster_complain(client, "--all does not go with --db");
+        return CLI_USAGE;
+    }
+    return rdb_import_run(&request);
+}

@@ -1,0 +1,28 @@
+/* The operand and flags that name a Redis or Valkey server (cli/redis_peer.h). */
+#ifndef Q_SERVER_COMMANDS_REDIS_PEER_OPTIONS_H
+#define Q_SERVER_COMMANDS_REDIS_PEER_OPTIONS_H
+
+#include "cli/cluster_client.h"
+#include "cli/redis_peer.h"
+#include "server/config/options.h"
+
+/* `role` is "source" or "target". */
+/* clang-format off */
+#define REDIS_PEER_OPTIONS(role)                                                                   \
+    {"user", OPTION_TEXT, false, "", "of the " role, 0, 0, NULL},                                  \
+    {"password", OPTION_TEXT, false, "",                                                           \
+     "of the " role "; REDISCLI_AUTH in the environment is not seen by others", 0, 0, NULL},       \
+    {role "-tls-ca", OPTION_PATH, false, "", "CA of a rediss:// " role "; default the system's",   \
+     0, 0, NULL},                                                                                  \
+    {role "-tls-cert", OPTION_PATH, false, "", "client certificate for the " role, 0, 0, NULL},    \
+    {role "-tls-key", OPTION_PATH, false, "", "its key", 0, 0, NULL}
+/* clang-format on */
+
+/* Reads the first operand and these flags. False after a message: wrong usage. The caller frees
+ * out_peer->tls. */
+bool redis_peer_options_read(const struct options *options,
+                             const struct cluster_client *client,
+                             const char *role,
+                             struct redis_peer *out_peer);
+
+#endif
