@@ -186,6 +186,12 @@ bench-memory: ## write rates of a container limited to 256 MB and of an unlimite
 	@scripts/build.sh release quorate tools
 	@$(PYTHON) tests/bench/memory.py
 
+.PHONY: bench-import
+bench-import: ## rate and memory of `import rdb`, beside `redis-cli --pipe` into a durable Redis
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/import_rdb.py
+
 .PHONY: bench-slow-readers
 bench-slow-readers: ## 10,000 clients that ask for much and read little: memory, and the others
 	@scripts/install_deps.sh test

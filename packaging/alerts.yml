@@ -89,3 +89,9 @@ groups:
         for: 10m
         annotations:
           summary: "{{ $labels.instance }} cannot use its changed TLS files; the log event tls_reload_failed says why."
+      - alert: QuorateBackupTooOld
+        # A node forgets the time when it restarts, so Prometheus' history counts too.
+        expr: time() - max by (job) (max_over_time(quorate_backup_timestamp_seconds[26h])) > 26 * 3600
+        for: 15m
+        annotations:
+          summary: "{{ $labels.job }} has had no complete backup for 26 hours: see the log of quorate-backup.service, or of the CronJob."

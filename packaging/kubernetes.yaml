@@ -139,3 +139,76 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
+---
+# Seven daily backups. Choose a storage class that does not share the fate of the nodes' volumes.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: quorate-backups
+  labels: {app.kubernetes.io/name: quorate-backup}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 80Gi}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: quorate-backup
+  labels: {app.kubernetes.io/name: quorate-backup}
+spec:
+  schedule: "0 3 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      activeDeadlineSeconds: 43200
+      template:
+        metadata:
+          # Not the nodes' label, by which the services and the disruption budget select.
+          labels: {app.kubernetes.io/name: quorate-backup}
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          enableServiceLinks: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 7480
+            runAsGroup: 7480
+            fsGroup: 7480
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: backup
+              image: quorate:0.3.0
+              args: [backup, /var/lib/quorate/backups, --keep, "7"]
+              env:
+                - name: NAMESPACE
+                  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+                - {name: DOMAIN, value: quorate-nodes.$(NAMESPACE).svc}
+                - name: QUORATE_URL
+                  value: https://quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)
+                - {name: QUORATE_TLS_CA, value: /etc/quorate/tls/ca.crt}
+                - {name: QUORATE_USER, value: admin}
+                - {name: QUORATE_PASSWORD_FILE, value: /etc/quorate/admin/password}
+              resources:
+                requests: {cpu: 100m, memory: 256Mi}
+                limits: {memory: 256Mi}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: backups, mountPath: /var/lib/quorate}
+                - {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
+                - {name: admin, mountPath: /etc/quorate/admin, readOnly: true}
+          volumes:
+            - name: backups
+              persistentVolumeClaim: {claimName: quorate-backups}
+            - name: tls
+              secret:
+                secretName: quorate-tls
+                defaultMode: 0440
+                items: [{key: ca.crt, path: ca.crt}]
+            - name: admin
+              secret: {secretName: quorate-admin, defaultMode: 0440}

@@ -3,6 +3,7 @@
 #include "db/reply.h"
 #include "front/metrics_time.h"
 #include "front/session.h"
+#include "node/backup/cut.h"
 #include "node/health/availability.h"
 #include "node/health/sight.h"
 #include "node/leaderless/conflicts.h"
@@ -153,6 +154,10 @@ static void print_node(struct buf *out, const struct front *front)
          (double)front->env->wall_ms(front->env->context) / 1000},
         {"quorate_uptime_seconds", "gauge", "Since the start.",
          (double)(front->env->monotonic_ms(front->env->context) - front->started_at_ms) / 1000},
+        {"quorate_backup_timestamp_seconds", "gauge",
+         "When a backup of the cluster was last completed through this node; 0 = not since it "
+         "started.",
+         (double)node_last_backup_ms(front->node) / 1000},
         {"quorate_clients", "gauge", "Connections of clients.", (double)front->session_count},
         {"quorate_connections_total", "counter", "Connections of clients since the start.",
          (double)(front->next_session_id - 1)},

@@ -85,6 +85,15 @@ def certificates():
                   ("CertificateReloadFailing", "a"))
 
 
+@case("an alert fires when no node has seen a backup, but not because a node has restarted")
+def backups():
+    # The test's clock starts at 0, so a day ago is negative.
+    expect_firing({f'quorate_backup_timestamp_seconds{{job="{job}", instance="db{number}"}}': values
+                   for job, nodes in (("old", ("-100000x30", "-200000x30")),
+                                      ("restarted", ("-80000x2 -200000x28", "-200000x30")))
+                   for number, values in enumerate(nodes)}, ("BackupTooOld", "old"))
+
+
 @case("the dashboard shows no figure, rather than 0 nodes away, when every node is down")
 def dashboard():
     board = json.loads((ROOT / "packaging" / "grafana-dashboard.json").read_text())

@@ -155,8 +155,9 @@ def secrets_of_guide():
 
 @case("nodes with the settings of kubernetes.yaml pass their probes and doctor")
 def kubernetes():
-    *_, stateful_set = yaml.safe_load_all((PACKAGING / "kubernetes.yaml").read_text())
-    spec = stateful_set["spec"]
+    objects = {each["kind"]: each
+               for each in yaml.safe_load_all((PACKAGING / "kubernetes.yaml").read_text())}
+    spec = objects["StatefulSet"]["spec"]
     (container,) = spec["template"]["spec"]["containers"]
     places = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
@@ -175,6 +176,9 @@ def kubernetes():
             containers.append(Container(host, pod_environment(container, pod)))
         password = secrets["quorate-admin"]["password"].strip()
         check_and_back_up(containers, ["QUORATE_USER=admin", f"QUORATE_PASSWORD={password}"])
+        (job,) = objects["CronJob"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
+        variables = [f"{name}={value}" for name, value in pod_environment(job, "backup").items()]
+        contains(do(*containers[1].command(*job["args"], variables=variables)), "is complete")
         for kind in ("startupProbe", "livenessProbe", "readinessProbe"):
             probe = container[kind]["httpGet"]
             for address in network.addresses.values():

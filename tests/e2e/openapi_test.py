@@ -196,6 +196,11 @@ def cuts():
     ask(200, "DELETE", path)
     ask(404, "DELETE", path)
     ask(404, "GET", path)
+    ask(400, "POST", make, JSON, json.dumps({"reshard": 1, "passed": [16385]}))
+    ask(200, "POST", "/v1/cluster/backups", JSON)
+    ask(400, "POST", "/v1/cluster/backups", JSON, json.dumps({"what": 1}))
+    ask(413, "POST", "/v1/cluster/backups", JSON, TOO_MUCH)
+    ask(415, "POST", "/v1/cluster/backups")
 
 
 @case("what the console reads, and commands of any type")

@@ -136,6 +136,8 @@ def life_cycle():
         sh("cd /usr/share/doc/quorate; ls guide/backup.md reference/openapi/native.json")
         sh("systemd-analyze verify --man=no quorate.service; systemctl start quorate")
         sh("quorate put greeting hello")
+        sh("systemctl start quorate-backup.timer quorate-backup.service")
+        contains(sh("quorate backup /var/lib/quorate-backups --verify"), "backup of 1 keys")
         pid = main_pid()
         status = sh(f"cat /proc/{pid}/status")
         for line in ("Seccomp:\t2", "NoNewPrivs:\t1", "CapBnd:\t0000000000000000"):

@@ -7,129 +7,14 @@
 #include "cli/backup/backup_users.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
+#include <unistd.h>
 
-/* A map that changes while the shards are cut. */
-#define MAP_TRIES_MAX 5
-
-/* ---- the cuts ---- */
-
-static bool is_asked_for(const struct backup *backup, const json_t *keyspace)
-{
-    const char *wanted = backup->request->keyspace;
-    const char *name = json_string_value(json_object_get(keyspace, "name"));
-    return name != NULL && (wanted == NULL || strcmp(wanted, name) == 0);
-}
-
-static void forget_shards(struct backup *backup)
-{
-    for (size_t i = 0; i < backup->shard_count; i++) {
-        cut_close(&backup->cuts, &backup->shards[i].cut);
-        json_decref(backup->shards[i].data);
-    }
-    heap_free(backup->shards);
-    backup->shards = NULL;
-    backup->shard_count = 0;
-    json_decref(backup->map);
-    backup->map = NULL;
-}
-
-/* The shards of what is to be copied, by the map as it is now. */
-static bool list_shards(struct backup *backup)
-{
-    backup->map = json_incref(backup->cuts.cluster);
-    const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
-    const json_t *shards = json_object_get(backup->map, "shards");
-    backup->shards = heap_alloc((json_array_size(shards) + 1) * sizeof *backup->shards);
-    backup->format = RECORD_FORMAT_1; /* Which 0.1.0 can read. */
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        const char *name = json_string_value(json_object_get(keyspace, "name"));
-        if (is_asked_for(backup, keyspace) &&
-            cut_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
-            backup->format = RECORD_FORMAT_2;
-        }
-        for (size_t j = 0; j < json_array_size(shards) && is_asked_for(backup, keyspace); j++) {
-            const json_t *shard = json_array_get(shards, j);
-            const char *of = json_string_value(json_object_get(shard, "keyspace"));
-            if (of != NULL && strcmp(of, name) == 0) {
-                backup->shards[backup->shard_count++] =
-                    (struct backup_shard){.keyspace = keyspace,
-                                          .id = cluster_number(shard, "id"),
-                                          .index = cluster_number(shard, "index")};
-            }
-        }
-    }
-    if (backup->shard_count == 0) {
-        const char *wanted = backup->request->keyspace;
-        cluster_complain(&backup->request->client,
-                         "there is no keyspace%s%.100s to copy: `quorate keyspace list` shows them",
-                         wanted != NULL ? " " : "", wanted != NULL ? wanted : "");
-    }
-    return backup->shard_count > 0;
-}
-
-/* Which keyspaces there are, and where their keys are, has not changed since the shards were
- * listed: no key was on its way from one shard to another while they were cut. */
-static bool map_is_same(struct backup *backup)
-{
-    if (!cut_client_refresh(&backup->cuts)) {
-        return false;
-    }
-    const json_t *before = json_object_get(backup->map, "shards");
-    const json_t *now = json_object_get(backup->cuts.cluster, "shards");
-    bool is_same = json_array_size(before) == json_array_size(now) &&
-                   json_equal(json_object_get(backup->map, "keyspaces"),
-                              json_object_get(backup->cuts.cluster, "keyspaces"));
-    for (size_t i = 0; i < json_array_size(now) && is_same; i++) {
-        is_same = cluster_number(json_array_get(before, i), "id") ==
-                  cluster_number(json_array_get(now, i), "id");
-    }
-    return is_same;
-}
-
-/* False after a sentence: keys of one that is resharded are on their way. */
-static bool none_is_resharded(const struct backup *backup)
-{
-    const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        if (is_asked_for(backup, keyspace) &&
-            json_is_object(json_object_get(keyspace, "reshard"))) {
-            cluster_complain(&backup->request->client,
-                             "keyspace %s is being resharded: wait until that is over (`quorate "
-                             "status` tells how long it takes)",
-                             json_string_value(json_object_get(keyspace, "name")));
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Cuts all shards, one soon after the other. */
-static bool cut_all(struct backup *backup)
-{
-    for (int tries = 0; tries < MAP_TRIES_MAX; tries++) {
-        forget_shards(backup);
-        if (!list_shards(backup) || !none_is_resharded(backup)) {
-            return false;
-        }
-        backup->began_ms = clock_wall_ms();
-        for (size_t i = 0; i < backup->shard_count; i++) {
-            struct backup_shard *shard = &backup->shards[i];
-            if (cut_open(&backup->cuts, shard->id, &shard->cut) != Q_OK) {
-                return false;
-            }
-        }
-        backup->cut_ms = clock_wall_ms();
-        if (map_is_same(backup)) {
-            return true;
-        }
-    }
-    cluster_complain(&backup->request->client,
-                     "keyspaces and shards change all the time: wait until they are made");
-    return false;
-}
+/* Keyspaces or shards that change during the backup. */
+#define TRIES_MAX 5
+/* For the node that is asked to learn of such a change. */
+#define MAP_PAUSE_MS 200
 
 /* ---- the manifest, and what is said in the end ---- */
 
@@ -167,6 +52,7 @@ static json_t *make_keyspace(const struct backup *backup, const json_t *keyspace
     (void)json_object_set_new(
         json, "splits",
         make_splits(backup->map, json_string_value(json_object_get(keyspace, "name"))));
+    (void)json_object_set_new(json, "reshard", json_null());
     (void)json_object_set_new(json, "data", data);
     return json;
 }
@@ -176,7 +62,7 @@ static json_t *make_manifest(const struct backup *backup)
     json_t *keyspaces = json_array();
     const json_t *all = json_object_get(backup->map, "keyspaces");
     for (size_t i = 0; i < json_array_size(all); i++) {
-        if (is_asked_for(backup, json_array_get(all, i))) {
+        if (backup_has_keyspace(backup, json_array_get(all, i))) {
             (void)json_array_append_new(keyspaces, make_keyspace(backup, json_array_get(all, i)));
         }
     }
@@ -195,13 +81,13 @@ static json_t *make_manifest(const struct backup *backup)
 
 static void summarize(const struct backup *backup, const char *path, struct backup_result *out)
 {
-    *out = (struct backup_result){.shards = backup->shard_count,
-                                  .users = json_array_size(backup->users),
+    *out = (struct backup_result){.users = json_array_size(backup->users),
                                   .fetched = backup->fetched,
                                   .reused = backup->reused,
                                   .ms = progress_ms(&backup->progress)};
     (void)snprintf(out->path, sizeof out->path, "%s", path);
     for (size_t i = 0; i < backup->shard_count; i++) {
+        out->shards += !backup->shards[i].is_target;
         out->keys += (uint64_t)cluster_number(backup->shards[i].data, "keys");
     }
 }
@@ -241,19 +127,58 @@ void backup_print(const struct cluster_client *client, const struct backup_resul
 
 /* ---- all of it ---- */
 
+static void forget_shards(struct backup *backup)
+{
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        cut_close(&backup->cuts, &backup->shards[i].cut);
+        json_decref(backup->shards[i].data);
+    }
+    heap_free(backup->shards);
+    backup->shards = NULL;
+    backup->shard_count = 0;
+    json_decref(backup->map);
+    backup->map = NULL;
+}
+
+static void begin_again(struct backup *backup)
+{
+    forget_shards(backup);
+    for (; backup->next_file > 0; backup->next_file--) {
+        char name[SHARD_FILE_NAME_SIZE];
+        shard_file_name(backup->next_file - 1, name);
+        (void)unlinkat(backup->directory_fd, name, 0); /* Not every number has a file. */
+    }
+    backup->done_count = 0;
+    backup->reused = 0;
+    (void)poll(NULL, 0, MAP_PAUSE_MS);
+    (void)cut_client_refresh(&backup->cuts);
+}
+
+static bool copy_shards(struct backup *backup)
+{
+    for (int tries = 0; tries < TRIES_MAX; tries++) {
+        int result = backup_cut_all(backup);
+        backup->renew_at_ms = clock_monotonic_ms();
+        for (; result == Q_OK && backup->done_count < backup->shard_count; backup->done_count++) {
+            result = backup_copy_shard(backup, &backup->shards[backup->done_count]);
+        }
+        if (result != Q_ESTALE) {
+            return result == Q_OK;
+        }
+        begin_again(backup);
+    }
+    cluster_complain(&backup->request->client,
+                     "keyspaces and shards change all the time: wait until they are made");
+    return false;
+}
+
 static bool copy_all(struct backup *backup)
 {
     const struct backup_request *request = backup->request;
     const bool has_users = !request->skips_users && request->keyspace == NULL;
-    if ((has_users && !backup_users_fetch(&request->client, &backup->users)) || !cut_all(backup)) {
+    if ((has_users && !backup_users_fetch(&request->client, &backup->users)) ||
+        !copy_shards(backup)) {
         return false;
-    }
-    backup->renew_at_ms = clock_monotonic_ms();
-    for (size_t i = 0; i < backup->shard_count; i++) {
-        if (backup_copy_shard(backup, &backup->shards[i]) != Q_OK) {
-            return false;
-        }
-        backup->done_count++;
     }
     json_t *manifest = make_manifest(backup);
     const int result = manifest_store(backup->directory_fd, manifest);
@@ -300,12 +225,23 @@ bool backup_take(const struct backup_request *request, struct backup_result *out
     return is_complete;
 }
 
+void backup_report(const struct backup_request *request)
+{
+    json_t *answer = NULL;
+    if (request->keyspace == NULL) {
+        /* Older nodes lack the route, and a user of some keyspaces the permission. */
+        (void)cluster_ask(&request->client, "POST", "/v1/cluster/backups", NULL, &answer);
+    }
+    json_decref(answer);
+}
+
 enum cli_exit backup_run(const struct backup_request *request)
 {
     struct backup_result result;
     if (!backup_take(request, &result)) {
         return CLI_ERROR;
     }
+    backup_report(request);
     backup_print(&request->client, &result);
     return CLI_OK;
 }

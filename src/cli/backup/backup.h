@@ -1,7 +1,7 @@
 /* `quorate backup DIR`: copies keyspaces while the cluster serves (docs/internals/backup.md).
  *
  * Every shard is cut before the first one is read; a shard whose cut is lost, because its node is,
- * begins anew elsewhere.
+ * begins anew elsewhere. The whole backup does if a reshard begins or removes a shard meanwhile.
  */
 #ifndef Q_CLI_BACKUP_BACKUP_H
 #define Q_CLI_BACKUP_BACKUP_H
@@ -32,15 +32,18 @@ struct backup_result {
 
 /* Takes a backup and prints only errors. `out_result` may be NULL. */
 bool backup_take(const struct backup_request *request, struct backup_result *out_result);
+/* Tells the node that a backup of the whole cluster is complete, for its metrics. */
+void backup_report(const struct backup_request *request);
 void backup_print(const struct cluster_client *client, const struct backup_result *result);
 enum cli_exit backup_run(const struct backup_request *request);
 
-/* ---- for backup_shard.c ---- */
+/* ---- for backup_cuts.c and backup_shard.c ---- */
 
 struct backup_shard {
     const json_t *keyspace; /* Borrowed from `map`. */
     int64_t id;
     int64_t index;
+    bool is_target; /* Stands for the keys that the shard has received in a reshard. */
     struct cut cut;
     json_t *data; /* Owned: what the manifest says of it; NULL = not there yet. */
 };
@@ -65,8 +68,16 @@ struct backup {
     struct progress progress;
 };
 
-/* Copies one shard, whatever becomes of the node that holds its cut, a bounded number of times.
- * Q_OK, or a sentence was said. */
+bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace);
+
+/* These three return Q_OK; Q_ESTALE: keyspaces or shards have changed, so the backup must begin
+ * again; or another error after a message. */
+
+/* Lists the shards, and cuts them one soon after the other. */
+int backup_cut_all(struct backup *backup);
+/* Replaces a cut that was lost. */
+int backup_cut_again(struct backup *backup, struct backup_shard *shard);
+/* Copies one shard, whatever becomes of the node that holds its cut, a bounded number of times. */
 int backup_copy_shard(struct backup *backup, struct backup_shard *shard);
 
 #endif

@@ -242,7 +242,7 @@ int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
             cluster_complain(
                 client, "the cut of shard %" PRId64 " is lost with its node: it is copied anew",
                 shard->id);
-            const int opened = cut_open(&backup->cuts, shard->id, &shard->cut);
+            const int opened = backup_cut_again(backup, shard);
             if (opened != Q_OK) {
                 return opened;
             }

@@ -138,16 +138,9 @@ bool cut_client_refresh(struct cut_client *cuts)
 /* ---- one request ---- */
 
 /* The HTTP status; 0 when there was no answer. The caller owns `out_body`. */
-static int ask(const struct cut_client *cuts,
-               const char *address,
-               const char *method,
-               const char *path,
-               struct buf *out_body)
+static int ask(const struct cut_client *cuts, struct http_call call, struct buf *out_body)
 {
-    const int timeout_ms =
-        cuts->client.timeout_ms < ANSWER_MS ? cuts->client.timeout_ms : ANSWER_MS;
-    const struct http_call call = {
-        .address = address, .method = method, .path = path, .timeout_ms = timeout_ms};
+    call.timeout_ms = cuts->client.timeout_ms < ANSWER_MS ? cuts->client.timeout_ms : ANSWER_MS;
     struct http_answer answer;
     char error[400];
     if (http_call(&call, &answer, error, sizeof error) != Q_OK) {
@@ -174,28 +167,59 @@ unsigned cut_record_format(const json_t *cluster, const json_t *keyspace)
                                                                             : RECORD_FORMAT_1;
 }
 
-static int64_t leader_of(const struct cut_client *cuts, int64_t shard)
+/* NULL if the last map has no such shard. */
+static const json_t *find_shard(const struct cut_client *cuts, int64_t shard)
 {
     const json_t *shards = json_object_get(cuts->cluster, "shards");
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        const json_t *each = json_array_get(shards, i);
-        if (cluster_number(each, "id") == shard) {
-            const int64_t leader = cluster_number(each, "leader");
-            const json_t *first = json_array_get(json_object_get(each, "replicas"), 0);
-            return leader > 0 ? leader : json_integer_value(first);
+        if (cluster_number(json_array_get(shards, i), "id") == shard) {
+            return json_array_get(shards, i);
         }
     }
-    return 0;
+    return NULL;
+}
+
+static int64_t leader_of(const struct cut_client *cuts, int64_t shard)
+{
+    const json_t *found = find_shard(cuts, shard);
+    const int64_t leader = cluster_number(found, "leader");
+    const json_t *first = json_array_get(json_object_get(found, "replicas"), 0);
+    return leader > 0 ? leader : json_integer_value(first);
+}
+
+bool cut_needs_share(const json_t *keyspace)
+{
+    char scratch[24];
+    return json_is_object(json_object_get(keyspace, "reshard")) &&
+           strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
+}
+
+/* By the last map, asking again is in vain. */
+static bool has_changed(const struct cut_client *cuts, int64_t shard, struct bytes share)
+{
+    const json_t *name = json_object_get(find_shard(cuts, shard), "keyspace");
+    const json_t *keyspaces = json_object_get(cuts->cluster, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (json_equal(json_object_get(keyspace, "name"), name)) {
+            return share.size == 0 && cut_needs_share(keyspace);
+        }
+    }
+    return true;
 }
 
 static void take_cut(struct cut *out_cut, const char *address, int64_t shard, const json_t *json)
 {
-    *out_cut = (struct cut){.shard = shard,
-                            .id = (uint64_t)cluster_number(json, "cut"),
-                            .index = (uint64_t)cluster_number(json, "index"),
-                            .term = (uint64_t)cluster_number(json, "term"),
-                            .time_ms = (uint64_t)cluster_number(json, "time_ms"),
-                            .format = RECORD_FORMAT_1};
+    *out_cut = (struct cut){
+        .shard = shard,
+        .id = (uint64_t)cluster_number(json, "cut"),
+        .index = (uint64_t)cluster_number(json, "index"),
+        .term = (uint64_t)cluster_number(json, "term"),
+        .time_ms = (uint64_t)cluster_number(json, "time_ms"),
+        .reshard = json_object_get(json, "reshard") != NULL ? cluster_number(json, "reshard") : -1,
+        .passed = cluster_number(json, "passed"),
+        .frozen = cluster_number(json, "frozen"),
+        .format = RECORD_FORMAT_1};
     (void)snprintf(out_cut->address, sizeof out_cut->address, "%s", address);
 }
 
@@ -204,6 +228,7 @@ static void take_cut(struct cut *out_cut, const char *address, int64_t shard, co
 static int try_open(const struct cut_client *cuts,
                     const char *address,
                     int64_t shard,
+                    struct bytes share,
                     struct cut *out_cut,
                     int64_t *out_next)
 {
@@ -211,7 +236,7 @@ static int try_open(const struct cut_client *cuts,
     struct buf body = {0};
     int result = Q_EUNAVAILABLE;
     (void)snprintf(path, sizeof path, "/v1/cluster/shards/%" PRId64 "/cut", shard);
-    const int status = ask(cuts, address, "POST", path, &body);
+    const int status = ask(cuts, (struct http_call){address, "POST", path, .body = share}, &body);
     json_t *json = status != 0 ? parse(&body) : NULL;
     const char *error = json_string_value(json_object_get(json, "error"));
     if (status == 200 && cluster_number(json, "cut") > 0) {
@@ -219,6 +244,8 @@ static int try_open(const struct cut_client *cuts,
         result = Q_OK;
     } else if (status == 401 || status == 403) {
         result = Q_EINVAL;
+    } else if (status == 400 && share.size > 0) {
+        result = Q_EPROTO;
     } else if (status == 404) {
         result = Q_EGONE;
     } else if (error != NULL && strcmp(error, "not_leader") == 0) {
@@ -245,7 +272,7 @@ static bool is_out_of_reach(const struct cut_client *cuts, int64_t node, int64_t
     return true;
 }
 
-int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
+int cut_open_share(struct cut_client *cuts, int64_t shard, struct bytes share, struct cut *out_cut)
 {
     const uint64_t until_ms = clock_monotonic_ms() + OPEN_MS;
     int64_t node = leader_of(cuts, shard);
@@ -257,30 +284,43 @@ int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
             return Q_EUNAVAILABLE;
         }
         if (address != NULL && is_of_cluster(cuts, address)) {
-            result = try_open(cuts, address, shard, out_cut, &next);
+            result = try_open(cuts, address, shard, share, out_cut, &next);
         }
         if (result == Q_EUNAVAILABLE && (next == 0 || next == node)) {
             (void)poll(NULL, 0, PAUSE_MS);
             (void)cut_client_refresh(cuts);
             next = leader_of(cuts, shard);
+            result = has_changed(cuts, shard, share) ? Q_EGONE : result;
         }
         node = next;
     }
-    if (result == Q_EGONE) {
+    if (result == Q_EPROTO) {
         cluster_complain(&cuts->client,
-                         "shard %" PRId64 " is not there any more: the keyspace was dropped or its "
-                         "shards have changed; begin again",
+                         "the leader of shard %" PRId64 " runs a release that cannot be backed up "
+                         "during a reshard: wait until that is over",
                          shard);
     } else if (result == Q_EINVAL) {
         cluster_complain(&cuts->client,
                          "this needs a user with @admin and this keyspace" CREDENTIALS_HINT);
-    } else if (result != Q_OK) {
+    } else if (result != Q_OK && result != Q_EGONE) {
         const char *address = address_of(cuts, node);
         cluster_complain(
             &cuts->client,
             "no node that leads shard %" PRId64 " has answered within %d s (node %" PRId64
             " was asked last, at %s): `quorate doctor` shows what is wrong",
             shard, OPEN_MS / 1000, node, address != NULL ? address : "no known HTTP address");
+    }
+    return result;
+}
+
+int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
+{
+    const int result = cut_open_share(cuts, shard, bytes_of(NULL, 0), out_cut);
+    if (result == Q_EGONE) {
+        cluster_complain(&cuts->client,
+                         "shard %" PRId64 " is not there any more: the keyspace was dropped or its "
+                         "shards have changed; begin again",
+                         shard);
     }
     return result;
 }
@@ -292,7 +332,7 @@ static bool ask_of(const struct cut_client *cuts, const struct cut *cut, const c
     char path[PATH_SIZE];
     struct buf body = {0};
     (void)snprintf(path, sizeof path, "/v1/cluster/cuts/%" PRIu64, cut->id);
-    const int status = ask(cuts, cut->address, method, path, &body);
+    const int status = ask(cuts, (struct http_call){cut->address, method, .path = path}, &body);
     buf_deinit(&body);
     return status == 200;
 }
@@ -323,7 +363,8 @@ int cut_read_page(const struct cut_client *cuts,
                    "%s",
                    cut->id, run->content, page, run->from, run->to, run->alive_ms,
                    cut->format == RECORD_FORMAT_2 ? "&record_format=2" : "");
-    const int status = cut->address[0] != '\0' ? ask(cuts, cut->address, "GET", path, &body) : 404;
+    const struct http_call call = {.address = cut->address, .method = "GET", .path = path};
+    const int status = cut->address[0] != '\0' ? ask(cuts, call, &body) : 404;
     if (status == 200) {
         buf_append(out, buf_bytes(&body));
     }

@@ -31,6 +31,9 @@ struct cut {
     uint64_t index; /* What it is as of. */
     uint64_t term;
     uint64_t time_ms;
+    int64_t reshard; /* As in struct node_cut; -1 = the node is too old to tell. */
+    int64_t passed;
+    int64_t frozen;
     unsigned format; /* Of the records to ask for; 1 unless the caller sets another. */
 };
 
@@ -38,9 +41,16 @@ struct cut {
  * that, a backup must stay readable by 0.1.0. */
 unsigned cut_record_format(const json_t *cluster, const json_t *keyspace);
 
+/* It is a Raft keyspace that is being resharded. A leaderless one keeps all keys in its old shards
+ * until the end. */
+bool cut_needs_share(const json_t *keyspace);
+
 /* Finds the shard's leader and has it make a cut; tries for some time. Q_OK; Q_EGONE: there is no
  * such shard any more; Q_EUNAVAILABLE. A sentence was said then. */
 int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut);
+/* The same with the JSON body that says which keys are meant during a reshard; empty = none is
+ * under way. Nothing is said for Q_EGONE, which may also mean that one has begun. */
+int cut_open_share(struct cut_client *cuts, int64_t shard, struct bytes share, struct cut *out_cut);
 /* The node may forget it. */
 void cut_close(struct cut_client *cuts, struct cut *cut);
 /* It is held for another while. False: it is not, or the node does not answer. */

@@ -1,11 +1,13 @@
 #include "cli/export/export.h"
 
+#include "base/base64.h"
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/backup_target.h"
 #include "cli/import/import_source.h"
+#include "wire/rdb/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,6 +16,8 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define PAYLOAD_FOOTER_SIZE 10
 
 /* ---- the temporary backup ---- */
 
@@ -121,6 +125,58 @@ static bool choose_jobs(struct exporting *exporting)
     return true;
 }
 
+/* ---- functions ---- */
+
+struct payload {
+    struct reader input;
+    struct buf rooms[RDB_ROOM_COUNT];
+};
+
+static int read_payload(void *context, uint8_t *out, size_t size)
+{
+    struct payload *payload = context;
+    const struct bytes next = read_bytes(&payload->input, size);
+    memcpy(out, next.data, next.size);
+    return payload->input.failed ? Q_EPROTO : Q_OK;
+}
+
+static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
+{
+    struct payload *payload = context;
+    return size <= VALUE_SIZE_MAX ? buf_reserve(&payload->rooms[room], size) : NULL;
+}
+
+/* The manifest has the payload of FUNCTION DUMP: a record for each library, and a footer. */
+static bool read_functions(struct exporting *exporting)
+{
+    const json_t *json = json_object_get(exporting->manifest, "functions");
+    const struct bytes text = bytes_of(json_string_value(json), json_string_length(json));
+    uint8_t *decoded = heap_alloc(text.size + 1);
+    size_t size = 0;
+    struct payload payload = {0};
+    struct rdb_reader reader = {.read = read_payload, .room = lend_room, .context = &payload};
+    bool is_sound = text.size == 0 || base64_decode(text, decoded, &size);
+    payload.input = reader_of(bytes_of(decoded, size));
+    while (is_sound && reader_left(&payload.input) > PAYLOAD_FOOTER_SIZE) {
+        is_sound = rdb_read_uint(&reader, 1) == RDB_OPCODE_FUNCTION;
+        const struct bytes code = rdb_read_string(&reader, RDB_ROOM_FIRST);
+        is_sound = is_sound && reader.err == Q_OK;
+        buf_append_uint(&exporting->functions, code.size, 4);
+        buf_append(&exporting->functions, code);
+        exporting->function_count++;
+    }
+    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
+        buf_deinit(&payload.rooms[i]);
+    }
+    heap_free(decoded);
+    if (!is_sound) {
+        cluster_complain(&exporting->request->client, "the functions of the backup are malformed");
+    }
+    return is_sound;
+}
+
+/* ---- opening ---- */
+
 bool export_open(struct exporting *exporting,
                  const struct export_request *request,
                  const char *parent)
@@ -139,7 +195,8 @@ bool export_open(struct exporting *exporting,
         cluster_complain(&request->client, "%s", error);
         return false;
     }
-    return choose_jobs(exporting);
+    const bool has_functions = request->keyspace == NULL && !request->skips_functions;
+    return choose_jobs(exporting) && (!has_functions || read_functions(exporting));
 }
 
 void export_close(struct exporting *exporting)

@@ -95,6 +95,8 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/status", serve_status, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/version", serve_version, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster", http_cluster_map, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/backups", http_cluster_backed_up,
+     NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_cluster_cut_show, PAGE},
     {HTTP_METHOD_DELETE, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_cluster_cut_close,

@@ -25,6 +25,7 @@ struct cut {
     struct list link; /* In cuts->held, the one that was asked for longest ago first. */
     struct node_cut about;
     bool is_leaderless;
+    struct cut_share share;
     struct engine_snapshot *snapshot; /* Owned. */
     uint64_t until_ms;                /* Dropped then, unless a page is being made. */
     bool has_stream;
@@ -42,6 +43,7 @@ struct cuts {
     struct list waiting;  /* Openings of leaderless shards. */
     uint64_t next_ms;     /* No slice before. */
     uint64_t last_number; /* Of the cuts of this process. */
+    uint64_t last_backup_ms;
 };
 
 static struct cuts *cuts_of(struct node *node)
@@ -128,6 +130,7 @@ static void drop(struct node *node, struct cut *cut, int why)
     node->cuts->count--;
     struct cut_page *page = cut->page != NULL ? detach(cut) : NULL;
     buf_deinit(&cut->bytes);
+    handover_deinit(&cut->share.handover);
     heap_free(cut);
     if (page != NULL) {
         refuse_page(page, why);
@@ -137,7 +140,9 @@ static void drop(struct node *node, struct cut *cut, int why)
 /* ---- opening ---- */
 
 /* Everything that was acknowledged before it was asked for is in the state. */
-static void take(struct node *node, const struct node_cut *about, struct cut_opening *opening)
+static struct cut *take(struct node *node,
+                        const struct node_cut *about,
+                        struct cut_opening *opening)
 {
     struct cuts *cuts = cuts_of(node);
     struct cut *cut = heap_alloc(sizeof *cut);
@@ -155,6 +160,7 @@ static void take(struct node *node, const struct node_cut *about, struct cut_ope
               (unsigned long long)about->index);
     opening->cut = cut->about;
     opening->result = Q_OK;
+    return cut;
 }
 
 static void refuse(struct cut_opening *opening, int result, node_id leader)
@@ -173,6 +179,32 @@ static bool is_resharded(const struct replica *replica)
            handover_job(&replica->machine.handover) > view->map->version;
 }
 
+static void take_of_leader(const struct replica *replica, struct cut_opening *opening)
+{
+    const struct handover *handover = &replica->machine.handover;
+    const bool is_in_reshard = opening->reshard != 0 && opening->reshard == handover_job(handover);
+    const size_t source_count = is_in_reshard ? handover->tables->before.shard_count : 0;
+    if (is_in_reshard && opening->passed != NULL && opening->passed_count != source_count) {
+        refuse(opening, Q_EINVAL, NODE_NONE);
+        return;
+    }
+    const struct node_cut about = {.group = replica->group,
+                                   .index = replica->machine.meta.applied_index,
+                                   .term = replica->machine.meta.applied_term,
+                                   .time_ms = machine_ms(&replica->machine),
+                                   .reshard = handover_job(handover),
+                                   .passed = handover->passed,
+                                   .frozen = handover->frozen};
+    struct cut_share *share = &take(replica->node, &about, opening)->share;
+    share->is_of_target = opening->passed != NULL;
+    if (is_in_reshard) {
+        handover_copy(&share->handover, handover);
+    }
+    for (size_t i = 0; i < source_count; i++) {
+        share->handover.received[i] = opening->passed != NULL ? opening->passed[i] : 0;
+    }
+}
+
 /* `is_confirmed`: a majority has said so since the cut was asked for. */
 static void decide(struct cut_opening *opening, bool is_confirmed)
 {
@@ -186,17 +218,12 @@ static void decide(struct cut_opening *opening, bool is_confirmed)
     } else if (!is_sound || replica->raft.role != RAFT_LEADER) {
         const node_id known = is_sound ? replica->raft.leader : NODE_NONE;
         refuse(opening, Q_ENOTLEADER, known != NODE_NONE ? known : route->hint);
-    } else if (!is_confirmed || is_resharded(replica)) {
+    } else if (!is_confirmed || (opening->reshard == 0 && is_resharded(replica))) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
     } else if (cuts_of(node)->count >= CUTS_MAX) {
         refuse(opening, Q_EBUSY, NODE_NONE);
     } else {
-        /* The replica leads. */
-        const struct node_cut about = {.group = replica->group,
-                                       .index = replica->machine.meta.applied_index,
-                                       .term = replica->machine.meta.applied_term,
-                                       .time_ms = machine_ms(&replica->machine)};
-        take(node, &about, opening);
+        take_of_leader(replica, opening);
     }
 }
 
@@ -253,7 +280,7 @@ static bool look_at_copy(struct node *node, struct cut_opening *opening)
                                        .index = copy->machine.meta.applied_index,
                                        .time_ms = copy_time_to_real(copies_time_ms(node), lead_ms),
                                        .lead_ms = lead_ms};
-        take(node, &about, opening);
+        (void)take(node, &about, opening);
     }
     return true;
 }
@@ -364,6 +391,7 @@ static void begin_stream(struct node *node, struct cut *cut, const struct cut_pa
         .snapshot = cut->snapshot,
         .group = cut->about.group,
         .is_leaderless = cut->is_leaderless,
+        .share = &cut->share,
         .content = page->content,
         .format = page->format,
         .alive_ms = copy_time_from_real(page->alive_ms > cut->about.time_ms ? page->alive_ms
@@ -439,6 +467,16 @@ bool node_cut_close(struct node *node, uint64_t id)
 size_t node_cut_count(const struct node *node)
 {
     return node->cuts != NULL ? node->cuts->count : 0;
+}
+
+void node_note_backup(struct node *node)
+{
+    cuts_of(node)->last_backup_ms = node->env->wall_ms(node->env->context);
+}
+
+uint64_t node_last_backup_ms(const struct node *node)
+{
+    return node->cuts != NULL ? node->cuts->last_backup_ms : 0;
 }
 
 /* ---- the turn ---- */

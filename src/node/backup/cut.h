@@ -14,6 +14,10 @@
  * A cut that nobody reads is dropped after a while, because it keeps the engine from forgetting
  * what was overwritten; and a process that ends takes its cuts along. Whoever copies begins anew
  * then, perhaps elsewhere.
+ *
+ * During a reshard a key may be stored in two shards, so a cut must say which keys it is for. That
+ * of a source has the keys that it has not handed over, and tells how far it is. That of a target
+ * has the keys that its sources had handed over at their cuts.
  */
 #ifndef Q_NODE_BACKUP_CUT_H
 #define Q_NODE_BACKUP_CUT_H
@@ -39,6 +43,10 @@ struct node_cut {
     uint64_t time_ms; /* ... and no key whose time has come by then (since 1970). */
     /* Stored times are so far ahead of the times of day that the cut gives (copy_time.h). */
     uint64_t lead_ms;
+    /* The newest reshard that a Raft shard knows of, or 0, and its progress (handover.h). */
+    uint64_t reshard;
+    uint16_t passed;
+    uint16_t frozen;
 };
 
 /* Asking for a cut. The caller owns it and keeps it until `done` or node_cut_open_cancel. */
@@ -46,9 +54,14 @@ struct cut_opening {
     group_id group;                            /* In. */
     void (*done)(struct cut_opening *opening); /* In: called once, maybe at once. */
     void *owner;                               /* In: for the caller. */
+    /* In: the reshard that the caller knows to be under way; 0 = none, and one refuses the cut. */
+    uint64_t reshard;
+    /* In, borrowed: NULL for a source. For a target, `passed` of each source's cut, by index. */
+    const uint16_t *passed;
+    size_t passed_count;
     /* Out. Q_OK; Q_ENOTFOUND: there is no such shard; Q_ENOTLEADER: `leader` may lead it, NODE_NONE
      * = nobody is known to; Q_EUNAVAILABLE: no majority has confirmed that this node leads;
-     * Q_EBUSY: too many cuts are held. */
+     * Q_EBUSY: too many cuts are held; Q_EINVAL: `passed_count` is not the number of sources. */
     int result;
     node_id leader;
     struct node_cut cut;
@@ -101,6 +114,11 @@ bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut);
 bool node_cut_close(struct node *node, uint64_t id);
 /* Held now. */
 size_t node_cut_count(const struct node *node);
+
+/* A client reports that it has completed a backup of the whole cluster. The time, since 1970, is
+ * kept until the node stops; 0 = none was reported. */
+void node_note_backup(struct node *node);
+uint64_t node_last_backup_ms(const struct node *node);
 
 /* ---- the node's own ---- */
 

@@ -3,6 +3,7 @@
 #define Q_NODE_BACKUP_CUT_PARTS_H
 
 #include "base/record.h"
+#include "db/machine/handover.h"
 #include "db/types/dump.h"
 #include "node/backup/cut.h"
 #include "node/backup/cut_merged.h"
@@ -12,12 +13,21 @@
 #define CUT_SLICE_BYTES ((size_t)256 * 1024)
 #define CUT_SLICE_KEYS  1000
 
+/* Which stored keys belong to a cut during a reshard. All zero: every one. */
+struct cut_share {
+    /* Owned: the shard's, with `received` as the cut counts it. Without tables the shard has not
+     * heard of the reshard, so no key has left or arrived. */
+    struct handover handover;
+    bool is_of_target;
+};
+
 /* A run of pages. */
 struct cut_stream {
     struct engine *engine;            /* Borrowed. */
     struct engine_snapshot *snapshot; /* Borrowed. */
     group_id group;
     bool is_leaderless;
+    const struct cut_share *share; /* Borrowed; NULL = all keys. */
     enum cut_content content;
     unsigned format;
     uint64_t alive_ms;                /* As times are stored, ... */

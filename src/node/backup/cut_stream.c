@@ -259,6 +259,17 @@ static bool is_gone(const struct cut_stream *stream, const struct value_header *
            header->expires_ms <= stream->alive_ms;
 }
 
+static bool is_in_share(const struct cut_share *share, struct bytes key)
+{
+    if (share == NULL || share->handover.tables == NULL) {
+        return share == NULL || !share->is_of_target;
+    }
+    const struct handover *handover = &share->handover;
+    const bool has_arrived =
+        placement_index_of_key(&handover->tables->before, key) != handover->index;
+    return has_arrived == share->is_of_target && handover_has(handover, key);
+}
+
 /* Q_OK or the engine's error. */
 static int next_key(struct cut_stream *stream, struct buf *out, struct budget *budget)
 {
@@ -280,7 +291,7 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
         !storage_key_split(ops->iterator_key(stream->keys), &place, &record.key)) {
         return Q_ECORRUPT;
     }
-    if (is_gone(stream, &header)) {
+    if (is_gone(stream, &header) || !is_in_share(stream->share, record.key)) {
         return Q_OK;
     }
     const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);

@@ -1,7 +1,7 @@
 /* `quorate backup` and `quorate restore`: flags. The work is done in cli/backup and
  * cli/backup/restore. */
 #include "base/err.h"
-#include "cli/backup/backup.h"
+#include "cli/backup/backup_series.h"
 #include "cli/backup/restore.h"
 #include "cli/credentials.h"
 #include "core/cluster/map.h"
@@ -14,6 +14,11 @@ static const struct option_spec backup_specs[] = {
      "leave out the users and the hashes of their passwords, as --keyspace does", 0, 0, NULL},
     {"since", OPTION_PATH, false, "", "an earlier backup: what has not changed is taken from there",
      0, 0, NULL},
+    {"keep", OPTION_NUMBER, false, "",
+     "add a dated backup to DIR, verify it, and delete all but so many of the newest", 1, 100000,
+     NULL},
+    {"verify", OPTION_SWITCH, false, "false",
+     "take none, but check the backup DIR, or all that --keep has put there", 0, 0, NULL},
 };
 
 static const struct option_spec restore_specs[] = {
@@ -46,7 +51,8 @@ const struct option_table backup_options = {
     .command = "backup",
     .purpose = "Copies keyspaces into a new directory while the cluster serves.",
     .examples = "  quorate backup /backups/monday\n"
-                "  quorate backup /backups/tuesday --since /backups/monday\n",
+                "  quorate backup /backups/tuesday --since /backups/monday\n"
+                "  quorate backup /backups/daily --keep 7\n",
     .specs = backup_specs,
     .count = COUNT(backup_specs),
     .flags_only = true,
@@ -76,8 +82,18 @@ static const char *text_or_null(const struct options *options, const char *name)
 
 static enum cli_exit run_backup(const struct options *options, const struct cluster_client *client)
 {
+    const bool keeps = options_is_set(options, "keep");
+    const bool verifies = options_switch(options, "verify");
+    if ((int)keeps + (int)verifies + (int)options_is_set(options, "since") > 1) {
+        cluster_complain(client, "give only one of --since, --keep and --verify");
+        return CLI_USAGE;
+    }
+    if (verifies) {
+        return backup_series_verify(client, options->operands[0]);
+    }
     char name[KEYSPACE_NAME_SIZE];
-    if (!cluster_keyspace_name(client, options_text(options, "keyspace"), name)) {
+    if (!cluster_options_locate(options, client->locator) ||
+        !cluster_keyspace_name(client, options_text(options, "keyspace"), name)) {
         return CLI_ERROR;
     }
     /* A copy, which stays: a backup moves to other nodes by itself. */
@@ -89,7 +105,8 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
                                      .skips_users = options_switch(options, "no-users"),
                                      .keyspace = name[0] != '\0' ? name : NULL};
     request.client.http = http;
-    return backup_run(&request);
+    return keeps ? backup_series_add(&request, options_number(options, "keep"))
+                 : backup_run(&request);
 }
 
 /* A new cluster refuses the users of the backup, and a redis:// URL is resolved with a login. */
@@ -194,7 +211,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
 int backup_main(int argc, char *const *argv, char *const *environment)
 {
     const struct subcommand command = {"backup", &backup_options, run_backup};
-    return subcommand_run_one(&command, argc, argv, environment);
+    return subcommand_run_unlocated(&command, argc, argv, environment);
 }
 
 int restore_main(int argc, char *const *argv, char *const *environment)

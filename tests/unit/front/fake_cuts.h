@@ -52,4 +52,15 @@ bool node_cut_close(struct node *node, uint64_t id)
     return id == 5;
 }
 
+void node_note_backup(struct node *node)
+{
+    (void)node;
+}
+
+uint64_t node_last_backup_ms(const struct node *node)
+{
+    (void)node;
+    return 0;
+}
+
 #endif

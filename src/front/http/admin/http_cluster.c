@@ -6,6 +6,7 @@
 #include "front/http/admin/http_upgrade.h"
 #include "front/http/http_answer.h"
 #include "front/http/keys/http_options.h"
+#include "node/backup/cut.h"
 
 /* --- What all changes have in common ---------------------------------------------------------- */
 
@@ -304,8 +305,17 @@ void http_cluster_drop_keyspace(struct http_session *http, const struct http_wor
 
 void http_cluster_cut(struct http_session *http, const struct http_words *words)
 {
-    if (http_cluster_may_change(http) && takes_no_fields(http)) {
+    if (http_cluster_may_change(http)) {
         http_cut_open(http, words->at[0]);
+    }
+}
+
+void http_cluster_backed_up(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (http_cluster_may_change(http) && takes_no_fields(http)) {
+        node_note_backup(http->session->front->node);
+        http_answer(http, 200, bytes_of_text("{\"noted\":true}\n"));
     }
 }
 

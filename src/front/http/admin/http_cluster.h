@@ -43,6 +43,7 @@ void http_cluster_drop_keyspace(struct http_session *http, const struct http_wor
 void http_cluster_upgrade(struct http_session *http, const struct http_words *words);
 void http_cluster_finalize(struct http_session *http, const struct http_words *words);
 void http_cluster_cut(struct http_session *http, const struct http_words *words);
+void http_cluster_backed_up(struct http_session *http, const struct http_words *words);
 void http_cluster_cut_show(struct http_session *http, const struct http_words *words);
 void http_cluster_cut_close(struct http_session *http, const struct http_words *words);
 void http_cluster_cut_records(struct http_session *http, const struct http_words *words);

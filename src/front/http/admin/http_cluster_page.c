@@ -110,6 +110,7 @@ static json_t *make_reshard(const struct node *node,
         return json_null();
     }
     json_t *json = json_object();
+    (void)json_object_set_new(json, "id", http_json_of_count(keyspace->reshard));
     (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->next_count));
     (void)json_object_set_new(json, "begun",
                               json_boolean(cluster_reshard_has_begun(map, keyspace)));

@@ -4,8 +4,10 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/record.h"
+#include "base/text.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
+#include "front/http/json_text.h"
 #include "node/backup/cut.h"
 
 /* What a connection waits for: one of the two. */
@@ -13,6 +15,7 @@ struct http_cut {
     struct http_session *http; /* Borrowed: its owner. */
     bool is_opening;
     struct cut_opening opening;
+    uint16_t *passed; /* Owned: for `opening`. */
     struct cut_page page;
 };
 
@@ -26,6 +29,7 @@ void http_cut_free(struct http_cut *cut)
     } else {
         node_cut_read_cancel(&cut->page);
     }
+    heap_free(cut->passed);
     heap_free(cut);
 }
 
@@ -47,6 +51,7 @@ static void end(struct http_cut *cut)
     Q_CHECK(http->cut == cut);
     http->cut = NULL;
     http->is_waiting = false;
+    heap_free(cut->passed);
     heap_free(cut);
     session_wake(http->session);
 }
@@ -85,6 +90,9 @@ static json_t *make_cut(const struct node *node, const struct node_cut *cut)
     (void)json_object_set_new(json, "index", http_json_of_count(cut->index));
     (void)json_object_set_new(json, "term", http_json_of_count(cut->term));
     (void)json_object_set_new(json, "time_ms", http_json_of_count(cut->time_ms));
+    (void)json_object_set_new(json, "reshard", http_json_of_count(cut->reshard));
+    (void)json_object_set_new(json, "passed", http_json_of_count(cut->passed));
+    (void)json_object_set_new(json, "frozen", http_json_of_count(cut->frozen));
     return json;
 }
 
@@ -98,6 +106,14 @@ static void answer_not_leader(struct http_session *http, node_id leader)
                       detail);
 }
 
+static void answer_bad_share(struct http_session *http)
+{
+    http_answer_error(http, 400, "bad_field",
+                      "the body may have `reshard`, the id of one, and with it `passed`, a slot "
+                      "from 0 to 16384 for each of its sources",
+                      bytes_of(NULL, 0));
+}
+
 static void on_opened(struct cut_opening *opening)
 {
     struct http_cut *cut = opening->owner;
@@ -109,6 +125,8 @@ static void on_opened(struct cut_opening *opening)
         http_answer_error(http, 404, "not_found", "there is no such shard of keys", nothing);
     } else if (opening->result == Q_ENOTLEADER) {
         answer_not_leader(http, opening->leader);
+    } else if (opening->result == Q_EINVAL) {
+        answer_bad_share(http);
     } else if (opening->result == Q_EBUSY) {
         http_answer_error(http, 503, "busy",
                           "this node holds as many cuts as it may: wait until other backups end",
@@ -123,6 +141,29 @@ static void on_opened(struct cut_opening *opening)
     end(cut);
 }
 
+/* Reads the body into the opening. False: it is malformed. */
+static bool read_share(struct http_cut *cut, struct bytes body)
+{
+    json_t *json = body.size > 0 ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES)
+                                 : json_object();
+    const json_int_t reshard = json_integer_value(json_object_get(json, "reshard"));
+    const json_t *passed = json_object_get(json, "passed");
+    const size_t count = json_array_size(passed);
+    const size_t field_count = reshard <= 0 ? 0 : count > 0 ? 2 : 1;
+    bool is_sound = json_is_object(json) && json_object_size(json) == field_count;
+    cut->passed = count > 0 ? heap_alloc(count * sizeof *cut->passed) : NULL;
+    for (size_t i = 0; i < count && is_sound; i++) {
+        const json_int_t slot = json_integer_value(json_array_get(passed, i));
+        is_sound = json_is_integer(json_array_get(passed, i)) && slot >= 0 && slot <= CUT_SLOT_END;
+        cut->passed[i] = (uint16_t)slot;
+    }
+    cut->opening.reshard = (uint64_t)reshard;
+    cut->opening.passed = cut->passed;
+    cut->opening.passed_count = count;
+    json_decref(json);
+    return is_sound;
+}
+
 void http_cut_open(struct http_session *http, struct bytes id)
 {
     uint64_t number = 0;
@@ -135,7 +176,12 @@ void http_cut_open(struct http_session *http, struct bytes id)
     }
     struct http_cut *cut = begin(http, true);
     cut->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = cut};
-    node_cut_open(http->session->front->node, &cut->opening);
+    if (read_share(cut, http->request.body)) {
+        node_cut_open(http->session->front->node, &cut->opening);
+    } else {
+        answer_bad_share(http);
+        end(cut);
+    }
 }
 
 /* ---- what there is ---- */

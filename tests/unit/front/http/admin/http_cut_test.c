@@ -77,7 +77,7 @@ TEST(a_cut_is_opened_and_each_reason_against_it_has_its_answer)
     end_opening(bench, Q_OK, NODE_NONE);
     EXPECT(got(bench, 200,
                "{\"cut\":77,\"node\":1,\"shard\":3,\"index\":12,\"term\":4,"
-               "\"time_ms\":1700000000000}"));
+               "\"time_ms\":1700000000000,\"reshard\":0,\"passed\":0,\"frozen\":0}"));
     const struct {
         int result;
         node_id leader;

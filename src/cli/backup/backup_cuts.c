@@ -1,0 +1,214 @@
+/* Which cuts a backup consists of (docs/internals/backup.md).
+ *
+ * A Raft keyspace that is being resharded needs two for a shard that both gives and receives. The
+ * sources are cut first. The targets then contribute exactly the slots that their sources had
+ * passed, so each key is in one cut, and the reshard does not have to pause.
+ */
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/backup/backup.h"
+
+#include <inttypes.h>
+#include <poll.h>
+
+/* For a source to hand over its frozen slots, which may hold a large collection. */
+#define PIECE_MS       (10 * 60 * 1000)
+#define PIECE_PAUSE_MS 20
+
+bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace)
+{
+    const char *wanted = backup->request->keyspace;
+    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    return name != NULL && (wanted == NULL || strcmp(wanted, name) == 0);
+}
+
+/* ---- the list ---- */
+
+static void add_shards(struct backup *backup, const json_t *keyspace, bool are_targets)
+{
+    const json_t *shards = json_object_get(backup->map, "shards");
+    const int64_t count =
+        cluster_number(are_targets ? json_object_get(keyspace, "reshard") : keyspace, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        if (json_equal(json_object_get(shard, "keyspace"), json_object_get(keyspace, "name")) &&
+            cluster_number(shard, "index") < count) {
+            backup->shards[backup->shard_count++] =
+                (struct backup_shard){.keyspace = keyspace,
+                                      .id = cluster_number(shard, "id"),
+                                      .index = cluster_number(shard, "index"),
+                                      .is_target = are_targets};
+        }
+    }
+}
+
+/* By the map as it is now. False after a message. */
+static bool list_shards(struct backup *backup)
+{
+    backup->map = json_incref(backup->cuts.cluster);
+    const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
+    const size_t count = json_array_size(json_object_get(backup->map, "shards"));
+    backup->shards = heap_alloc((2 * count + 1) * sizeof *backup->shards);
+    backup->format = RECORD_FORMAT_1; /* Which 0.1.0 can read. */
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (!backup_has_keyspace(backup, keyspace)) {
+            continue;
+        }
+        if (cut_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
+            backup->format = RECORD_FORMAT_2;
+        }
+        add_shards(backup, keyspace, false);
+        if (cut_needs_share(keyspace)) {
+            add_shards(backup, keyspace, true);
+        }
+    }
+    if (backup->shard_count == 0) {
+        const char *wanted = backup->request->keyspace;
+        cluster_complain(&backup->request->client,
+                         "there is no keyspace%s%.100s to copy: `quorate keyspace list` shows them",
+                         wanted != NULL ? " " : "", wanted != NULL ? wanted : "");
+    }
+    return backup->shard_count > 0;
+}
+
+/* The keyspaces and the ids of their shards, without the progress of reshards. The caller owns the
+ * result. */
+static json_t *layout_of(const json_t *map)
+{
+    json_t *layout = json_deep_copy(json_object_get(map, "keyspaces"));
+    const json_t *shards = json_object_get(map, "shards");
+    for (size_t i = 0; i < json_array_size(layout); i++) {
+        json_t *keyspace = json_array_get(layout, i);
+        const int64_t id = cluster_number(json_object_get(keyspace, "reshard"), "id");
+        (void)json_object_set_new(keyspace, "reshard", json_integer(id));
+    }
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        (void)json_array_append(layout, json_object_get(json_array_get(shards, i), "id"));
+    }
+    return layout;
+}
+
+static bool layout_is_same(struct backup *backup)
+{
+    if (!cut_client_refresh(&backup->cuts)) {
+        return false;
+    }
+    json_t *before = layout_of(backup->map);
+    json_t *now = layout_of(backup->cuts.cluster);
+    const bool is_same = json_equal(before, now);
+    json_decref(before);
+    json_decref(now);
+    return is_same;
+}
+
+/* ---- one cut ---- */
+
+/* 0 unless the keyspace's cuts need a share. */
+static int64_t reshard_of(const struct backup_shard *shard)
+{
+    return cut_needs_share(shard->keyspace)
+               ? cluster_number(json_object_get(shard->keyspace, "reshard"), "id")
+               : 0;
+}
+
+/* A shard that has not heard of the reshard tells the progress of an earlier one. */
+static bool is_cut_in_reshard(const struct backup_shard *shard)
+{
+    return reshard_of(shard) != 0 && shard->cut.reshard == reshard_of(shard);
+}
+
+static void write_share(const struct backup *backup,
+                        const struct backup_shard *shard,
+                        struct buf *out)
+{
+    json_t *passed = json_array();
+    for (int64_t i = 0; shard->is_target && i < cluster_number(shard->keyspace, "shards"); i++) {
+        (void)json_array_append_new(passed, json_integer(0));
+    }
+    for (const struct backup_shard *source = backup->shards; source < shard; source++) {
+        if (shard->is_target && source->keyspace == shard->keyspace && !source->is_target &&
+            is_cut_in_reshard(source)) {
+            (void)json_array_set_new(passed, (size_t)source->index,
+                                     json_integer(source->cut.passed));
+        }
+    }
+    buf_append_format(out, "{\"reshard\":%" PRId64, reshard_of(shard));
+    for (size_t i = 0; i < json_array_size(passed); i++) {
+        buf_append_format(out, "%s%lld", i == 0 ? ",\"passed\":[" : ",",
+                          json_integer_value(json_array_get(passed, i)));
+    }
+    buf_append_text(out, shard->is_target ? "]}" : "}");
+    json_decref(passed);
+}
+
+static int open_once(struct backup *backup, struct backup_shard *shard)
+{
+    struct buf share = {0};
+    if (cut_needs_share(shard->keyspace)) {
+        write_share(backup, shard, &share);
+    }
+    const int result = cut_open_share(&backup->cuts, shard->id, buf_bytes(&share), &shard->cut);
+    buf_deinit(&share);
+    /* A reshard is named by the map version in which it began. */
+    const bool is_after_reshard =
+        result == Q_OK && shard->cut.reshard > cluster_number(backup->map, "version");
+    return result == Q_EGONE || is_after_reshard ? Q_ESTALE : result;
+}
+
+/* The target of frozen slots may own them already, and have acknowledged writes that the source
+ * lacks. So the source is cut again once it has passed the slots that were frozen at first. */
+static int open_cut(struct backup *backup, struct backup_shard *shard)
+{
+    int result = open_once(backup, shard);
+    if (result != Q_OK || shard->is_target || !is_cut_in_reshard(shard)) {
+        return result;
+    }
+    const int64_t frozen = shard->cut.frozen;
+    const uint64_t until_ms = clock_monotonic_ms() + PIECE_MS;
+    while (result == Q_OK && shard->cut.passed < frozen) {
+        cut_close(&backup->cuts, &shard->cut);
+        if (clock_monotonic_ms() >= until_ms) {
+            cluster_complain(&backup->request->client,
+                             "the reshard makes no progress at shard %" PRId64
+                             ": `quorate doctor` shows what is wrong",
+                             shard->id);
+            return Q_EUNAVAILABLE;
+        }
+        (void)poll(NULL, 0, PIECE_PAUSE_MS);
+        result = open_once(backup, shard);
+    }
+    return result;
+}
+
+int backup_cut_all(struct backup *backup)
+{
+    int result = list_shards(backup) ? Q_OK : Q_ENOTFOUND;
+    backup->began_ms = clock_wall_ms();
+    for (size_t i = 0; i < backup->shard_count && result == Q_OK; i++) {
+        struct backup_shard *shard = &backup->shards[i];
+        if (cut_needs_share(shard->keyspace) && reshard_of(shard) == 0) {
+            cluster_complain(&backup->request->client,
+                             "keyspace %s is being resharded, and this node's release cannot back "
+                             "it up meanwhile: wait until that is over",
+                             json_string_value(json_object_get(shard->keyspace, "name")));
+            return Q_EPROTO;
+        }
+        result = open_cut(backup, shard);
+    }
+    backup->cut_ms = clock_wall_ms();
+    return result == Q_OK && !layout_is_same(backup) ? Q_ESTALE : result;
+}
+
+int backup_cut_again(struct backup *backup, struct backup_shard *shard)
+{
+    /* A source has passed more slots by now. Its targets are copied later, and are cut anew then.
+     */
+    for (size_t i = 0; i < backup->shard_count && !shard->is_target; i++) {
+        if (backup->shards[i].keyspace == shard->keyspace && backup->shards[i].is_target) {
+            cut_close(&backup->cuts, &backup->shards[i].cut);
+        }
+    }
+    return open_cut(backup, shard);
+}

@@ -1,0 +1,80 @@
+/* The cuts of the fake node of session_fuzz.c, which includes this after defining struct node. */
+#ifndef Q_TESTS_FUZZ_SESSION_CUTS_H
+#define Q_TESTS_FUZZ_SESSION_CUTS_H
+
+static const struct node_cut the_cut = {.id = 7, .group = 1, .index = 9, .term = 3, .time_ms = 5};
+
+static void end_opening(struct node *node)
+{
+    static const int results[] = {Q_ENOTFOUND, Q_OK, Q_ENOTLEADER, Q_EUNAVAILABLE, Q_EBUSY};
+    struct cut_opening *opening = node->opening;
+    node->opening = NULL;
+    opening->result = results[opening->group % 5];
+    opening->leader = 2;
+    opening->cut = the_cut;
+    opening->done(opening);
+}
+
+static void end_page(struct node *node)
+{
+    struct cut_page *page = node->page;
+    node->page = NULL;
+    page->result = page->cut == the_cut.id ? Q_OK : Q_ENOTFOUND;
+    page->bytes = bytes_of(&page->slot_from, sizeof page->slot_from);
+    page->done(page);
+}
+
+void node_cut_open(struct node *node, struct cut_opening *opening)
+{
+    Q_CHECK(node->opening == NULL);
+    node->opening = opening;
+    if (node->answers_at_once) {
+        end_opening(node);
+    }
+}
+
+/* As with invitations. */
+void node_cut_open_cancel(struct cut_opening *opening)
+{
+    Q_CHECK(opening == NULL);
+}
+
+void node_cut_read(struct node *node, struct cut_page *page)
+{
+    Q_CHECK(node->page == NULL && page->slot_from <= CUT_SLOT_END && page->slot_to <= CUT_SLOT_END);
+    node->page = page;
+    if (node->answers_at_once) {
+        end_page(node);
+    }
+}
+
+void node_cut_read_cancel(struct cut_page *page)
+{
+    Q_CHECK(page == NULL);
+}
+
+bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut)
+{
+    (void)node;
+    *out_cut = the_cut;
+    return id == the_cut.id;
+}
+
+bool node_cut_close(struct node *node, uint64_t id)
+{
+    (void)node;
+    return id == the_cut.id;
+}
+
+void node_note_backup(struct node *node)
+{
+    (void)node;
+}
+
+uint64_t node_last_backup_ms(const struct node *node)
+{
+    (void)node;
+    return 0;
+}
+
+#endif
