@@ -106,6 +106,12 @@ bench: ## the report beside etcd, redis-server and the floor, into build/bench (
 	@scripts/build.sh release quorate quorate-sim loadgen template_load floor delay_relay
 	@$(PYTHON) tests/bench/bench.py $(ARGS)
 
+.PHONY: bench-cost
+bench-cost: ## instructions for one command, beside redis-server's (ARGS=--help)
+	@scripts/install_deps.sh bench
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/cost.py $(ARGS)
+
 .PHONY: bench-idle
 bench-idle: ## what idle shards cost: CPU, messages and memory of three nodes with 1 and 1,000
 	@scripts/install_deps.sh test

@@ -49,6 +49,7 @@ test_long_packages=(
 )
 bench_packages=(
     redis-server redis-tools etcd-server etcd-client python3 procps ruby-sidekiq libcmocka-dev
+    valgrind
 )
 cover_packages=(libcmocka-dev gcovr python3)
 
