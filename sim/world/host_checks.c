@@ -456,6 +456,7 @@ void host_check_turn(struct host *host)
                   node_cluster_id(host->node));
     silent_look(host);
     if (is_healthy) { /* What could not be stored is not lived by. */
+        requests_check(host->node);
         look_at_map(host);
     }
     look_who_left(host, count);

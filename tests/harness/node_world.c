@@ -336,6 +336,9 @@ void world_turns(struct world *world)
             world_do_job(place);
             follow_links(place);
             const bool is_well = node_health(place->node, &error) == Q_OK;
+            if (is_well) {
+                requests_check(place->node);
+            }
             if (!is_well && !place->may_fail) {
                 print_message("# node %u: %s\n", id, error);
             }

@@ -164,8 +164,7 @@ void copy_feed_read(struct copy *copy, struct node_request *request)
         asked.a = 0;
     }
     if ((raft_index)asked.a > changes->last && asked.b == CHANGES_WAIT) {
-        request->state = REQUEST_DUE;
-        list_append(&copy->feed.waiting, &request->link);
+        request_wait(request, REQUEST_DUE, &copy->feed.waiting);
         return;
     }
     changes_answer(node, changes, request, &asked);

@@ -170,7 +170,7 @@ void node_change_map(struct node *node,
         timeout_ms == 0 || timeout_ms > MAP_CHANGE_MS_MAX ? MAP_CHANGE_MS_MAX : timeout_ms;
     change->deadline_ms = node->now_ms + change->timeout_ms;
     list_init(&change->link);
-    change->request.state = REQUEST_NEW;
+    change->request = (struct node_request){0};
     if (node_route(node, CLUSTER_GROUP_ROOT) == NULL || !node->booted) {
         (void)snprintf(change->text, sizeof change->text,
                        "this node does not know its cluster yet, nothing was done; /status says "

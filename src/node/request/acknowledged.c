@@ -36,8 +36,7 @@ void acknowledged_read(struct replica *replica,
     }
     Q_MARK(ACKNOWLEDGED_WAITS);
     request->due_ms = 0; /* It is looked at again whenever somebody acknowledges something. */
-    request->state = REQUEST_DUE;
-    list_append(&replica->due_reads, &request->link);
+    request_wait(request, REQUEST_DUE, &replica->due_reads);
 }
 
 void acknowledged_time_is_up(struct node *node, struct node_request *request)

@@ -24,7 +24,7 @@ void request_unlink_state(struct node *node, struct node_request *request)
         Q_CHECK(node->requests->parked_count > 0);
         node->requests->parked_count--;
     }
-    request->state = REQUEST_SUBMITTED;
+    request_move(request, REQUEST_SUBMITTED);
     list_remove(&request->link);
     list_remove(&request->id_link);
 }
@@ -42,7 +42,7 @@ void request_unlink(struct node *node, struct node_request *request)
     node->requests->request_bytes -= request->payload->size;
     payload_unref(request->payload);
     request->payload = NULL;
-    request->state = REQUEST_DONE;
+    request_move(request, REQUEST_DONE);
     node->requests->request_count--;
 }
 

@@ -100,12 +100,10 @@ bool attached_reads_add(struct node *node, struct node_request *write)
     const bool has_any = read != write;
     const bool is_proposed = write->state == REQUEST_PROPOSED;
     for (; read != write; read = read->order.next) {
-        request_unlink_state(node, read);
-        read->state = REQUEST_ATTACHED;
+        request_wait(read, REQUEST_ATTACHED, &node->requests->attached.all);
         read->order.carrier = write->id;
         read->term = is_proposed ? write->term : TERM_OF_FORWARD;
         read->index = is_proposed ? write->index : write->request.origin.sequence;
-        list_append(&node->requests->attached.all, &read->link);
         list_append(bucket_of(node, read->index), &read->id_link);
     }
     return has_any;
@@ -119,7 +117,7 @@ struct node_request *attached_reads_release(struct node *node, const struct node
          read = read->order.previous) {
         Q_MARK(ATTACHED_READ_RELEASED);
         request_unlink_state(node, read);
-        read->state = REQUEST_HELD;
+        request_move(read, REQUEST_HELD);
         read->order.carrier = 0;
         read->order.is_stale = false;
         read->term = 0;
@@ -185,12 +183,11 @@ bool attached_reads_serve(struct replica *replica,
         buf_chop_to(replies, start); /* Sent on, it would come after its write. */
         reply_error(replies, "TRYAGAIN", "%s", LOST);
     }
-    request_unlink_state(node, read);
-    read->state = REQUEST_COMPLETING;
+    list_remove(&read->id_link);
+    request_wait(read, REQUEST_COMPLETING, &replica->completing);
     read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     read->reply_start = start;
     read->reply_size = buf_size(replies) - start;
-    list_append(&replica->completing, &read->link);
     return node->failure == Q_OK;
 }
 

@@ -79,8 +79,7 @@ void counting_begin(struct node *node, struct machine *machine, struct node_requ
     counting->now_ms = machine_ms(machine);
     handover_copy(&counting->handover, &machine->handover);
     request->counting = counting;
-    request->state = REQUEST_COUNTING;
-    list_append(&node->requests->counting, &request->link);
+    request_wait(request, REQUEST_COUNTING, &node->requests->counting);
 }
 
 void counting_stop(struct node_request *request)

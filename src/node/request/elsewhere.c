@@ -84,8 +84,7 @@ static void wait_a_moment(struct node *node, struct node_request *request)
         request->again_ms < node->requests->unsettled_at_ms) {
         node->requests->unsettled_at_ms = request->again_ms;
     }
-    request->state = REQUEST_UNSETTLED;
-    list_append(&node->requests->unsettled, &request->link);
+    request_wait(request, REQUEST_UNSETTLED, &node->requests->unsettled);
 }
 
 /* Its keys have been parted: each group gets its own. */
@@ -229,7 +228,6 @@ void elsewhere_turn(struct node *node)
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         list_remove(link);
-        request->state = REQUEST_SUBMITTED;
         request_route(node, request);
         link = list_first(&due);
     }

@@ -104,8 +104,7 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
     /* A wall clock that is set back meanwhile must not make it wait for long. */
     hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, due_ms));
     request->due_ms = due_ms;
-    request->state = REQUEST_DUE;
-    list_append(&replica->due_reads, &request->link);
+    request_wait(request, REQUEST_DUE, &replica->due_reads);
     replica_touch(replica);
     return true;
 }

@@ -134,8 +134,7 @@ static size_t ahead_of(const struct node_request *request, const struct engine_m
 static void wait_before(struct list *place, struct node_request *request)
 {
     request->attempt.was_confirmed = request->state != REQUEST_SUBMITTED;
-    request->state = REQUEST_FETCHING;
-    list_append(place, &request->link);
+    request_wait(request, REQUEST_FETCHING, place);
 }
 
 /* A confirmed read stays confirmed: any later state of a replica is as good for it. The others are
@@ -151,8 +150,7 @@ static void resume(struct node *node, struct node_request *request)
         request_route(node, request);
     } else {
         request->read_now_ms = 0; /* The shard's clock may have been rewound. */
-        request->state = REQUEST_READY;
-        list_append(&replica->ready, &request->link);
+        request_make_ready(replica, request, request->index);
         replica_touch(replica);
     }
 }

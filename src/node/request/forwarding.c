@@ -163,14 +163,13 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     write_bytes(&w, payload_bytes(request->payload));
     buf_added(out, writer_size(&w));
     relay_send_end(node, to, via);
-    request->state = REQUEST_FORWARDED;
+    request_wait(request, REQUEST_FORWARDED, &node_route(node, request->group)->forwarded);
     request->forwarded_to = to;
     resolver_note_attempt(node, request);
     request->attempt.via = via;
     forward_check_arm(node);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : node->now_ms;
     list_append(&node->requests->forwarded[request->id % ID_BUCKETS], &request->id_link);
-    list_append(&node_route(node, request->group)->forwarded, &request->link);
     node->counters.forwarded_total++;
     return true;
 }

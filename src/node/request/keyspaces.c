@@ -139,7 +139,7 @@ static bool answer_nothing(const struct node *node, struct node_request *request
     }
     struct buf reply = {0};
     reply_status(&reply, "OK");
-    request->state = REQUEST_DONE;
+    request_move(request, REQUEST_DONE);
     request->done(request, buf_bytes(&reply));
     buf_deinit(&reply);
     return false;

@@ -37,8 +37,7 @@ static void keep_lease(struct replica *replica, uint64_t now_ms)
 static void confirm(struct replica *replica, struct node_request *request, raft_index index)
 {
     replica->node->counters.lease_reads_total++;
-    request->state = REQUEST_READY;
-    request->index = index;
+    request_make_ready(replica, request, index);
 }
 
 /* The lease is as good for reads that wait for a round. Were they overtaken, the first of two in a
@@ -52,8 +51,6 @@ static void confirm_earlier(struct replica *replica, raft_index index)
         if (may_use_lease(request)) {
             Q_MARK(LEASING_CONFIRMS_EARLIER);
             confirm(replica, request, index);
-            list_remove(&request->link);
-            list_append(&replica->ready, &request->link);
         }
     }
 }
@@ -76,12 +73,12 @@ bool leasing_read(struct replica *replica, struct node_request *request)
         replica->missed_lease = false;
         confirm_earlier(replica, index);
     }
+    const bool is_first = list_is_empty(&replica->ready);
     confirm(replica, request, index);
-    if (index <= replica->raft.applied_index && list_is_empty(&replica->ready) &&
-        !node_has_read_enough(node)) {
+    if (index <= replica->raft.applied_index && is_first && !node_has_read_enough(node)) {
+        list_remove(&request->link);
         request_read_again(replica, request);
     } else {
-        list_append(&replica->ready, &request->link);
         replica_touch(replica);
     }
     return true;

@@ -243,7 +243,7 @@ static bool may_start(struct node *node, struct node_request *request, bool can_
     if (is_head ? !awaits_barrier(request) : can_follow && may_follow(node, request)) {
         return true;
     }
-    request->state = REQUEST_HELD;
+    request_move(request, REQUEST_HELD);
     if (is_head) {
         send_barrier(node, request->pipeline);
     }
@@ -373,7 +373,7 @@ bool lanes_enter(struct node *node, struct node_request *request)
     request->order = (struct pipeline_place){0};
     list_init(&request->order.link);
     if (!list_is_empty(&pipeline->backlog) || !try_queue(node, request)) {
-        request->state = REQUEST_HELD;
+        request_move(request, REQUEST_HELD);
         request->order.is_in_backlog = true;
         list_append(&pipeline->backlog, &request->order.link);
         return false;
@@ -505,7 +505,7 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
     if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0) {
         request_unlink_state(node, request);
         if (!lanes_take_back(node, request)) {
-            request->state = REQUEST_HELD;
+            request_move(request, REQUEST_HELD);
             wake(node, request);
         }
         return false;

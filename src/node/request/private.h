@@ -60,6 +60,8 @@ bool request_keys_stay(const struct replica *replica);
 /* reading.c */
 /* A leader begins a linearizable read. */
 void request_start_read(struct replica *replica, struct node_request *request);
+/* Queues a read that may be served once `index` is applied. */
+void request_make_ready(struct replica *replica, struct node_request *request, raft_index index);
 /* True when the state must not be read, and the request has been sent elsewhere. */
 bool request_is_turned_away(struct replica *replica, struct node_request *request);
 /* Answers from what the replica has applied, if that is fresh enough. */

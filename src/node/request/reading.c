@@ -117,8 +117,7 @@ void request_read_local(struct replica *replica, struct node_request *request)
                      "MAXSTALE or use LEVEL linearizable",
                      (unsigned long long)limit);
     } else if (node->requests->read_ms > READ_MS_MAX) {
-        request->state = REQUEST_READY; /* In the next turn; its index is 0. */
-        list_append(&replica->ready, &request->link);
+        request_make_ready(replica, request, request->index); /* For the next turn. */
         replica_touch(replica);
     } else {
         Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
@@ -126,13 +125,16 @@ void request_read_local(struct replica *replica, struct node_request *request)
     }
 }
 
-/* Leadership is confirmed: it is served once `index` is applied. */
-static void make_ready(struct replica *replica, struct node_request *request, raft_index index)
+void request_make_ready(struct replica *replica, struct node_request *request, raft_index index)
+{
+    request->index = index;
+    request_wait(request, REQUEST_READY, &replica->ready);
+}
+
+static void confirm(struct replica *replica, struct node_request *request, raft_index index)
 {
     replica->node->counters.read_index_reads_total++;
-    request->state = REQUEST_READY;
-    request->index = index;
-    list_append(&replica->ready, &request->link);
+    request_make_ready(replica, request, index);
 }
 
 void request_start_read(struct replica *replica, struct node_request *request)
@@ -145,7 +147,7 @@ void request_start_read(struct replica *replica, struct node_request *request)
     /* A local read comes here so that a round tells the replicas their age. */
     if (request->request.level != LEVEL_LOCAL && forward_confirms_read(replica, request, &index)) {
         Q_MARK(READ_CONFIRMED_BY_ORIGIN);
-        make_ready(replica, request, index);
+        confirm(replica, request, index);
         replica_touch(replica);
         return;
     }
@@ -156,8 +158,7 @@ void request_start_read(struct replica *replica, struct node_request *request)
         return;
     }
     replica_touch(replica);
-    request->state = REQUEST_READING;
-    list_append(&replica->reading, &request->link);
+    request_wait(request, REQUEST_READING, &replica->reading);
 }
 
 size_t node_reads_waiting(const struct node *node, group_id group, uint64_t context)
@@ -175,8 +176,7 @@ void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_in
 {
     struct list *link = list_first(&replica->reading);
     while (link != NULL && item(link)->read_context <= context) {
-        list_remove(link);
-        make_ready(replica, item(link), index);
+        confirm(replica, item(link), index);
         link = list_first(&replica->reading);
     }
     requests_serve_ready(replica);

@@ -58,9 +58,6 @@ static void expire(struct node *node, struct node_request *request)
         return;
     }
     doubt_hint(node, request);
-    const bool in_doubt = request->state == REQUEST_PROPOSED ||
-                          request->state == REQUEST_FORWARDED ||
-                          request->state == REQUEST_RESOLVING;
     char text[128];
     const uint32_t timeout_ms =
         request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
@@ -70,7 +67,7 @@ static void expire(struct node *node, struct node_request *request)
         changes_answer_nothing(node, request);
     } else if (request->request.op == OP_ACKNOWLEDGED && request->state == REQUEST_DUE) {
         acknowledged_time_is_up(node, request);
-    } else if (request_is_write(request) && in_doubt) {
+    } else if (request_may_be_logged(request)) {
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
         request_say_unknown(node, request);
     } else if (request->request.op == OP_INSPECT) {
@@ -142,9 +139,7 @@ void requests_stop(struct node *node)
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
         /* COMPLETING here: committed, and then storage failed. */
-        if (request_is_write(request) &&
-            (request->state == REQUEST_PROPOSED || request->state == REQUEST_FORWARDED ||
-             request->state == REQUEST_COMPLETING)) {
+        if (request_may_be_logged(request)) {
             Q_MARK(REQUEST_STOPPED_IN_DOUBT);
             request_say_unknown(node, request);
         } else if (request_is_remote(request) && !group_is_leaderless(node, request->group)) {

@@ -69,10 +69,9 @@ void request_park(struct node *node, struct node_request *request)
     if (lanes_take_back(node, request)) {
         return;
     }
-    request->state = REQUEST_PARKED;
+    request_wait(request, REQUEST_PARKED, &node_route(node, request->group)->parked);
     node->requests->parked_count++;
     forward_check_arm(node);
-    list_append(&node_route(node, request->group)->parked, &request->link);
 }
 
 /* Keeps the list sorted; nearly always the place is the end. */
@@ -83,7 +82,7 @@ static void insert_proposed(struct replica *replica, struct node_request *reques
            item(before->previous)->index > request->index) {
         before = before->previous;
     }
-    list_append(before, &request->link);
+    request_wait(request, REQUEST_PROPOSED, before);
 }
 
 bool request_keys_stay(const struct replica *replica)
@@ -149,7 +148,6 @@ static void propose(struct replica *replica, struct node_request *request)
     replica_touch(replica);
     replica_sync_payloads(replica);
     replica_set_payload(replica, index, entry);
-    request->state = REQUEST_PROPOSED;
     request->index = index;
     request->term = replica->raft.hard.term;
     insert_proposed(replica, request);
@@ -267,6 +265,7 @@ static void dispatch(struct node *node, struct node_request *request)
 
 void request_route(struct node *node, struct node_request *request)
 {
+    request_move(request, REQUEST_SUBMITTED);
     if (!lanes_take_back(node, request)) {
         dispatch(node, request);
     }
@@ -379,7 +378,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     const uint32_t timeout =
         request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
     request->deadline_ms = node->now_ms + timeout;
-    request->state = REQUEST_SUBMITTED;
+    request_move(request, REQUEST_SUBMITTED);
     encode(node, request);
     request_link_deadline(node, request);
     struct route *route = node_route(node, group);
@@ -400,7 +399,7 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
 {
     struct buf reply = {0};
     reply_error(&reply, prefix, "%s", text);
-    request->state = REQUEST_DONE;
+    request_move(request, REQUEST_DONE);
     request->refused = true;
     request->forwarded_to = NODE_NONE;
     if (request->pipeline != NULL) {
@@ -457,9 +456,7 @@ void requests_applied(struct replica *replica, raft_index index, raft_term term,
     /* Terms in a log never decrease: no entry of an earlier one can follow this. */
     while (link != NULL && (item(link)->index <= index || item(link)->term < term)) {
         struct node_request *request = item(link);
-        list_remove(link);
-        list_append(&replica->completing, link);
-        request->state = REQUEST_COMPLETING;
+        request_wait(request, REQUEST_COMPLETING, &replica->completing);
         request->reply_start = reply_start;
         /* Where another entry was committed in its place it never takes effect. */
         const bool mine = request->index == index && request->term == term;

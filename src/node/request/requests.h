@@ -6,28 +6,6 @@
 #include "node/peer/peer_message.h"
 #include "node/replica/replica.h"
 
-enum request_state {
-    REQUEST_NEW,         /* Not submitted: all zero. */
-    REQUEST_SUBMITTED,   /* Counted and with a deadline; on its way into another state. */
-    REQUEST_HELD,        /* Waits for earlier requests of its pipeline. */
-    REQUEST_ATTACHED,    /* A read that is served right before the next write of its pipeline. */
-    REQUEST_PARKED,      /* Waits for a leader; nothing was done. */
-    REQUEST_PROPOSED,    /* In the log at (term, index). */
-    REQUEST_READING,     /* Waits for a ReadIndex round. */
-    REQUEST_READY,       /* Read confirmed at `index`; waits for the state to get there. */
-    REQUEST_DUE,         /* A read that met a key due by the clock: waits for shard time. */
-    REQUEST_FETCHING,    /* A read that missed the cache: waits for the disk. */
-    REQUEST_UNSETTLED,   /* Its keys are on their way to another group. */
-    REQUEST_FORWARDED,   /* Sent to `forwarded_to`. */
-    REQUEST_RESOLVING,   /* A write in doubt; the leader is asked what became of it. */
-    REQUEST_BLOCKED,     /* A blocking command; in no list, and without a deadline. */
-    REQUEST_COUNTING,    /* DBSIZE under way. */
-    REQUEST_SCATTERED,   /* Done by requests to several groups; in no list of its own. */
-    REQUEST_COORDINATED, /* A round among replicas of a leaderless shard (leaderless/rounds). */
-    REQUEST_COMPLETING,  /* Applied; its reply stands in the batch of replies. */
-    REQUEST_DONE
-};
-
 /* requests.c */
 void requests_init(struct node *node);
 /* After requests_stop, and after the replicas have gone. */

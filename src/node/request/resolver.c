@@ -157,7 +157,7 @@ void resolver_begin(struct node *node, struct node_request *request)
         list_init(&inquiry->recalling);
         list_append(&node->requests->inquiries, &inquiry->link);
     }
-    request->state = REQUEST_RESOLVING;
+    request_move(request, REQUEST_RESOLVING);
     request->order.is_chainable = false;
     if (node_route(node, request->group)->is_gone) {
         recall_from_gone(inquiry, request);

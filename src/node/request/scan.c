@@ -116,7 +116,7 @@ static void scan_end(struct scan *scan, struct buf *reply)
     struct buf taken = for_client(scan, reply);
     scan_free(scan);
     whole->scan = NULL;
-    whole->state = REQUEST_DONE;
+    request_move(whole, REQUEST_DONE);
     whole->done(whole, buf_bytes(&taken));
     buf_deinit(&taken);
 }
@@ -397,7 +397,7 @@ void scan_cancel(struct node *node, struct node_request *whole)
     (void)node;
     struct scan *scan = whole->scan;
     whole->scan = NULL;
-    whole->state = REQUEST_DONE;
+    request_move(whole, REQUEST_DONE);
     scan_free(scan);
 }
 
@@ -432,7 +432,7 @@ bool scan_submit(struct node *node, struct node_request *whole)
     scan->deadline_ms = node->env->monotonic_ms(node->env->context) + timeout_ms;
     whole->scan = scan;
     whole->scatter = NULL;
-    whole->state = REQUEST_SCATTERED;
+    request_move(whole, REQUEST_SCATTERED);
     whole->request.args = NULL;
     whole->request.arg_count = 0;
     whole->refused = false;

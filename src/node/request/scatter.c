@@ -283,7 +283,7 @@ static void gather(struct scatter *scatter)
         whole->refused = op_writes(scatter->op);
     }
     whole->scatter = NULL;
-    whole->state = REQUEST_DONE;
+    request_move(whole, REQUEST_DONE);
     lanes_leave(scatter->node, whole);
     scatter_free(scatter);
     whole->done(whole, buf_bytes(&reply));
@@ -337,7 +337,7 @@ void scatter_cancel(struct node *node, struct node_request *whole)
 {
     struct scatter *scatter = whole->scatter;
     whole->scatter = NULL;
-    whole->state = REQUEST_DONE;
+    request_move(whole, REQUEST_DONE);
     for (size_t i = 0; i < scatter->part_count; i++) {
         node_cancel(node, &scatter->parts[i].base);
     }
@@ -555,7 +555,7 @@ bool scatter_submit(struct node *node, struct node_request *whole)
     struct bytes *args = deal_args(scatter, &request);
     whole->scatter = scatter;
     whole->scan = NULL;
-    whole->state = REQUEST_SCATTERED;
+    request_move(whole, REQUEST_SCATTERED);
     whole->request.args = NULL;
     whole->request.arg_count = 0;
     whole->refused = false;

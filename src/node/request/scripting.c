@@ -256,7 +256,7 @@ static bool compiles(struct node *node, struct node_request *request)
     is_good = is_good && sandbox_run(sandbox_for(node), &run, &error);
     note_usage(node, &usage);
     if (!is_good) {
-        request->state = REQUEST_DONE;
+        request_move(request, REQUEST_DONE);
         request->done(request, buf_bytes(&error));
     }
     buf_deinit(&error);

@@ -78,8 +78,7 @@ void changes_read(struct replica *replica,
     if ((raft_index)asked->a > applied && asked->b == CHANGES_WAIT) {
         /* Also when another replica was further: this one will get there. */
         request->due_ms = 0;
-        request->state = REQUEST_DUE;
-        list_append(&replica->due_reads, &request->link);
+        request_wait(request, REQUEST_DUE, &replica->due_reads);
         return;
     }
     changes_answer(replica->node, changes, request, asked);

@@ -223,7 +223,7 @@ static struct round *round_new(struct node *node, struct node_request *request)
         round->token = *request->token;
     }
     request->round = round;
-    request->state = REQUEST_COORDINATED;
+    request_move(request, REQUEST_COORDINATED);
     list_append(&rounds->open, &round->link);
     if (rounds->look_at_ms > node->now_ms + LOOK_MS) {
         rounds->look_at_ms = node->now_ms + LOOK_MS;

@@ -49,7 +49,7 @@ static void detach(struct waiter *waiter)
     list_remove(&waiter->id_link);
     waits->memory -= memory_of(waiter);
     waiter->request->waiter = NULL;
-    waiter->request->state = REQUEST_DONE;
+    request_move(waiter->request, REQUEST_DONE);
 }
 
 static void waiter_free(struct waiter *waiter)
@@ -264,7 +264,7 @@ void blocking_submit(struct node *node, struct node_request *request)
     list_append(&waits->waiters[waiter->id % WAIT_BUCKETS], &waiter->id_link);
     waits->memory += memory_of(waiter);
     request->waiter = waiter;
-    request->state = REQUEST_BLOCKED;
+    request_move(request, REQUEST_BLOCKED);
     if (!fits) {
         refuse(waiter, "TOOBIG",
                "a blocking command may wait for at most 16384 keys of 4 MiB in all");

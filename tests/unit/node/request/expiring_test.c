@@ -237,10 +237,10 @@ TEST(a_read_that_waits_for_a_tick_follows_the_leader)
     /* No tick yet, as if one had just been. */
     node_replica(world.places[leader].node, GROUP_FIRST)->tick_at_ms = world.now_ms + 2000;
     ask(&world, leader, &answer, (struct request){.op = OP_GET}, "k");
-    for (int i = 0; i < 1000 && (enum request_state)answer.request.state != REQUEST_DUE; i++) {
+    for (int i = 0; i < 1000 && answer.request.state != REQUEST_DUE; i++) {
         world_step(&world);
     }
-    EXPECT((enum request_state)answer.request.state == REQUEST_DUE && answer.count == 0);
+    EXPECT(answer.request.state == REQUEST_DUE && answer.count == 0);
     /* The next leader's clock has not got there. */
     for (node_id id = 1; id <= 3; id++) {
         world_cut(&world, leader, id, true);

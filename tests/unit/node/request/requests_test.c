@@ -30,7 +30,7 @@ static void expect_at_deadline(struct world *world,
                                const char *text)
 {
     REQUIRE(answer->count == 0);
-    REQUIRE((enum request_state)answer->request.state == state);
+    REQUIRE(answer->request.state == state);
     const uint64_t deadline_ms = answer->request.deadline_ms;
     REQUIRE(node_next_deadline(world->places[id].node) <= deadline_ms);
     while (world->now_ms + 1 < deadline_ms) {
@@ -342,7 +342,7 @@ TEST(dbsize_counts_in_slices_what_there_was_when_it_began)
     ask_for(&world, 1, &sizes[1], OP_DBSIZE, 0);
     ask_for(&world, 1, &cut, OP_DBSIZE, 3);
     world_step(&world);
-    EXPECT((enum request_state)sizes[0].request.state == REQUEST_COUNTING);
+    EXPECT(sizes[0].request.state == REQUEST_COUNTING);
     EXPECT(node_next_deadline(world.places[1].node) <= world.now_ms);
     write_many(&world, 1, 100000, 10);
     EXPECT(sizes[0].count == 0 && sizes[1].count == 0); /* Writes go on meanwhile. */
