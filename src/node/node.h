@@ -228,6 +228,9 @@ uint64_t node_next_deadline(const struct node *node);
 
 /* Hands leadership of every group over (orderly shutdown). */
 void node_resign(struct node *node);
+/* Tells the peers to choose other coordinators for leaderless requests. The node should stay a
+ * moment, to answer the forwards that are on their way. */
+void node_announce_stop(struct node *node);
 /* Hands that of a group to that node, if this one leads it and that one catches up soon; else
  * nothing happens. */
 void node_transfer(struct node *node, group_id group, node_id to);

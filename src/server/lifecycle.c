@@ -3,8 +3,8 @@
  * TERM or INT: leadership is handed over while everything is still served; then nothing more is
  * read, what was read is answered, and the loop ends. Each of the two has half of drain-ms. One who
  * was leader stays a moment longer, because the others still owe it the news: what they forwarded
- * to it must be answered, or their clients hear "outcome unknown". A second TERM or INT skips the
- * rest. HUP reloads, USR1 logs the state.
+ * to it must be answered, or their clients hear "outcome unknown". So does one that has leaderless
+ * replicas. A second TERM or INT skips the rest. HUP reloads, USR1 logs the state.
  *
  * Every cell of a process gets each signal. One that is drained stays until all are, for their
  * requests may need its shards. The first speaks to systemd.
@@ -12,6 +12,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
+#include "node/leaderless/copy_status.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 
@@ -69,7 +70,11 @@ static void dump_state(struct server *server)
 static void start_draining(struct server *server, const struct node_status *status)
 {
     server->stage = SERVER_DRAINING;
-    if (server->was_leader && status->peer_count > 1) {
+    const bool coordinates = node_copy_count(server->node) > 0;
+    if (coordinates) {
+        node_announce_stop(server->node);
+    }
+    if ((server->was_leader || coordinates) && status->peer_count > 1) {
         server->stay_until_ms =
             clock_monotonic_ms() + (uint64_t)STAY_HEARTBEATS * server->config.node.heartbeat_ms;
     }

@@ -97,7 +97,10 @@ def relayed():
             cluster.start_all()
             leader = cluster.leader()
             node = nodes if leader != nodes else 1
-            with Resp(cluster.resp(node), LIMIT_S) as client:
+            with Resp(cluster.resp(node), LIMIT_S) as client, \
+                    Resp(cluster.resp(node), LIMIT_S) as listener:
+                listener.ok("CONFIG", "SET", "notify-keyspace-events", "KA")
+                listener.ok("SUBSCRIBE", "__keyspace@0__:price:a")
                 equal(client.command("INCR", "n"), 1)
                 cluster.cut(node, leader)
                 client.send((encode("INCR", "n") + encode("GET", "n")) * 20)
@@ -106,6 +109,27 @@ def relayed():
                 wait_blocked(cluster, node)
                 equal(resp(cluster.resp(leader), "RPUSH", "queue", "job"), 1)
                 equal(client.read(), [b"queue", b"job"])
+                position = client.ok("Q.WATCH", "price:")[0]
+                client.send(encode("Q.WATCH", "price:", "FROM", position, "WAIT", 300000))
+                equal(resp(cluster.resp(leader), "SET", "price:a", 1), "OK")
+                equal(len(client.read()[1]), 1)
+                equal(listener.read()[1:], [b"__keyspace@0__:price:a", b"set"])
+
+
+@case("a blocked command outlasts a script that holds the leader up for longer than its timeout")
+def busy_leader():
+    options = ["--shards", 1, "--script-time-ms", 3000, "--request-timeout-ms", 1500,
+               "--prefer-leader-ms", 0]
+    with Serve(3, options) as cluster:
+        cluster.start_all()
+        leader = cluster.leader()
+        node = leader % 3 + 1
+        with sent(cluster, node, "BLPOP", "queue", 0) as worker:
+            wait_blocked(cluster, node)
+            with sent(cluster, leader, "EVAL", "while true do end", 1, "k") as client:
+                expect(isinstance(client.read(), Error))
+                wait_until(lambda: client.command("RPUSH", "queue", "job") == 1, LIMIT_S, "a push")
+            equal(worker.read(), [b"queue", b"job"])
 
 
 @case("on a node that is cut off, feeds, long polls and blocked commands end with an error")
@@ -140,7 +164,7 @@ def leaderless_feed():
             client.ok("SET", "k", "v")
             clients[level] = (client, client.ok("Q.WATCH", "price:")[0])
         for node in (2, 3):
-            cluster.processes[node].kill()
+            cluster.processes[node].send_signal(signal.SIGSTOP)
         client, position = clients["quorum"]
         contains(str(client.command("Q.WATCH", "price:", "FROM", position, "WAIT", 300000)),
                  "NOREPLICAS")
@@ -170,9 +194,10 @@ def deleted_entry():
 class Counter(threading.Thread):
     """Pipelines INCR on keys of its own, and keeps every reply that is not the next number."""
 
-    def __init__(self, cluster, node):
+    def __init__(self, cluster, node, database):
         super().__init__(daemon=True)
         self.client = Resp(cluster.resp(node), LIMIT_S)
+        self.client.ok("SELECT", database)
         self.keys = [f"{node}:{i}" for i in range(8)]
         self.rounds = 0
         self.faults = []
@@ -190,8 +215,8 @@ class Counter(threading.Thread):
 
 
 @contextlib.contextmanager
-def counting(cluster, nodes):
-    counters = [Counter(cluster, node) for node in nodes]
+def counting(cluster, nodes, databases=(0,)):
+    counters = [Counter(cluster, node, database) for node in nodes for database in databases]
     for counter in counters:
         counter.start()
     yield
@@ -226,6 +251,19 @@ def maintenance():
                     equal(cluster.processes[node].stop(), 0)
                     cluster.start(node)
                     cluster.wait_ready([node])
+
+
+@case("orderly restarts of a leaderless shard's coordinators give no error")
+def leaderless_restarts():
+    with Serve(4, ["--shards", 1, "--replication", 3, *PATIENT]) as cluster:
+        cluster.start_all()
+        quorate(cluster, "keyspace", "create", "carts", "--engine", "leaderless", "--rf", 3,
+                "--shards", 8, "--level", "quorum", "--number", 1)
+        with counting(cluster, (1, 2), (1,)):
+            for node in (3, 4) * (10 if LONG else 2):
+                equal(cluster.processes[node].stop(), 0)
+                cluster.start(node)
+                cluster.wait_ready([node])
 
 
 if __name__ == "__main__":

@@ -199,6 +199,14 @@ static bool take_answer(struct feed *feed)
 
 static void on_answer(struct node_request *request, struct bytes reply);
 
+/* A replica that does not hear its leader lacks the entries that woke the feed. */
+static bool needs_leader(const struct feed *feed, const struct feed_place *place)
+{
+    return feed->asks_leader || feed->is_confirming ||
+           (node_shard_contact(feed->front->node, place->group) == SHARD_UNCERTAIN &&
+            feed_hub_is_ahead(feed, place));
+}
+
 static void ask(struct feed *feed)
 {
     const struct feed_place *place = &feed->places[feed->at];
@@ -208,9 +216,9 @@ static void ask(struct feed *feed)
     feed->request = (struct node_request){
         .request = {.op = OP_CHANGES,
                     .flags = feed->wants_events ? CHANGES_AS_EVENTS : 0,
-                    .level = feed->asks_leader || feed->is_confirming ? LEVEL_LINEARIZABLE
-                             : feed->token != NULL                    ? LEVEL_CAUSAL
-                                                                      : LEVEL_LOCAL,
+                    .level = needs_leader(feed, place) ? LEVEL_LINEARIZABLE
+                             : feed->token != NULL     ? LEVEL_CAUSAL
+                                                       : LEVEL_LOCAL,
                     .keyspace = feed->keyspace,
                     .a = (int64_t)place->next,
                     .b = (int64_t)(feed->count_max - feed->found_count),

@@ -88,6 +88,8 @@ void feed_hub_wait(struct feed *feed);
 bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *place);
 /* Whether the hub's last request to that shard found no leader, or too few replicas. */
 bool feed_hub_has_lost(const struct feed *feed, const struct feed_place *place);
+/* The hub has heard of entries of that shard which the feed has not read. */
+bool feed_hub_is_ahead(const struct feed *feed, const struct feed_place *place);
 /* The feed is about keys with another prefix from now on. */
 void feed_set_prefix(struct feed *feed, struct bytes prefix);
 void feed_woken(struct feed *feed, struct bytes error);

@@ -354,6 +354,12 @@ bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *plac
            place->next >= poll->next;
 }
 
+bool feed_hub_is_ahead(const struct feed *feed, const struct feed_place *place)
+{
+    const struct poll *poll = poll_for(feed, place);
+    return poll != NULL && poll->next > place->next;
+}
+
 bool feed_hub_has_lost(const struct feed *feed, const struct feed_place *place)
 {
     const struct poll *poll = poll_for(feed, place);

@@ -53,6 +53,7 @@ struct peer_path {
     bool is_wanted;          /* It is probed at the next look. */
     uint64_t asked_at_ms;    /* First probe since the last answer; 0 = none is unanswered. */
     uint64_t works_until_ms; /* The last answer counts until then. */
+    uint64_t stopping;       /* The incarnation that has announced its stop; 0 = none. */
 };
 
 struct peer {

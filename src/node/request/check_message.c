@@ -28,7 +28,7 @@ void check_message_write(struct buf *out, const struct check_message *message)
     buf_append_uint(out, (uint64_t)message->kind, 1);
     if (is_about_leader(message->kind)) {
         buf_append_uint(out, message->group, 4);
-    } else {
+    } else if (message->kind != CHECK_STOPPING) {
         buf_append_uint(out, message->asked_ms, 8);
         buf_append_uint(out, message->last_id, 8);
         buf_append(out, message->pending);
@@ -41,14 +41,14 @@ void check_message_write(struct buf *out, const struct check_message *message)
 bool check_message_read(struct reader *r, struct check_message *out_message)
 {
     const uint8_t kind = read_u8(r);
-    if (kind < CHECK_ASK_PENDING || kind > CHECK_LEADER) {
+    if (kind < CHECK_ASK_PENDING || kind > CHECK_STOPPING) {
         return false;
     }
     struct check_message message = {.kind = (enum check_kind)kind};
     if (is_about_leader(message.kind)) {
         message.group = read_u32(r);
         message.leader = kind == CHECK_LEADER ? read_u32(r) : NODE_NONE;
-    } else {
+    } else if (message.kind != CHECK_STOPPING) {
         message.asked_ms = read_u64(r);
         message.last_id = read_u64(r);
         message.pending = read_bytes(r, kind == CHECK_ASK_PENDING ? 0 : reader_left(r));

@@ -5,6 +5,7 @@
  *     PENDING, RECONNECTED   time u64, last id u64, the pending ids u64 in ascending order
  *     ASK_LEADER             group u32
  *     LEADER                 group u32, node u32
+ *     STOPPING               nothing
  */
 #ifndef Q_NODE_REQUEST_CHECK_MESSAGE_H
 #define Q_NODE_REQUEST_CHECK_MESSAGE_H
@@ -18,7 +19,8 @@ enum check_kind {
     CHECK_PENDING = 2,     /* The answer. */
     CHECK_RECONNECTED = 3, /* The same, unasked, as the first message on a new connection. */
     CHECK_ASK_LEADER = 4,
-    CHECK_LEADER = 5
+    CHECK_LEADER = 5,
+    CHECK_STOPPING = 6 /* The sender will end soon: forward to other replicas. */
 };
 
 struct check_message {

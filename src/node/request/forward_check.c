@@ -208,6 +208,14 @@ void forward_check_reconnected(struct node *node, node_id peer_id)
     }
 }
 
+void node_announce_stop(struct node *node)
+{
+    for (size_t i = 0; i < node_peer_count(node) && can_check(node); i++) {
+        send(node, node_peer_at(node, i)->id, NODE_NONE,
+             &(struct check_message){.kind = CHECK_STOPPING});
+    }
+}
+
 /* ---- the asking side ---- */
 
 /* Giving it up costs its client no error, even if its answer is only late. */
@@ -221,7 +229,7 @@ struct pending_report {
     const struct check_message *message;
     node_id peer;
     node_id via;
-    bool is_new_path; /* It replaces a path that does not answer. */
+    bool is_chosen; /* Requests take this path now, so nobody asks about the others. */
 };
 
 static bool is_lost(const struct node *node,
@@ -237,7 +245,7 @@ static bool is_lost(const struct node *node,
         return false;
     }
     return request->attempt.via == report->via ? !check_message_lists(report->message, request->id)
-                                               : report->is_new_path && is_repeatable(request);
+                                               : report->is_chosen && is_repeatable(request);
 }
 
 static void take_pending(struct node *node,
@@ -248,12 +256,10 @@ static void take_pending(struct node *node,
     const node_id via_before = peer->path.via;
     const bool is_chosen =
         message->kind == CHECK_PENDING && choose_path(node, peer, via, message->asked_ms);
-    const struct pending_report report = {.message = message,
-                                          .peer = peer->id,
-                                          .via = via,
-                                          .is_new_path =
-                                              is_chosen && via != NODE_NONE && via != via_before};
-    if (is_chosen && (message->pending.size == 0 || report.is_new_path)) {
+    const struct pending_report report = {
+        .message = message, .peer = peer->id, .via = via, .is_chosen = is_chosen};
+    const bool is_new_relay = via != NODE_NONE && via != via_before;
+    if (is_chosen && (message->pending.size == 0 || is_new_relay)) {
         peer->asked_at_ms = 0;
     }
     size_t count = 0;
@@ -286,6 +292,7 @@ void forward_check_receive(struct node *node,
         return;
     case CHECK_ASK_LEADER: tell_leader(node, from, message.group); return;
     case CHECK_LEADER: take_leader(node, &message); return;
+    case CHECK_STOPPING: peer->path.stopping = header->from_incarnation; return;
     }
 }
 

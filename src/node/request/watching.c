@@ -10,21 +10,29 @@
 #include "node/request/private.h"
 #include "node/request/requests.h"
 
+static uint64_t silence_max_ms(const struct node *node)
+{
+    return (uint64_t)2 * node->options.election_max_ms;
+}
+
 /* A quiet group has no heartbeats, and loses its leader when that node falls silent. */
 static bool follows_leader(const struct replica *replica)
 {
-    const uint64_t age_max_ms = (uint64_t)2 * replica->node->options.election_max_ms;
     return replica->raft.leader != NODE_NONE &&
-           (replica->raft.quiet || replica_age_ms(replica) <= age_max_ms);
+           (replica->raft.quiet || replica_age_ms(replica) <= silence_max_ms(replica->node));
 }
 
 static bool reaches_default_level(const struct node *node, const struct cluster_shard *shard)
 {
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(node->view.map, shard->keyspace);
+    /* Only the replicas of a shard hear from each other while it is idle. */
+    const bool expects_messages = cluster_members_have(&shard->replicas, node->self);
     size_t count = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        const struct peer *peer = node_peer(node, shard->replicas.nodes[i]);
-        count += shard->replicas.nodes[i] == node->self || (peer != NULL && peer->connected);
+        const node_id id = shard->replicas.nodes[i];
+        const struct peer *peer = node_peer(node, id);
+        const bool is_silent = expects_messages && node_silent_ms(node, id) > silence_max_ms(node);
+        count += id == node->self || (peer != NULL && peer->connected && !is_silent);
     }
     const bool needs_majority =
         keyspace->level == CLUSTER_LEVEL_QUORUM || keyspace->level == CLUSTER_LEVEL_ALL;

@@ -96,6 +96,22 @@ static bool take_records(struct ring_session *ring, struct reader *r)
 }
 
 static void try_level(struct ring_session *ring);
+static void look_before_repeat(struct ring_session *ring);
+
+/* False if the level is the weakest that the call allows. */
+static bool weaken(struct ring_session *ring)
+{
+    if (ring->level == ring->weakest) {
+        return false;
+    }
+    ring->level = ring->level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
+    return true;
+}
+
+static uint32_t timeout_of_level(const struct ring_session *ring)
+{
+    return ring->level == ring->weakest ? 0 : STRONGER_MS;
+}
 
 /* The write is done if the key holds its record, or that of a later put. */
 static void on_looked(struct node_request *request, struct bytes reply)
@@ -104,14 +120,20 @@ static void on_looked(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     const struct bytes own = buf_bytes(&ring->record);
-    const bool has_record = reply_read(&r, &item) && item.kind == REPLY_BULK;
-    if (!has_record || (!bytes_equal(item.bytes, own) &&
-                        (ring->key_size != RING_KEY_SIZE ||
-                         ring_record_read(item.bytes).time < ring_record_read(own).time))) {
+    const bool has_failed = !reply_read(&r, &item) || item.kind == REPLY_ERROR;
+    if (has_failed && weaken(ring)) {
+        look_before_repeat(ring);
+        return;
+    }
+    const bool is_there = item.kind == REPLY_BULK &&
+                          (bytes_equal(item.bytes, own) ||
+                           (ring->key_size == RING_KEY_SIZE &&
+                            ring_record_read(item.bytes).time >= ring_record_read(own).time));
+    if (!has_failed && !is_there) {
         try_level(ring);
         return;
     }
-    ring->then(ring, false);
+    ring->then(ring, has_failed);
     session_wake(ring->session);
 }
 
@@ -126,7 +148,7 @@ static void look_before_repeat(struct ring_session *ring)
                                                            .keyspace = keyspace,
                                                            .args = &key,
                                                            .arg_count = 1},
-                                               .timeout_ms = STRONGER_MS};
+                                               .timeout_ms = timeout_of_level(ring)};
     ring_submit(ring, on_looked);
 }
 
@@ -137,8 +159,7 @@ static void on_key(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     const bool has_failed = !reply_read(&r, &item) || item.kind == REPLY_ERROR ||
                             (ring->op == OP_MGET && !take_records(ring, &r));
-    if (has_failed && ring->level != ring->weakest) {
-        ring->level = ring->level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
+    if (has_failed && weaken(ring)) {
         if (ring->op == OP_SET && reply_is_error(reply, "OUTCOMEUNKNOWN")) {
             look_before_repeat(ring);
         } else {
@@ -169,14 +190,13 @@ static void try_level(struct ring_session *ring)
     const struct env *env = ring->session->front->env;
     const bool expires = ring->op == OP_SET && ring->level != ring->weakest;
     const int64_t not_after_ms = expires ? (int64_t)env->wall_ms(env->context) + STRONGER_MS : 0;
-    ring->node_request =
-        (struct node_request){.request = {.op = ring->op,
-                                          .level = ring->level,
-                                          .b = not_after_ms,
-                                          .keyspace = keyspace->id,
-                                          .args = args,
-                                          .arg_count = count},
-                              .timeout_ms = ring->level == ring->weakest ? 0 : STRONGER_MS};
+    ring->node_request = (struct node_request){.request = {.op = ring->op,
+                                                           .level = ring->level,
+                                                           .b = not_after_ms,
+                                                           .keyspace = keyspace->id,
+                                                           .args = args,
+                                                           .arg_count = count},
+                                               .timeout_ms = timeout_of_level(ring)};
     ring_submit(ring, on_key);
 }
 

@@ -359,7 +359,8 @@ static node_id choose_replica(const struct node *node, struct node_request *requ
         if (!holder->is_live || !holder->is_now || holder->node == node->self) {
             continue;
         }
-        if (peer_answers(node, node_peer(node, holder->node))) {
+        const struct peer *peer = node_peer(node, holder->node);
+        if (peer_answers(node, peer) && peer->path.stopping != peer->incarnation) {
             chosen = holder->node;
             break;
         }

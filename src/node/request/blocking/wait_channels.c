@@ -8,6 +8,7 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/peer/peers.h"
+#include "node/replica/busy.h"
 #include "node/replica/groups.h"
 #include "node/request/blocking/waits.h"
 #include "node/request/private.h"
@@ -167,6 +168,9 @@ static void search(struct wait_channel *channel)
         .owner = channel,
         .is_part = true,
     };
+    if (busy_holds_up_group(node, channel->group)) {
+        channel->heard_ms = node->now_ms;
+    }
     if (has_failed) {
         /* Commands that no leader has answered yet will not be served at once either. */
         const bool is_cut_off =
