@@ -1,7 +1,7 @@
 /* The world as a node sees it. The server supplies one, the simulator another.
  *
  * Whatever is not behind this table is not tested under faults, so the table stays small. All calls
- * come from the node's own thread, and all but `yield` return at once.
+ * come from the node's own thread, and return at once.
  */
 #ifndef Q_NODE_ENV_H
 #define Q_NODE_ENV_H
@@ -56,8 +56,6 @@ struct env {
     /* Messages and a job that would wait for the end of the turn leave now. It may call
      * node_peer_changed. */
     void (*flush)(void *context);
-    /* Lets whatever else waits for this processor run first. May be NULL. */
-    void (*yield)(void *context);
 };
 
 #endif

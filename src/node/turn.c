@@ -35,7 +35,6 @@
 #include "node/replica/maintenance.h"
 #include "node/replica/replica.h"
 #include "node/replica/resume_driver.h"
-#include "node/replica/yielding.h"
 #include "node/request/blocking/blocking.h"
 #include "node/request/requests.h"
 #include "node/request/scripting.h"
@@ -174,9 +173,6 @@ static uint64_t proposal_deadline(struct replica *replica)
 static void collect(struct node *node)
 {
     bool in_time = true;
-    if (requests_load(node).count > 0 || node_copy_count(node) > 0) {
-        yielding_pause(node, 1);
-    }
     while (schedule_has_work(node) && map_rebuild_holds_raft(node)) {
         (void)schedule_take(node); /* All are touched again when the hold ends. */
     }

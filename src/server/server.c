@@ -21,7 +21,6 @@
 #include "server/notify.h"
 #include "server/server_private.h"
 
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -56,12 +55,6 @@ static void flush(void *context)
 {
     const struct server *server = context;
     loop_flush(server->loop, LOOP_PEERS);
-}
-
-static void yield(void *context)
-{
-    (void)context;
-    (void)sched_yield(); /* It cannot fail on Linux. */
 }
 
 /* In the log thread. */
@@ -313,7 +306,6 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .peer_end = server_peer_end,
         .log_start = log_start,
         .flush = flush,
-        .yield = yield,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);

@@ -66,7 +66,6 @@ struct node {
     struct groups *groups;
     struct disk_space *disk_space;
     struct requests *requests;
-    uint64_t yields_from_ms; /* No spare follower yields the processor before (yielding.h). */
     struct metadata *metadata;
     struct copies *copies;
     struct health *health;

@@ -5,7 +5,6 @@
 #include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/private.h"
-#include "node/replica/yielding.h"
 
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
@@ -81,9 +80,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     buf_clear(&node->groups->replies);
     const uint64_t until_ms = node->env->monotonic_ms(node->env->context) + APPLY_MS_MAX;
     uint64_t began_us = apply_timer_begin(&node->apply_timer);
-    uint64_t yield_at_rows = 0;
     for (raft_index i = first; i <= last; i++) {
-        yielding_step(replica, i, &yield_at_rows);
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
             prefetch_entries(replica, i, last);
         }

@@ -12,7 +12,6 @@
 #include "node/replica/groups.h"
 #include "node/replica/private.h"
 #include "node/replica/resume_driver.h"
-#include "node/replica/yielding.h"
 
 #define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
 #define EFFECTS_MAX        64
@@ -506,7 +505,6 @@ void replica_log_done(struct replica *replica)
         const uint64_t number = replica->saves[replica->save_first].number;
         replica->save_first = (replica->save_first + 1) % RAFT_SAVES_MAX;
         replica->save_count--;
-        yielding_note_save(replica);
         raft_persisted(&replica->raft, node->now_ms, number);
         replica->state_durable = true; /* The first save of all has the term. */
         replica_touch(replica);

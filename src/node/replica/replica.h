@@ -69,7 +69,6 @@ struct replica {
     /* The newest flush asked for makes the state up to here persistent; 0 = none was needed. */
     raft_index flush_index;
     bool is_stalled;         /* Applying waits for the engine to flush. */
-    bool is_spare;           /* Its last save had entries that were committed without it. */
     bool missed_lease;       /* Reads may be waiting for a round that a lease would do for. */
     bool state_durable;      /* The log on disk has a STATE: a start can tell it from a lost one. */
     raft_index noted_commit; /* That it says is committed, ... */
