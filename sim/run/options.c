@@ -121,6 +121,13 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
     }
 }
 
+static void draw_functions(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("functions"), seed));
+    out->functions = prng_chance(&prng, 1, 6);
+}
+
 /* Order is most at risk where requests are forwarded, and where shards move. */
 static void draw_pipeliners(struct sim_options *out, uint64_t seed)
 {
@@ -621,6 +628,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_rovers(out, seed);
     draw_leases(out, seed);
     draw_pipeliners(out, seed);
+    draw_functions(out, seed);
     draw_commands(out, seed);
     /* A feed keeps one request for each shard waiting all the time: clients need room besides. */
     if (out->parked_max < 1000) {

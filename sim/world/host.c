@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "front/resp/resp_functions.h"
 #include "node/peer/peer_message.h"
 #include "node/replica/groups.h"
 #include "sim/world/draw.h"
@@ -219,7 +220,9 @@ static void start_log_job(struct host *host)
 static void arm_timer(struct host *host)
 {
     struct world *world = host->world;
-    const uint64_t deadline_ms = node_next_deadline(host->node);
+    const uint64_t node_ms = node_next_deadline(host->node);
+    const uint64_t functions_ms = resp_functions_deadline(&host->front);
+    const uint64_t deadline_ms = functions_ms < node_ms ? functions_ms : node_ms;
     uint64_t at_us = sim_clock_world_us(&host->clock, deadline_ms);
     if (at_us == UINT64_MAX || at_us >= host->timer_at_us) {
         return;
@@ -297,6 +300,7 @@ void host_turn(struct host *host)
                                       : prng_between(&world->prng, 10, 2000) * MILLISECOND);
         return;
     }
+    resp_functions_turn(&host->front, host->front.env->monotonic_ms(host->front.env->context));
     host_follow_links(host);
     damage_look(host);
     if (host->log_wanted) {

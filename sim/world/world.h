@@ -33,6 +33,7 @@
 #include "sim/workload/contender.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/expiring.h"
+#include "sim/workload/functions.h"
 #include "sim/workload/model_client.h"
 #include "sim/workload/onlooker.h"
 #include "sim/workload/pipeliner.h"
@@ -118,6 +119,7 @@ struct world {
     struct model_client model_clients[MODEL_CLIENTS_MAX];
     struct pubsub pubsub;
     struct contenders contenders;
+    struct functions functions;
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */

@@ -27,6 +27,9 @@ start_fn call_start(const struct call *call)
     if (command->id == CMD_CLIENT && client_admin_covers_cluster(call)) {
         return start_client_admin;
     }
+    if (command->id == CMD_FUNCTION) {
+        return start_function;
+    }
     if (command->id == CMD_PUBLISH || command->id == CMD_SPUBLISH) {
         return start_publish;
     }

@@ -121,6 +121,7 @@ struct front {
     struct slow_log slow_log;      /* Its least_us is a setting. */
     struct list feed_hubs;         /* Likewise (front/watch/feed_hub.c). */
     struct front_scripts *scripts; /* Owned while there are sessions; NULL = none yet. */
+    struct list function_changes;  /* That wait to be acknowledged; all zero before the first. */
     struct directory *directory;   /* Of users. Borrowed; NULL = there are none, ever. */
     struct settings settings;
     struct front_console console;

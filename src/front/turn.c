@@ -3,6 +3,7 @@
 #include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/notifier.h"
+#include "front/resp/resp_functions.h"
 #include "front/resp/resp_pause.h"
 #include "front/tracking/tracking.h"
 
@@ -13,6 +14,7 @@ void front_turn(struct front *front)
     notifiers_turn(front);
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
+    resp_functions_turn(front, now_ms);
     tracking_turn(front, now_ms);
     command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
 }
@@ -22,6 +24,8 @@ uint64_t front_deadline(const struct front *front)
     const uint64_t failover_ms = failover_deadline(&front->failover);
     const uint64_t pause_ms = front->pause.until_ms != 0 ? front->pause.until_ms : UINT64_MAX;
     const uint64_t tracking_ms = tracking_deadline(front);
-    const uint64_t at_ms = failover_ms < pause_ms ? failover_ms : pause_ms;
+    const uint64_t functions_ms = resp_functions_deadline(front);
+    uint64_t at_ms = failover_ms < pause_ms ? failover_ms : pause_ms;
+    at_ms = functions_ms < at_ms ? functions_ms : at_ms;
     return tracking_ms < at_ms ? tracking_ms : at_ms;
 }

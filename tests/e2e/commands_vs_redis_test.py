@@ -26,7 +26,6 @@ DIFFERENCES = [
     (("RENAME", "a", "b"), "CROSSSLOT", "both names must be in one hash slot, as in Redis Cluster"),
     (("GETEX", "none", "EX", "0"), "ERR invalid expire time in 'getex' command",
      "a time is judged before the key is looked at"),
-    (("FCALL", "f", "0"), "ERR unknown command 'FCALL'", "no functions"),
     (("SORT", "l", "BY", "w_*"), "ERR BY option of SORT denied",
      "patterns need one shard, as in Redis Cluster"),
     (("COPY", "{c}a", "{c}b", "DB", "1"), "ERR Copying to another database is not allowed",

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/backup/backup_scripts.h"
 #include "cli/backup/backup_target.h"
 #include "cli/backup/backup_users.h"
 
@@ -181,6 +182,10 @@ static bool copy_all(struct backup *backup)
         return false;
     }
     json_t *manifest = make_manifest(backup);
+    if (request->keyspace == NULL && !backup_scripts_fetch(&request->client, manifest)) {
+        json_decref(manifest);
+        return false;
+    }
     const int result = manifest_store(backup->directory_fd, manifest);
     json_decref(manifest);
     if (result != Q_OK) {

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "cli/backup/backup_scripts.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -143,7 +144,8 @@ static bool is_manifest(const json_t *manifest)
         is_sound = is_name(json_object_get(user, "name")) &&
                    json_is_string(json_object_get(user, "record"));
     }
-    return is_sound && (users == NULL || json_is_array(users));
+    return is_sound && (users == NULL || json_is_array(users)) &&
+           backup_scripts_are_sound(manifest);
 }
 
 static int read_all(int fd, struct buf *out)

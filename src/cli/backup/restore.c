@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/admin/user.h"
+#include "cli/backup/backup_scripts.h"
 #include "cli/credentials.h"
 
 #include <string.h>
@@ -154,6 +155,8 @@ static bool restore_all(struct restore *restore)
     is_done = is_done && fill(restore);
     progress_end(&restore->progress);
     is_done = is_done && restore_check(restore) && restore_mark_cross_slot(restore) &&
+              (is_single ||
+               backup_scripts_restore(&request->client, &restore->target, restore->manifest)) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
     restore_writer_deinit(&restore->writer);
     resp_target_deinit(&restore->target);

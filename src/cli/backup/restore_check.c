@@ -265,12 +265,15 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
 
 bool restore_is_supported(const struct restore *restore)
 {
-    if (cluster_number(restore->manifest, "format") >= RECORD_FORMAT_3 &&
+    const bool has_functions =
+        restore->name[0] == '\0' && json_object_get(restore->manifest, "functions") != NULL;
+    if ((has_functions || cluster_number(restore->manifest, "format") >= RECORD_FORMAT_3) &&
         cluster_number(restore->cluster, "cluster_version") < 3) {
         cluster_complain(&restore->request->client,
-                         "the backup has hash fields that expire, which need cluster version 3. "
+                         "the backup has %s, which need cluster version 3. "
                          "Nothing was changed: restore into a new cluster of this release, or run "
-                         "`quorate upgrade finalize`");
+                         "`quorate upgrade finalize`",
+                         has_functions ? "functions" : "hash fields that expire");
         return false;
     }
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");

@@ -23,6 +23,18 @@ void evaluation_deinit(struct evaluation *evaluation)
     buf_deinit(&evaluation->writes);
 }
 
+bool request_script_name(const struct request *script,
+                         struct script_sha *out_sha,
+                         struct bytes *out_function)
+{
+    struct reader r = reader_of(script->args[SCRIPT_ARG_SHA]);
+    if (!script_sha_read(read_bytes(&r, SCRIPT_SHA_SIZE), out_sha)) {
+        return false;
+    }
+    *out_function = read_bytes(&r, reader_left(&r));
+    return true;
+}
+
 bool request_has_script(const struct request *request)
 {
     for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
@@ -69,11 +81,35 @@ bool parse_eval(struct parse *parse)
     return read_key_count(parse->args[2], parse->arg_count - 3, &count, parse->error);
 }
 
+bool parse_fcall(struct parse *parse)
+{
+    int64_t count = 0;
+    return bytes_to_int64(parse->args[2], &count)
+               ? parse_eval(parse)
+               : parse_refuse(parse->error, "Bad number of keys provided");
+}
+
 static void log_line(void *context, int level, struct bytes text)
 {
     const struct calls *calls = context;
     const struct evaluation_host *host = calls->evaluation->host;
     host->log(host->context, level, text);
+}
+
+/* A library counts as a script with a shebang that has the flags of the called function. */
+static bool read_library(const struct request *script,
+                         struct bytes text,
+                         struct script_source *out_source,
+                         struct buf *error)
+{
+    struct library_source library;
+    if (!library_source_read(text, &library, error)) {
+        return false;
+    }
+    *out_source = (struct script_source){.code = library.code,
+                                         .has_shebang = true,
+                                         .is_read_only = (script->a & SCRIPT_NO_WRITES) != 0};
+    return true;
 }
 
 /* False after appending an error. */
@@ -83,18 +119,24 @@ static bool describe_run(struct calls *calls, struct script_run *run, struct buf
     struct script_source source;
     run->args = script->args + SCRIPT_ARG_KEYS;
     run->arg_count = script->arg_count - SCRIPT_ARG_KEYS;
-    if (!script_sha_read(script->args[SCRIPT_ARG_SHA], &run->sha)) {
+    if (!request_script_name(script, &run->sha, &run->function)) {
         return parse_refuse(error, "this request is malformed; nothing was done");
     }
+    const bool is_function = run->function.size > 0;
+    run->kind = is_function ? SCRIPT_CALLS_FUNCTION : SCRIPT_RUNS_CODE;
     const struct evaluation_host *host = calls->evaluation->host;
     struct bytes text = script->args[SCRIPT_ARG_BODY];
     if ((script->a & SCRIPT_BY_HASH) != 0 && !host->find_text(host->context, &run->sha, &text)) {
+        if (is_function) {
+            return parse_refuse(error, "Function not found");
+        }
         reply_error(error, "NOSCRIPT", "No matching script. Please use EVAL.");
         return false;
     }
     if (!read_key_count(script->args[SCRIPT_ARG_KEY_COUNT], run->arg_count, &run->key_count,
                         error) ||
-        !script_source_read(text, &source, error)) {
+        !(is_function ? read_library(script, text, &source, error)
+                      : script_source_read(text, &source, error))) {
         return false;
     }
     if (script->op == OP_SCRIPT_RO && source.has_shebang && !source.is_read_only) {

@@ -13,7 +13,7 @@
 /* The arguments of OP_SCRIPT and OP_SCRIPT_RO. Keys and other arguments follow; b = a random seed.
  */
 enum {
-    SCRIPT_ARG_SHA,
+    SCRIPT_ARG_SHA, /* For FCALL: that of the library, followed by the function's name. */
     SCRIPT_ARG_BODY,
     /* The caller's ACL. Each is empty if it allows all, else words that each end in a space: */
     SCRIPT_ARG_COMMANDS,
@@ -26,6 +26,7 @@ enum {
 /* In `a` of those operations, from cluster version 3 on. */
 #define SCRIPT_BY_HASH      1 /* The body is empty; the node that runs it finds the text. */
 #define SCRIPT_TRACES_CALLS 2 /* The reply is to hold its calls, for MONITOR. */
+#define SCRIPT_NO_WRITES    4 /* The function was registered with that flag. */
 /* Above these bits, the generation of the registry in which the front has seen the script. */
 #define SCRIPT_GENERATION_SHIFT 8
 
@@ -61,6 +62,11 @@ struct evaluation {
 
 void evaluation_deinit(struct evaluation *evaluation);
 
+/* Takes SCRIPT_ARG_SHA of a script apart; *out_function is empty unless it is an FCALL. False when
+ * it is malformed. */
+bool request_script_name(const struct request *script,
+                         struct script_sha *out_sha,
+                         struct bytes *out_function);
 /* Whether the request has a script, itself or in its transaction. */
 bool request_has_script(const struct request *request);
 /* Whether the leader must evaluate the request, instead of logging it as it is. */

@@ -285,6 +285,23 @@ static void make_read_only(lua_State *lua, int shown)
     lua_remove(lua, -2);
 }
 
+static void refuse_missing_names(lua_State *lua)
+{
+    lua_createtable(lua, 0, 1);
+    lua_pushcfunction(lua, refuse_global);
+    lua_setfield(lua, -2, "__index");
+    lua_setmetatable(lua, -2);
+}
+
+void library_seal(lua_State *lua)
+{
+    refuse_missing_names(lua);
+    (void)luaL_getmetafield(lua, LUA_GLOBALSINDEX, "__metatable"); /* They have one. */
+    lua_insert(lua, -2);
+    make_read_only(lua, lua_gettop(lua) - 1);
+    lua_remove(lua, -2);
+}
+
 /* ---- building the globals ---- */
 
 enum { GLOBALS = 1, SHOWN_METATABLE = 2 }; /* Places on the stack. */
@@ -372,11 +389,10 @@ int library_open(lua_State *lua)
     make_read_only(lua, SHOWN_METATABLE);
     open_base(lua);
     open_libraries(lua);
-    lua_createtable(lua, 0, 1);
-    lua_pushcfunction(lua, refuse_global);
-    lua_setfield(lua, -2, "__index");
-    lua_setmetatable(lua, GLOBALS);
+    lua_getfield(lua, GLOBALS, "redis");
+    lua_setfield(lua, GLOBALS, "server"); /* Valkey's name for it. */
     lua_pushvalue(lua, GLOBALS);
+    refuse_missing_names(lua);
     make_read_only(lua, SHOWN_METATABLE);
     lua_pushvalue(lua, -1);
     lua_setfield(lua, GLOBALS, "_G");

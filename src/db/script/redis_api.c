@@ -24,10 +24,11 @@ static int return_error(lua_State *lua, const char *text)
     return return_table(lua, "err");
 }
 
-static int raise_error(lua_State *lua, const char *text)
+_Noreturn void redis_api_raise(lua_State *lua, const char *text)
 {
     (void)return_error(lua, text);
-    return lua_error(lua);
+    (void)lua_error(lua);
+    __builtin_unreachable();
 }
 
 /* ---- commands ---- */
@@ -145,7 +146,7 @@ static int status_reply(lua_State *lua)
 static int sha1_hex(lua_State *lua)
 {
     if (lua_gettop(lua) != 1) {
-        return raise_error(lua, "wrong number of arguments");
+        redis_api_raise(lua, "wrong number of arguments");
     }
     const struct bytes text = lua_isstring(lua, 1) ? check_bytes(lua, 1) : bytes_of_text("");
     sandbox_charge(sandbox_of(lua), CALL_STEPS + text.size / 2);
@@ -159,14 +160,14 @@ static int write_log(lua_State *lua)
     struct sandbox *sandbox = sandbox_of(lua);
     const int count = lua_gettop(lua);
     if (count < 2) {
-        return raise_error(lua, "redis.log() requires two arguments or more.");
+        redis_api_raise(lua, "redis.log() requires two arguments or more.");
     }
     if (!lua_isnumber(lua, 1)) {
-        return raise_error(lua, "First argument must be a number (log level).");
+        redis_api_raise(lua, "First argument must be a number (log level).");
     }
     const lua_Integer level = lua_tointeger(lua, 1);
     if (level < SCRIPT_LOG_DEBUG || level > SCRIPT_LOG_WARNING) {
-        return raise_error(lua, "Invalid debug level.");
+        redis_api_raise(lua, "Invalid debug level.");
     }
     buf_clear(&sandbox->scratch);
     for (int i = 2; i <= count; i++) {
@@ -183,11 +184,11 @@ static int write_log(lua_State *lua)
 static int set_protocol(lua_State *lua)
 {
     if (lua_gettop(lua) != 1) {
-        return raise_error(lua, "redis.setresp() requires one argument.");
+        redis_api_raise(lua, "redis.setresp() requires one argument.");
     }
     const lua_Integer protocol = lua_tointeger(lua, 1);
     if (protocol != 2 && protocol != 3) {
-        return raise_error(lua, "RESP version must be 2 or 3.");
+        redis_api_raise(lua, "RESP version must be 2 or 3.");
     }
     sandbox_of(lua)->protocol = (int)protocol;
     return 0;
@@ -203,11 +204,11 @@ static int replicate_commands(lua_State *lua)
 static int set_replication(lua_State *lua)
 {
     if (lua_gettop(lua) != 1) {
-        return raise_error(lua, "redis.set_repl() requires one argument.");
+        redis_api_raise(lua, "redis.set_repl() requires one argument.");
     }
     if ((lua_tointeger(lua, 1) & ~(lua_Integer)REPL_ALL) != 0) {
-        return raise_error(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL "
-                                "or REPL_NONE.");
+        redis_api_raise(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL "
+                             "or REPL_NONE.");
     }
     return 0;
 }

@@ -11,6 +11,11 @@ enum row_kind {
     ROW_QUEUE = 'q'  /* -> struct queue */
 };
 
+/* The numbers that follow those of enum script_queue. Libraries in use have only ROW_BODY. */
+enum { QUEUE_RETIRED = SCRIPT_QUEUE_COUNT, LIBRARIES_IN_USE, NUMBER_COUNT };
+
+#define PAGE_SIZE ((size_t)1024 * 1024)
+
 /* Stored as four u64. It holds the positions [first, end). */
 struct queue {
     uint64_t first;
@@ -46,7 +51,7 @@ static struct bytes place_key(struct registry *registry, uint64_t position)
     return row_key(registry, ROW_PLACE, bytes_of(suffix, sizeof suffix));
 }
 
-static int open_queue(struct registry *registry, struct machine *machine, enum script_queue number)
+static int open_queue(struct registry *registry, struct machine *machine, size_t number)
 {
     registry->machine = machine;
     registry->number = (uint8_t)number;
@@ -89,9 +94,17 @@ static int drop_oldest(struct registry *registry)
     return Q_OK;
 }
 
+/* Does nothing if the queue has that script already. */
 static int add(struct registry *registry, struct bytes sha, struct bytes body)
 {
     struct queue *queue = &registry->queue;
+    struct value known;
+    const int read_err = row_read(registry->machine, row_key(registry, ROW_BODY, sha), &known);
+    const bool is_known = known.exists;
+    value_release(registry->machine, &known);
+    if (read_err != Q_OK || is_known) {
+        return read_err;
+    }
     while (queue->end - queue->first == SCRIPT_QUEUE_COUNT_MAX ||
            (queue->end > queue->first && queue->bytes + body.size > SCRIPT_QUEUE_BYTES_MAX)) {
         const int err = drop_oldest(registry);
@@ -118,26 +131,24 @@ int script_store(struct machine *machine, const struct request *request, struct 
         return Q_OK;
     }
     struct registry registry;
-    struct value known = {0};
     int err = open_queue(&registry, machine,
                          request->a == 0 ? SCRIPT_QUEUE_EVALUATED : SCRIPT_QUEUE_LOADED);
     if (err == Q_OK) {
-        err = row_read(machine, row_key(&registry, ROW_BODY, request->args[0]), &known);
-    }
-    if (err == Q_OK && !known.exists) {
         err = add(&registry, request->args[0], request->args[1]);
     }
-    value_release(machine, &known);
     reply_array(reply, 1);
     reply_integer(reply, (int64_t)registry.queue.generation);
     return err;
 }
 
-static int read_body(struct registry *registry, struct bytes sha, struct value *out_body)
+static int read_body(struct registry *registry,
+                     struct bytes sha,
+                     size_t number_count,
+                     struct value *out_body)
 {
     int err = Q_OK;
     *out_body = (struct value){0};
-    for (size_t i = 0; i < SCRIPT_QUEUE_COUNT; i++) {
+    for (size_t i = 0; i < number_count; i++) {
         registry->number = (uint8_t)i;
         if (err == Q_OK && !out_body->exists) {
             err = row_read(registry->machine, row_key(registry, ROW_BODY, sha), out_body);
@@ -156,7 +167,9 @@ int script_fetch(struct machine *machine, const struct request *request, struct 
         struct script_sha sha;
         struct value body = {0};
         if (script_sha_read(request->args[i], &sha)) {
-            err = read_body(&registry, script_sha_bytes(&sha), &body);
+            err = read_body(&registry, script_sha_bytes(&sha),
+                            request->a == SCRIPT_ALSO_LIBRARIES ? NUMBER_COUNT : SCRIPT_QUEUE_COUNT,
+                            &body);
         }
         if (request->a == SCRIPT_ONLY_EXISTS) {
             reply_integer(reply, body.exists);
@@ -175,7 +188,7 @@ int script_flush(struct machine *machine, const struct request *request, struct 
     (void)request;
     struct registry registry;
     for (size_t i = 0; i < SCRIPT_QUEUE_COUNT; i++) {
-        int err = open_queue(&registry, machine, (enum script_queue)i);
+        int err = open_queue(&registry, machine, i);
         while (err == Q_OK && registry.queue.first < registry.queue.end) {
             err = drop_oldest(&registry);
         }
@@ -188,4 +201,84 @@ int script_flush(struct machine *machine, const struct request *request, struct 
     reply_array(reply, 1);
     reply_integer(reply, (int64_t)registry.queue.generation);
     return Q_OK;
+}
+
+/* Appends the body that the registry's current number must have. */
+static int reply_body(struct registry *registry, struct bytes sha, struct buf *reply)
+{
+    struct value body;
+    const int err = row_read(registry->machine, row_key(registry, ROW_BODY, sha), &body);
+    if (err != Q_OK || !body.exists) {
+        return err != Q_OK ? err : Q_ECORRUPT;
+    }
+    reply_bulk(reply, body.contents);
+    value_release(registry->machine, &body);
+    return Q_OK;
+}
+
+static int reply_place(struct registry *registry, uint64_t position, struct buf *reply)
+{
+    struct value place;
+    int err = row_read(registry->machine, place_key(registry, position), &place);
+    if (err != Q_OK || !place.exists) {
+        return err != Q_OK ? err : Q_ECORRUPT;
+    }
+    struct reader r = reader_of(place.contents);
+    (void)read_u64(&r); /* The size. */
+    err = reply_body(registry, read_bytes(&r, SCRIPT_SHA_SIZE), reply);
+    value_release(registry->machine, &place);
+    return err;
+}
+
+int script_list(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct registry registry;
+    int err = open_queue(&registry, machine,
+                         request->a == 0 ? SCRIPT_QUEUE_EVALUATED : SCRIPT_QUEUE_LOADED);
+    const struct queue *queue = &registry.queue;
+    const uint64_t first =
+        (uint64_t)request->b > queue->first ? (uint64_t)request->b : queue->first;
+    uint64_t next = first;
+    struct buf bodies = {0};
+    while (err == Q_OK && next < queue->end && buf_size(&bodies) < PAGE_SIZE) {
+        err = reply_place(&registry, next++, &bodies);
+    }
+    reply_array(reply, 2 + (size_t)(next - first));
+    reply_integer(reply, (int64_t)queue->generation);
+    reply_integer(reply, next < queue->end ? (int64_t)next : 0);
+    buf_append(reply, buf_bytes(&bodies));
+    buf_deinit(&bodies);
+    return err;
+}
+
+/* ---- the texts of function libraries ---- */
+
+void script_registry_put_library(struct machine *machine, struct bytes sha, struct bytes text)
+{
+    struct registry registry = {.machine = machine, .number = LIBRARIES_IN_USE};
+    overlay_put(&machine->overlay, row_key(&registry, ROW_BODY, sha), text);
+}
+
+int script_registry_retire_library(struct machine *machine, struct bytes sha)
+{
+    struct registry registry = {.machine = machine, .number = LIBRARIES_IN_USE};
+    struct buf bulk = {0};
+    int err = reply_body(&registry, sha, &bulk);
+    overlay_delete(&machine->overlay, row_key(&registry, ROW_BODY, sha));
+    if (err == Q_OK) {
+        err = open_queue(&registry, machine, QUEUE_RETIRED);
+    }
+    struct reader r = reader_of(buf_bytes(&bulk));
+    struct reply_item text;
+    if (err == Q_OK && reply_read(&r, &text)) {
+        err = add(&registry, sha, text.bytes);
+    }
+    buf_deinit(&bulk);
+    return err;
+}
+
+int script_registry_reply_library(struct machine *machine, struct bytes sha, struct buf *reply)
+{
+    struct registry registry = {.machine = machine, .number = LIBRARIES_IN_USE};
+    return reply_body(&registry, sha, reply);
 }

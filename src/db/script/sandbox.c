@@ -12,7 +12,9 @@
 #define HOOK_INSTRUCTIONS_MIN 8
 #define ALLOCATION_STEPS      8
 #define PIECE_SIZE            ((size_t)256)
-#define SCRATCH_KEEP          ((size_t)64 * 1024)
+/* For the top level of a library in FUNCTION LOAD, as in Redis. */
+#define REGISTER_MS  500
+#define SCRATCH_KEEP ((size_t)64 * 1024)
 
 /* ---- limits ---- */
 
@@ -74,8 +76,7 @@ static void check_time(struct sandbox *sandbox)
     const struct script_usage *usage = sandbox->run->usage;
     count_time(sandbox);
     sandbox->check_at_steps = usage->steps + CHECK_STEPS;
-    if (usage->cpu_ms > sandbox->limits.time_ms ||
-        usage->steps > (uint64_t)sandbox->limits.time_ms * SCRIPT_STEPS_PER_MS) {
+    if (usage->cpu_ms > sandbox->time_ms || usage->steps > sandbox->time_ms * SCRIPT_STEPS_PER_MS) {
         pass_limit(sandbox, STOP_TIME);
     }
 }
@@ -176,8 +177,11 @@ static _Noreturn void stop_with_error(lua_State *lua, const char *context)
 
 static int compile(lua_State *lua)
 {
-    if (sandbox_load(lua, sandbox_of(lua)->run->code, "@user_script") != 0) {
-        stop_with_error(lua, "Error compiling script (new function)");
+    const struct script_run *run = sandbox_of(lua)->run;
+    const bool is_library = run->kind != SCRIPT_RUNS_CODE;
+    if (sandbox_load(lua, run->code, is_library ? "@user_function" : "@user_script") != 0) {
+        stop_with_error(lua, is_library ? "Error compiling function"
+                                        : "Error compiling script (new function)");
     }
     lua_setfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
     return 0;
@@ -210,6 +214,17 @@ static int load_dump(lua_State *lua)
     return 0;
 }
 
+static int register_functions(lua_State *lua)
+{
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    lua_pushnil(lua);
+    lua_setfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    if (function_api_register(lua) != 0) {
+        stop_with_error(lua, "Error registering functions");
+    }
+    return 0;
+}
+
 /* Turns what a script has raised into an error table whose text says where. */
 static int describe_error(lua_State *lua)
 {
@@ -220,11 +235,13 @@ static int describe_error(lua_State *lua)
     } else if (push_raw_field(lua, 1, "err") != LUA_TSTRING) {
         lua_pushliteral(lua, "ERR unknown error");
     }
+    const struct script_run *run = sandbox_of(lua)->run;
     lua_Debug place;
     for (int level = 1; lua_getstack(lua, level, &place) && level <= 2; level++) {
         if (lua_getinfo(lua, "Sl", &place) && place.currentline >= 0) {
             lua_pushliteral(lua, " script: ");
-            push_bytes(lua, script_sha_bytes(&sandbox_of(lua)->run->sha));
+            push_bytes(lua,
+                       run->kind == SCRIPT_RUNS_CODE ? script_sha_bytes(&run->sha) : run->function);
             lua_pushfstring(lua, ", on %s:%d.", place.source, place.currentline);
             lua_concat(lua, 4);
             break;
@@ -236,25 +253,34 @@ static int describe_error(lua_State *lua)
     return 1;
 }
 
-static void set_array(lua_State *lua, const char *name, const struct bytes *items, size_t count)
+static void push_array(lua_State *lua, const struct bytes *items, size_t count)
 {
     lua_createtable(lua, (int)count, 0);
     for (size_t i = 0; i < count; i++) {
         push_bytes(lua, items[i]);
         lua_rawseti(lua, -2, (int)i + 1);
     }
-    lua_setfield(lua, -2, name);
 }
 
 static int execute(lua_State *lua)
 {
     const struct script_run *run = sandbox_of(lua)->run;
+    const bool is_function = run->kind == SCRIPT_CALLS_FUNCTION;
     lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
-    set_array(lua, "KEYS", run->args, run->key_count);
-    set_array(lua, "ARGV", run->args + run->key_count, run->arg_count - run->key_count);
+    const int globals = lua_gettop(lua);
     lua_pushcfunction(lua, describe_error);
-    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
-    const int status = lua_pcall(lua, 0, 1, -2);
+    if (is_function) {
+        function_api_push_callback(lua, run->function);
+    } else {
+        lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    }
+    push_array(lua, run->args, run->key_count);
+    push_array(lua, run->args + run->key_count, run->arg_count - run->key_count);
+    if (!is_function) {
+        lua_setfield(lua, globals, "ARGV");
+        lua_setfield(lua, globals, "KEYS");
+    }
+    const int status = lua_pcall(lua, is_function ? 2 : 0, 1, globals + 1);
     if (status != 0 && status != LUA_ERRRUN) {
         return lua_error(lua);
     }
@@ -275,6 +301,10 @@ static void save_image(struct sandbox *sandbox)
     call_protected(sandbox->lua, dump_script);
     arena_restore(&sandbox->arena, buf_bytes(&sandbox->pristine));
     call_protected(sandbox->lua, load_dump);
+    if (sandbox->run->kind == SCRIPT_CALLS_FUNCTION) {
+        set_hook(sandbox, sandbox->lua);
+        call_protected(sandbox->lua, register_functions);
+    }
     /* Otherwise each run would go on with a cycle that loading has begun. */
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
     const struct bytes image = arena_image(&sandbox->arena);
@@ -292,7 +322,8 @@ static void load_and_execute(struct sandbox *sandbox)
     if (!is_compiled) {
         call_protected(sandbox->lua, compile);
     }
-    if (!is_compiled && run->host != NULL && arena_image(&sandbox->arena).size > 0) {
+    if (!is_compiled && run->host != NULL &&
+        (run->kind == SCRIPT_CALLS_FUNCTION || arena_image(&sandbox->arena).size > 0)) {
         save_image(sandbox);
     }
     sandbox->largest = run->code.size;
@@ -303,10 +334,24 @@ static void load_and_execute(struct sandbox *sandbox)
     }
 }
 
+static void list_functions(struct sandbox *sandbox)
+{
+    const struct script_usage *usage = sandbox->run->usage;
+    arena_restore(&sandbox->arena, buf_bytes(&sandbox->pristine));
+    call_protected(sandbox->lua, compile);
+    check_time(sandbox);
+    const uint64_t steps_ms = usage->steps / SCRIPT_STEPS_PER_MS;
+    const uint64_t until_ms = (usage->cpu_ms > steps_ms ? usage->cpu_ms : steps_ms) + REGISTER_MS;
+    sandbox->time_ms = until_ms < sandbox->time_ms ? until_ms : sandbox->time_ms;
+    sandbox->largest = sandbox->run->code.size;
+    set_hook(sandbox, sandbox->lua);
+    call_protected(sandbox->lua, register_functions);
+}
+
 static void run_until_stopped(struct sandbox *sandbox)
 {
     if (setjmp(sandbox->exit) == 0) {
-        load_and_execute(sandbox);
+        (sandbox->run->kind == SCRIPT_LISTS_FUNCTIONS ? list_functions : load_and_execute)(sandbox);
     }
 }
 
@@ -344,10 +389,12 @@ bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct b
     sandbox->run = run;
     sandbox->reply = reply;
     sandbox->reply_start = buf_size(reply);
+    sandbox->time_ms = sandbox->limits.time_ms;
     sandbox->check_at_steps = 0;
     sandbox->checked_ms = read_clock(sandbox);
     sandbox->stop = STOP_NONE;
     sandbox->protocol = 2;
+    sandbox->is_registering = false;
     sandbox->defers_stop = false;
     sandbox->fills_all_holes = false;
     prng_init(&sandbox->random, run->seed);
@@ -358,7 +405,10 @@ bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct b
     if (sandbox->scratch.capacity > SCRATCH_KEEP) {
         buf_deinit(&sandbox->scratch);
     }
-    if (sandbox->stop == STOP_TIME) {
+    if (sandbox->stop == STOP_TIME && run->kind == SCRIPT_LISTS_FUNCTIONS) {
+        buf_chop_to(reply, sandbox->reply_start);
+        reply_error(reply, "ERR", "Error registering functions: ERR FUNCTION LOAD timeout");
+    } else if (sandbox->stop == STOP_TIME) {
         buf_chop_to(reply, sandbox->reply_start);
         reply_error(reply, "ERR", "the script exceeded script-time-ms (%u); it wrote nothing",
                     sandbox->limits.time_ms);

@@ -56,7 +56,16 @@ struct script_host {
     void *context;
 };
 
+enum script_kind {
+    SCRIPT_RUNS_CODE,
+    SCRIPT_CALLS_FUNCTION, /* The code is a library, which registers `function`. */
+    SCRIPT_LISTS_FUNCTIONS /* Appends the library's functions (catalog.h) in place of a reply. Of
+                            * the host it uses only `log`. */
+};
+
 struct script_run {
+    enum script_kind kind;
+    struct bytes function;
     struct script_sha sha;
     struct bytes code;
     const struct bytes *args; /* The keys, then the other arguments. */

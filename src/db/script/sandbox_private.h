@@ -35,12 +35,14 @@ struct sandbox {
     struct buf *reply;
     size_t reply_start;
     struct prng random;
+    uint64_t time_ms; /* The limit on `usage`. */
     uint64_t check_at_steps;
     uint64_t checked_ms;
     size_t largest; /* Allocation. */
     jmp_buf exit;
     enum stop stop;
     int protocol;         /* redis.setresp. */
+    bool is_registering;  /* The top level of a library is running. */
     bool fills_all_holes; /* cjson.encode_sparse_array was given a ratio of 0. */
     /* cjson holds memory of its own, so it must return by itself. On a stop its input is erased. */
     bool defers_stop;
@@ -82,6 +84,17 @@ int library_open(lua_State *lua);
 /* Replaces a C function of the table on top by `guard`, which finds it with library_original. */
 void library_guard(lua_State *lua, const char *name, lua_CFunction guard);
 int library_original(lua_State *lua);
+/* Replaces the table on top by a read-only one, in which a missing name is an error. */
+void library_seal(lua_State *lua);
+
+/* redis_api.c: raises {err = "ERR text"}. */
+_Noreturn void redis_api_raise(lua_State *lua, const char *text);
+
+/* function_api.c */
+/* Pops the compiled library and runs it. Returns as lua_pcall, with the error as a text. */
+int function_api_register(lua_State *lua);
+/* Pushes nil if the library has not registered that name. */
+void function_api_push_callback(lua_State *lua, struct bytes name);
 
 /* Each adds its functions to the table on top. */
 void patterns_open(lua_State *lua);

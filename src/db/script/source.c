@@ -5,6 +5,7 @@
 #include <sha1.h>
 
 #define QUOTED_MAX 128
+#define SPACE      " \t\r"
 
 struct script_sha script_sha_of(struct bytes text)
 {
@@ -74,7 +75,6 @@ static bool read_flags(struct bytes flags, struct script_source *source, struct 
 static bool read_shebang(struct bytes line, struct script_source *source, struct buf *error)
 {
     static const char FLAGS[] = "flags=";
-    static const char SPACE[] = " \t\r";
     const size_t prefix = sizeof FLAGS - 1;
     const struct bytes engine = take_word(&line, SPACE);
     if (!bytes_equal(engine, bytes_of_text("#!lua"))) {
@@ -107,6 +107,89 @@ bool script_source_read(struct bytes body, struct script_source *out_source, str
             return false;
         }
         source.code = bytes_of(end, body.size - size);
+    }
+    *out_source = source;
+    return true;
+}
+
+/* ---- function libraries ---- */
+
+bool script_name_is_valid(struct bytes name)
+{
+    for (size_t i = 0; i < name.size; i++) {
+        const uint8_t c = script_name_lower(name.data[i]);
+        if ((c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '_') {
+            return false;
+        }
+    }
+    return name.size > 0;
+}
+
+int script_names_compare(struct bytes a, struct bytes b)
+{
+    for (size_t i = 0; i < a.size && i < b.size; i++) {
+        const int order = script_name_lower(a.data[i]) - script_name_lower(b.data[i]);
+        if (order != 0) {
+            return order;
+        }
+    }
+    return (a.size > b.size) - (a.size < b.size);
+}
+
+static bool refuse_library(struct buf *error, const char *text)
+{
+    reply_error(error, "ERR", "%s", text);
+    return false;
+}
+
+static bool read_library_name(struct bytes line, struct bytes *out_name, struct buf *error)
+{
+    const size_t prefix = sizeof "name=" - 1;
+    struct bytes name = {0};
+    for (struct bytes word = take_word(&line, SPACE); word.size > 0;
+         word = take_word(&line, SPACE)) {
+        if (word.size < prefix || !bytes_equal_word(bytes_of(word.data, prefix), "NAME=")) {
+            return refuse(error, "Invalid metadata value given", word);
+        }
+        if (name.data != NULL) {
+            return refuse_library(error,
+                                  "Invalid metadata value, name argument was given multiple times");
+        }
+        name = bytes_of(word.data + prefix, word.size - prefix);
+    }
+    if (name.data == NULL) {
+        return refuse_library(error, "Library name was not given");
+    }
+    if (name.size > 0 && (name.data[0] == '"' || name.data[0] == '\'')) {
+        if (name.size < 2 || name.data[name.size - 1] != name.data[0]) {
+            return refuse_library(error, "Invalid library metadata");
+        }
+        name = bytes_of(name.data + 1, name.size - 2);
+    }
+    *out_name = name;
+    return script_name_is_valid(name) || refuse_library(error, SCRIPT_NAME_RULE);
+}
+
+bool library_source_read(struct bytes text, struct library_source *out_source, struct buf *error)
+{
+    if (text.size < 2 || memcmp(text.data, "#!", 2) != 0) {
+        return refuse_library(error, "Missing library metadata");
+    }
+    const uint8_t *end = memchr(text.data, '\n', text.size);
+    if (end == NULL) {
+        return refuse_library(error, "Invalid library metadata");
+    }
+    struct bytes line = bytes_of(text.data, (size_t)(end - text.data));
+    struct library_source source = {.code = bytes_of(end, text.size - line.size)};
+    const struct bytes first = take_word(&line, SPACE);
+    if (!read_library_name(line, &source.name, error)) {
+        return false;
+    }
+    if (!bytes_equal_word(first, "#!LUA")) {
+        reply_error(error, "ERR", "Engine '%.*s' not found",
+                    (int)(first.size < QUOTED_MAX ? first.size : QUOTED_MAX) - 2,
+                    (const char *)first.data + 2);
+        return false;
     }
     *out_source = source;
     return true;

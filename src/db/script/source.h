@@ -1,4 +1,4 @@
-/* The text of a script: its SHA-1, and the flags in its first line. */
+/* The text of a script: its SHA-1, and the flags or the library name in its first line. */
 #ifndef Q_DB_SCRIPT_SOURCE_H
 #define Q_DB_SCRIPT_SOURCE_H
 
@@ -28,5 +28,30 @@ struct script_source {
 
 /* False after appending an error reply. */
 bool script_source_read(struct bytes body, struct script_source *out_source, struct buf *error);
+
+/* ---- function libraries ---- */
+
+#define SCRIPT_NAME_RULE                                                                           \
+    "Library names can only contain letters, numbers, or underscores(_) and must be at least one " \
+    "character long"
+
+/* Of a library or a function. */
+bool script_name_is_valid(struct bytes name);
+/* As bytes_compare, without regard to case. */
+int script_names_compare(struct bytes a, struct bytes b);
+
+static inline uint8_t script_name_lower(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c;
+}
+
+/* Both are borrowed from the text. */
+struct library_source {
+    struct bytes name;
+    struct bytes code; /* As of a script. */
+};
+
+/* Reads "#!lua name=...". False after appending an error reply. */
+bool library_source_read(struct bytes text, struct library_source *out_source, struct buf *error);
 
 #endif

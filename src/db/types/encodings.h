@@ -13,6 +13,7 @@
 
 bool parse_decrby(struct parse *parse);
 bool parse_delex(struct parse *parse);
+bool parse_fcall(struct parse *parse);
 bool parse_float(struct parse *parse); /* The last argument is a decimal number. */
 bool parse_getex(struct parse *parse);
 bool parse_memory_usage(struct parse *parse);

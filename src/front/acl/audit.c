@@ -94,7 +94,9 @@ static bool is_audited(const struct command *row)
     const enum command_id id = row->id;
     return id == CMD_CONFIG_SET || id == CMD_CONFIG_RESETSTAT || id == CMD_CLIENT_KILL ||
            id == CMD_CLIENT_UNBLOCK || id == CMD_SLOWLOG_RESET || id == CMD_LATENCY_RESET ||
-           id == CMD_MONITOR || id == CMD_FLUSHDB || id == CMD_FLUSHALL || id == CMD_SCRIPT_FLUSH;
+           id == CMD_MONITOR || id == CMD_FLUSHDB || id == CMD_FLUSHALL || id == CMD_SCRIPT_FLUSH ||
+           id == CMD_FUNCTION_LOAD || id == CMD_FUNCTION_DELETE || id == CMD_FUNCTION_FLUSH ||
+           id == CMD_FUNCTION_RESTORE;
 }
 
 static void write_command(const struct call *call, enum audit_event event)

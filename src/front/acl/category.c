@@ -47,7 +47,7 @@ static bool is_in(const char *category, const struct command *row, const struct 
         return true;
     }
     if (is(category, "write") && is(row->name, "function")) {
-        return is(command->name, "flush");
+        return (command->flags & COMMAND_WRITE) != 0;
     }
     if (is(category, "read") && is(row->name, "lolwut")) {
         return true;

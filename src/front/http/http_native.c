@@ -9,6 +9,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/admin/http_readiness.h"
+#include "front/http/admin/http_scripts.h"
 #include "front/http/admin/http_split_brain.h"
 #include "front/http/console/http_console.h"
 #include "front/http/http_answer.h"
@@ -136,6 +137,8 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
      NO_KEYS | BODY},
+    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/scripts", http_scripts_export,
+     PAGE | HTTP_TAKES(CURSOR)},
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/session", http_console_session, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/shards/{shard}", http_inspect_shard, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/cut", http_cluster_cut, BODY},

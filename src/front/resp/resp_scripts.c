@@ -7,8 +7,10 @@
 #include "db/script/registry.h"
 #include "front/acl/directory.h"
 #include "front/acl/rules.h"
+#include "front/resp/function_cache.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
+#include "front/resp/resp_options.h"
 #include "front/resp/resp_session.h"
 #include "node/peer/upgrade.h"
 
@@ -25,6 +27,7 @@ struct front_scripts {
     struct script_sha recent[RECENT_COUNT]; /* Of texts that EVAL was given, by their hashes. */
     uint64_t generation;
     uint64_t trusted_until_ms;
+    struct function_cache functions;
 };
 
 /* Of the command that is being served. */
@@ -38,7 +41,10 @@ struct script_call {
     bool has_asked;
     bool is_waiting;
     bool only_checks; /* It asks for the generation alone. */
-    struct buf args;  /* Of the request. */
+    uint64_t asked_ms;
+    struct buf function; /* Of FCALL, if it exists: SCRIPT_ARG_SHA of the request. */
+    uint8_t function_flags;
+    struct buf args; /* Of the request. */
     struct buf rights;
 };
 
@@ -50,6 +56,11 @@ static bool command_runs_script(const struct command *command)
 static bool names_sha(const struct command *command)
 {
     return command->id == CMD_EVALSHA || command->id == CMD_EVALSHA_RO;
+}
+
+static bool names_function(const struct command *command)
+{
+    return command->id == CMD_FCALL || command->id == CMD_FCALL_RO;
 }
 
 static uint64_t now_ms(const struct front *front)
@@ -181,6 +192,67 @@ static void find_body(struct script_call *script, const struct call *call)
     remember(script);
 }
 
+/* ---- finding a function ---- */
+
+static void on_catalog(struct node_request *question, struct bytes reply)
+{
+    struct script_call *script = question->owner;
+    struct function_cache *cache = &scripts_of(script->resp->session->front)->functions;
+    script->is_waiting = false;
+    function_cache_answer(cache, &question->request, script->asked_ms, reply);
+    const bool may_use_old = question->request.level == LEVEL_LOCAL && cache->generation != 0;
+    if (reply_error_text(reply).size > 0 && !may_use_old) {
+        buf_append(&script->answer, reply);
+    }
+    session_wake(script->resp->session);
+}
+
+/* Errors in the options are reported later, when the request is prepared. */
+static bool is_local_read(const struct call *call)
+{
+    struct buf ignored = {0};
+    struct call trial = *call;
+    trial.out = &ignored;
+    trial.request = (struct request){.op = call->command->op};
+    const bool is_local = call->command->id == CMD_FCALL_RO && call_find_keyspace(&trial) &&
+                          resp_options_take(&trial) && trial.request.level == LEVEL_LOCAL;
+    buf_deinit(&ignored);
+    return is_local;
+}
+
+/* As resp_scripts_hold. */
+static bool find_function(struct script_call *script, const struct call *call)
+{
+    struct front *front = call->resp->session->front;
+    struct function_cache *cache = &scripts_of(front)->functions;
+    if (!script->has_asked) {
+        script->has_asked = true;
+        script->asked_ms = now_ms(front);
+        const bool is_leased = function_cache_is_fresh(cache, false, script->asked_ms);
+        const bool is_local = !is_leased && is_local_read(call);
+        if (!is_leased && !function_cache_is_fresh(cache, is_local, script->asked_ms)) {
+            script->is_waiting = true;
+            script->question = (struct node_request){
+                .request = function_cache_ask(cache, is_local, script->asked_ms),
+                .timeout_ms = is_local && cache->generation != 0 ? TRUST_MS : 0,
+                .done = on_catalog,
+                .owner = script};
+            node_submit(front->node, &script->question);
+        }
+    }
+    const struct function_entry *entry = function_index_find(&cache->index, call->args[1]);
+    if (!script->is_waiting && !script->has_body && buf_size(&script->answer) == 0 &&
+        entry != NULL) {
+        script->has_body = true;
+        script->function_flags = entry->flags;
+        buf_append(&script->function, entry->sha);
+        buf_append(&script->function, entry->name);
+    }
+    return script->is_waiting;
+}
+
+/* ---- holding a command ---- */
+
 /* NULL unless the line is a SCRIPT subcommand with a fitting number of arguments. */
 static const struct command *subcommand_of(const struct call *call)
 {
@@ -234,9 +306,18 @@ bool resp_scripts_hold(struct call *call)
     if (sub == NULL && !runs) {
         return false;
     }
-    if (resp->script == NULL) {
+    const bool is_new = resp->script == NULL;
+    if (is_new && names_function(call->command) && resp->in_flight > 0 && resp->run == RUN_ALONE) {
+        return true; /* Inside MULTI, nothing else makes it wait for an earlier FUNCTION LOAD. */
+    }
+    if (is_new) {
         resp->script = heap_alloc(sizeof *resp->script);
         resp->script->resp = resp;
+    }
+    if (names_function(call->command)) {
+        return find_function(resp->script, call);
+    }
+    if (is_new) {
         if (sub != NULL) {
             ask_for_subcommand(resp->script, call, sub->id);
         } else if (!names_sha(call->command)) {
@@ -265,6 +346,7 @@ void resp_scripts_release(struct resp_session *resp)
         node_cancel(resp->session->front->node, &script->question);
     }
     buf_deinit(&script->answer);
+    buf_deinit(&script->function);
     buf_deinit(&script->args);
     buf_deinit(&script->rights);
     heap_free(script);
@@ -280,6 +362,7 @@ void resp_scripts_forget(struct front *front)
 {
     if (front->scripts != NULL) {
         script_cache_clear(&front->scripts->bodies);
+        function_cache_deinit(&front->scripts->functions);
         heap_free(front->scripts);
         front->scripts = NULL;
     }
@@ -343,6 +426,8 @@ bool resp_scripts_reply(struct call *call, struct buf *out)
     } else if (script->has_body ? reply_is_error(answer, "ERR") && !script->only_checks
                                 : reply_error_text(answer).size > 0) {
         buf_append(out, answer); /* It does not compile, or nobody can say what it is. */
+    } else if (!script->has_body && names_function(call->command)) {
+        reply_error(out, "ERR", "Function not found");
     } else if (!script->has_body) {
         reply_error(out, "NOSCRIPT", "No matching script. Please use EVAL.");
     } else {
@@ -366,15 +451,6 @@ static bool print_own_reply(struct call *call)
 void answer_script(struct call *call)
 {
     (void)print_own_reply(call); /* A subcommand always has one. */
-}
-
-void answer_function(struct call *call)
-{
-    if (call->command->id == CMD_FUNCTION_LIST) {
-        resp_print_array(call->out, 0);
-    } else {
-        resp_print_status(call->out, bytes_of_text("OK"));
-    }
 }
 
 /* ---- the request ---- */
@@ -443,17 +519,21 @@ static void describe_rights(const struct session *session, struct buf *rights, s
     }
 }
 
-/* `a` of the request. A local read keeps its text, because it must work without other nodes. */
+/* `a` of the request. A local EVALSHA keeps its text, because it must work without other nodes. */
 static int64_t options_of(const struct call *call)
 {
     struct front *front = call->resp->session->front;
     if (!node_has_version(front->node, CLUSTER_VERSION_3)) {
         return 0;
     }
+    const int64_t tracing = monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0;
+    if (names_function(call->command)) {
+        const bool is_read_only = (call->resp->script->function_flags & FUNCTION_NO_WRITES) != 0;
+        return SCRIPT_BY_HASH | tracing | (is_read_only ? SCRIPT_NO_WRITES : 0);
+    }
     const bool is_by_hash = names_sha(call->command) && call->request.level != LEVEL_LOCAL;
     const int64_t generation = (int64_t)(scripts_of(front)->generation << SCRIPT_GENERATION_SHIFT);
-    return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) |
-           (monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0);
+    return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) | tracing;
 }
 
 bool resp_scripts_prepare(struct call *call)
@@ -472,7 +552,8 @@ bool resp_scripts_prepare(struct call *call)
         return false;
     }
     struct bytes *args = (void *)buf_reserve(&script->args, count * sizeof *args);
-    args[SCRIPT_ARG_SHA] = script_sha_bytes(&script->sha);
+    args[SCRIPT_ARG_SHA] = names_function(call->command) ? buf_bytes(&script->function)
+                                                         : script_sha_bytes(&script->sha);
     call->request.a = options_of(call);
     args[SCRIPT_ARG_BODY] =
         (call->request.a & SCRIPT_BY_HASH) != 0 ? bytes_of_text("") : script->body;

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "db/script/cache.h"
 #include "db/script/evaluate.h"
+#include "db/script/registry.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/request/private.h"
@@ -29,6 +30,7 @@ struct lookup {
     uint64_t generation; /* In which a front has seen the script. */
     uint64_t until_ms;   /* Of a script that is not in the registry. */
     enum lookup_state state;
+    bool is_library;
     bool was_used; /* By the request that is being checked. */
 };
 
@@ -80,7 +82,8 @@ static void on_fetched(struct node_request *fetch, struct bytes reply)
     } else if (fetch->request.level == LEVEL_LOCAL) {
         lookup->state = LOOKUP_LEADER;
     } else if (is_answer) {
-        const bool was_flushed = (uint64_t)generation.integer > lookup->generation;
+        const bool was_flushed =
+            !lookup->is_library && (uint64_t)generation.integer > lookup->generation;
         lookup->state = was_flushed ? LOOKUP_FLUSHED : LOOKUP_DROPPED;
         lookup->until_ms = texts->node->now_ms + MISSING_MS;
     }
@@ -93,10 +96,14 @@ static void ask(struct script_texts *texts, struct lookup *lookup, enum level le
 {
     const struct bytes sha = script_sha_bytes(&lookup->sha);
     lookup->state = LOOKUP_ASKED;
-    lookup->fetch = (struct node_request){
-        .request = {.op = OP_SCRIPT_FETCH, .level = level, .args = &sha, .arg_count = 1},
-        .done = on_fetched,
-        .owner = texts};
+    lookup->fetch =
+        (struct node_request){.request = {.op = OP_SCRIPT_FETCH,
+                                          .level = level,
+                                          .a = lookup->is_library ? SCRIPT_ALSO_LIBRARIES : 0,
+                                          .args = &sha,
+                                          .arg_count = 1},
+                              .done = on_fetched,
+                              .owner = texts};
     node_submit(texts->node, &lookup->fetch);
 }
 
@@ -119,19 +126,23 @@ void script_texts_turn(struct script_texts *texts)
 /* Starts a lookup if there is none, and room for one. */
 static bool is_known_to_be_missing(struct script_texts *texts,
                                    const struct script_sha *sha,
-                                   uint64_t generation)
+                                   uint64_t generation,
+                                   bool is_library)
 {
     for (size_t i = 0; i < texts->lookup_count; i++) {
         struct lookup *lookup = texts->lookups[i];
         if (lookup->state != LOOKUP_FREE && lookup->generation == generation &&
-            memcmp(&lookup->sha, sha, sizeof *sha) == 0) {
+            lookup->is_library == is_library && memcmp(&lookup->sha, sha, sizeof *sha) == 0) {
             lookup->was_used = true;
             return is_missing(lookup);
         }
     }
     if (texts->lookup_count < LOOKUPS_MAX) {
         struct lookup *lookup = heap_alloc(sizeof *lookup);
-        *lookup = (struct lookup){.sha = *sha, .generation = generation, .state = LOOKUP_NEAREST};
+        *lookup = (struct lookup){.sha = *sha,
+                                  .generation = generation,
+                                  .state = LOOKUP_NEAREST,
+                                  .is_library = is_library};
         texts->lookups[texts->lookup_count++] = lookup;
     }
     return false;
@@ -140,9 +151,10 @@ static bool is_known_to_be_missing(struct script_texts *texts,
 static bool is_ready(struct script_texts *texts, const struct request *command)
 {
     struct script_sha sha;
+    struct bytes function;
     struct bytes text;
     if ((command->op != OP_SCRIPT && command->op != OP_SCRIPT_RO) ||
-        !script_sha_read(command->args[SCRIPT_ARG_SHA], &sha)) {
+        !request_script_name(command, &sha, &function)) {
         return true;
     }
     if ((command->a & SCRIPT_BY_HASH) == 0) {
@@ -150,7 +162,8 @@ static bool is_ready(struct script_texts *texts, const struct request *command)
         return true;
     }
     return script_cache_get(&texts->cache, &sha, &text) ||
-           is_known_to_be_missing(texts, &sha, (uint64_t)command->a >> SCRIPT_GENERATION_SHIFT);
+           is_known_to_be_missing(texts, &sha, (uint64_t)command->a >> SCRIPT_GENERATION_SHIFT,
+                                  function.size > 0);
 }
 
 bool script_texts_are_ready(struct script_texts *texts, const struct request *request)

@@ -1,4 +1,4 @@
-/* The texts of scripts that requests name only by their hash (SCRIPT_BY_HASH).
+/* The texts of scripts and libraries that requests name only by their hash (SCRIPT_BY_HASH).
  *
  * A node caches the texts that it has run. It fetches any other from the registry: from the nearest
  * replica first, which needs no majority, and then from the leader. The request is tried again

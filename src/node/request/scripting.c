@@ -4,7 +4,9 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/computed.h"
+#include "db/script/catalog.h"
 #include "db/script/evaluate.h"
+#include "db/script/function_store.h"
 #include "db/script/registry.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
@@ -263,6 +265,75 @@ static bool compiles(struct node *node, struct node_request *request)
     return is_good;
 }
 
+/* Runs the top level of a library, and appends what it registers to the catalog. False after
+ * appending an error. */
+static bool describe_library(struct node *node,
+                             struct bytes text,
+                             struct script_usage *usage,
+                             struct buf *catalog,
+                             struct buf *error)
+{
+    struct library_source source;
+    if (!library_source_read(text, &source, error)) {
+        return false;
+    }
+    const struct script_host host = {.log = log_line};
+    const struct script_run run = {.kind = SCRIPT_LISTS_FUNCTIONS,
+                                   .sha = script_sha_of(text),
+                                   .code = source.code,
+                                   .host = &host,
+                                   .usage = usage};
+    struct buf listed = {0};
+    if (!sandbox_run(sandbox_for(node), &run, &listed)) {
+        buf_append(error, buf_bytes(&listed));
+    } else if (buf_size(&listed) == 0) {
+        reply_error(error, "ERR", "No functions registered");
+    } else {
+        catalog_write_library(catalog,
+                              &(struct catalog_library){source.name, script_sha_bytes(&run.sha),
+                                                        (uint32_t)text.size, buf_bytes(&listed)});
+    }
+    buf_deinit(&listed);
+    return buf_size(error) == 0;
+}
+
+/* Fills in the catalog of an OP_FUNCTION_STORE, so that no replica runs Lua for it. */
+static void submit_libraries(struct node *node, struct node_request *request)
+{
+    const size_t count = request->request.arg_count;
+    struct bytes *args = heap_alloc_raw(count * sizeof *args);
+    memcpy(args, request->request.args, count * sizeof *args);
+    struct script_usage usage = {0};
+    struct buf catalog = {0};
+    struct buf error = {0};
+    size_t text_size = 0;
+    bool is_good = true;
+    for (size_t i = 1; i < count && is_good; i++) {
+        text_size += args[i].size;
+        is_good = (text_size <= CATALOG_TEXTS_MAX || catalog_refuse_size(&error)) &&
+                  describe_library(node, args[i], &usage, &catalog, &error) &&
+                  (buf_size(&catalog) <= CATALOG_SIZE_MAX || catalog_refuse_size(&error));
+    }
+    if (is_good) {
+        args[0] = buf_bytes(&catalog);
+        request->request.args = args;
+        request_submit(node, request, CLUSTER_GROUP_ROOT);
+    } else {
+        request->state = REQUEST_DONE;
+        request->done(request, buf_bytes(&error));
+    }
+    note_usage(node, &usage);
+    buf_deinit(&error);
+    buf_deinit(&catalog);
+    heap_free(args);
+}
+
+/* With scripts switched off, libraries can still be listed, deleted and backed up. */
+static bool needs_scripts(enum op op)
+{
+    return op != OP_FUNCTION_FETCH && op != OP_FUNCTION_DELETE && op != OP_SCRIPT_LIST;
+}
+
 bool scripting_submit(struct node *node, struct node_request *request)
 {
     if (request->request.op == OP_VERSIONS && !node_has_version(node, CLUSTER_VERSION_2)) {
@@ -272,19 +343,25 @@ bool scripting_submit(struct node *node, struct node_request *request)
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
         return true;
     }
-    if (!op_is_of_script_registry(request->request.op)) {
+    const enum op op = request->request.op;
+    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
         return false;
     }
     request->is_part = false;
-    if (node->options.scripts_off) {
+    if (node->options.scripts_off && needs_scripts(op)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
     } else if (!node->booted) {
         request_refuse_unsubmitted(request, "CLUSTERDOWN",
                                    "the cluster has not formed yet; see /status");
-    } else if (!node_has_version(node, CLUSTER_VERSION_2)) {
+    } else if (!node_has_version(node, op_cluster_version(op))) {
         request_refuse_unsubmitted(
-            request, "ERR", "scripts need cluster version 2: run `quorate upgrade finalize` first");
-    } else if (request->request.op != OP_SCRIPT_STORE || compiles(node, request)) {
+            request, "ERR",
+            op_cluster_version(op) == CLUSTER_VERSION_2
+                ? "scripts need cluster version 2: run `quorate upgrade finalize` first"
+                : "functions need cluster version 3: run `quorate upgrade finalize` first");
+    } else if (op == OP_FUNCTION_STORE) {
+        submit_libraries(node, request);
+    } else if (op != OP_SCRIPT_STORE || compiles(node, request)) {
         request_submit(node, request, CLUSTER_GROUP_ROOT);
     }
     return true;

@@ -18,7 +18,7 @@ uint32_t scripting_time_limit_ms(const struct node *node);
 void scripting_begin_turn(struct node *node);
 void scripting_end_turn(struct node *node);
 
-/* Takes a request for the script registry; false for any other. */
+/* Takes a request for the script registry or the function libraries; false for any other. */
 bool scripting_submit(struct node *node, struct node_request *request);
 /* The entry for a write that needs evaluation, to be proposed at once with *stamp, which
  * may be raised. The caller owns it. NULL: the request was refused, or will be tried again. */

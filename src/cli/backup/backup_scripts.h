@@ -1,0 +1,19 @@
+/* The function libraries and stored scripts of a backup: `functions` and `scripts` of the manifest.
+ */
+#ifndef Q_CLI_BACKUP_BACKUP_SCRIPTS_H
+#define Q_CLI_BACKUP_BACKUP_SCRIPTS_H
+
+#include "cli/cluster_client.h"
+#include "cli/resp_batch.h"
+
+/* Adds those that the cluster has to the manifest. False after a message. */
+bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest);
+/* Whether those members are absent or have the right types. */
+bool backup_scripts_are_sound(const json_t *manifest);
+/* Loads them; a library replaces one of the same name. Scripts are only a cache, so a refusal of
+ * them is a warning. False after a message. */
+bool backup_scripts_restore(const struct cluster_client *client,
+                            struct resp_target *target,
+                            const json_t *manifest);
+
+#endif

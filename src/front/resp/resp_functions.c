@@ -1,0 +1,425 @@
+#include "front/resp/resp_functions.h"
+
+#include "base/glob.h"
+#include "base/os/heap.h"
+#include "db/script/function_payload.h"
+#include "db/script/function_store.h"
+#include "front/acl/directory.h"
+#include "front/resp/function_cache.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+#include "node/peer/upgrade.h"
+
+#define QUOTED_MAX 128
+
+struct function_errand {
+    struct resp_errand base;
+    struct front *front;
+    enum command_id id;
+    int protocol;
+    struct node_request request;
+    struct bytes *args; /* Owned. They borrow from the command or from `texts`, until `run` ends. */
+    struct buf texts;   /* Of RESTORE. */
+    struct buf name;    /* The library that LOAD names, or the pattern of LIST. */
+    bool has_pattern;
+    struct list link; /* In front->function_changes, while it waits for the leases. */
+    uint64_t until_ms;
+};
+
+static void free_errand(struct function_errand *errand)
+{
+    heap_free(errand->args);
+    buf_deinit(&errand->texts);
+    buf_deinit(&errand->name);
+    heap_free(errand);
+}
+
+static void end(struct function_errand *errand, struct bytes reply)
+{
+    struct buf printed = {0};
+    resp_print_reply(&printed, errand->protocol, NULL, reply);
+    resp_errand_ended(&errand->base, buf_bytes(&printed));
+    buf_deinit(&printed);
+    free_errand(errand);
+}
+
+/* ---- replies ---- */
+
+static void reply_text(struct buf *out, const char *text)
+{
+    reply_bulk(out, bytes_of_text(text));
+}
+
+static void reply_function(const struct catalog_function *function, struct buf *out)
+{
+    reply_map(out, 3);
+    reply_text(out, "name");
+    reply_bulk(out, function->name);
+    reply_text(out, "description");
+    if ((function->flags & FUNCTION_HAS_DESCRIPTION) != 0) {
+        reply_bulk(out, function->description);
+    } else {
+        reply_nil(out);
+    }
+    reply_text(out, "flags");
+    reply_set(out, (size_t)__builtin_popcount(function->flags & ((1U << FUNCTION_FLAG_COUNT) - 1)));
+    for (size_t i = 0; i < FUNCTION_FLAG_COUNT; i++) {
+        if ((function->flags & (1U << i)) != 0) {
+            reply_status(out, function_flag_names[i]);
+        }
+    }
+}
+
+/* `text` is NULL without WITHCODE. */
+static void reply_library(const struct catalog_library *library,
+                          const struct bytes *text,
+                          struct buf *out)
+{
+    struct catalog_function function;
+    size_t count = 0;
+    for (struct reader r = reader_of(library->functions); catalog_read_function(&r, &function);) {
+        count++;
+    }
+    reply_map(out, text != NULL ? 4 : 3);
+    reply_text(out, "library_name");
+    reply_bulk(out, library->name);
+    reply_text(out, "engine");
+    reply_text(out, "LUA");
+    reply_text(out, "functions");
+    reply_array(out, count);
+    for (struct reader r = reader_of(library->functions); catalog_read_function(&r, &function);) {
+        reply_function(&function, out);
+    }
+    if (text != NULL) {
+        reply_text(out, "library_code");
+        reply_bulk(out, *text);
+    }
+}
+
+static void reply_list(const struct function_errand *errand,
+                       struct bytes catalog,
+                       struct reader *texts,
+                       struct buf *out)
+{
+    struct buf libraries = {0};
+    struct catalog_library library;
+    size_t count = 0;
+    for (struct reader r = reader_of(catalog); catalog_read_library(&r, &library);) {
+        struct reply_item text;
+        const bool has_text = reply_read(texts, &text);
+        if (!errand->has_pattern ||
+            glob_matches(buf_bytes(&errand->name), library.name, GLOB_IGNORE_CASE)) {
+            reply_library(&library, has_text ? &text.bytes : NULL, &libraries);
+            count++;
+        }
+    }
+    reply_array(out, count);
+    buf_append(out, buf_bytes(&libraries));
+    buf_deinit(&libraries);
+}
+
+/* A node that runs a function does nothing else, so it never reports one as running. */
+static void reply_stats(struct bytes catalog, struct buf *out)
+{
+    struct function_index index;
+    function_index_init(&index, catalog);
+    reply_map(out, 2);
+    reply_text(out, "running_script");
+    reply_nil(out);
+    reply_text(out, "engines");
+    reply_map(out, 1);
+    reply_text(out, "LUA");
+    reply_map(out, 2);
+    reply_text(out, "libraries_count");
+    reply_integer(out, (int64_t)index.library_count);
+    reply_text(out, "functions_count");
+    reply_integer(out, (int64_t)index.count);
+    function_index_deinit(&index);
+}
+
+static void reply_dump(struct reader *texts, struct buf *out)
+{
+    struct buf payload = {0};
+    function_payload_write(read_bytes(texts, reader_left(texts)), &payload);
+    reply_bulk(out, buf_bytes(&payload));
+    buf_deinit(&payload);
+}
+
+/* `rest` is what follows the generation in the answer of group 0; empty = there are no libraries.
+ */
+static void succeed(struct function_errand *errand, struct bytes rest)
+{
+    struct reader r = reader_of(rest);
+    struct reply_item item;
+    const bool has_catalog = reply_read(&r, &item) && item.kind == REPLY_BULK;
+    const struct bytes catalog = has_catalog ? item.bytes : bytes_of_text("");
+    struct buf reply = {0};
+    if (errand->id == CMD_FUNCTION_LIST) {
+        reply_list(errand, catalog, &r, &reply);
+    } else if (errand->id == CMD_FUNCTION_STATS) {
+        reply_stats(catalog, &reply);
+    } else if (errand->id == CMD_FUNCTION_DUMP) {
+        reply_dump(&r, &reply);
+    } else if (errand->id == CMD_FUNCTION_FLUSH && catalog.size > 0) {
+        reply_error(&reply, "NOPERM",
+                    "this user has no permissions to delete the cluster's functions: it is limited "
+                    "to keyspaces");
+    } else if (errand->id == CMD_FUNCTION_LOAD) {
+        reply_bulk(&reply, buf_bytes(&errand->name));
+    } else {
+        reply_status(&reply, "OK");
+    }
+    end(errand, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+/* ---- the errand ---- */
+
+static void wait_for_leases(struct function_errand *errand)
+{
+    struct front *front = errand->front;
+    if (front->function_changes.next == NULL) {
+        list_init(&front->function_changes);
+    }
+    errand->until_ms = front->env->monotonic_ms(front->env->context) + FUNCTION_LEASE_WAIT_MS;
+    list_append(&front->function_changes, &errand->link);
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct function_errand *errand = request->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    if (!reply_read(&r, &item) || item.kind != REPLY_ARRAY || !reply_read(&r, &item)) {
+        end(errand, reply);
+    } else if (errand->base.runs_alone && item.integer != 0) {
+        wait_for_leases(errand);
+    } else {
+        succeed(errand, read_bytes(&r, reader_left(&r)));
+    }
+}
+
+/* Release 0.2.0 answers FLUSH and LIST, so they work before cluster version 3, as do all reads. */
+static void run(struct resp_errand *base)
+{
+    struct function_errand *errand = LIST_ITEM(base, struct function_errand, base);
+    struct node *node = errand->front->node;
+    if (!node_has_version(node, CLUSTER_VERSION_3) &&
+        (!base->runs_alone || errand->id == CMD_FUNCTION_FLUSH)) {
+        succeed(errand, bytes_of_text(""));
+    } else {
+        node_submit(node, &errand->request);
+    }
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct function_errand *errand = LIST_ITEM(base, struct function_errand, base);
+    if (errand->until_ms != 0) {
+        list_remove(&errand->link);
+    } else {
+        node_cancel(errand->front->node, &errand->request);
+    }
+    free_errand(errand);
+}
+
+/* NULL = none waits. */
+static struct function_errand *first_waiting(const struct front *front)
+{
+    const struct list *waiting = &front->function_changes;
+    return waiting->next != NULL && waiting->next != waiting
+               ? LIST_ITEM(waiting->next, struct function_errand, link)
+               : NULL;
+}
+
+void resp_functions_turn(struct front *front, uint64_t now_ms)
+{
+    while (resp_functions_deadline(front) <= now_ms) {
+        struct function_errand *errand = first_waiting(front);
+        list_remove(&errand->link);
+        succeed(errand, bytes_of_text(""));
+    }
+}
+
+uint64_t resp_functions_deadline(const struct front *front)
+{
+    const struct function_errand *errand = first_waiting(front);
+    return errand != NULL ? errand->until_ms : UINT64_MAX;
+}
+
+/* ---- arguments; each function returns false after appending an error ---- */
+
+static bool refuse_word(struct buf *error, const char *text, struct bytes word)
+{
+    reply_error(error, "ERR", "%s%.*s", text,
+                (int)(word.size < QUOTED_MAX ? word.size : QUOTED_MAX), (const char *)word.data);
+    return false;
+}
+
+static bool refuse(struct buf *error, const char *text)
+{
+    return refuse_word(error, text, bytes_of_text(""));
+}
+
+static bool refuse_count(const struct call *call, struct buf *error)
+{
+    reply_error(error, "ERR",
+                "unknown subcommand or wrong number of arguments for '%.*s'. Try FUNCTION HELP.",
+                (int)call->args[1].size, (const char *)call->args[1].data);
+    return false;
+}
+
+/* Makes it a request to store `count` texts, and returns the room for them. */
+static struct bytes *begin_store(struct function_errand *errand,
+                                 enum function_policy policy,
+                                 size_t count)
+{
+    struct request *request = &errand->request.request;
+    errand->args = heap_alloc((1 + count) * sizeof *errand->args);
+    request->op = OP_FUNCTION_STORE;
+    request->a = policy;
+    request->args = errand->args;
+    request->arg_count = 1 + count;
+    return errand->args + 1;
+}
+
+static bool take_load(struct function_errand *errand, const struct call *call, struct buf *error)
+{
+    for (size_t i = 2; i + 1 < call->arg_count; i++) {
+        if (!bytes_equal_word(call->args[i], "REPLACE")) {
+            return refuse_word(error, "Unknown option given: ", call->args[i]);
+        }
+    }
+    const struct bytes text = call->args[call->arg_count - 1];
+    struct library_source source;
+    if (!library_source_read(text, &source, error)) {
+        return false;
+    }
+    buf_append(&errand->name, source.name);
+    *begin_store(errand, call->arg_count > 3 ? FUNCTION_POLICY_REPLACE : FUNCTION_POLICY_LOAD, 1) =
+        text;
+    return true;
+}
+
+static bool take_restore(struct function_errand *errand, const struct call *call, struct buf *error)
+{
+    enum function_policy policy = FUNCTION_POLICY_APPEND;
+    if (call->arg_count > 4) {
+        return refuse_count(call, error);
+    }
+    if (call->arg_count == 4 && bytes_equal_word(call->args[3], "REPLACE")) {
+        policy = FUNCTION_POLICY_REPLACE;
+    } else if (call->arg_count == 4 && bytes_equal_word(call->args[3], "FLUSH")) {
+        policy = FUNCTION_POLICY_FLUSH;
+    } else if (call->arg_count == 4 && !bytes_equal_word(call->args[3], "APPEND")) {
+        return refuse(error, "Wrong restore policy given, value should be either FLUSH, APPEND or "
+                             "REPLACE.");
+    }
+    size_t count = 0;
+    if (!function_payload_read(call->args[2], &errand->texts, &count, error)) {
+        return false;
+    }
+    struct bytes *texts = begin_store(errand, policy, count);
+    struct reply_item text;
+    for (struct reader r = reader_of(buf_bytes(&errand->texts)); reply_read(&r, &text);) {
+        *texts++ = text.bytes;
+    }
+    return true;
+}
+
+static bool take_flush(const struct call *call, struct buf *error)
+{
+    if (call->arg_count > 3) {
+        return refuse_count(call, error);
+    }
+    return call->arg_count == 2 || bytes_equal_word(call->args[2], "SYNC") ||
+           bytes_equal_word(call->args[2], "ASYNC") ||
+           refuse(error, "FUNCTION FLUSH only supports SYNC|ASYNC option");
+}
+
+static bool take_list(struct function_errand *errand, const struct call *call, struct buf *error)
+{
+    struct request *request = &errand->request.request;
+    for (size_t i = 2; i < call->arg_count; i++) {
+        if (request->b == 0 && bytes_equal_word(call->args[i], "WITHCODE")) {
+            request->b = FUNCTION_WITH_TEXTS;
+        } else if (errand->has_pattern || !bytes_equal_word(call->args[i], "LIBRARYNAME")) {
+            return refuse_word(error, "Unknown argument ", call->args[i]);
+        } else if (++i == call->arg_count) {
+            return refuse(error, "library name argument was not given");
+        } else {
+            errand->has_pattern = true;
+            buf_append(&errand->name, call->args[i]);
+        }
+    }
+    return true;
+}
+
+/* A cluster client sends each change to every master that it knows. */
+static bool may_come_from_cluster_client(const struct call *call)
+{
+    return call->resp->session->listener->mode != LISTENER_STANDALONE &&
+           call->keyspace->shard_count > 1;
+}
+
+static bool take_arguments(struct function_errand *errand,
+                           const struct call *call,
+                           struct buf *error)
+{
+    struct request *request = &errand->request.request;
+    if (!errand->base.runs_alone) {
+        request->op = OP_FUNCTION_FETCH;
+        request->b = errand->id == CMD_FUNCTION_DUMP ? FUNCTION_WITH_TEXTS : 0;
+        return errand->id != CMD_FUNCTION_LIST || take_list(errand, call, error);
+    }
+    const struct session *session = call->resp->session;
+    if (errand->id == CMD_FUNCTION_FLUSH && session->front->checks_access &&
+        !session_user(session)->has_all_keyspaces) {
+        /* It only checks that there is nothing to delete: test suites send it before every test. */
+        errand->base.runs_alone = false;
+        request->op = OP_FUNCTION_FETCH;
+        return take_flush(call, error);
+    }
+    request->b = may_come_from_cluster_client(call) ? FUNCTION_MAY_REPEAT : 0;
+    if (errand->id == CMD_FUNCTION_LOAD) {
+        return take_load(errand, call, error);
+    }
+    if (errand->id == CMD_FUNCTION_RESTORE) {
+        return take_restore(errand, call, error);
+    }
+    request->op = OP_FUNCTION_DELETE;
+    request->args = call->args + 2;
+    request->arg_count = errand->id == CMD_FUNCTION_DELETE ? 1 : 0;
+    return errand->id == CMD_FUNCTION_DELETE || take_flush(call, error);
+}
+
+struct resp_errand *start_function(struct call *call)
+{
+    if (!call_enter_subcommand(call)) {
+        return NULL;
+    }
+    if (call_start(call) == NULL) {
+        call_answer(call);
+        return NULL;
+    }
+    struct function_errand *errand = heap_alloc(sizeof *errand);
+    errand->base = (struct resp_errand){
+        .run = run, .abandon = abandon, .runs_alone = (call->command->flags & COMMAND_WRITE) != 0};
+    errand->front = call->resp->session->front;
+    errand->id = call->command->id;
+    errand->protocol = call->protocol;
+    errand->request = (struct node_request){.done = on_answer, .owner = errand};
+    struct buf error = {0};
+    if (take_arguments(errand, call, &error)) {
+        return &errand->base;
+    }
+    resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
+    buf_deinit(&error);
+    free_errand(errand);
+    return NULL;
+}
+
+void answer_function_kill(struct call *call)
+{
+    resp_print_error_format(call->out, "NOTBUSY", "No scripts in execution right now.");
+}

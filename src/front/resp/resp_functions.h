@@ -1,0 +1,16 @@
+/* The subcommands of FUNCTION. Each is one request to group 0 (db/script/function_store.h), and the
+ * reply to a change waits for the leases of function_cache.h. FCALL is in resp_scripts.h.
+ */
+#ifndef Q_FRONT_RESP_RESP_FUNCTIONS_H
+#define Q_FRONT_RESP_RESP_FUNCTIONS_H
+
+#include <stdint.h>
+
+struct front;
+
+/* Acknowledges the changes whose wait is over. */
+void resp_functions_turn(struct front *front, uint64_t now_ms);
+/* When the next wait ends; UINT64_MAX = there is none. */
+uint64_t resp_functions_deadline(const struct front *front);
+
+#endif
