@@ -121,11 +121,12 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
     }
 }
 
-static void draw_functions(struct sim_options *out, uint64_t seed)
+static void draw_functions_and_mover(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("functions"), seed));
     out->functions = prng_chance(&prng, 1, 6);
+    out->mover = prng_chance(&prng, 1, 3);
 }
 
 /* Order is most at risk where requests are forwarded, and where shards move. */
@@ -628,7 +629,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_rovers(out, seed);
     draw_leases(out, seed);
     draw_pipeliners(out, seed);
-    draw_functions(out, seed);
+    draw_functions_and_mover(out, seed);
     draw_commands(out, seed);
     /* A feed keeps one request for each shard waiting all the time: clients need room besides. */
     if (out->parked_max < 1000) {

@@ -35,6 +35,7 @@
 #include "sim/workload/expiring.h"
 #include "sim/workload/functions.h"
 #include "sim/workload/model_client.h"
+#include "sim/workload/mover.h"
 #include "sim/workload/onlooker.h"
 #include "sim/workload/pipeliner.h"
 #include "sim/workload/pubsub.h"
@@ -120,6 +121,7 @@ struct world {
     struct pubsub pubsub;
     struct contenders contenders;
     struct functions functions;
+    struct mover mover;
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */

@@ -5,6 +5,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_info.h"
 #include "front/resp/resp_publish.h"
+#include "front/resp/resp_transfer.h"
 
 #include <stdio.h>
 
@@ -26,6 +27,11 @@ start_fn call_start(const struct call *call)
     }
     if (command->id == CMD_CLIENT && client_admin_covers_cluster(call)) {
         return start_client_admin;
+    }
+    int64_t database = 0;
+    if (command->id == CMD_MOVE ||
+        (command->id == CMD_COPY && transfer_names_database(call, &database))) {
+        return start_transfer;
     }
     if (command->id == CMD_FUNCTION) {
         return start_function;

@@ -306,10 +306,10 @@ def ways_out():
         tenant.ok("SELECT", "shop")
         tenant.ok("SET", "k", "v")
         for words in (["SELECT", 0], ["SELECT", 5], ["SELECT", 9000], ["SELECT", "default"],
-                      ["FLUSHALL"]):
+                      ["FLUSHALL"], ["COPY", "k", "secret", "DB", 0, "REPLACE"], ["MOVE", "k", 0],
+                      ["MOVE", "k", 5]):
             equal(refusal(tenant.command(*words)), "NOPERM", words)
-        for words in (["COPY", "k", "secret", "DB", 0, "REPLACE"], ["MOVE", "k", 0],
-                      ["SWAPDB", 0, 1], ["EVAL", "return redis.call('select', 0)", 0],
+        for words in (["SWAPDB", 0, 1], ["EVAL", "return redis.call('select', 0)", 0],
                       ["EVAL", "return redis.call('flushall')", 0],
                       ["EVAL", "return redis.call('copy', 'k', 'secret', 'db', 0, 'replace')", 0]):
             expect(isinstance(tenant.command(*words), Error), f"{words} was served")

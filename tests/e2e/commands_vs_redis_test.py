@@ -28,8 +28,7 @@ DIFFERENCES = [
      "a time is judged before the key is looked at"),
     (("SORT", "l", "BY", "w_*"), "ERR BY option of SORT denied",
      "patterns need one shard, as in Redis Cluster"),
-    (("COPY", "{c}a", "{c}b", "DB", "1"), "ERR Copying to another database is not allowed",
-     "each database has its own log"),
+    (("SWAPDB", "0", "1"), "ERR unknown command 'SWAPDB'", "nodes would not switch at one moment"),
     (("GET", "k", "LEVEL", "local"), None, "LEVEL is Quorate's own option"),
 ]
 

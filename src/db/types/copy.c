@@ -182,6 +182,6 @@ bool parse_copy(struct parse *parse)
     return at == 0 ||
            (parse->keyspace != NULL && bytes_to_int64(parse->request->args[at], &number) &&
             number == parse->keyspace->number) ||
-           parse_refuse(parse->error, "Copying to another database is not allowed: each one is "
-                                      "replicated on its own");
+           parse_refuse(parse->error, "Copying to another database is not allowed in a "
+                                      "transaction, script or HTTP batch");
 }

@@ -9,6 +9,7 @@
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
+#include "front/resp/resp_transfer.h"
 #include "front/tracking/tracking.h"
 
 #include <stdio.h>
@@ -152,11 +153,14 @@ static bool uses_keyspace(const struct command *command)
 
 static bool has_keyspace(const struct call *call, const struct user *user)
 {
+    const struct node *node = call->resp->session->front->node;
+    int64_t number = 0;
+    if (transfer_names_database(call, &number) && !has_database(node, user, number)) {
+        return refuse_keyspace(call, "that");
+    }
     if (call->command->id != CMD_SELECT || call->arg_count != 2) {
         return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
     }
-    const struct node *node = call->resp->session->front->node;
-    int64_t number = 0;
     const bool has_it = bytes_to_int64(call->args[1], &number)
                             ? has_database(node, user, number)
                             : user_has_keyspace(user, node_keyspace_by_name(node, call->args[1]));

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "front/dead_nodes.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_transfer.h"
 #include "node/health/sight.h"
 #include "node/map/map_change.h"
 
@@ -121,6 +122,25 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
     return keyspace->is_provisional && (call->command->flags & COMMAND_WRITE) != 0;
 }
 
+/* Likewise, for the database that MOVE or COPY writes to. */
+static bool find_target_change(const struct node *node,
+                               int64_t number,
+                               struct cluster_command *out_command)
+{
+    const struct cluster_keyspace *keyspace = keyspace_numbered(node, number);
+    if (keyspace != NULL) {
+        *out_command =
+            (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
+        return keyspace->is_provisional;
+    }
+    const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node) != NULL &&
+                            node_map(node)->cluster_version >= CLUSTER_VERSION_3;
+    if (may_create) {
+        fill_create(node, (uint16_t)number, out_command);
+    }
+    return may_create;
+}
+
 static void changed(struct map_change *change)
 {
     struct database_change *database = change->owner;
@@ -161,15 +181,20 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
 enum access_verdict resp_select_prepare(struct call *call)
 {
     struct resp_session *resp = call->resp;
-    if (call->command->id != CMD_SELECT && !resp->is_provisional) {
+    int64_t target = 0;
+    const bool has_target = !resp->transaction.is_open && transfer_names_database(call, &target);
+    const bool checks_selected = call->command->id == CMD_SELECT || resp->is_provisional;
+    if (!checks_selected && !has_target) {
         return ACCESS_GRANTED;
     }
     if (resp->database != NULL && resp->database->is_under_way) {
         return ACCESS_HELD;
     }
     struct cluster_command command;
-    const enum access_verdict verdict =
-        find_change(call, &command) ? ask(resp, &command) : ACCESS_GRANTED;
+    const bool has_change =
+        (checks_selected && find_change(call, &command)) ||
+        (has_target && find_target_change(resp->session->front->node, target, &command));
+    const enum access_verdict verdict = has_change ? ask(resp, &command) : ACCESS_GRANTED;
     if (verdict != ACCESS_HELD) {
         resp_select_free(resp);
     }

@@ -1,0 +1,83 @@
+#include "sim/workload/mover.h"
+
+#include "node/peer/upgrade.h"
+#include "sim/world/world.h"
+
+#define BATCHES 60
+
+/* The places of the replies to MOVER_LOOKS. */
+enum { LOOK_SOURCE, LOOK_SELECT, LOOK_TARGET };
+
+static bool has_no_work(const struct actor *actor)
+{
+    (void)actor;
+    return false;
+}
+
+static void act(struct actor *actor)
+{
+    const struct host *host = &actor->world->hosts[actor->connection.host];
+    struct mover *mover = &actor->world->mover;
+    const unsigned database = actor->world->options.database;
+    if (!host_has_booted(host) || !node_has_version(host->node, CLUSTER_VERSION_3)) {
+        return;
+    }
+    switch (mover->step) {
+    case MOVER_SETS: actor_say(actor, "SET moved%u 1", ++mover->key); break;
+    case MOVER_MOVES:
+        actor_say(actor, "MOVE moved%u %u", mover->key, database);
+        mover->has_moved = false;
+        mover->step = MOVER_LOOKS;
+        break;
+    case MOVER_LOOKS:
+        /* The source first: a MOVE that is still under way writes the target before it deletes. */
+        actor_say(actor, "EXISTS moved%u", mover->key);
+        actor_say(actor, "SELECT %u", database);
+        actor_say(actor, "EXISTS moved%u", mover->key);
+        actor_say(actor, "SELECT 0");
+        break;
+    }
+}
+
+static void judge(struct actor *actor, int64_t in_target)
+{
+    struct mover *mover = &actor->world->mover;
+    if (mover->has_moved ? mover->in_source != 0 || in_target != 1
+                         : mover->in_source + in_target == 0) {
+        violation_report(&actor->world->violation, "move",
+                         "after a MOVE that %s, EXISTS moved%u is %lld in the source and %lld in "
+                         "the target",
+                         mover->has_moved ? "replied 1" : "failed", mover->key,
+                         (long long)mover->in_source, (long long)in_target);
+    }
+    mover->step = MOVER_SETS;
+}
+
+static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    struct mover *mover = &actor->world->mover;
+    const int64_t number = reply->kind == RESP_INTEGER ? reply->integer : -1;
+    if (actor->reply_count == 1 && mover->step == MOVER_SETS) {
+        mover->step = reply->kind == RESP_STATUS ? MOVER_MOVES : MOVER_SETS;
+    } else if (actor->reply_count == 1) {
+        mover->has_moved = number == 1;
+        if (number == 0) {
+            actor_complain(actor, reply);
+        }
+    } else if (at == LOOK_SOURCE) {
+        mover->in_source = number;
+    } else if (at == LOOK_SELECT) {
+        mover->has_selected = reply->kind == RESP_STATUS;
+    } else if (at == LOOK_TARGET && mover->has_selected && mover->in_source >= 0 && number >= 0) {
+        judge(actor, number);
+    }
+}
+
+void mover_init(struct world *world)
+{
+    static const struct actor_role ROLE = {
+        .name = "mover", .has_work = has_no_work, .act = act, .hear = hear};
+    if (world->options.mover && world->options.database != 0) {
+        actors_add(world, &ROLE, 0, BATCHES);
+    }
+}

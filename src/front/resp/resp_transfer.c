@@ -1,0 +1,315 @@
+#include "front/resp/resp_transfer.h"
+
+#include "base/os/heap.h"
+#include "front/acl/resp_access.h"
+#include "front/resp/resp_causal.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_session.h"
+#include "node/peer/upgrade.h"
+#include "wire/rdb/rdb.h"
+
+#define ATTEMPTS_MAX 8
+/* What a payload has besides the bytes of a long string: type, length, version and checksum. */
+#define STRING_OVERHEAD 16
+/* It leaves room in the request for a key and the options. */
+#define PAYLOAD_SIZE_MAX (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX)
+
+enum stage { STAGE_READ, STAGE_WRITE, STAGE_DELETE, STAGE_UNDO };
+
+struct transfer {
+    struct resp_errand base;
+    struct node *node;
+    struct token *token; /* Borrowed: the session's. */
+    struct node_request request;
+    struct buf answer;
+    struct buf from;
+    struct buf to;
+    keyspace_id source;
+    keyspace_id target;
+    uint64_t value_size_max; /* Of the target. */
+    int64_t source_version;
+    int64_t target_version;
+    enum stage stage;
+    uint32_t attempts;
+    bool moves;
+    bool replaces;
+    bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
+};
+
+static void free_transfer(struct transfer *transfer)
+{
+    buf_deinit(&transfer->answer);
+    buf_deinit(&transfer->from);
+    buf_deinit(&transfer->to);
+    heap_free(transfer);
+}
+
+static void abandon(struct resp_errand *base)
+{
+    struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
+    node_cancel(transfer->node, &transfer->request);
+    free_transfer(transfer);
+}
+
+/* ---- requests ---- */
+
+static void on_answer(struct node_request *request, struct bytes reply);
+
+static void submit(struct transfer *transfer, enum stage stage, struct request request)
+{
+    const bool is_at_source = stage == STAGE_READ || stage == STAGE_DELETE;
+    request.keyspace = is_at_source ? transfer->source : transfer->target;
+    transfer->stage = stage;
+    transfer->request = (struct node_request){
+        .request = request, .token = transfer->token, .done = on_answer, .owner = transfer};
+    transfer->is_asking = true;
+    node_submit(transfer->node, &transfer->request);
+    transfer->is_asking = false;
+}
+
+static void read_source(struct transfer *transfer)
+{
+    const struct bytes key = buf_bytes(&transfer->from);
+    transfer->attempts++;
+    submit(transfer, STAGE_READ,
+           (struct request){.op = OP_KEY_EXPORT, .args = &key, .arg_count = 1});
+}
+
+static void write_target(struct transfer *transfer, int64_t expires_ms, struct bytes payload)
+{
+    uint8_t time[20];
+    const struct bytes args[] = {
+        buf_bytes(&transfer->to),
+        bytes_of(time, bytes_from_int64(expires_ms > 0 ? expires_ms : 0, time)), payload,
+        bytes_of_text("ABSTTL"), bytes_of_text("REPLACE")};
+    submit(transfer, STAGE_WRITE,
+           (struct request){
+               .op = OP_KEY_IMPORT, .args = args, .arg_count = transfer->replaces ? 5 : 4});
+}
+
+/* MOVE keeps the name of the key, so this serves both databases. */
+static void delete_version(struct transfer *transfer, enum stage stage, int64_t version)
+{
+    const struct bytes key = buf_bytes(&transfer->from);
+    submit(transfer, stage,
+           (struct request){.op = OP_DEL,
+                            .flags = REQUEST_IF_VERSION | REQUEST_SAY_VERSION,
+                            .b = version,
+                            .args = &key,
+                            .arg_count = 1});
+}
+
+/* ---- answers; each function either submits the next request or prints the reply ---- */
+
+/* The next item of an answer; nil at its end. */
+static struct reply_item take_item(struct reader *r)
+{
+    struct reply_item item;
+    return reply_read(r, &item) ? item : (struct reply_item){.kind = REPLY_NIL};
+}
+
+static void after_read(struct transfer *transfer, struct reader *r, struct buf *out)
+{
+    transfer->source_version = take_item(r).integer;
+    const int64_t expires_ms = take_item(r).integer;
+    const struct reply_item payload = take_item(r);
+    if (payload.kind == REPLY_NIL) {
+        resp_print_integer(out, 0);
+    } else if (payload.kind != REPLY_BULK || payload.bytes.size > PAYLOAD_SIZE_MAX) {
+        resp_print_error_format(
+            out, "TOOBIG", "a key of 32 MiB or more cannot change its database; nothing was done");
+    } else if (payload.bytes.data[0] == RDB_TYPE_STRING &&
+               payload.bytes.size > transfer->value_size_max + STRING_OVERHEAD) {
+        resp_print_error_format(
+            out, "TOOBIG", "a value in that database may have at most %llu bytes (value-size-max)",
+            (unsigned long long)transfer->value_size_max);
+    } else {
+        write_target(transfer, expires_ms, payload.bytes);
+    }
+}
+
+static void after_write(struct transfer *transfer, struct reader *r, struct buf *out)
+{
+    transfer->target_version = take_item(r).integer;
+    if (transfer->moves) {
+        delete_version(transfer, STAGE_DELETE, transfer->source_version);
+    } else {
+        resp_print_integer(out, 1);
+    }
+}
+
+static void after_delete(struct transfer *transfer, struct reader *r, struct buf *out)
+{
+    if (take_item(r).kind == REPLY_INTEGER) {
+        resp_print_integer(out, 1);
+    } else {
+        delete_version(transfer, STAGE_UNDO, transfer->target_version);
+    }
+}
+
+static void after_undo(struct transfer *transfer, struct reader *r, struct buf *out)
+{
+    (void)take_item(r); /* If it was not deleted, it may have expired. */
+    if (take_item(r).integer != VERSION_NONE) {
+        resp_print_error_format(out, "OUTCOMEUNKNOWN",
+                                "- the key was written in both databases during MOVE; both keep "
+                                "what was written");
+    } else if (transfer->attempts == ATTEMPTS_MAX) {
+        resp_print_error_format(out, "TRYAGAIN",
+                                "the key is written too often to be moved; nothing was done");
+    } else {
+        read_source(transfer);
+    }
+}
+
+static void after_error(const struct transfer *transfer, struct bytes answer, struct buf *out)
+{
+    const struct bytes text = reply_error_text(answer);
+    if (transfer->stage == STAGE_WRITE && reply_is_error(answer, "BUSYKEY")) {
+        resp_print_integer(out, 0);
+    } else if (transfer->stage == STAGE_READ || transfer->stage == STAGE_WRITE) {
+        resp_print_error(out, text);
+    } else {
+        resp_print_error_format(out, "OUTCOMEUNKNOWN", "- the key may be in both databases (%.*s)",
+                                (int)text.size, (const char *)text.data);
+    }
+}
+
+static void step(struct transfer *transfer, struct bytes answer, struct buf *out)
+{
+    struct reader r = reader_of(answer);
+    if (take_item(&r).kind != REPLY_ARRAY) {
+        after_error(transfer, answer, out);
+        return;
+    }
+    switch (transfer->stage) {
+    case STAGE_READ: after_read(transfer, &r, out); break;
+    case STAGE_WRITE: after_write(transfer, &r, out); break;
+    case STAGE_DELETE: after_delete(transfer, &r, out); break;
+    case STAGE_UNDO: after_undo(transfer, &r, out); break;
+    }
+}
+
+/* Goes on as long as answers come at once. */
+static void go_on(struct transfer *transfer)
+{
+    struct buf out = {0};
+    while (buf_size(&transfer->answer) > 0) {
+        struct buf answer = buf_take_spare(&transfer->answer);
+        step(transfer, buf_bytes(&answer), &out);
+        buf_deinit(&answer);
+    }
+    if (buf_size(&out) > 0) {
+        resp_errand_ended(&transfer->base, buf_bytes(&out));
+        free_transfer(transfer);
+    }
+    buf_deinit(&out);
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct transfer *transfer = request->owner;
+    buf_append(&transfer->answer, reply);
+    if (!transfer->is_asking) {
+        go_on(transfer);
+    }
+}
+
+static void run(struct resp_errand *base)
+{
+    struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
+    read_source(transfer);
+    go_on(transfer);
+}
+
+/* ---- the command ---- */
+
+/* False when the arguments are malformed, or name no database. */
+static bool read_arguments(const struct call *call, int64_t *out_number, bool *out_replaces)
+{
+    if (call->command->id == CMD_MOVE) {
+        return call->arg_count == 3 && bytes_to_int64(call->args[2], out_number);
+    }
+    bool has_database = false;
+    for (size_t i = 3; i < call->arg_count; i++) {
+        if (bytes_equal_word(call->args[i], "REPLACE")) {
+            *out_replaces = true;
+        } else if (bytes_equal_word(call->args[i], "DB") && ++i < call->arg_count &&
+                   bytes_to_int64(call->args[i], out_number)) {
+            has_database = true;
+        } else {
+            return false;
+        }
+    }
+    return has_database;
+}
+
+bool transfer_names_database(const struct call *call, int64_t *out_number)
+{
+    bool replaces = false;
+    return (call->command->id == CMD_MOVE || call->command->id == CMD_COPY) &&
+           read_arguments(call, out_number, &replaces) &&
+           *out_number != call->resp->keyspace_number;
+}
+
+/* NULL after printing an error. */
+static const struct cluster_keyspace *find_target(struct call *call,
+                                                  int64_t number,
+                                                  struct bytes to)
+{
+    const struct node *node = call->resp->session->front->node;
+    const struct cluster_keyspace *target = number >= 0 && number <= CLUSTER_NUMBER_MAX
+                                                ? node_keyspace_by_number(node, (uint16_t)number)
+                                                : NULL;
+    if (!node_has_version(node, CLUSTER_VERSION_3)) {
+        resp_print_error_format(call->out, "ERR",
+                                "a key can change its database from cluster version 3 on: run "
+                                "`quorate upgrade finalize` first");
+    } else if (target == NULL) {
+        resp_print_error_format(call->out, "ERR", "DB index is out of range");
+    } else if (target->id == call->keyspace->id) {
+        resp_print_error_format(call->out, "ERR", "source and destination objects are the same");
+    } else if (call->args[1].size > KEY_SIZE_MAX || to.size > KEY_SIZE_MAX) {
+        resp_print_error_format(call->out, "TOOBIG", "a key may have at most %zu bytes",
+                                KEY_SIZE_MAX);
+    } else if (target->engine != CLUSTER_ENGINE_RAFT ||
+               call->keyspace->engine != CLUSTER_ENGINE_RAFT) {
+        resp_print_error_format(call->out, "ERR", "'%s' needs two raft keyspaces",
+                                call->command->name);
+    } else {
+        return target;
+    }
+    return NULL;
+}
+
+struct resp_errand *start_transfer(struct call *call)
+{
+    const struct front *front = call->resp->session->front;
+    const bool moves = call->command->id == CMD_MOVE;
+    const struct bytes to = call->args[moves ? 1 : 2];
+    int64_t number = 0;
+    bool replaces = false;
+    if (!call_has_no_options(call) || (front->checks_access && !resp_access_has_keys(call))) {
+        return NULL;
+    }
+    if (!read_arguments(call, &number, &replaces)) {
+        (void)call_integer(call, call->args[2], &number); /* It prints the error of MOVE. */
+        return NULL;
+    }
+    const struct cluster_keyspace *target = find_target(call, number, to);
+    if (target == NULL) {
+        return NULL;
+    }
+    struct transfer *transfer = heap_alloc(sizeof *transfer);
+    *transfer = (struct transfer){.base = {.run = run, .abandon = abandon, .runs_alone = true},
+                                  .node = front->node,
+                                  .token = resp_causal_token(call->resp),
+                                  .source = call->keyspace->id,
+                                  .target = target->id,
+                                  .value_size_max = target->value_size_max,
+                                  .moves = moves,
+                                  .replaces = replaces};
+    buf_append(&transfer->from, call->args[1]);
+    buf_append(&transfer->to, to);
+    return &transfer->base;
+}

@@ -1,0 +1,18 @@
+/* MOVE, and COPY to another database.
+ *
+ * Each database has its own log, so the key is read, and then written to the target. MOVE then
+ * deletes the source if its version is still the one that was read. If not, it deletes its own copy
+ * and begins again. Nothing is deleted unless the write to the target is known to have succeeded,
+ * so a failure can leave the key in both databases, but never in neither.
+ */
+#ifndef Q_FRONT_RESP_RESP_TRANSFER_H
+#define Q_FRONT_RESP_RESP_TRANSFER_H
+
+#include "front/commands.h"
+
+/* Whether it is a well-formed MOVE or COPY that names another database than the selected one. */
+bool transfer_names_database(const struct call *call, int64_t *out_number);
+/* For such a command, and for any MOVE. */
+struct resp_errand *start_transfer(struct call *call);
+
+#endif

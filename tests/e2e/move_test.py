@@ -1,0 +1,84 @@
+#!/usr/bin/python3
+"""MOVE and COPY between databases, among clients that contend for the key."""
+# takes: 4 s
+import concurrent.futures
+import json
+
+from harness import (STEADY_LEADERS, Dev, Error, Resp, case, contains, equal, expect, http_get,
+                     main)
+
+WAIT_S = 60
+dev = Dev(3, options=["--", *STEADY_LEADERS])
+
+
+def connect(node, database):
+    client = Resp(dev.resp(node), WAIT_S)
+    client.ok("SELECT", database)
+    return client
+
+
+@case("MOVE creates its target database, keeps the times of fields, and wakes a waiter there")
+def moves():
+    dev.start()
+    with connect(1, 0) as source:
+        source.ok("HSET", "h", "f", "1", "g", "2")
+        source.ok("HPEXPIREAT", "h", 4102444800000, "FIELDS", 1, "f")
+        equal(source.ok("MOVE", "h", 1), 1)
+        with connect(2, 1) as target:
+            equal(target.ok("HPEXPIRETIME", "h", "FIELDS", 2, "f", "g"), [4102444800000, -1])
+            equal(target.ok("TTL", "h"), -1)
+            source.ok("RPUSH", "l", "job")
+            target.send(b"BLPOP l 0\r\n")
+            equal(source.ok("MOVE", "l", 1), 1)
+            equal(target.read(), [b"l", b"job"])
+
+
+@case("of clients that move one key to different databases, exactly one succeeds")
+def one_winner():
+    movers = [connect(node, 0) for node in (1, 2, 3)]
+    readers = [connect(1, database) for database in range(4)]
+    for key in range(20):
+        readers[0].ok("SET", key, "v")
+        for database, mover in enumerate(movers, 1):
+            mover.send(b"MOVE %d %d\r\n" % (key, database))
+        replies = [mover.read() for mover in movers]
+        equal(sorted(replies), [0, 0, 1])
+        equal([reader.ok("EXISTS", key) for reader in readers], [0, *replies])
+
+
+@case("no write to the source is lost or doubled while a key moves")
+def no_lost_write():
+    count = 40
+    with connect(1, 0) as writer, connect(2, 0) as mover, connect(3, 1) as target, \
+            concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for key in ("a", "b", "c"):
+            writer.ok("RPUSH", key, 0)
+            writes = pool.submit(lambda k=key: [writer.ok("RPUSH", k, n) for n in range(1, count)])
+            reply = mover.command("MOVE", key, 1)
+            writes.result(WAIT_S)
+            expect(reply == 1 or str(reply).startswith("TRYAGAIN"), reply)
+            equal(target.ok("EXISTS", key), int(reply == 1))
+            found = target.ok("LRANGE", key, 0, -1) + writer.ok("LRANGE", key, 0, -1)
+            equal([int(n) for n in found], list(range(count)))
+
+
+@case("a transaction, script or HTTP batch cannot reach another database")
+def refused():
+    with connect(1, 0) as client:
+        client.ok("SET", "k", "v")
+        for words in (("MOVE", "k", 1), ("COPY", "k", "k", "DB", 1)):
+            client.ok("MULTI")
+            expect(isinstance(client.command(*words), Error), words)
+            contains(str(client.command("EXEC")), "EXECABORT")
+            contains(str(client.command("EVAL", "redis.call(unpack(ARGV))", 1, "k", *words)),
+                     "not allowed")
+            client.command("Q.EXPLAIN", *words)
+            answer = http_get(dev.http(1), "/v1/default", "POST",
+                              {"Content-Type": "application/json"},
+                              json.dumps([[str(word) for word in words]]))
+            contains(str(answer), "error")
+        equal(client.ok("GET", "k"), b"v")
+
+
+if __name__ == "__main__":
+    main()
