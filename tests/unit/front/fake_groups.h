@@ -82,6 +82,11 @@ bool node_is_alive(const struct node *node, node_id id)
     return id > 0 && id <= node->status.peer_count && node->status.peers[id - 1].heard;
 }
 
+uint64_t node_silent_ms(const struct node *node, node_id id)
+{
+    return id == node_self(node) || node_is_alive(node, id) ? 0 : UINT64_MAX;
+}
+
 bool node_can_go_on_alone(const struct node *node, node_id lost)
 {
     (void)node;
