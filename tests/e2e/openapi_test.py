@@ -180,6 +180,11 @@ def keyspaces():
 
 @case("administration: cuts of shards")
 def cuts():
+    cursor = "0"
+    for _ in range(3):
+        cursor = ask(200, "GET", f"/v1/cluster/scripts?cursor={cursor}")["cursor"]
+    equal(cursor, None)
+    ask(400, "GET", "/v1/cluster/scripts?cursor=x")
     make = "/v1/cluster/shards/1/cut"
     cut = ask(200, "POST", make, JSON)["cut"]
     ask(400, "POST", make, JSON, json.dumps({"what": 1}))

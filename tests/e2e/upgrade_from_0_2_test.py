@@ -17,6 +17,8 @@ from upgrade_load import Load
 
 cluster.release = "0.2.0"
 EXPIRE_FIELD = ("HPEXPIRE", "expiring", "100", "FIELDS", "1", "a")
+LOAD = ("FUNCTION", "LOAD", "REPLACE",
+        "#!lua name=a\nredis.register_function('f', function() return 1 end)")
 
 
 @case("under load: upgrading from 0.2.0, a rollback, upgrading again and finalizing lose nothing")
@@ -31,6 +33,9 @@ def rolling_upgrade():
         expect_refusal(1, [3, 4])
         settled(cluster.resp(1), "HSET", "expiring", "a", "1", "b", "2")
         contains(str(resp(cluster.resp(1), *EXPIRE_FIELD)), "needs cluster version 3")
+        for words in (LOAD, ("FCALL", "f", "0"), ("MOVE", "expiring", "2")):
+            contains(str(resp(cluster.resp(1), *words)), "cluster version 3")
+        equal([resp(cluster.resp(1), "FUNCTION", word) for word in ("FLUSH", "LIST")], ["OK", []])
         released_0_2.fill(cluster.resp(1), "logged")
         # After a kill, the released program replays the log that the current one wrote.
         replace(load, 1, cluster.start_released, signal.SIGKILL)
@@ -45,6 +50,8 @@ def rolling_upgrade():
         contains(output, "finalized at version 3")
         wait_finalized(cluster, NODES)
         equal(settled(cluster.resp(3), *EXPIRE_FIELD), [1])
+        equal(settled(cluster.resp(3), *LOAD), b"a")
+        equal(settled(cluster.resp(4), "FCALL", "f", "0"), 1)
         load.wait_served()
     for node in NODES:
         load.check(node)

@@ -215,6 +215,36 @@ TEST(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection)
     }
 }
 
+/* Keeps the script's text from the node in the context, unless that has asked for it. */
+static enum world_verdict withhold_text(struct world *world, const struct world_message *message)
+{
+    const bool has_text = memmem(message->body, message->size, ADD_ONE, sizeof ADD_ONE - 1) != NULL;
+    return has_text && message->to == *(const node_id *)world->judge_context &&
+                   world_message_type(message) != PEER_FORWARD_REPLY
+               ? WORLD_DROP
+               : WORLD_PASS;
+}
+
+TEST(a_leader_whose_replica_of_the_registry_is_behind_asks_the_leader_of_the_registry)
+{
+    struct world world;
+    node_id leader = open_world(&world);
+    const node_id other = world_other(&world, leader, leader);
+    for (node_id id = 1; id <= 3; id++) {
+        node_transfer(world.places[id].node, CLUSTER_GROUP_ROOT, other);
+    }
+    world_run_for(&world, 50);
+    REQUIRE(node_replica(world.places[other].node, CLUSTER_GROUP_ROOT)->raft.role == RAFT_LEADER);
+    REQUIRE(node_replica(world.places[leader].node, GROUP_FIRST)->raft.role == RAFT_LEADER);
+    world.judge = withhold_text;
+    world.judge_context = &leader;
+    change_registry(&world, other, OP_SCRIPT_STORE, ADD_ONE);
+    struct answer answer = {0};
+    run_script(&world, other, &answer, ADD_ONE, (struct request){.a = SCRIPT_BY_HASH});
+    EXPECT(says_number(&world, &answer, 1));
+    world_close(&world);
+}
+
 TEST(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again)
 {
     for (int64_t generation = 0; generation < 2; generation++) {
@@ -326,6 +356,7 @@ TEST(a_script_that_meets_damaged_data_runs_at_the_next_leader)
 TEST_MAIN(
     CASE(a_script_that_meets_damaged_data_runs_at_the_next_leader),
     CASE(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection),
+    CASE(a_leader_whose_replica_of_the_registry_is_behind_asks_the_leader_of_the_registry),
     CASE(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again),
     CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
     CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
