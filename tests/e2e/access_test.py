@@ -165,7 +165,8 @@ WITHOUT_KEY_NAMES = {"dbsize", "exec", "wait", "waitaof", "cluster|countkeysinsl
 # Other lines are filled with the word 1, which is a key, a count and a number.
 LINES = {"xread": "STREAMS 1 0", "xreadgroup": "GROUP g c STREAMS 1 >", "q.explain": "GET 1",
          "q.with": "LEVEL", "select": "0", "auth": "root any"}
-LINES |= dict.fromkeys(["eval", "eval_ro", "evalsha", "evalsha_ro"], "1 1 1")
+LINES |= dict.fromkeys(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"], "1 1 1")
+NOT_FOR_TENANTS = {"flushall", "select", "function|load", "function|delete", "function|restore"}
 
 
 def all_commands():
@@ -186,7 +187,7 @@ def all_commands():
 
 def expected_refusal(user, database, name, flags, categories):
     is_on_data = bool(flags & {"readonly", "write"} or name == "q.explain") and \
-        "pubsub" not in categories
+        "pubsub" not in categories and not name.startswith("function|")
     allowed = {
         "root": True,
         "nothing": False,
@@ -195,7 +196,7 @@ def expected_refusal(user, database, name, flags, categories):
         "app": "admin" not in categories,
         "prefix": "admin" not in categories and (not is_on_data or name in WITHOUT_KEY_NAMES),
         "tenant": ("admin" not in categories or name == "monitor")
-        and name not in ("flushall", "select") and (database == 1 or not is_on_data),
+        and name not in NOT_FOR_TENANTS and (database == 1 or not is_on_data),
     }
     if name in OPEN_COMMANDS - {"hello"}:
         return None

@@ -177,15 +177,15 @@ static bool copy_all(struct backup *backup)
 {
     const struct backup_request *request = backup->request;
     const bool has_users = !request->skips_users && request->keyspace == NULL;
+    json_t *scripts = json_object();
     if ((has_users && !backup_users_fetch(&request->client, &backup->users)) ||
+        (request->keyspace == NULL && !backup_scripts_fetch(&request->client, scripts)) ||
         !copy_shards(backup)) {
+        json_decref(scripts);
         return false;
     }
     json_t *manifest = make_manifest(backup);
-    if (request->keyspace == NULL && !backup_scripts_fetch(&request->client, manifest)) {
-        json_decref(manifest);
-        return false;
-    }
+    (void)json_object_update_new(manifest, scripts);
     const int result = manifest_store(backup->directory_fd, manifest);
     json_decref(manifest);
     if (result != Q_OK) {

@@ -6,7 +6,7 @@
 #include "cli/cluster_client.h"
 #include "cli/resp_batch.h"
 
-/* Adds those that the cluster has to the manifest. False after a message. */
+/* Adds those that the cluster has to an object, as members of a manifest. False after a message. */
 bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest);
 /* Whether those members are absent or have the right types. */
 bool backup_scripts_are_sound(const json_t *manifest);

@@ -147,6 +147,7 @@ static bool has_selected_keyspace(const struct call *call, const struct user *us
 static bool uses_keyspace(const struct command *command)
 {
     return strcmp(command->group, "pubsub") != 0 &&
+           command_handlers[command->id].start != start_function &&
            (command_takes_options(command) || command_handlers[command->id].start != NULL ||
             (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0);
 }
@@ -243,6 +244,9 @@ static bool has_unnamed_keys(const struct call *call, const struct user *user)
     const bool has_argument = call->arg_count > 1; /* Else its arity is refused next. */
     if (strcmp(command->group, "pubsub") == 0) {
         return true; /* has_channels has looked. */
+    }
+    if (strcmp(command->group, "scripting") == 0) {
+        return true; /* Loading code touches no key. */
     }
     if (command->id == CMD_MONITOR) {
         return refuse_listing(call);

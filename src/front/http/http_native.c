@@ -137,7 +137,7 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
      NO_KEYS | BODY},
-    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/scripts", http_scripts_export,
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/scripts", http_scripts_export,
      PAGE | HTTP_TAKES(CURSOR)},
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/session", http_console_session, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/shards/{shard}", http_inspect_shard, PAGE},
