@@ -93,12 +93,18 @@ bool planner_target_is_lost(const struct planner *planner, const struct cluster_
            !cluster_shard_is_leaderless(planner->map, shard);
 }
 
-bool planner_cannot_return(const struct planner *planner, const struct cluster_shard *shard)
+bool planner_has_dead_leaver(const struct planner *planner, const struct cluster_members *members)
 {
-    bool has_dead_leaver = false;
-    for (size_t i = 0; i < shard->replicas.count && shard->abandoned.count > 0; i++) {
-        const size_t place = planner_place(planner, &shard->replicas, i);
-        has_dead_leaver |= planner->is_dead[place] && !planner->spread.nodes[place].may_keep;
+    bool has = false;
+    for (size_t i = 0; i < members->count; i++) {
+        const size_t place = planner_place(planner, members, i);
+        has |= planner->is_dead[place] && !planner->spread.nodes[place].may_keep;
     }
-    return has_dead_leaver && cluster_members_same(&shard->replicas, &shard->target);
+    return has;
+}
+
+bool planner_cannot_reach(const struct planner *planner, const struct cluster_shard *shard)
+{
+    return shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard) &&
+           planner_has_dead_leaver(planner, &shard->target);
 }

@@ -66,9 +66,10 @@ bool planner_is_stalled(const struct planner *planner, const struct cluster_shar
  * group its majority. */
 bool planner_target_is_lost(const struct planner *planner, const struct cluster_shard *shard);
 
-/* A Raft group is going back to its replicas, one of which is dead and leaving. It may have dropped
- * that one for the target that was given up, and then it cannot get back. */
-bool planner_cannot_return(const struct planner *planner, const struct cluster_shard *shard);
+bool planner_has_dead_leaver(const struct planner *planner, const struct cluster_members *members);
+/* A Raft group's target has a node that is dead and leaving. The group may have dropped that node
+ * for an earlier target that was given up, and then it can never take it back. */
+bool planner_cannot_reach(const struct planner *planner, const struct cluster_shard *shard);
 
 /* planner_ranks.c */
 

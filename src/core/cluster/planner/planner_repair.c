@@ -204,8 +204,7 @@ static bool next_step(struct planner *planner, struct repair *repair)
 static bool is_under_way(const struct planner *planner, const struct cluster_shard *shard)
 {
     return !cluster_members_same(&shard->replicas, &shard->target) ||
-           (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard) &&
-            !planner_cannot_return(planner, shard));
+           (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard));
 }
 
 /* A leaderless move ends when a majority of its target has the data, not counting members whose
@@ -259,21 +258,39 @@ static bool plan_step(struct planner *planner, struct repair *repair)
     return true;
 }
 
+/* A target without the dead leavers, in one step. The group's majority is not asked for, because it
+ * may rest on an abandoned node that has become a voter. */
+static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
+{
+    repair->members = repair->shard->target;
+    if (repair->members.count > repair->wanted) {
+        (void)shrink(planner, repair);
+    }
+    while (planner_has_dead_leaver(planner, &repair->members)) {
+        if (!swap_leaver(planner, repair, true)) {
+            recount(planner, &repair->members, &repair->shard->target);
+            return false;
+        }
+    }
+    return true;
+}
+
 static void repair_shard(struct planner *planner, size_t at)
 {
     const struct cluster_shard *shard = &planner->map->shards[at];
     const bool is_lost =
         !cluster_members_same(&shard->replicas, &shard->target) &&
         (planner_target_is_lost(planner, shard) || !can_end(planner, shard, &shard->target));
-    if (is_under_way(planner, shard) && !is_lost) {
-        return;
-    }
     struct repair repair = {
         .shard = shard, .wanted = planner_replicas(planner, shard), .members = shard->replicas};
     if (is_lost) {
         recount(planner, &shard->target, &shard->replicas); /* Back to where it is. */
-    }
-    if (!plan_step(planner, &repair) && !is_lost) {
+        (void)plan_step(planner, &repair);
+    } else if (planner_cannot_reach(planner, shard)) {
+        if (!drop_dead_leavers(planner, &repair)) {
+            return;
+        }
+    } else if (is_under_way(planner, shard) || !plan_step(planner, &repair)) {
         return;
     }
     const node_id led = shard->replicas.nodes[0];

@@ -99,11 +99,27 @@ static bool replace_one(const struct planner *planner, struct cluster_members *v
     return true;
 }
 
+/* A target without the dead leavers, in one step. */
+static bool drop_dead_leavers(const struct planner *planner, struct cluster_members *voters)
+{
+    (void)shrink(planner, voters);
+    while (planner_has_dead_leaver(planner, voters)) {
+        if (!replace_one(planner, voters)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void planner_vote(struct planner *planner)
 {
     const struct cluster_shard *root = &planner->map->root;
     const bool is_lost = planner_target_is_lost(planner, root);
-    if (cluster_shard_is_moving(root) && !is_lost && !planner_cannot_return(planner, root)) {
+    if (cluster_shard_is_moving(root) && !is_lost) {
+        struct cluster_members voters = root->target;
+        if (planner_cannot_reach(planner, root) && drop_dead_leavers(planner, &voters)) {
+            planner_propose(planner, root, &voters);
+        }
         return;
     }
     struct cluster_members voters = root->replicas;
