@@ -308,16 +308,25 @@ struct origin_stream *leaderless_stream(struct leaderless *leaderless, origin_id
     return &origin_of(leaderless, origin)->stream;
 }
 
-void leaderless_trim(struct leaderless *leaderless, hlc_time stable, size_t bytes_max)
+/* Every peer has the stable operations, even if its report is late. That does not hold for beats: a
+ * restart forgets them, and a replica that leaves makes no later one. */
+static void assume_delivered(struct leaderless *leaderless, hlc_time last_operation)
 {
     for (size_t i = 0; i < leaderless->peer_count; i++) {
         struct leaderless_peer *peer = &leaderless->peers[i];
-        peer->has = stable > peer->has ? stable : peer->has; /* Its reports may be late. */
+        peer->has = last_operation > peer->has ? last_operation : peer->has;
     }
+}
+
+void leaderless_trim(struct leaderless *leaderless, hlc_time stable, size_t bytes_max)
+{
     for (size_t i = 0; i < leaderless->applied.count; i++) {
         struct origin_stream *stream = &leaderless->origins[i].stream;
         const hlc_time applied = leaderless->applied.entries[i].hlc;
         origin_stream_trim(stream, stable < applied ? stable : applied);
+        if (leaderless->applied.entries[i].origin == leaderless->self) {
+            assume_delivered(leaderless, stable < stream->start ? stable : stream->start);
+        }
         while (stream->bytes > bytes_max && origin_stream_at(stream, 0)->hlc <= applied) {
             origin_stream_trim(stream, origin_stream_at(stream, 0)->hlc);
         }

@@ -191,6 +191,24 @@ TEST(streams_keep_what_somebody_lacks_within_their_size)
     leaderless_check(&fixture.replica);
 }
 
+TEST(a_stable_beat_that_a_peer_has_forgotten_is_sent_again)
+{
+    struct fixture fixture;
+    start(&fixture);
+    struct stretch stretch = {0};
+    write_at(&fixture, 1);
+    leaderless_applied(&fixture.replica, (struct dot){1, 1});
+    leaderless_beat(&fixture.replica, 5);
+    leaderless_reported(&fixture.replica, 2, 5, 0);
+    for (uint64_t i = 0; i < LEADERLESS_ANEW; i++) {
+        leaderless_reported(&fixture.replica, 2, 1, i * LEADERLESS_ANEW_MS / (LEADERLESS_ANEW - 1));
+        leaderless_trim(&fixture.replica, 5, SIZE_MAX);
+    }
+    EXPECT(leaderless_push(&fixture.replica, 0, LEADERLESS_ANEW_MS, 1000, &stretch) ==
+           STREAM_STRETCH);
+    EXPECT(stretch.prev == 1 && stretch.until == 5 && stretch.count == 0);
+}
+
 TEST(after_a_start_the_replica_knows_what_was_durable_and_what_was_stable)
 {
     struct fixture fixture;
@@ -280,6 +298,7 @@ TEST_MAIN(CASE(an_own_write_counts_and_leaves_when_it_is_durable),
           CASE(a_silent_peer_is_sent_a_window_and_no_more),
           CASE(another_origins_stream_is_passed_on_as_far_as_it_is_here),
           CASE(streams_keep_what_somebody_lacks_within_their_size),
+          CASE(a_stable_beat_that_a_peer_has_forgotten_is_sent_again),
           CASE(after_a_start_the_replica_knows_what_was_durable_and_what_was_stable),
           CASE(after_a_start_own_writes_win_over_all_that_is_here),
           CASE(replicas_that_remain_are_sent_what_follows),
