@@ -34,6 +34,15 @@ void map_heard(struct node *node, node_id from, uint64_t version)
     }
 }
 
+static void send_map(struct node *node, node_id to, uint64_t since)
+{
+    struct buf *out = node_send_begin(node, to, PEER_MAP);
+    if (out != NULL) {
+        map_append(out, node->view.map, since);
+        node_send_end(node, to);
+    }
+}
+
 void map_asked(struct node *node, node_id from, struct reader *r)
 {
     const uint64_t since = read_u64(r);
@@ -41,15 +50,9 @@ void map_asked(struct node *node, node_id from, struct reader *r)
     /* Also before this node takes part: two nodes that start may each wait for what the other
      * remembers of groups that it has never heard of, or has forgotten. A map that was committed is
      * not wrong, whoever has it. */
-    if (!reader_is_done(r) || since >= map->version || !node->booted) {
-        return;
+    if (reader_is_done(r) && since < map->version && node->booted) {
+        send_map(node, from, since);
     }
-    struct buf *out = node_send_begin(node, from, PEER_MAP);
-    if (out == NULL) {
-        return;
-    }
-    map_append(out, map, since);
-    node_send_end(node, from);
 }
 
 void map_answered(struct node *node, struct reader *r)
@@ -83,6 +86,16 @@ static node_id next_to_probe(const struct node *node)
     return first;
 }
 
+/* A peer that was away while this node joined ignores all its messages except a map. If the members
+ * that it knows are gone, it has nobody else to learn from. */
+static bool may_not_know_this_node(const struct node *node, node_id id)
+{
+    const struct cluster_node *self = cluster_map_node(node->view.map, node->self);
+    const uint64_t shown = node_peer(node, id)->map_version;
+    return self != NULL && self->changed > (shown > 1 ? shown : 1) &&
+           node_silent_ms(node, id) >= MAP_PUSH_AFTER_MS;
+}
+
 void map_tick(struct node *node)
 {
     struct map_exchange *exchange = &node->metadata->exchange;
@@ -95,10 +108,14 @@ void map_tick(struct node *node)
         return;
     }
     const node_id id = next_to_probe(node);
-    if (id != NODE_NONE) {
-        exchange->probed = id;
-        (void)ask(node, id);
+    if (id == NODE_NONE) {
+        return;
     }
+    exchange->probed = id;
+    if (may_not_know_this_node(node, id)) {
+        send_map(node, id, 0);
+    }
+    (void)ask(node, id);
 }
 
 uint64_t map_deadline(const struct node *node)

@@ -16,6 +16,8 @@
 #define MAP_ASK_EVERY_MS 50
 /* Of the next peer, whatever was heard. */
 #define MAP_PROBE_EVERY_MS 1000
+/* A connected peer that is silent for so long, and may not know this node, is sent the map. */
+#define MAP_PUSH_AFTER_MS 3000
 
 struct node;
 

@@ -294,6 +294,20 @@ TEST(one_that_was_away_when_it_left_is_told_when_it_comes_back)
     world_close(&world);
 }
 
+TEST(a_member_that_was_away_learns_of_a_newcomer_from_the_newcomer_alone)
+{
+    struct world world;
+    open_three_of_four(&world);
+    world_crash(&world, 3, 0);
+    world_start(&world, 4);
+    REQUIRE(run_until_normal(&world, 4));
+    world_crash(&world, 1, 0);
+    world_crash(&world, 2, 0);
+    world_start(&world, 3);
+    EXPECT(run_until_normal(&world, 4));
+    world_close(&world);
+}
+
 /* As a node does whose quiet group the other has, too. */
 static void say_alive(struct world *world, node_id from, node_id to)
 {
@@ -481,6 +495,7 @@ TEST_MAIN(
     CASE(nobody_joins_through_itself_or_through_what_is_no_address),
     CASE(one_that_left_is_told_so_stops_and_does_not_start_again),
     CASE(one_that_was_away_when_it_left_is_told_when_it_comes_back),
+    CASE(a_member_that_was_away_learns_of_a_newcomer_from_the_newcomer_alone),
     CASE(two_that_were_away_when_they_left_do_not_keep_each_other_company),
     CASE(a_node_with_its_disk_at_another_address_is_the_same_node),
     CASE(a_listed_node_with_an_empty_disk_comes_back_as_another_one_when_the_old_one_is_silent),
