@@ -120,9 +120,16 @@ static void note_usage(struct node *node, const struct script_usage *usage)
     scripting_of(node)->used.steps += usage->steps;
 }
 
+/* A read that was about to be served starts over. */
+static void try_later(struct node *node, struct node_request *request)
+{
+    request_move(request, REQUEST_SUBMITTED);
+    (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+}
+
 static void put_off(struct node *node, struct node_request *request)
 {
-    (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+    try_later(node, request);
     requests_retry_parked(node);
 }
 
@@ -319,7 +326,7 @@ static void submit_libraries(struct node *node, struct node_request *request)
         request->request.args = args;
         request_submit(node, request, CLUSTER_GROUP_ROOT);
     } else {
-        request->state = REQUEST_DONE;
+        request_move(request, REQUEST_DONE);
         request->done(request, buf_bytes(&error));
     }
     note_usage(node, &usage);
@@ -384,7 +391,7 @@ static bool may_run(struct node *node, struct node_request *request, const struc
         return false;
     }
     if (!script_texts_are_ready(node->requests->scripting->texts, decoded)) {
-        (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+        try_later(node, request);
         return false;
     }
     return true;

@@ -215,6 +215,23 @@ TEST(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection)
     }
 }
 
+TEST(a_read_only_script_waits_for_its_text)
+{
+    for (int is_remote = 0; is_remote < 2; is_remote++) {
+        struct world world;
+        const node_id leader = open_world(&world);
+        const node_id asker = is_remote ? world_other(&world, leader, leader) : leader;
+        change_registry(&world, asker, OP_SCRIPT_STORE, "return 7");
+        struct pipeline pipeline = {0};
+        struct answer answer = {.request.pipeline = &pipeline};
+        run_script(&world, asker, &answer, "return 7",
+                   (struct request){.op = OP_SCRIPT_RO, .a = SCRIPT_BY_HASH});
+        EXPECT(says_number(&world, &answer, 7));
+        pipeline_deinit(&pipeline, world.places[asker].node);
+        world_close(&world);
+    }
+}
+
 /* Keeps the script's text from the node in the context, unless that has asked for it. */
 static enum world_verdict withhold_text(struct world *world, const struct world_message *message)
 {
@@ -357,6 +374,7 @@ TEST_MAIN(
     CASE(a_script_that_meets_damaged_data_runs_at_the_next_leader),
     CASE(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection),
     CASE(a_leader_whose_replica_of_the_registry_is_behind_asks_the_leader_of_the_registry),
+    CASE(a_read_only_script_waits_for_its_text),
     CASE(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again),
     CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
     CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
