@@ -60,9 +60,18 @@ interface Change {
   error?: string;
 }
 
-export async function change({ key, keyspace, opens, action, fields, error }: Change) {
+export async function openDialog({ key, keyspace, opens }: Change) {
   await select(key, keyspace);
   await button(opens).click();
+  await current().getByRole("dialog").waitFor();
+}
+
+export async function change(step: Change) {
+  await openDialog(step);
+  return submitDialog(step);
+}
+
+export async function submitDialog({ action, fields, error }: Change) {
   if (error === undefined) return save(action, fields);
   await submit(action, fields);
   await sees("dialog [role=alert]", error);

@@ -117,6 +117,29 @@ def editing():
     start().look(text="TTL1 h 23 min")
 
 
+@case("an edit neither overwrites a newer value nor revives a deleted one")
+def stale_edit():
+    browser = start()
+    ask("HSET", "account[1]", "balance", 100)
+    ask("ZADD", "ranks", 3.3, "ann", 4, "bob")
+    balance = {"key": "account[1]", "opens": "Edit balance", "fields": {"Value": "101"}}
+    for dialog, meanwhile, read, wanted in (
+            (balance, ("HSET", "account[1]", "balance", 250), ("HGET", "account[1]", "balance"),
+             b"250"),
+            ({"key": "ranks", "opens": "Edit ann"}, ("ZREM", "ranks", "ann"), ("ZCARD", "ranks"),
+             1)):
+        browser.open_dialog(**dialog)
+        ask(*meanwhile)
+        browser.submit_dialog(**dialog, action="Save", error="Somebody else")
+        equal(ask(*read), wanted)
+    browser.change(**balance, action="Save")
+    equal(ask("HGET", "account[1]", "balance"), b"101")
+    equal(browser.find_all("account[1]"), ["account[1]"])
+    ask("SET", "json", '{"id":12345678901234567890,"a":[],"t":"{,"}')
+    equal(browser.read_string("json"),
+          '{\n  "id": 12345678901234567890,\n  "a": [],\n  "t": "{,"\n}')
+
+
 @case("a key that contains markup stays text")
 def markup():
     start().markup_stays_text(markup=MARKUP, hash="markup")

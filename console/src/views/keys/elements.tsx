@@ -3,10 +3,11 @@
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { type Bytes, display, toPercent } from "../../api/bytes";
-import { type Command, type Reply, runCommand, runCommands } from "../../api/commands";
+import { type Command, type Reply, runCommand } from "../../api/commands";
 import { useLoad } from "../../state/poll";
 import { Dialog } from "../../ui/dialog";
 import { Await, Button, Data, Empty, Pager, Table } from "../../ui/widgets";
+import { CHANGED, type Condition, writeIf } from "./conditional";
 import type { KeyProps } from "./context";
 import { Editor } from "./editor";
 import type { Collection, Row } from "./types";
@@ -41,21 +42,21 @@ function Values({ of }: { of: Bytes[] }) {
   ));
 }
 
+/** The key still exists, and the row has the value that was shown. */
+function conditionsOf(key: Bytes, collection: Collection, change: Change): Condition[] {
+  if (change.kind === "add" || !collection.check) return [[["EXISTS", key], 1]];
+  return [[collection.check(key, change.row), change.row[1] ?? ""]];
+}
+
 function ChangeDialog(
   props: KeyProps & { collection: Collection; change: Change; onClose: () => void },
 ) {
   const { scope, name, collection, change, onClose } = props;
   const [unit] = collection.unit;
   const apply = async (commands: Command[]) => {
-    if (change.kind !== "add" && collection.check) {
-      const now = await runCommand(scope.writes, ...collection.check(name, change.row));
-      if (JSON.stringify(now) !== JSON.stringify(change.row[1])) {
-        scope.refresh();
-        throw new Error("Somebody else has changed this key. Nothing was done.");
-      }
-    }
-    await runCommands(scope.writes, commands);
+    const isWritten = await writeIf(props, conditionsOf(name, collection, change), commands);
     scope.refresh();
+    if (!isWritten) throw new Error(CHANGED);
   };
   if (change.kind === "add") {
     return (
@@ -118,6 +119,7 @@ export function Elements(props: KeyProps & { collection: Collection; length?: nu
     }),
     {
       revision: `${cursor} ${props.length} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
+      intervalMs: 5000,
     },
   );
   const next = page.data?.next;

@@ -2,8 +2,8 @@
 
 import { useState } from "preact/hooks";
 import type { Bytes } from "../../api/bytes";
-import { runCommand } from "../../api/commands";
 import { Select } from "../../ui/widgets";
+import { writeIf } from "./conditional";
 import type { Scope } from "./context";
 import { Editor } from "./editor";
 import { COLLECTIONS, TYPES } from "./types";
@@ -13,7 +13,7 @@ export function NewKey(props: {
   onCreated: (key: Bytes) => void;
   onClose: () => void;
 }) {
-  const { keyspace, writes } = props.scope;
+  const { keyspace } = props.scope;
   const [type, setType] = useState("string");
   const collection = COLLECTIONS[type];
   const create = async ([key = "", ...values]: Bytes[]) => {
@@ -23,9 +23,11 @@ export function NewKey(props: {
       ...values,
       ...(keyspace.engine === "raft" ? ["NX"] : []),
     ];
-    const isCreated =
-      (await runCommand(writes, "EXISTS", key)) === 0 &&
-      (await runCommand(writes, ...command)) !== null;
+    const isCreated = await writeIf(
+      { scope: props.scope, name: key },
+      [[["EXISTS", key], 0]],
+      [command],
+    );
     if (!isCreated) throw new Error("A key of that name exists already.");
     props.onCreated(key);
   };

@@ -53,7 +53,7 @@ class Scan {
     const { text, type } = this.query;
     const isPattern = /[*?[]/.test(text);
     const pattern = isPattern ? text : `${text.replaceAll("\\", "\\\\")}*`;
-    if (this.cursor === "0" && text !== "" && !isPattern) {
+    if (this.cursor === "0" && text !== "") {
       // The key of exactly that name comes first, without a scan.
       const [found] = await tryCommands(target, [["TYPE", text]]);
       if (!isError(found) && (type === "" ? found !== "none" : found === type)) this.add(text);

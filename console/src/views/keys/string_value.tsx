@@ -5,7 +5,9 @@ import { type Bytes, display, needsEscapes } from "../../api/bytes";
 import { runCommand } from "../../api/commands";
 import { useAction, useLoad } from "../../state/poll";
 import { count, size } from "../../ui/format";
+import { indentJson } from "../../ui/json";
 import { Await, Button, Failure, Pager, Scroll } from "../../ui/widgets";
+import { CHANGED, writeIf } from "./conditional";
 import type { KeyProps } from "./context";
 import { Editor } from "./editor";
 
@@ -32,21 +34,27 @@ async function readOriginal(props: KeyProps): Promise<Original> {
   return { value: (await runCommand<Bytes | null>(props.scope.reads, "GET", props.name)) ?? "" };
 }
 
-/** Keeps the TTL. In a Raft keyspace it fails if somebody else has changed the value. */
-async function save({ scope, name }: KeyProps, original: Original, value: Bytes): Promise<void> {
+/** Keeps the TTL. False if somebody else has changed the value. */
+async function write(props: KeyProps, original: Original, value: Bytes): Promise<boolean> {
+  const { scope, name } = props;
   const { writes } = scope;
-  if (original.context !== undefined) {
-    await runCommand(writes, "Q.REPLACE", name, original.context, value);
-  } else if (scope.keyspace.engine === "leaderless") {
-    const ttlMs = await runCommand<number>(writes, "PTTL", name);
-    await runCommand(writes, "SET", name, value, ...(ttlMs > 0 ? ["PX", ttlMs] : []));
-  } else if (
-    (await runCommand(writes, "SET", name, value, "IFEQ", original.value, "KEEPTTL")) === null
-  ) {
-    scope.refresh();
-    throw new Error("Somebody else has changed this key. Nothing was saved.");
+  if (scope.keyspace.engine === "raft") {
+    const reply = await runCommand(writes, "SET", name, value, "IFEQ", original.value, "KEEPTTL");
+    return reply !== null;
   }
-  scope.refresh();
+  if (original.context !== undefined) {
+    const replace = ["Q.REPLACE", name, original.context, value];
+    return writeIf(props, [[["EXISTS", name], 1]], [replace]);
+  }
+  const ttlMs = await runCommand<number>(writes, "PTTL", name);
+  const set = ["SET", name, value, ...(ttlMs > 0 ? ["PX", ttlMs] : [])];
+  return writeIf(props, [[["GET", name], original.value]], [set]);
+}
+
+async function save(props: KeyProps, original: Original, value: Bytes): Promise<void> {
+  const isWritten = await write(props, original, value);
+  props.scope.refresh();
+  if (!isWritten) throw new Error(CHANGED);
 }
 
 function Value({ of, label }: { of: Bytes; label: string }) {
@@ -66,6 +74,7 @@ export function StringValue(props: KeyProps & { length: number }) {
   const [wanted, setPage] = useState(0);
   const page = Math.min(wanted, pageCount - 1);
   const [original, setOriginal] = useState<Original>();
+  const [isRaw, setIsRaw] = useState(false);
   const opening = useAction();
   const first = page * PAGE_BYTES;
   const loaded = useLoad(
@@ -79,7 +88,10 @@ export function StringValue(props: KeyProps & { length: number }) {
       intervalMs: 5000,
     },
   );
-  const values = loaded.data ?? [];
+  const stored = loaded.data ?? [];
+  const indented = stored.map((value) => (typeof value === "string" && indentJson(value)) || value);
+  const isJson = indented.some((value, i) => value !== stored[i]);
+  const values = isRaw ? stored : indented;
   return (
     <>
       <Await of={loaded}>
@@ -98,6 +110,11 @@ export function StringValue(props: KeyProps & { length: number }) {
             onClick={() => opening.run(async () => setOriginal(await readOriginal(props)))}
           >
             Edit value
+          </Button>
+        )}
+        {isJson && (
+          <Button onClick={() => setIsRaw(!isRaw)}>
+            {isRaw ? "Format JSON" : "Show as stored"}
           </Button>
         )}
         <span class="muted small">

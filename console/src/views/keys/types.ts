@@ -20,7 +20,7 @@ export interface Collection {
   /** Sets the second column of a row. */
   update?(key: Bytes, row: Row, value: Bytes): Command;
   remove(key: Bytes, row: Row): Command[];
-  /** Reads the second column. Indexes shift, so a row of a list is checked before it is changed. */
+  /** Reads the second column, which is compared before a row is changed. */
   check?(key: Bytes, row: Row): Command;
 }
 
@@ -73,6 +73,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     add: (key, values) => ["HSET", key, ...values],
     update: (key, [field], value) => ["HSET", key, field, value],
     remove: (key, [field]) => [["HDEL", key, field]],
+    check: (key, [field]) => ["HGET", key, field],
   },
   set: {
     columns: ["Member"],
@@ -94,6 +95,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     add: (key, values) => ["ZADD", key, ...values.toReversed()],
     update: (key, [member], score) => ["ZADD", key, score, member],
     remove: (key, [member]) => [["ZREM", key, member]],
+    check: (key, [member]) => ["ZSCORE", key, member],
   },
   stream: {
     columns: ["ID", "Fields"],

@@ -3,7 +3,7 @@
 import { requestJson } from "../../api/http";
 import type { Events, Status } from "../../api/types";
 import { useLoad } from "../../state/poll";
-import { capitalize, duration, time } from "../../ui/format";
+import { capitalize, duration, plural, time } from "../../ui/format";
 import { Card, Empty, Failure, usePages } from "../../ui/widgets";
 
 interface Task {
@@ -27,7 +27,7 @@ function tasksOf({ moves, keyspaces, upgrade }: Status): Task[] {
   for (const { name, reshard } of keyspaces) {
     if (!reshard) continue;
     tasks.push({
-      title: `Resharding ${name} to ${reshard.shards} shards`,
+      title: `Resharding ${name} to ${plural(reshard.shards, "shard")}`,
       done: reshard.percent,
       total: 100,
       text: `${reshard.percent} %${remaining(reshard.seconds_left)}`,
