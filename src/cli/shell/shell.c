@@ -434,8 +434,10 @@ static bool read_command(struct talk *talk)
     talk->mistake = talk->script.problem != NULL ? talk->script.problem
                     : cut == SHELL_OPEN          ? "a quote is not closed"
                     : cut == SHELL_WRONG         ? "a blank belongs behind a closing quote"
-                    : cut == SHELL_TOO_MANY      ? "a command may have at most 1024 words"
-                                                 : NULL;
+                    : cut == SHELL_STRAY
+                        ? "a quote inside a word is not closed; quote the whole word"
+                    : cut == SHELL_TOO_MANY ? "a command may have at most 1024 words"
+                                            : NULL;
     return is_there;
 }
 

@@ -48,6 +48,7 @@ enum shell_cut {
     SHELL_WHOLE,
     SHELL_OPEN,  /* A quote is not closed: more has to come. */
     SHELL_WRONG, /* Something stands right behind a closing quote. */
+    SHELL_STRAY, /* A quote that opens inside a word is not closed. */
     SHELL_TOO_MANY
 };
 

@@ -31,6 +31,8 @@ static uint8_t escaped(struct bytes line, size_t *at)
 static enum shell_cut cut_word(struct bytes line, size_t *at, struct buf *out)
 {
     uint8_t quote = '\0';
+    /* A quote inside a word is more often an apostrophe or an inch mark: it ends with its line. */
+    const bool may_span_lines = line.data[*at] == '"' || line.data[*at] == '\'';
     while (*at < line.size) {
         uint8_t c = line.data[(*at)++];
         if (quote == '\0' && isspace(c)) {
@@ -50,7 +52,10 @@ static enum shell_cut cut_word(struct bytes line, size_t *at, struct buf *out)
         }
         buf_append_uint(out, c, 1);
     }
-    return quote == '\0' ? SHELL_WHOLE : SHELL_OPEN;
+    if (quote == '\0') {
+        return SHELL_WHOLE;
+    }
+    return may_span_lines ? SHELL_OPEN : SHELL_STRAY;
 }
 
 enum shell_cut shell_cut(struct bytes line, struct shell_words *out)

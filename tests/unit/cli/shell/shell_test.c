@@ -29,9 +29,11 @@ TEST(what_is_not_whole_or_makes_no_sense_is_told_apart)
     static const struct {
         const char *line;
         enum shell_cut cut;
-    } cases[] = {{"set a \"b", SHELL_OPEN},   {"set a 'b\\'", SHELL_OPEN}, {"\"", SHELL_OPEN},
-                 {"\"a\\", SHELL_OPEN},       {"\"a\"b", SHELL_WRONG},     {"'a''b'", SHELL_WRONG},
-                 {"\"a\nb\" c", SHELL_WHOLE}, {"\"\\x4", SHELL_OPEN}};
+    } cases[] = {
+        {"set a \"b", SHELL_OPEN},      {"set a 'b\\'", SHELL_OPEN}, {"\"", SHELL_OPEN},
+        {"\"a\\", SHELL_OPEN},          {"\"a\"b", SHELL_WRONG},     {"'a''b'", SHELL_WRONG},
+        {"\"a\nb\" c", SHELL_WHOLE},    {"\"\\x4", SHELL_OPEN},      {"set tv 55\"", SHELL_STRAY},
+        {"set O'Brien 1", SHELL_STRAY}, {"a'b c'", SHELL_WHOLE}};
     static struct shell_words words;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         EXPECT(shell_cut(bytes_of_text(cases[i].line), &words) == cases[i].cut);
