@@ -2,6 +2,7 @@
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
+#include "server/config/suggestion.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -39,6 +40,26 @@ static bool is_flag_of_serve(const char *word)
     return false;
 }
 
+static int refuse_command(const char *name)
+{
+    struct suggestion suggestion = {.typed = name};
+    for (size_t i = 0; program_command_at(i) != NULL; i++) {
+        suggestion_offer(&suggestion, program_command_at(i)->name);
+    }
+    (void)fprintf(stderr, "quorate: unknown command '%s'%s; `quorate help` lists them\n", name,
+                  suggestion.text);
+    return EXIT_USAGE;
+}
+
+/* `quorate help COMMAND [SUBCOMMAND]`; `subcommand` may be NULL. */
+static int print_help(const struct program_command *command, char *subcommand)
+{
+    char help[] = "--help";
+    char *const words[] = {subcommand, help, NULL};
+    const bool has_subcommand = subcommand != NULL && command->subcommands != NULL;
+    return has_subcommand ? command->run(2, words, environ) : command->run(1, words + 1, environ);
+}
+
 int main(int argc, char **argv)
 {
     if (argc < 2) {
@@ -53,9 +74,7 @@ int main(int argc, char **argv)
         strcmp(name, "help") == 0 || strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0;
     const bool is_about = asks_help && argc > 2;
     if (is_about && program_command_find(argv[2]) != NULL) {
-        char help[] = "--help";
-        char *const words[] = {help, NULL};
-        return program_command_find(argv[2])->run(1, words, environ);
+        return print_help(program_command_find(argv[2]), argv[3]);
     }
     if (asks_help && !is_about) {
         print_usage(stdout);
@@ -66,9 +85,7 @@ int main(int argc, char **argv)
     }
     const struct program_command *command = program_command_find(is_about ? argv[2] : name);
     if (command == NULL) {
-        (void)fprintf(stderr, "quorate: unknown command '%s'; `quorate help` lists them\n",
-                      is_about ? argv[2] : name);
-        return EXIT_USAGE;
+        return refuse_command(is_about ? argv[2] : name);
     }
     return command->run(argc - 2, argv + 2, environ);
 }

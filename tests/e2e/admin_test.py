@@ -98,6 +98,12 @@ def refusals():
 @case("wrong usage is exit code 2 and names the flag")
 def usage():
     for words, part in ((("member",), "usage"), (("member", "nosuch"), "unknown command"),
+                        (("stauts",), "mean status?"), (("set", "k", "v"), "mean put?"),
+                        (("member", "dran"), "mean drain?"), (("xyz",), "'xyz'; `quorate help`"),
+                        (("get", "k", "--ulr", "x"), "mean --url?"),
+                        (("put", "k", "v", "--ttl", "5"), "mean --expires-ms?"),
+                        (("serve", "--data_dir", "x"), "mean --data-dir?"),
+                        (("put", "n", "-5"), "put -- before"),
                         (("member", "drain"), "say N"),
                         (("member", "drain", "x"), "not the number"),
                         (("member", "replace", "1"), "say N HOST:PORT"),

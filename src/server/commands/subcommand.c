@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
+#include "server/config/suggestion.h"
 
 #include <string.h>
 
@@ -96,13 +97,16 @@ int subcommand_run(const struct subcommands *commands,
         print_usage(commands, stdout);
         return EXIT_OK;
     }
+    struct suggestion suggestion = {.typed = name};
     for (size_t i = 0; i < commands->count; i++) {
+        suggestion_offer(&suggestion, commands->subcommands[i].name);
         if (strcmp(commands->subcommands[i].name, name) == 0) {
             return run_one(&commands->subcommands[i], argc - 1, argv + 1, environment,
                            !commands->is_unlocated);
         }
     }
-    (void)fprintf(stderr, "quorate %s: unknown command '%.100s'; `quorate %s --help` lists them\n",
-                  commands->name, name, commands->name);
+    (void)fprintf(stderr,
+                  "quorate %s: unknown command '%.100s'%s; `quorate %s --help` lists them\n",
+                  commands->name, name, suggestion.text, commands->name);
     return EXIT_USAGE;
 }

@@ -9,6 +9,7 @@
 #include "cli/terminal.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
+#include "server/config/suggestion.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -205,8 +206,12 @@ static bool load_flag(
     (void)snprintf(name, sizeof name, "%.*s", (int)(length < sizeof name ? length : 0), flag);
     const struct option_spec *spec = options_find(options->table, name);
     if (spec == NULL) {
-        (void)snprintf(error.text, error.size, "unknown flag --%.*s; see quorate %s --help",
-                       (int)length, flag, options->table->command);
+        struct suggestion suggestion = {.typed = name, .prefix = "--"};
+        for (size_t i = 0; i < options->table->count; i++) {
+            suggestion_offer(&suggestion, options->table->specs[i].name);
+        }
+        (void)snprintf(error.text, error.size, "unknown flag --%.*s%s; see quorate %s --help",
+                       (int)length, flag, suggestion.text, options->table->command);
         return false;
     }
     const char *text = equals != NULL ? equals + 1 : NULL;
@@ -306,8 +311,9 @@ static bool load_flags(struct options *options,
             return false;
         }
         if (is_flag || is_full) {
-            (void)snprintf(error.text, error.size, "unexpected '%.100s'; see quorate %s --help",
-                           word, options->table->command);
+            (void)snprintf(error.text, error.size, "unexpected '%.100s'%s; see quorate %s --help",
+                           word, is_full ? "" : " (put -- before a word that begins with a dash)",
+                           options->table->command);
             return false;
         }
         options->operands[options->operand_count++] = word;

@@ -1,0 +1,65 @@
+#include "server/config/suggestion.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#define NAME_SIZE 48
+
+/* What users of Redis type, and its name here. */
+static const char *const SYNONYMS[][2] = {
+    {"set", "put"}, {"del", "delete"}, {"keys", "scan"}, {"ttl", "expires-ms"}, {"db", "keyspace"},
+};
+
+static bool is_synonym(const char *typed, const char *name)
+{
+    for (size_t i = 0; i < sizeof SYNONYMS / sizeof SYNONYMS[0]; i++) {
+        if (strcmp(typed, SYNONYMS[i][0]) == 0 && strcmp(name, SYNONYMS[i][1]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static size_t least(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Insertions, deletions, substitutions and swaps of neighbours. SIZE_MAX if a name is too long. */
+static size_t edit_distance(const char *a, const char *b)
+{
+    const size_t a_size = strlen(a);
+    const size_t b_size = strlen(b);
+    if (a_size >= NAME_SIZE || b_size >= NAME_SIZE) {
+        return SIZE_MAX;
+    }
+    size_t cost[NAME_SIZE][NAME_SIZE] = {{0}};
+    for (size_t i = 0; i <= a_size; i++) {
+        for (size_t j = 0; j <= b_size; j++) {
+            if (i == 0 || j == 0) {
+                cost[i][j] = i + j;
+                continue;
+            }
+            cost[i][j] = least(least(cost[i - 1][j], cost[i][j - 1]) + 1,
+                               cost[i - 1][j - 1] + (a[i - 1] != b[j - 1]));
+            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
+                cost[i][j] = least(cost[i][j], cost[i - 2][j - 2] + 1);
+            }
+        }
+    }
+    return cost[a_size][b_size];
+}
+
+void suggestion_offer(struct suggestion *suggestion, const char *name)
+{
+    const char *typed = suggestion->typed;
+    const size_t distance = is_synonym(typed, name) ? 0 : edit_distance(typed, name);
+    const bool is_near = distance <= (strlen(typed) > 6 ? 2U : 1U);
+    if (is_near && (suggestion->text[0] == '\0' || distance < suggestion->distance)) {
+        suggestion->distance = distance;
+        (void)snprintf(suggestion->text, sizeof suggestion->text, " (did you mean %s%s?)",
+                       suggestion->prefix != NULL ? suggestion->prefix : "", name);
+    }
+}
