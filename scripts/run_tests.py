@@ -431,17 +431,18 @@ def in_own_network(command):
 
 
 def script_suite(group, path, is_long):
-    """None for a script that is left to the long run."""
+    name = path.relative_to(ROOT / "tests" / group).as_posix()
     head = "\n".join(path.read_text(errors="replace").split("\n")[:20])
     if "# long only: " in head and not is_long:
-        return None
+        return Suite(group, name, ["echo", "ok 1 - all its cases # SKIP only in the long run"],
+                     judge_tap, SCRIPT_LIMIT_S, Lane.FOREGROUND)
     limit = re.search(r"time limit: (\d+) s", head)
     takes = re.search(r"# takes: (\d+) s", head)
     command = [PYTHON if path.suffix == ".py" else "bash", path]
     # At full length, chaos fills the machine.
     alone = "# runs alone: " in head or group == "chaos" and is_long or not has_own_networks()
     limit_s = int(limit.group(1)) if limit else SCRIPT_LIMIT_S
-    return Suite(group, path.relative_to(ROOT / "tests" / group).as_posix(),
+    return Suite(group, name,
                  ["scripts/count_orphans.py", *(command if alone else in_own_network(command))],
                  judge_tap, 3 * limit_s if is_long else limit_s,
                  Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10)
@@ -450,7 +451,7 @@ def script_suite(group, path, is_long):
 def script_suites(group, is_long):
     paths = [path for path in sorted((ROOT / "tests" / group).rglob("*_test.*"))
              if path.suffix in (".py", ".sh")]
-    return filter(None, (script_suite(group, path, is_long) for path in paths))
+    return [script_suite(group, path, is_long) for path in paths]
 
 
 def suites_of(groups, options):

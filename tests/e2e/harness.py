@@ -55,10 +55,14 @@ class Skip(Exception):
 # --- TAP ----------------------------------------------------------------------------------------
 
 
+def _left_to_long_run():
+    raise Skip("only in the long run")
+
+
 def case(sentence, long_only=False):
     def register(function):
-        if LONG or not long_only or any(word in sentence for word in sys.argv[1:]):
-            _cases.append((sentence, function))
+        runs = LONG or not long_only or any(word in sentence for word in sys.argv[1:])
+        _cases.append((sentence, function if runs else _left_to_long_run))
         return function
     return register
 
