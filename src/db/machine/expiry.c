@@ -5,6 +5,9 @@
  * so has each hash whose fields expire (docs/decisions/0103-field-expiry.md). META
  * knows how many there are and a time before which there is none, so that an entry looks into the
  * engine only when something may be due.
+ *
+ * Q.HOLDEXPIRY stops that time for a shard that replays the writes of another server, which decides
+ * when keys expire (docs/decisions/0108-following-redis.md).
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -20,13 +23,49 @@ uint64_t machine_ms(const struct machine *machine)
     return shard_time_at(&machine->time, machine->meta.shard_time);
 }
 
+/* The time up to which keys have expired when a clock says `ms`. */
+static uint64_t limit_by_hold(const struct machine *machine, uint64_t ms)
+{
+    const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
+    return held_ms != 0 && held_ms < ms ? held_ms : ms;
+}
+
+uint64_t machine_expiry_ms(const struct machine *machine)
+{
+    return limit_by_hold(machine, machine_ms(machine));
+}
+
+int expiry_hold(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    struct layout *layout = &machine->meta.layout;
+    if (!layout->is_on) {
+        reply_error(reply, "TRYAGAIN", "the shard has not switched its storage layout yet");
+        return Q_OK;
+    }
+    reply_integer(reply, layout->expiry_held_ms == 0);
+    if (layout->expiry_held_ms == 0) {
+        /* Expired keys must stay gone. Without any, the other server's clock may be far behind. */
+        layout->expiry_held_ms = machine->meta.expiring_count > 0 ? machine_ms(machine) : 1;
+    }
+    return Q_OK;
+}
+
+int expiry_resume(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    reply_integer(reply, machine->meta.layout.expiry_held_ms != 0);
+    machine->meta.layout.expiry_held_ms = 0;
+    return Q_OK;
+}
+
 bool expiry_is_over(struct machine *machine, uint64_t expires_ms)
 {
-    const uint64_t now_ms = machine_ms(machine);
+    const uint64_t now_ms = machine_expiry_ms(machine);
     if (expires_ms == 0 || expires_ms <= now_ms) {
         return expires_ms != 0;
     }
-    if (expires_ms > machine->read_now_ms) {
+    if (expires_ms > limit_by_hold(machine, machine->read_now_ms)) {
         return false;
     }
     if (expires_ms > machine->read_due_ms) {
@@ -92,7 +131,8 @@ void field_expiry_move(struct machine *machine, struct bytes key, uint64_t from_
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time)
 {
     return machine->meta.expiring_count > 0 &&
-           machine->meta.expiring_from_ms <= shard_time_at(&machine->time, shard_time);
+           machine->meta.expiring_from_ms <=
+               limit_by_hold(machine, shard_time_at(&machine->time, shard_time));
 }
 
 static struct engine_iterator *index_iterator(struct machine *machine, uint64_t from_ms)
@@ -182,7 +222,7 @@ static bool has_moved(const struct machine *machine, struct bytes row)
 int expiry_purge(struct machine *machine, size_t limit)
 {
     const struct engine_ops *ops = machine->engine->ops;
-    const uint64_t now_ms = machine_ms(machine);
+    const uint64_t now_ms = machine_expiry_ms(machine);
     struct engine_iterator *iterator = index_iterator(machine, machine->meta.expiring_from_ms);
     size_t purged = 0;
     uint64_t from_ms = UINT64_MAX;
@@ -256,7 +296,8 @@ int machine_next_expiry(struct machine *machine, uint64_t *out_ms)
         }
         machine->next_expiry_index = machine->meta.applied_index;
     }
-    *out_ms = machine->next_expiry_ms;
+    const uint64_t next_ms = machine->next_expiry_ms;
+    *out_ms = limit_by_hold(machine, next_ms) == next_ms ? next_ms : UINT64_MAX;
     return Q_OK;
 }
 
@@ -265,7 +306,7 @@ int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due
     *out_due_ms = 0;
     const struct shard_meta *meta = &machine->meta;
     if (meta->expiring_count == 0 || meta->expiring_from_ms > now_ms ||
-        now_ms <= machine_ms(machine)) {
+        limit_by_hold(machine, now_ms) <= machine_ms(machine)) {
         return Q_OK;
     }
     uint64_t first_ms = 0;

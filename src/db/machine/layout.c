@@ -20,8 +20,11 @@ void layout_write(const struct layout *layout, struct writer *w)
     write_u64(w, layout->convert_place);
     write_u64(w, layout->taken_job);
     write_u8(w, layout->is_converting);
-    if (layout->field_expiry_rows > 0) {
+    if (layout->field_expiry_rows > 0 || layout->expiry_held_ms > 0) {
         write_u64(w, layout->field_expiry_rows);
+    }
+    if (layout->expiry_held_ms > 0) {
+        write_u64(w, layout->expiry_held_ms);
     }
 }
 
@@ -39,6 +42,7 @@ void layout_read(struct reader *r, struct layout *out_layout)
     out_layout->taken_job = read_u64(r);
     out_layout->is_converting = read_u8(r) != 0;
     out_layout->field_expiry_rows = reader_left(r) > 0 ? read_u64(r) : 0;
+    out_layout->expiry_held_ms = reader_left(r) > 0 ? read_u64(r) : 0;
     r->failed = r->failed || out_layout->counted_to > KEY_PLACE_END ||
                 out_layout->convert_place >= KEY_PLACE_END;
 }
@@ -136,7 +140,7 @@ static bool count_due(struct machine *machine, uint64_t *out_count)
     struct storage_key from;
     struct storage_key to;
     storage_key_expiry_from(&from, machine->group, machine->meta.expiring_from_ms);
-    storage_key_expiry_from(&to, machine->group, machine_ms(machine) + 1);
+    storage_key_expiry_from(&to, machine->group, machine_expiry_ms(machine) + 1);
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
@@ -254,6 +258,7 @@ int machine_flush(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     reply_status(reply, "OK");
+    meta->layout.expiry_held_ms = 0;
     if (meta->layout.counted_to == KEY_PLACE_END && meta->layout.key_count == 0) {
         return Q_OK;
     }

@@ -25,11 +25,12 @@ struct layout {
     uint64_t convert_place;     /* Where the search for keys in the old layout goes on. */
     uint64_t taken_job;         /* The last reshard of which rows have arrived. */
     uint64_t field_expiry_rows; /* Of the rows of EXPIRY, those for the fields of a hash. */
+    uint64_t expiry_held_ms;    /* Keys with a later time do not expire; 0 = there is no hold. */
     bool is_converting;         /* A key at that place is partly converted. */
     bool is_on;
 };
 
-#define LAYOUT_SIZE (7 * 8 + 1)
+#define LAYOUT_SIZE (8 * 8 + 1)
 
 struct machine;
 struct request;

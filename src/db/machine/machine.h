@@ -234,6 +234,8 @@ int machine_scan_snapshot(const struct machine *machine,
                           struct buf *reply);
 /* Shard time in ms since 1970. */
 uint64_t machine_ms(const struct machine *machine);
+/* The time up to which keys have expired: shard time, unless Q.HOLDEXPIRY has stopped it. */
+uint64_t machine_expiry_ms(const struct machine *machine);
 /* A time in (shard time, now_ms] by which all keys are gone that `now_ms` has passed; 0 = there is
  * none of them. Of committed state. Q_OK or the engine's error. */
 int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due_ms);

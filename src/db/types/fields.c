@@ -45,7 +45,7 @@ static void find_expired(struct fields *fields)
 {
     struct collection *hash = &fields->collection;
     struct machine *machine = fields->machine;
-    fields->expired = field_expiry_count_until(hash, machine_ms(machine));
+    fields->expired = field_expiry_count_until(hash, machine_expiry_ms(machine));
     const uint64_t passed = field_expiry_count_until(hash, machine->read_now_ms);
     struct bytes key;
     if (passed > fields->expired) {
@@ -56,7 +56,7 @@ static void find_expired(struct fields *fields)
 static bool is_hidden(struct fields *fields, struct bytes key)
 {
     const uint64_t ms = fields->expired > 0 ? field_expiry_get(&fields->collection, key) : 0;
-    return ms != 0 && ms <= machine_ms(fields->machine);
+    return ms != 0 && ms <= machine_expiry_ms(fields->machine);
 }
 
 bool fields_open(struct fields *fields,
@@ -247,7 +247,7 @@ uint64_t fields_expiry(struct fields *fields, struct bytes name)
     }
     const uint64_t ms =
         field_expiry_get(&fields->collection, make_key(fields, field_hash(name), name));
-    return ms > machine_ms(fields->machine) ? ms : 0;
+    return ms > machine_expiry_ms(fields->machine) ? ms : 0;
 }
 
 void fields_set_expiry(struct fields *fields, struct bytes name, uint64_t expires_ms)
@@ -297,7 +297,8 @@ static bool next_field(struct fields *fields, uint64_t *rank, struct tree_entry 
 bool fields_at(struct fields *fields, uint64_t rank, struct tree_entry *out_field)
 {
     if (fields->expired > 0) {
-        rank = field_expiry_live_rank(&fields->collection, machine_ms(fields->machine), rank);
+        rank =
+            field_expiry_live_rank(&fields->collection, machine_expiry_ms(fields->machine), rank);
     }
     return next_field(fields, &rank, out_field);
 }

@@ -76,7 +76,7 @@ void counting_begin(struct node *node, struct machine *machine, struct node_requ
     /* An iterator sees the engine as of its making. */
     counting->iterator = node->engine->ops->iterator_new(
         node->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
-    counting->now_ms = machine_ms(machine);
+    counting->now_ms = machine_expiry_ms(machine);
     handover_copy(&counting->handover, &machine->handover);
     request->counting = counting;
     request_wait(request, REQUEST_COUNTING, &node->requests->counting);

@@ -186,7 +186,7 @@ static void take_if_caught_up(struct scan_snapshot *snapshot)
         if (machine->meta.applied_index < part->index) {
             return;
         }
-        part->time = hlc_from_ms(machine_ms(machine));
+        part->time = hlc_from_ms(machine_expiry_ms(machine));
         part->job = handover_job(&machine->handover);
     }
     snapshot->state = node->engine->ops->snapshot_new(node->engine);

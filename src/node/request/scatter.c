@@ -17,6 +17,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/utf8.h"
+#include "db/command.h"
 #include "db/flush.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -188,6 +189,11 @@ static void gather_array(const struct scatter *scatter, struct buf *out)
     }
 }
 
+static bool switches_expiry(enum op op)
+{
+    return op == command_rows[CMD_Q_HOLDEXPIRY].op || op == command_rows[CMD_Q_RESUMEEXPIRY].op;
+}
+
 static void gather_done(const struct scatter *scatter, struct buf *out)
 {
     const enum op op = scatter->op;
@@ -195,7 +201,7 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
         gather_array(scatter, out);
     } else if (op == OP_DBSIZE && scatter->whole->request.a == DBSIZE_AT_ONCE) {
         gather_two_sums(scatter, out);
-    } else if (op == OP_DEL || op == OP_EXISTS || op == OP_DBSIZE) {
+    } else if (op == OP_DEL || op == OP_EXISTS || op == OP_DBSIZE || switches_expiry(op)) {
         gather_sum(scatter, out);
     } else {
         reply_status(out, "OK");
@@ -205,9 +211,9 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
 /* A write of which parts are not done, or may not be. */
 static void gather_doubt(const struct scatter *scatter, struct buf *out)
 {
-    if (scatter->op == flush_op()) {
-        reply_error(out, "OUTCOMEUNKNOWN",
-                    "- some shards may not have been flushed; repeat the command");
+    if (scatter->op == flush_op() || switches_expiry(scatter->op)) {
+        reply_error(out, "OUTCOMEUNKNOWN", "- some shards may not have been %s; repeat the command",
+                    scatter->op == flush_op() ? "flushed" : "reached");
         return;
     }
     char unknown[KEYS_TEXT_MAX];
@@ -353,7 +359,7 @@ static bool has_many_keys(enum op op)
 
 static bool asks_all(enum op op)
 {
-    return op == OP_DBSIZE || op == flush_op();
+    return op == OP_DBSIZE || op == flush_op() || switches_expiry(op);
 }
 
 static void show_key(char *out, size_t size, struct bytes key)

@@ -1,7 +1,7 @@
 /* Expiry in the state machine: when a key is gone, and that nothing of it stays behind. */
 #include "base/prng.h"
 #include "db/machine/machine_private.h"
-#include "unit/db/bench.h"
+#include "unit/db/line.h"
 
 #include <stdio.h>
 
@@ -508,7 +508,63 @@ TEST(a_state_from_before_members_were_in_it_is_told_them)
     engine->ops->close(engine);
 }
 
-TEST_MAIN(CASE(a_key_lives_until_shard_time_reaches_its_time_and_not_longer),
+TEST(nothing_expires_during_a_hold_and_all_that_is_overdue_does_after_it)
+{
+    struct bench b;
+    bench_open(&b);
+    bench_use_trees(&b);
+    EXPECT(line_says(&b, RESP2, "Q.HOLDEXPIRY", ":1"));
+    EXPECT(line_says(&b, RESP2, "Q.HOLDEXPIRY", ":0"));
+    EXPECT(line_says(&b, RESP2, "SET old v PXAT 1000", "+OK"));
+    EXPECT(line_says(&b, RESP2, "SET kept v PX 10", "+OK"));
+    EXPECT(line_says(&b, RESP2, "HSET hash a 1 b 2", ":2"));
+    EXPECT(line_says(&b, RESP2, "HPEXPIRE hash 10 FIELDS 1 a", "*1 :1"));
+    b.ms += 1000;
+    tick(&b);
+    struct machine restarted;
+    uint64_t due_ms = 0;
+    REQUIRE(machine_init(&restarted, b.engine, 1) == Q_OK);
+    EXPECT(machine_next_expiry(&restarted, &due_ms) == Q_OK && due_ms == UINT64_MAX);
+    EXPECT(machine_last_due(&restarted, b.ms + 1000, &due_ms) == Q_OK && due_ms == 0);
+    machine_deinit(&restarted);
+    EXPECT(line_says(&b, RESP2, "PEXPIRETIME old", ":1000"));
+    EXPECT(line_says(&b, RESP2, "HLEN hash", ":2"));
+    EXPECT(line_says(&b, RESP2, "PERSIST kept", ":1"));
+    EXPECT(line_says(&b, RESP2, "Q.RESUMEEXPIRY", ":1"));
+    EXPECT(line_says(&b, RESP2, "EXISTS old kept", ":1"));
+    EXPECT(line_says(&b, RESP2, "HKEYS hash", "*1 $1 b"));
+    tick(&b);
+    EXPECT(rows_in(&b, SPACE_EXPIRY) == 0);
+    bench_close(&b);
+}
+
+TEST(a_hold_brings_no_expired_key_back_and_ends_with_a_flush)
+{
+    struct bench b;
+    bench_open(&b);
+    bench_use_trees(&b);
+    b.machine.purge_max = 1;
+    EXPECT(line_says(&b, RESP2, "MSETEX 3 a v b v c v PX 10", ":1"));
+    EXPECT(line_says(&b, RESP2, "SET later v PX 500", "+OK"));
+    b.ms += 100;
+    EXPECT(line_says(&b, RESP2, "Q.HOLDEXPIRY", ":1"));
+    EXPECT(rows_in(&b, SPACE_KEY) == 3);
+    b.ms += 1000;
+    EXPECT(line_says(&b, RESP2, "EXISTS a b c", ":0"));
+    tick(&b);
+    tick(&b);
+    tick(&b);
+    EXPECT(rows_in(&b, SPACE_KEY) == 1 && line_says(&b, RESP2, "EXISTS later", ":1"));
+    for (int i = 0; i < 2; i++) { /* With keys, and without. */
+        EXPECT(line_says(&b, RESP2, "FLUSHDB", "+OK"));
+        EXPECT(line_says(&b, RESP2, "Q.HOLDEXPIRY", ":1"));
+    }
+    bench_close(&b);
+}
+
+TEST_MAIN(CASE(nothing_expires_during_a_hold_and_all_that_is_overdue_does_after_it),
+          CASE(a_hold_brings_no_expired_key_back_and_ends_with_a_flush),
+          CASE(a_key_lives_until_shard_time_reaches_its_time_and_not_longer),
           CASE(a_time_is_taken_from_the_stamp_of_the_entry),
           CASE(remaining_times_are_told_in_both_units),
           CASE(a_write_clears_the_time_unless_it_keeps_it),
