@@ -162,6 +162,12 @@ bench-churn: ## CPU time of collections under churn, mass expiry and large delet
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/churn.py
 
+.PHONY: bench-follow
+bench-follow: ## the rate at which `import redis --follow` applies writes, beside a Redis replica
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/follow.py $(ARGS)
+
 .PHONY: bench-overload
 bench-overload: ## 1 MiB writes, a million arguments and long pipelines: errors, elections, memory
 	@scripts/install_deps.sh test

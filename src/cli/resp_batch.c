@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/credentials.h"
+#include "cli/locator.h"
 #include "cli/resp_connection.h"
 #include "cli/resp_info.h"
 
@@ -217,6 +218,7 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
     int result = resp_connection_dial(target->address, ms_until(until_ms), &target->connection,
                                       error, REPLY_SIZE);
     if (result != Q_OK) {
+        (void)locator_fail_over(target->locator);
         return result;
     }
     result = log_in(target, until_ms, error);

@@ -47,12 +47,15 @@ bool resp_is_like_option(struct bytes word);
 /* The word at `place` of a command that was written so; it has that many. */
 struct bytes resp_word_of(struct bytes command, size_t place);
 
+struct locator;
+
 /* A connection that comes back. */
 struct resp_target {
-    const char *address;                /* host:port */
-    uint16_t keyspace;                  /* Its number, */
-    const char *keyspace_name;          /* ... unless this names it. */
-    int timeout_ms;                     /* So long without any progress, and it is given up. */
+    const char *address;       /* host:port */
+    struct locator *locator;   /* Borrowed; may be NULL. Moves `address` to another node. */
+    uint16_t keyspace;         /* Its number, */
+    const char *keyspace_name; /* ... unless this names it. */
+    int timeout_ms;            /* So long without any progress, and it is given up. */
     struct resp_connection *connection; /* Owned; NULL = not connected. */
     const char *level;       /* Of the connection, where the keyspace has it; NULL = its own. */
     resp_refused_fn refused; /* NULL: the first refusal ends the batch. */

@@ -80,7 +80,8 @@ def databases():
             connection.ok("MSET", *range(2 * count))
         connection.ok("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read")
     contains(from_redis(port, *target)[0], "not imported: database 3 (1 key), database 5 (4 keys)")
-    result = json.loads(from_redis(port, *target, "--db", "3", "--replace", "-o", "json")[0])
+    result = json.loads(from_redis(port, *target, "--db", "3", "--replace", "--prune",
+                                   "-o", "json")[0])
     equal(result["not_imported"], [{"database": 0, "keys": 2}, {"database": 5, "keys": 4}])
     out, err = from_redis(port, *target, "--replace", "--user", "reader", "--password", "secret")
     contains(out, "all 2 keys")
@@ -116,6 +117,61 @@ def redis_cluster():
     equal([(each["same"], each["others"], each["not_imported"]) for each in results],
           2 * [(1, 0, [])])
     equal(ask(target, "MGET", "a", "b"), [b"2", b"1"])
+
+
+@case("a second pass names or deletes what the source has lost, also in a database that is empty")
+def second_pass():
+    first, second = keyspace(40), keyspace(41)
+    port = start_redis("--databases", "42")
+    with Resp(port) as source:
+        source.ok("MSET", "lock", "me", "kept", 1)
+        source.ok("SELECT", 41)
+        source.ok("RPUSH", "queue", "a")
+        from_redis(port, *first, "--db", "0")
+        from_redis(port, *second, "--db", "41")
+        source.ok("LPOP", "queue")
+        source.ok("SELECT", 0)
+        source.ok("DEL", "lock")
+    for mode in "--verify-only", "--replace":
+        out = from_redis(port, *first, "--all", mode, "-o", "plain", code=1)[0]
+        expect({"key\textra\tlock", "key\textra\tqueue"} <= set(out.splitlines()), out)
+    from_redis(port, *first, "--all", "--replace", "--prune")
+    equal((ask(first, "KEYS", "*"), ask(second, "KEYS", "*")), ([b"kept"], []))
+    from_redis(port, *first, "--all", "--verify-only")
+
+
+@case("--check names what will not work, needs no cluster, and writes nothing")
+def check():
+    port = start_redis("--databases", "32", "--repl-backlog-size", "64mb",
+                       "--enable-debug-command", "yes")
+    nowhere = ["--port", free_base_port(1), "--check", "--all"]
+    with Resp(port) as source:
+        source.ok("SET", "fine", 1)
+        equal(from_redis(port, *nowhere)[0], "checked 1 keys, 0.0 MiB: 0 blockers, 0 warnings\n")
+        source.ok("ACL", "SETUSER", "app", "on", ">pw", "(~a +get)")
+        source.ok("FUNCTION", "LOAD",
+                  "#!lua name=tools\nredis.register_function('f', function() return 1 end)")
+        source.ok("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru",
+                  "repl-backlog-size", "1mb")
+        source.ok("CONFIG", "RESETSTAT")
+        source.ok("SELECT", 20)
+        source.ok("SETRANGE", "huge", 17_000_000, "x")
+        source.ok("RPUSH", "wide", "a", "x" * 17_000_000)
+        source.ok("SET", "k" * 17_000, 1)
+        before = source.ok("DEBUG", "DIGEST")
+        findings = json.loads(from_redis(port, *nowhere, "-o", "json", code=1)[0])["findings"]
+        equal(source.ok("DEBUG", "DIGEST"), before)
+    wanted = [("warning", "commands", "debug is not supported"),
+              ("warning", "eviction", "allkeys-lru"), ("warning", "follow", "repl-backlog-size"),
+              ("warning", "functions", "tools"), ("blocker", "users", "app has a selector"),
+              ("blocker", "keys", "string over 16 MiB (huge)"),
+              ("blocker", "keys", "element over 16 MiB (wide)"),
+              ("blocker", "keys", "key name over 16 KiB"),
+              ("warning", "keys", "database 20 needs a keyspace")]
+    for level, area, text in wanted:
+        expect(any((each["level"], each["area"]) == (level, area) and text in each["text"]
+                   for each in findings), f"{text}: {findings}")
+    equal(len(findings), len(wanted), str(findings))
 
 
 @case("--all imports every database, or nothing if one of the keyspaces has keys")

@@ -135,9 +135,13 @@ def not_empty():
         contains(err, "3009 keys were there before")
         contains(out, "3005 are in keyspace 0 with the same contents, 5 with others (")
         equal((here.ok("GET", "key:1"), here.ok("GET", "key:3")), (b"changed", b"\0value\r\n3"))
-        contains(redis("--replace")[0], "all 3010 keys")
+        contains(redis("--replace", code=1)[0], "differs from the source, which lacks 1 of its")
         equal(here.ok("LRANGE", "short", 0, -1), [b"LEVEL", b"b", b"MAXSTALE", b"1"])
         equal((here.ok("PTTL", "key:2"), here.ok("GET", "own")), (-1, b"1"))
+        out = redis("--replace", "--prune")[0]
+        contains(out, "all 3010 keys")
+        contains(out, "deleted 1 keys that the source lacks")
+        equal(here.ok("EXISTS", "own"), 0)
     redis("--replace", "--skip", code=2)
 
 

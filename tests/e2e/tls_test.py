@@ -292,7 +292,7 @@ def import_source():
     settings = context(other.ca, other.pair("client"))
     with wait_until(lambda: TlsResp(port, settings), 10, "redis-server") as connection:
         connection.ok("SET", "imported", "yes")
-    words = ["import", "redis", f"rediss://127.0.0.1:{port}", "--replace"]
+    words = ["import", "redis", f"rediss://127.0.0.1:{port}", "--skip"]
     contains(quorate(*words)[2], "certificate")
     succeeds(*words, "--source-tls-ca", other.ca, "--source-tls-cert", other.pair("client")[0],
              "--source-tls-key", other.pair("client")[1])

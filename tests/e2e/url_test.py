@@ -156,7 +156,7 @@ def import_source():
         source.ok("SET", "from", "three")
         source.ok("CONFIG", "SET", "requirepass", "p@ss")
     for login in ":p%40ss", "default:p@ss", "p%40ss":
-        cli("import", "redis", f"redis://{login}@127.0.0.1:{port}/3", "--replace", url=http(1))
+        cli("import", "redis", f"redis://{login}@127.0.0.1:{port}/3", "--skip", url=http(1))
     equal(cli("get", "from", url=http(1)), "three\n")
     contains(cli("import", "redis", f"redis://127.0.0.1:{port}/3", "--db", "1", url=http(1),
                  code=2), "another database")

@@ -2,7 +2,18 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/follow/observer.h"
 #include "cli/shell/shell.h"
+
+void import_complain(const struct import *import, const char *error)
+{
+    const struct import_request *request = import->request;
+    if (import->source->error[0] != '\0') {
+        cluster_complain(&request->client, "%s", import->source->error);
+    } else {
+        cluster_complain(&request->client, "%s: %s", request->resp, error);
+    }
+}
 
 /* Sends all of the source to a sink, whose own error is `error`. */
 static bool pass(struct import *import,
@@ -15,10 +26,8 @@ static bool pass(struct import *import,
     progress_begin(&import->progress, request->client.errors, what);
     const int result = source->read(source, sink);
     progress_end(&import->progress);
-    if (result != Q_OK && source->error[0] != '\0') {
-        cluster_complain(&request->client, "%s", source->error);
-    } else if (result != Q_OK) {
-        cluster_complain(&request->client, "%s: %s", request->resp, error);
+    if (result != Q_OK) {
+        import_complain(import, error);
     }
     return result == Q_OK;
 }
@@ -114,7 +123,8 @@ static enum cli_exit may_begin(struct import *import)
                      "keyspace %s has %llu keys, and nothing was done. To keep the source's keys "
                      "apart from them, name an empty one with --keyspace. --replace lets the "
                      "source's keys take the place of those of the same name, also to go on after "
-                     "an import that broke off; --skip leaves every key that is there as it is",
+                     "an import that broke off, and --prune then deletes the others; --skip leaves "
+                     "every key that is there as it is",
                      import->reader.label, (unsigned long long)count);
     return CLI_CONDITION_FAILED;
 }
@@ -156,13 +166,29 @@ static bool compare_all(struct import *import)
     return pass(import, "verify", &sink, import->reader.error) && ask_size(import, &import->others);
 }
 
-/* Each import's `others` is the size of its keyspace so far. */
-static enum cli_exit report_all(const struct import_request *request,
-                                struct import *imports,
-                                size_t count)
+static bool looks_both_ways(const struct import *import)
 {
-    enum cli_exit code = CLI_OK;
-    json_t *reports = json_array();
+    return import->source->find_keys != NULL && !import->request->skips;
+}
+
+/* Once for each keyspace. */
+static bool find_all_extra(struct import *imports, size_t count, bool deletes)
+{
+    for (size_t i = 0; i < count && looks_both_ways(imports); i++) {
+        bool is_first = true;
+        for (size_t k = 0; k < i; k++) {
+            is_first = is_first && imports[k].reader.keyspace != imports[i].reader.keyspace;
+        }
+        if (is_first && !import_find_extra(imports + i, count - i, deletes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Each import's `others` is the size of its keyspace so far. */
+static void count_others(struct import *imports, size_t count)
+{
     for (struct import *import = imports; import < imports + count; import++) {
         uint64_t known = 0;
         for (size_t i = 0; i < count; i++) {
@@ -171,6 +197,72 @@ static enum cli_exit report_all(const struct import_request *request,
             }
         }
         import->others = import->others > known ? import->others - known : 0;
+    }
+}
+
+/* A keyspace that was empty before the import has no other keys to look for. */
+static bool compare_both_ways(struct import *imports, size_t count, struct observer *follower)
+{
+    const struct import_request *request = imports->request;
+    for (size_t i = 0; i < count; i++) {
+        imports[i].check.has_rough_groups = follower != NULL;
+        if (!compare_all(&imports[i])) {
+            return false;
+        }
+    }
+    count_others(imports, count);
+    return !(request->replaces || request->verify_only) ||
+           (find_all_extra(imports, count, request->prunes) &&
+            (follower == NULL || import_recheck(imports, count, follower)));
+}
+
+/* NULL unless `--follow` is filling the first keyspace. The caller owns the result. */
+static struct observer *find_follower(const struct import *first)
+{
+    const struct import_request *request = first->request;
+    struct observer *observer =
+        observer_new(&request->client, first->reader.label, request->server);
+    if (checkpoint_load(&observer->checkpoint, &observer->target) == Q_OK &&
+        observer->checkpoint.phase != PHASE_NONE) {
+        return observer;
+    }
+    observer_free(observer);
+    return NULL;
+}
+
+static enum cli_exit write_and_compare(struct import *imports, size_t count)
+{
+    const struct import_request *request = imports->request;
+    struct observer *follower = find_follower(imports);
+    enum cli_exit code = CLI_OK;
+    if (follower != NULL && !request->verify_only) {
+        cluster_complain(
+            &request->client,
+            "keyspace %s belongs to an import with --follow, and nothing was done. End "
+            "that with --cut-over, or with FLUSHDB in each of its keyspaces",
+            imports->reader.label);
+        code = CLI_CONDITION_FAILED;
+    }
+    for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {
+        code = write_all(&imports[i]) ? CLI_OK : CLI_ERROR;
+    }
+    if (code == CLI_OK &&
+        !compare_both_ways(imports, count, request->server != NULL ? follower : NULL)) {
+        code = CLI_ERROR;
+    }
+    if (follower != NULL) {
+        observer_free(follower);
+    }
+    return code;
+}
+
+static enum cli_exit report_all(const struct import_request *request,
+                                struct import *imports,
+                                size_t count)
+{
+    enum cli_exit code = CLI_OK;
+    json_t *reports = json_array();
+    for (struct import *import = imports; import < imports + count; import++) {
         code = import_report(import, reports) != CLI_OK ? CLI_ERROR : code;
     }
     if (request->client.output == CLI_JSON) {
@@ -179,6 +271,23 @@ static enum cli_exit report_all(const struct import_request *request,
     }
     json_decref(reports);
     return code;
+}
+
+/* A connection whose last reply lists the keyspaces; the caller owns it. NULL after a message. */
+static struct resp_connection *ask_keyspaces(const struct cluster_client *client, const char *resp)
+{
+    char error[IMPORT_READER_ERROR_SIZE] = "INFO keyspace was not answered";
+    struct resp_connection *connection = NULL;
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
+                                  bytes_of_text("keyspaces")};
+    if (resp_connection_open(resp, "0", client->timeout_ms, &connection, error, sizeof error) ==
+            Q_OK &&
+        resp_connection_ask(connection, words, 3, client->timeout_ms) == Q_OK) {
+        return connection;
+    }
+    resp_connection_free(connection);
+    cluster_complain(client, "%s: %s", resp, error);
+    return NULL;
 }
 
 bool import_keyspace_number(const struct cluster_client *client,
@@ -194,14 +303,11 @@ bool import_keyspace_number(const struct cluster_client *client,
         *out_number = (uint16_t)number;
         return number < IMPORT_UNNUMBERED;
     }
-    char error[IMPORT_READER_ERROR_SIZE] = "INFO keyspace was not answered";
-    struct resp_connection *connection = NULL;
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
-                                  bytes_of_text("keyspaces")};
-    const bool is_answered = resp_connection_open(resp, "0", client->timeout_ms, &connection, error,
-                                                  sizeof error) == Q_OK &&
-                             resp_connection_ask(connection, words, 3, client->timeout_ms) == Q_OK;
-    struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
+    struct resp_connection *connection = ask_keyspaces(client, resp);
+    if (connection == NULL) {
+        return false;
+    }
+    struct bytes info = connection->items[0].bytes;
     struct bytes listed;
     struct bytes name;
     while (shell_next_keyspace(&info, &listed, &name)) {
@@ -210,11 +316,37 @@ bool import_keyspace_number(const struct cluster_client *client,
         }
     }
     resp_connection_free(connection);
-    if (!is_answered) {
-        cluster_complain(client, "%s: %s", resp, error);
-    }
     *out_number = (uint16_t)number;
-    return is_answered;
+    return true;
+}
+
+json_t *import_filled_keyspaces(const struct cluster_client *client, const char *resp)
+{
+    struct resp_connection *connection = ask_keyspaces(client, resp);
+    if (connection == NULL) {
+        return NULL;
+    }
+    json_t *numbers = json_array();
+    struct bytes info = connection->items[0].bytes;
+    struct bytes listed;
+    struct bytes name;
+    while (shell_next_keyspace(&info, &listed, &name)) {
+        struct import_reader reader = {.address = resp, .timeout_ms = client->timeout_ms};
+        int64_t number = 0;
+        uint64_t size = 0;
+        (void)bytes_to_int64(listed, &number);
+        (void)snprintf(reader.label, sizeof reader.label, "%lld", (long long)number);
+        /* If it cannot be counted, the comparison will say why. */
+        const bool is_open = import_reader_open(&reader) == Q_OK;
+        if (is_open &&
+            (import_reader_ask(&reader, bytes_of_text("DBSIZE\r\n"), 1, take_size, &size) != Q_OK ||
+             size > 0)) {
+            (void)json_array_append_new(numbers, json_integer(number));
+        }
+        import_reader_deinit(&reader);
+    }
+    resp_connection_free(connection);
+    return numbers;
 }
 
 enum cli_exit import_run(const struct import_request *request,
@@ -237,16 +369,13 @@ enum cli_exit import_run(const struct import_request *request,
         }
         code = code == CLI_OK ? may_begin(&imports[i]) : code;
     }
-    for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {
-        code = write_all(&imports[i]) ? CLI_OK : CLI_ERROR;
-    }
-    for (size_t i = 0; i < count && code == CLI_OK; i++) {
-        code = compare_all(&imports[i]) ? CLI_OK : CLI_ERROR;
-    }
+    code = code == CLI_OK ? write_and_compare(imports, count) : code;
     code = code == CLI_OK ? report_all(request, imports, count) : code;
     for (size_t i = 0; i < count; i++) {
         import_writer_deinit(&imports[i].writer);
         import_check_deinit(&imports[i].check);
+        import_found_deinit(&imports[i].extra);
+        import_found_deinit(&imports[i].changing);
         import_reader_deinit(&imports[i].reader);
         jobs[i].source->close(jobs[i].source);
     }

@@ -11,14 +11,21 @@
 #include "cli/import/import_source.h"
 #include "cli/import/import_writer.h"
 
+struct import_redis_options;
+struct observer;
+
 struct import_request {
     struct cluster_client client; /* Without `http`. */
     const char *resp;             /* host:port of any node. */
     const char *keyspace_name;    /* Of the jobs whose keyspace is IMPORT_UNNUMBERED. */
     /* What becomes of keys that are there; with none of them the keyspace must be empty. */
     bool replaces;
+    bool prunes; /* With `replaces`: keys that only the target has are deleted. */
     bool skips;
     bool verify_only;
+    /* Of a server, to compare beside `--follow`; else NULL. */
+    const struct import_redis_options *server;
+    int pause_ms;    /* For which that server may be paused to compare changing keys; 0 = never. */
     bool is_of_many; /* --all: JSON output is an array, with an object for each source. */
 };
 
@@ -35,6 +42,9 @@ bool import_keyspace_number(const struct cluster_client *client,
                             const char *text,
                             uint16_t *out_number);
 
+/* The numbers of the keyspaces that have keys. NULL after a message. The caller owns the array. */
+json_t *import_filled_keyspaces(const struct cluster_client *client, const char *resp);
+
 /* Writes nothing unless every job may begin. Takes over the sources. */
 enum cli_exit import_run(const struct import_request *request,
                          const struct import_job *jobs,
@@ -48,12 +58,26 @@ struct import {
     struct import_reader reader; /* Has the number of the keyspace. */
     struct import_writer writer;
     struct import_check check;
-    uint64_t others; /* Keys of the keyspace that no source has. */
+    uint64_t others;              /* Keys of the keyspace that no source has. */
+    struct import_found extra;    /* Those of them that this source would have, if it had them. */
+    struct import_found changing; /* Keys that were never at rest to be compared. */
+    uint64_t pruned;
     struct progress progress;
 };
 
-/* import_report.c: says what the comparison has found. CLI_OK: the keyspace has all that the source
- * has, but for keys that were to be skipped. JSON is appended to the array `reports`. */
+/* Says which side has failed: the source, or else the keyspace with `error`. */
+void import_complain(const struct import *import, const char *error);
+
+/* import_extra.c: finds the keys that only the keyspace has, or deletes them. `imports` are all of
+ * the run; the keyspace is that of the first. False after a message. */
+bool import_find_extra(struct import *imports, size_t count, bool deletes);
+
+/* import_recheck.c: beside a following import, compares the keys that were found to differ again,
+ * until they are equal or at rest. False after a message. */
+bool import_recheck(struct import *imports, size_t count, struct observer *observer);
+
+/* import_report.c: says what the comparison has found. CLI_OK: it has found no
+ * difference, but for keys that were to be skipped. JSON is appended to the array `reports`. */
 enum cli_exit import_report(const struct import *import, json_t *reports);
 
 #endif

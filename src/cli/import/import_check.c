@@ -128,12 +128,17 @@ static bool take_answer(void *context, size_t place, const struct resp_connectio
     return true; /* An error is the answer of a key that is not as it should be. */
 }
 
-static void note(struct import_found *found, struct bytes name)
+void import_found_add(struct import_found *found, struct bytes name)
 {
-    if (found->count < IMPORT_EXAMPLES_MAX) {
-        import_print_key(name, found->examples[found->count]);
-    }
+    buf_append_uint(&found->names, name.size, 4);
+    buf_append(&found->names, name);
     found->count++;
+}
+
+void import_found_deinit(struct import_found *found)
+{
+    buf_deinit(&found->names);
+    found->count = 0;
 }
 
 /* Keys that are complete are counted; one that is not stays, as the first. */
@@ -146,8 +151,8 @@ static void count_keys(struct import_check *check)
         }
         switch (key->verdict) {
         case SAME: check->same++; break;
-        case DIFFERENT: note(&check->different, name_of(check, i)); break;
-        case MISSING: note(&check->missing, name_of(check, i)); break;
+        case DIFFERENT: import_found_add(&check->different, name_of(check, i)); break;
+        case MISSING: import_found_add(&check->missing, name_of(check, i)); break;
         case GONE: break;
         }
     }
@@ -205,14 +210,32 @@ static const char *lookup_command(enum record_kind kind)
     return kind == RECORD_HASH ? "HMGET" : "SMISMEMBER";
 }
 
+static void ask_bulk(struct import_check *check,
+                     const struct bytes *words,
+                     size_t count,
+                     struct bytes answer)
+{
+    const size_t at = buf_size(&check->answers);
+    resp_command(&check->commands, words, count);
+    resp_word(&check->answers, answer);
+    add_question(check, at, 0);
+}
+
 static int take_string(struct import_check *check, const struct record *record)
 {
     begin_key(check, record->key, record->expires_ms);
-    const struct bytes words[] = {bytes_of_text("GET"), record->key};
-    const size_t at = buf_size(&check->answers);
-    resp_command(&check->commands, words, 2);
-    resp_word(&check->answers, record->value);
-    add_question(check, at, 0);
+    const struct bytes value = record->value;
+    const struct bytes get[] = {bytes_of_text("GET"), record->key};
+    const struct bytes head[] = {bytes_of_text("GETRANGE"), record->key, bytes_of_text("0"),
+                                 bytes_of_text("7")};
+    const struct bytes registers[] = {head[0], head[1], bytes_of_text("16"), bytes_of_text("-1")};
+    /* PFCOUNT caches its result in bytes 8 to 15 of a HyperLogLog in Redis, and not here. */
+    if (!check->has_whole_sets && value.size > 16 && memcmp(value.data, "HYLL", 4) == 0) {
+        ask_bulk(check, head, 4, bytes_of(value.data, 8));
+        ask_bulk(check, registers, 4, bytes_of(value.data + 16, value.size - 16));
+    } else {
+        ask_bulk(check, get, 2, value);
+    }
     check->keys[check->key_count - 1].is_whole = true;
     return ask_if_full(check);
 }
@@ -401,7 +424,7 @@ static int ask_target(void *context,
 static int subtract_pair(void *context, struct bytes name, struct bytes value)
 {
     struct import_check *check = context;
-    check->digest -= import_stream_digest(name, value);
+    check->digest -= import_stream_digest(name, value, check->has_rough_groups);
     return Q_OK;
 }
 
@@ -413,7 +436,8 @@ static int take_stream_element(struct import_check *check, const struct record *
         buf_append(&check->part_names, record->value);
         return Q_OK;
     }
-    check->digest += import_stream_digest(buf_bytes(&check->part_names), record->value);
+    check->digest +=
+        import_stream_digest(buf_bytes(&check->part_names), record->value, check->has_rough_groups);
     buf_clear(&check->part_names);
     if (!record->is_last) {
         return Q_OK;
@@ -471,6 +495,8 @@ void import_check_deinit(struct import_check *check)
     buf_deinit(&check->names);
     buf_deinit(&check->part_names);
     buf_deinit(&check->part);
+    import_found_deinit(&check->different);
+    import_found_deinit(&check->missing);
     heap_free(check->questions);
     heap_free(check->keys);
 }

@@ -15,8 +15,11 @@
 /* Keys that are not as they should be. */
 struct import_found {
     uint64_t count;
-    char examples[IMPORT_EXAMPLES_MAX][IMPORT_EXAMPLE_SIZE];
+    struct buf names; /* Each behind its size, for read_sized. */
 };
+
+void import_found_add(struct import_found *found, struct bytes name);
+void import_found_deinit(struct import_found *found);
 
 struct import_question;
 struct import_asked;
@@ -26,6 +29,7 @@ struct import_check {
     uint64_t expiry_slack_ms;
     bool
         has_whole_sets; /* The keyspace is leaderless: sets are small there, and asked for whole. */
+    bool has_rough_groups; /* See import_stream_digest. */
     /* Out. */
     uint64_t same;
     struct import_found different;

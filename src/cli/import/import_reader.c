@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/locator.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -43,8 +44,7 @@ int import_reader_open(struct import_reader *reader)
     return say(reader, result == Q_OK ? Q_EINVAL : result, "this is no node of Quorate");
 }
 
-/* An error that may pass, whatever was asked. */
-static bool may_pass(const struct resp_connection *connection)
+bool import_reply_may_pass(const struct resp_connection *connection)
 {
     static const char *const prefixes[] = {"CLUSTERDOWN", "BUSY", "TRYAGAIN", "NOREPLICAS",
                                            "OUTCOMEUNKNOWN"};
@@ -71,7 +71,7 @@ static int ask_once(struct import_reader *reader,
         if (result != Q_OK || is_refused) {
             continue;
         }
-        if (may_pass(connection) || !take(context, i, connection)) {
+        if (import_reply_may_pass(connection) || !take(context, i, connection)) {
             const struct bytes text = connection->items[0].bytes;
             (void)snprintf(reader->error, sizeof reader->error, "%.*s",
                            (int)(text.size < 300 ? text.size : 300), (const char *)text.data);
@@ -99,6 +99,9 @@ int import_reader_ask(struct import_reader *reader,
         }
         if (result == Q_OK || clock_monotonic_ms() >= until_ms) {
             return result;
+        }
+        if (result == Q_EUNAVAILABLE) {
+            (void)locator_fail_over(reader->locator);
         }
         (void)poll(NULL, 0, PAUSE_MS);
     }

@@ -11,11 +11,14 @@
 #define IMPORT_READER_ERROR_SIZE 600
 #define IMPORT_UNNUMBERED        UINT16_MAX
 
+struct locator;
+
 struct import_reader {
-    const char *address;                /* host:port */
-    uint16_t keyspace;                  /* Its number, or IMPORT_UNNUMBERED. */
-    char label[64];                     /* For SELECT and messages: its number, or else its name. */
-    int timeout_ms;                     /* So long without an answer, and it is given up. */
+    const char *address;     /* host:port */
+    struct locator *locator; /* Borrowed; may be NULL. Moves `address` to another node. */
+    uint16_t keyspace;       /* Its number, or IMPORT_UNNUMBERED. */
+    char label[64];          /* For SELECT and messages: its number, or else its name. */
+    int timeout_ms;          /* So long without an answer, and it is given up. */
     struct resp_connection *connection; /* Owned; NULL = it has to be opened. */
     bool has_option_prefix; /* The node knows Q.WITH, and trailing options are turned off. */
     char error[IMPORT_READER_ERROR_SIZE];
@@ -30,6 +33,8 @@ typedef bool (*import_answer_fn)(void *context,
 /* Once: to see whether it can be at all. Q_OK, or another result with `error`. */
 int import_reader_open(struct import_reader *reader);
 void import_reader_deinit(struct import_reader *reader);
+/* Whether the last reply is an error that may pass, whatever was asked. */
+bool import_reply_may_pass(const struct resp_connection *connection);
 /* Asks `count` questions, written by resp_command, together. Q_OK, or another result with `error`:
  * what the node said last. */
 int import_reader_ask(struct import_reader *reader,

@@ -142,17 +142,70 @@ static int read_all(struct import_source *source, const struct import_sink *sink
     return result == Q_OK ? redis_check_replication(redis) : result;
 }
 
-static void close_source(struct import_source *source)
+static int read_keys(struct import_source *source,
+                     const struct bytes *keys,
+                     size_t count,
+                     const struct import_sink *sink)
 {
     struct redis *redis = (struct redis *)source;
+    make_room(redis, count);
+    for (size_t i = 0; i < count; i++) {
+        redis->choices[i] = (struct import_key){.key = keys[i], .is_wanted = true};
+    }
+    redis->count = count;
+    int result = describe(redis);
+    result = result == Q_OK ? redis_read_contents(redis, sink) : result;
+    return result == Q_OK ? sink->end_page(sink->context) : result;
+}
+
+static int find_keys(struct import_source *source,
+                     const struct bytes *keys,
+                     size_t count,
+                     enum import_presence *presences)
+{
+    struct redis *redis = (struct redis *)source;
+    for (size_t i = 0; i < count; i++) {
+        if (presences[i] == IMPORT_FOREIGN) {
+            redis_add(redis, "TYPE", keys[i]);
+        }
+    }
+    int result = redis_send(redis);
+    for (size_t i = 0; i < count && result == Q_OK; i++) {
+        if (presences[i] != IMPORT_FOREIGN) {
+            continue;
+        }
+        result = redis_next(redis);
+        if (result != Q_OK || resp_connection_failed(redis->connection, "MOVED") ||
+            resp_connection_failed(redis->connection, "ASK")) {
+            continue;
+        }
+        if (redis_reply(redis)->type == RESP_TYPE_ERROR) {
+            return redis_fail(redis, Q_OK, "TYPE");
+        }
+        const bool is_absent = bytes_equal(redis_reply(redis)->bytes, bytes_of_text("none"));
+        presences[i] = is_absent ? IMPORT_ABSENT : IMPORT_PRESENT;
+    }
+    return result;
+}
+
+void redis_free(struct redis *redis)
+{
+    if (redis == NULL) {
+        return;
+    }
     resp_connection_free(redis->connection);
     buf_deinit(&redis->commands);
     buf_deinit(&redis->names);
     buf_deinit(&redis->held);
-    json_decref(source->not_imported);
+    json_decref(redis->source.not_imported);
     heap_free(redis->keys);
     heap_free(redis->choices);
     heap_free(redis);
+}
+
+static void close_source(struct import_source *source)
+{
+    redis_free((struct redis *)source);
 }
 
 static int log_in(struct redis *redis)
@@ -201,28 +254,43 @@ static int enter(struct redis *redis)
     return result;
 }
 
-struct import_source *import_redis_open(const struct import_redis_options *options,
-                                        char error[IMPORT_ERROR_SIZE])
+struct redis *redis_connect(const struct import_redis_options *options,
+                            char error[IMPORT_ERROR_SIZE])
 {
     struct redis *redis = heap_alloc(sizeof *redis);
     redis->options = *options;
     (void)snprintf(redis->address, sizeof redis->address, "%s", options->address);
     redis->options.address = redis->address;
+    int result =
+        resp_connection_dial_with(options->address, options->tls, options->timeout_ms,
+                                  &redis->connection, redis->source.error, IMPORT_ERROR_SIZE);
+    result = result == Q_OK ? log_in(redis) : result;
+    if (result != Q_OK) {
+        memcpy(error, redis->source.error, IMPORT_ERROR_SIZE);
+        redis_free(redis);
+        return NULL;
+    }
+    return redis;
+}
+
+struct import_source *import_redis_open(const struct import_redis_options *options,
+                                        char error[IMPORT_ERROR_SIZE])
+{
+    struct redis *redis = redis_connect(options, error);
+    if (redis == NULL) {
+        return NULL;
+    }
     redis->source.read = read_all;
+    redis->source.read_keys = read_keys;
+    redis->source.find_keys = find_keys;
     redis->source.close = close_source;
     redis->source.not_imported = json_array();
     redis->source.keyspace = options->database;
     (void)snprintf(redis->source.name, IMPORT_NAME_SIZE, "%.300s (database %u)", options->address,
                    options->database);
-    int result =
-        resp_connection_dial_with(options->address, options->tls, options->timeout_ms,
-                                  &redis->connection, redis->source.error, IMPORT_ERROR_SIZE);
-    result = result == Q_OK ? log_in(redis) : result;
-    result = result == Q_OK ? enter(redis) : result;
-    result = result == Q_OK ? redis_survey(redis) : result;
-    if (result != Q_OK) {
+    if (enter(redis) != Q_OK || redis_survey(redis) != Q_OK) {
         memcpy(error, redis->source.error, IMPORT_ERROR_SIZE);
-        close_source(&redis->source);
+        redis_free(redis);
         return NULL;
     }
     return &redis->source;
@@ -254,13 +322,45 @@ static bool open_other(const struct import_redis_options *first,
     return out_job->source != NULL;
 }
 
+/* Adds the databases among `numbers` that exist and are empty to those that are to be opened. */
+static bool add_empty_databases(struct redis *redis, const json_t *numbers, uint16_t first_keyspace)
+{
+    json_t *others = redis->source.not_imported;
+    bool has_left = false;
+    for (size_t i = 0; i < json_array_size(numbers); i++) {
+        const json_int_t number = json_integer_value(json_array_get(numbers, i));
+        bool is_listed = number == 0 || number == first_keyspace;
+        for (size_t k = 0; k < json_array_size(others); k++) {
+            is_listed =
+                is_listed || cluster_number(json_array_get(others, k), "database") == number;
+        }
+        char text[24];
+        (void)snprintf(text, sizeof text, "%lld", (long long)number);
+        if (!is_listed && redis_try(redis, "SELECT", text) != Q_OK) {
+            return false;
+        }
+        if (!is_listed && redis_reply(redis)->type != RESP_TYPE_ERROR) {
+            (void)json_array_append_new(others, json_pack("{s:I}", "database", number));
+            has_left = true;
+        }
+    }
+    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text("0")};
+    return !has_left || redis_ask(redis, words, 2, "SELECT") == Q_OK;
+}
+
 struct import_job *import_redis_open_all(const struct import_redis_options *options,
                                          uint16_t first_keyspace,
+                                         const json_t *also,
                                          size_t *out_count,
                                          char error[IMPORT_ERROR_SIZE])
 {
     struct import_source *first = import_redis_open(options, error);
     if (first == NULL) {
+        return NULL;
+    }
+    if (!add_empty_databases((struct redis *)first, also, first_keyspace)) {
+        memcpy(error, first->error, IMPORT_ERROR_SIZE);
+        close_source(first);
         return NULL;
     }
     const size_t wanted = 1 + json_array_size(first->not_imported);

@@ -58,3 +58,11 @@ int redis_ask(struct redis *redis, const struct bytes *words, size_t count, cons
     const int result = redis_send(redis);
     return result == Q_OK ? redis_next_good(redis, command) : result;
 }
+
+int redis_try(struct redis *redis, const char *name, const char *argument)
+{
+    const struct bytes words[] = {bytes_of_text(name), bytes_of_text(argument)};
+    resp_command(&redis->commands, words, argument[0] != '\0' ? 2 : 1);
+    const int result = redis_send(redis);
+    return result == Q_OK ? redis_next(redis) : result;
+}

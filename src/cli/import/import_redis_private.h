@@ -1,4 +1,4 @@
-/* For the files of import_redis alone. */
+/* A connection to a Redis server, for the files of import_redis and for cli/follow. */
 #ifndef Q_CLI_IMPORT_IMPORT_REDIS_PRIVATE_H
 #define Q_CLI_IMPORT_IMPORT_REDIS_PRIVATE_H
 
@@ -36,6 +36,12 @@ struct redis {
     bool has_begun;
 };
 
+/* Connects and logs in. NULL: `error` says why. The caller owns the result. */
+struct redis *redis_connect(const struct import_redis_options *options,
+                            char error[IMPORT_ERROR_SIZE]);
+/* NULL is fine. */
+void redis_free(struct redis *redis);
+
 /* import_redis_ask.c. Each returns Q_OK, or another result with source.error. */
 
 /* Adds a command of one key to those that are sent together. */
@@ -48,6 +54,9 @@ int redis_next(struct redis *redis);
 int redis_next_good(struct redis *redis, const char *command);
 /* One command and its reply. */
 int redis_ask(struct redis *redis, const struct bytes *words, size_t count, const char *command);
+/* A command that the server may lack or the user may not run: then the reply is an error.
+ * `argument` may be empty. */
+int redis_try(struct redis *redis, const char *name, const char *argument);
 /* The last reply is a refusal, or Q_EPROTO: it makes no sense. */
 int redis_fail(struct redis *redis, int result, const char *command);
 static inline const struct resp_reply_item *redis_reply(const struct redis *redis)
@@ -62,6 +71,22 @@ static inline const struct resp_reply_item *redis_reply(const struct redis *redi
 int redis_survey(struct redis *redis);
 /* Fails when the source is a replica that is not in sync with its master. */
 int redis_check_replication(struct redis *redis);
+/* Takes the next line such as "db3:keys=1,expires=0" from the text of INFO. False: there is none.
+ */
+bool redis_next_database(struct bytes *info, int64_t *out_number, struct bytes *out_statistics);
+/* A number in "keys=3,expires=0,subexpiry=1"; -1 when it is absent. */
+int64_t redis_statistic(struct bytes list, const char *name);
+
+/* A line of CLUSTER NODES. */
+struct cluster_line {
+    struct bytes id;
+    struct bytes address;
+    bool is_myself;
+    struct bytes master; /* Its id; "-" for a master. */
+    struct bytes slots;
+};
+
+struct cluster_line redis_take_cluster_line(struct bytes *nodes);
 
 /* import_redis_contents.c */
 

@@ -2,18 +2,8 @@
  * beside the requested database. */
 #include "base/err.h"
 #include "cli/import/import_redis_private.h"
-#include "cli/resp_batch.h"
 
 #include <stdio.h>
-
-/* A command that the server may lack or the user may not run: then the reply is an error. */
-static int try_command(struct redis *redis, const char *name, const char *argument)
-{
-    const struct bytes words[] = {bytes_of_text(name), bytes_of_text(argument)};
-    resp_command(&redis->commands, words, argument[0] != '\0' ? 2 : 1);
-    const int result = redis_send(redis);
-    return result == Q_OK ? redis_next(redis) : result;
-}
 
 static bool is(struct bytes bytes, const char *text)
 {
@@ -38,7 +28,7 @@ static int judge_replication(struct redis *redis, struct bytes info)
 
 int redis_check_replication(struct redis *redis)
 {
-    const int result = try_command(redis, "INFO", "replication");
+    const int result = redis_try(redis, "INFO", "replication");
     return result == Q_OK ? judge_replication(redis, redis_reply(redis)->bytes) : result;
 }
 
@@ -47,12 +37,12 @@ static int survey_without_info(struct redis *redis)
 {
     const struct resp_connection *connection = redis->connection;
     bool is_replica = false;
-    int result = try_command(redis, "HELLO", "2");
+    int result = redis_try(redis, "HELLO", "2");
     for (size_t i = 1; result == Q_OK && i < connection->item_count; i++) {
         is_replica = is_replica || (is(connection->items[i - 1].bytes, "role") &&
                                     is(connection->items[i].bytes, "replica"));
     }
-    result = result == Q_OK ? try_command(redis, "DBSIZE", "") : result;
+    result = result == Q_OK ? redis_try(redis, "DBSIZE", "") : result;
     if (result == Q_OK && is_replica && redis_reply(redis)->type == RESP_TYPE_INTEGER &&
         redis_reply(redis)->number == 0) {
         (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
@@ -69,8 +59,7 @@ static int survey_without_info(struct redis *redis)
 
 /* ---- other databases ---- */
 
-/* A number in "keys=3,expires=0,subexpiry=1"; -1 when it is absent. */
-static int64_t statistic(struct bytes list, const char *name)
+int64_t redis_statistic(struct bytes list, const char *name)
 {
     int64_t number = -1;
     while (list.size > 0) {
@@ -84,7 +73,8 @@ static int64_t statistic(struct bytes list, const char *name)
 
 static void survey_database(struct redis *redis, int64_t number, struct bytes statistics)
 {
-    const int64_t keys = statistic(statistics, "keys"); /* A Quorate node does not count them. */
+    const int64_t keys =
+        redis_statistic(statistics, "keys"); /* A Quorate node does not count them. */
     if (number != redis->options.database && keys != 0) {
         json_t *other = json_pack("{s:I}", "database", (json_int_t)number);
         if (keys > 0) {
@@ -93,36 +83,37 @@ static void survey_database(struct redis *redis, int64_t number, struct bytes st
         (void)json_array_append_new(redis->source.not_imported, other);
     } else if (number == redis->options.database) {
         /* The first name is Redis's, the second Valkey's. */
-        redis->has_expiring_fields = statistic(statistics, "subexpiry") > 0 ||
-                                     statistic(statistics, "keys_with_volatile_items") > 0;
+        redis->has_expiring_fields = redis_statistic(statistics, "subexpiry") > 0 ||
+                                     redis_statistic(statistics, "keys_with_volatile_items") > 0;
     }
+}
+
+bool redis_next_database(struct bytes *info, int64_t *out_number, struct bytes *out_statistics)
+{
+    while (info->size > 0) {
+        struct bytes line = resp_info_take(info, '\n');
+        const struct bytes name = resp_info_take(&line, ':');
+        if (name.size > 2 && memcmp(name.data, "db", 2) == 0 &&
+            bytes_to_int64(bytes_of(name.data + 2, name.size - 2), out_number)) {
+            *out_statistics = resp_info_take(&line, '\r');
+            return true;
+        }
+    }
+    return false;
 }
 
 static void survey_databases(struct redis *redis, struct bytes info)
 {
-    while (info.size > 0) {
-        struct bytes line = resp_info_take(&info, '\n');
-        const struct bytes name = resp_info_take(&line, ':');
-        int64_t number = 0;
-        if (name.size > 2 && memcmp(name.data, "db", 2) == 0 &&
-            bytes_to_int64(bytes_of(name.data + 2, name.size - 2), &number)) {
-            survey_database(redis, number, resp_info_take(&line, '\r'));
-        }
+    int64_t number = 0;
+    struct bytes statistics;
+    while (redis_next_database(&info, &number, &statistics)) {
+        survey_database(redis, number, statistics);
     }
 }
 
 /* ---- other masters ---- */
 
-/* A line of CLUSTER NODES. */
-struct cluster_line {
-    struct bytes id;
-    struct bytes address;
-    bool is_myself;
-    struct bytes master; /* Its id; "-" for a master. */
-    bool has_slots;
-};
-
-static struct cluster_line take_cluster_line(struct bytes *nodes)
+struct cluster_line redis_take_cluster_line(struct bytes *nodes)
 {
     struct bytes rest = resp_info_take(nodes, '\n');
     struct cluster_line line = {.id = resp_info_take(&rest, ' ')};
@@ -134,7 +125,7 @@ static struct cluster_line take_cluster_line(struct bytes *nodes)
     for (int i = 0; i < 4; i++) { /* Ping, pong, epoch, link. */
         (void)resp_info_take(&rest, ' ');
     }
-    line.has_slots = rest.size > 0;
+    line.slots = rest;
     return line;
 }
 
@@ -142,14 +133,14 @@ static void survey_masters(struct redis *redis, struct bytes nodes)
 {
     struct bytes imported = {0}; /* The id of the master whose slots this server holds. */
     for (struct bytes rest = nodes; rest.size > 0;) {
-        const struct cluster_line line = take_cluster_line(&rest);
+        const struct cluster_line line = redis_take_cluster_line(&rest);
         if (line.is_myself) {
             imported = is(line.master, "-") ? line.id : line.master;
         }
     }
     while (nodes.size > 0) {
-        const struct cluster_line line = take_cluster_line(&nodes);
-        if (line.has_slots && !bytes_equal(line.id, imported)) {
+        const struct cluster_line line = redis_take_cluster_line(&nodes);
+        if (line.slots.size > 0 && !bytes_equal(line.id, imported)) {
             char address[IMPORT_EXAMPLE_SIZE];
             import_print_key(line.address, address);
             (void)json_array_append_new(redis->source.not_imported,
@@ -161,8 +152,8 @@ static void survey_masters(struct redis *redis, struct bytes nodes)
 /* A server outside a Redis Cluster refuses both commands. */
 static int survey_cluster(struct redis *redis)
 {
-    int result = try_command(redis, "READONLY", ""); /* Else a replica answers MOVED. */
-    result = result == Q_OK ? try_command(redis, "CLUSTER", "NODES") : result;
+    int result = redis_try(redis, "READONLY", ""); /* Else a replica answers MOVED. */
+    result = result == Q_OK ? redis_try(redis, "CLUSTER", "NODES") : result;
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         survey_masters(redis, redis_reply(redis)->bytes);
     }
@@ -172,7 +163,7 @@ static int survey_cluster(struct redis *redis)
 int redis_survey(struct redis *redis)
 {
     bool is_quorate = false;
-    int result = try_command(redis, "INFO", "");
+    int result = redis_try(redis, "INFO", "");
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         const struct bytes info = redis_reply(redis)->bytes;
         is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
@@ -180,7 +171,7 @@ int redis_survey(struct redis *redis)
         result = judge_replication(redis, info);
         if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
             /* From release 0.3.0 on, a stand-alone port leaves out what it has not counted. */
-            result = try_command(redis, "INFO", "keyspaces");
+            result = redis_try(redis, "INFO", "keyspaces");
         }
         survey_databases(redis, result == Q_OK ? redis_reply(redis)->bytes : bytes_of(NULL, 0));
     } else if (result == Q_OK && !resp_connection_failed(redis->connection, "NOAUTH")) {

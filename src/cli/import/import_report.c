@@ -1,12 +1,17 @@
+#include "base/cursor.h"
 #include "cli/import/import.h"
+#include "cli/terminal.h"
 
 typedef unsigned long long wide;
 
 /* " (a, b, ...)" */
 static void append_examples(struct buf *out, const struct import_found *found)
 {
+    struct reader names = reader_of(buf_bytes(&found->names));
     for (size_t i = 0; i < found->count && i < IMPORT_EXAMPLES_MAX; i++) {
-        buf_append_format(out, "%s%s", i == 0 ? " (" : ", ", found->examples[i]);
+        char example[IMPORT_EXAMPLE_SIZE];
+        import_print_key(read_sized(&names), example);
+        buf_append_format(out, "%s%s", i == 0 ? " (" : ", ", example);
     }
     buf_append_text(out, found->count > IMPORT_EXAMPLES_MAX ? ", ...)" : ")");
 }
@@ -14,7 +19,7 @@ static void append_examples(struct buf *out, const struct import_found *found)
 static uint64_t key_count(const struct import *import)
 {
     const struct import_check *check = &import->check;
-    return check->same + check->different.count + check->missing.count;
+    return check->same + check->different.count + check->missing.count + import->changing.count;
 }
 
 static void append_not_imported(struct buf *out, const json_t *others)
@@ -39,7 +44,13 @@ static void write_verdict(const struct import *import, struct buf *out)
     const struct import_source *source = import->source;
     const char *keyspace = import->reader.label;
     const wide keys = key_count(import);
-    if (check->same == keys) {
+    if (import->extra.count > 0) {
+        buf_append_format(out, "keyspace %s differs from the source, which lacks %llu of its keys",
+                          keyspace, (wide)import->extra.count);
+        append_examples(out, &import->extra);
+        buf_append_text(out, "; ");
+    }
+    if (check->same == keys && import->extra.count == 0) {
         buf_append_format(out, "all %llu keys of %s are in keyspace %s, with the same contents",
                           keys, source->name, keyspace);
     } else {
@@ -53,6 +64,14 @@ static void write_verdict(const struct import *import, struct buf *out)
     if (check->missing.count > 0) {
         buf_append_format(out, ", %llu are missing", (wide)check->missing.count);
         append_examples(out, &check->missing);
+    }
+    if (import->changing.count > 0) {
+        buf_append_format(out, ", %llu kept changing and were not compared",
+                          (wide)import->changing.count);
+        append_examples(out, &import->changing);
+    }
+    if (import->pruned > 0) {
+        buf_append_format(out, "; deleted %llu keys that the source lacks", (wide)import->pruned);
     }
     for (size_t i = 0; i < source->left_count; i++) {
         const struct import_left *left = &source->left[i];
@@ -77,8 +96,11 @@ static void set_found(json_t *json, const char *name, const struct import_found 
 {
     json_t *part = json_object();
     json_t *examples = json_array();
+    struct reader names = reader_of(buf_bytes(&found->names));
     for (size_t i = 0; i < found->count && i < IMPORT_EXAMPLES_MAX; i++) {
-        (void)json_array_append_new(examples, json_string(found->examples[i]));
+        char example[IMPORT_EXAMPLE_SIZE];
+        import_print_key(read_sized(&names), example);
+        (void)json_array_append_new(examples, json_string(example));
     }
     set_number(part, "count", found->count);
     (void)json_object_set_new(part, "examples", examples);
@@ -112,7 +134,10 @@ static json_t *make_json(const struct import *import, const char *verdict)
     set_found(json, "different", &import->check.different);
     set_found(json, "missing", &import->check.missing);
     (void)json_object_set_new(json, "left_out", left);
-    set_number(json, "others", import->others);
+    set_found(json, "extra", &import->extra);
+    set_found(json, "changing", &import->changing);
+    set_number(json, "pruned", import->pruned);
+    set_number(json, "others", import->others + import->extra.count);
     (void)json_object_set_new(json, "not_imported",
                               source->not_imported != NULL ? json_incref(source->not_imported)
                                                            : json_array());
@@ -120,6 +145,17 @@ static json_t *make_json(const struct import *import, const char *verdict)
         (void)json_object_set_new(json, "note", json_string(source->note));
     }
     return json;
+}
+
+/* A line for each key, with its whole name. */
+static void print_keys(FILE *out, const char *kind, const struct import_found *found)
+{
+    struct reader names = reader_of(buf_bytes(&found->names));
+    for (uint64_t i = 0; i < found->count; i++) {
+        (void)fprintf(out, "key\t%s\t", kind);
+        terminal_print(out, read_sized(&names), TERMINAL_ITEM);
+        (void)fputc('\n', out);
+    }
 }
 
 static void print_plain(const struct import *import, const char *verdict)
@@ -133,7 +169,11 @@ static void print_plain(const struct import *import, const char *verdict)
         (void)fprintf(out, "left\t%s\t%llu\t%s\n", source->left[i].kind,
                       (wide)source->left[i].count, source->left[i].example);
     }
-    (void)fprintf(out, "others\t%llu\n", (wide)import->others);
+    (void)fprintf(out, "others\t%llu\n", (wide)(import->others + import->extra.count));
+    print_keys(out, "different", &import->check.different);
+    print_keys(out, "missing", &import->check.missing);
+    print_keys(out, "extra", &import->extra);
+    print_keys(out, "changing", &import->changing);
 }
 
 /* What is no part of the comparison. */
@@ -148,6 +188,18 @@ static void print_notes(const struct import *import)
     if (writer->refused > 0) {
         cluster_complain(client, "%llu keys were refused, the first one, %s, with: %s",
                          (wide)writer->refused, writer->refused_key, writer->refusal);
+    }
+    if (import->extra.count > 0 && import->request->replaces) {
+        cluster_complain(client, "--prune deletes the keys that the source lacks");
+    }
+    if (import->changing.count > 0 && import->request->pause_ms == 0) {
+        cluster_complain(client,
+                         "--pause-ms lets the comparison pause the source for changing keys");
+    }
+    const uint64_t found =
+        import->check.different.count + import->check.missing.count + import->extra.count;
+    if (found > IMPORT_EXAMPLES_MAX && client->output == CLI_TABLE) {
+        cluster_complain(client, "-o plain lists every key that differs");
     }
     if (import->source->note[0] != '\0') {
         cluster_complain(client, "%s", import->source->note);
@@ -169,7 +221,8 @@ enum cli_exit import_report(const struct import *import, json_t *reports)
     case CLI_PLAIN: print_plain(import, text); break;
     }
     buf_deinit(&verdict);
-    const bool is_whole = check->missing.count == 0 && import->source->left_count == 0 &&
+    const bool is_whole = check->missing.count == 0 && import->extra.count == 0 &&
+                          import->source->left_count == 0 &&
                           check->different.count <= import->writer.kept;
     return is_whole ? CLI_OK : CLI_ERROR;
 }

@@ -35,6 +35,12 @@ struct import_key {
     bool is_wanted;
 };
 
+enum import_presence {
+    IMPORT_FOREIGN, /* The key belongs to another master of the source's cluster. */
+    IMPORT_ABSENT,
+    IMPORT_PRESENT
+};
+
 /* All return Q_OK, or an error that ends the reading. */
 struct import_sink {
     void *context;
@@ -52,6 +58,16 @@ struct import_source {
     /* Goes through all of it. Q_OK; else `error` says what is wrong with the source, or is empty:
      * then it was the sink. */
     int (*read)(struct import_source *source, const struct import_sink *sink);
+    /* These two are NULL unless the source is a server. Results as for `read`. */
+    int (*read_keys)(struct import_source *source,
+                     const struct bytes *keys,
+                     size_t count,
+                     const struct import_sink *sink);
+    /* Looks up the keys whose entry in `presences` is IMPORT_FOREIGN, and corrects it. */
+    int (*find_keys)(struct import_source *source,
+                     const struct bytes *keys,
+                     size_t count,
+                     enum import_presence *presences);
     void (*close)(struct import_source *source);
     char error[IMPORT_ERROR_SIZE];
     char note[IMPORT_ERROR_SIZE]; /* What else people should know; empty = nothing. */

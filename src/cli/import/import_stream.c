@@ -277,8 +277,17 @@ int import_stream_read(const struct stream_reader *reader, struct bytes key)
     return result;
 }
 
-uint64_t import_stream_digest(struct bytes name, struct bytes value)
+uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rough)
 {
+    if (is_rough && name.size > 1 && name.data[0] == PAIR_GROUPS) {
+        const size_t id_size = value.size < 16 ? value.size : 16;
+        return name.data[1] == KIND_CONSUMER
+                   ? 0
+                   : hash_bytes_seeded(bytes_of(value.data, id_size), hash_bytes(name));
+    }
+    if (is_rough && name.size > 1 && name.data[0] == PAIR_PENDING && value.size >= TIME_SIZE + 8) {
+        value = bytes_of(value.data + 8, value.size - 8); /* The count is skipped as the time is. */
+    }
     const bool has_time = name.size > 1 && value.size >= TIME_SIZE &&
                           (name.data[0] == PAIR_PENDING ||
                            (name.data[0] == PAIR_GROUPS && name.data[1] == KIND_CONSUMER));

@@ -111,13 +111,6 @@ static int read_input(void *context, uint8_t *out, size_t size)
     return loader->read(loader->context, out, size);
 }
 
-static uint64_t adjusted(const struct rdb_loader *loader, uint64_t expires_ms)
-{
-    return expires_ms != 0 && loader->adjust_expiry != NULL
-               ? loader->adjust_expiry(loader->context, expires_ms)
-               : expires_ms;
-}
-
 static bool is_live(const struct loading *loading, uint64_t expires_ms)
 {
     return expires_ms == 0 || expires_ms > loading->writer.now_ms;
@@ -144,8 +137,7 @@ static int take_item(void *context, const struct rdb_item *item)
         buf_size(&loading->input.key) > KEY_SIZE_MAX) {
         return Q_ETOOBIG;
     }
-    part.expires_ms = part.kind == RECORD_STRING ? loading->expires_ms
-                                                 : adjusted(loading->loader, part.expires_ms);
+    part.expires_ms = part.kind == RECORD_STRING ? loading->expires_ms : part.expires_ms;
     loading->has_live_part |= is_live(loading, part.expires_ms);
     return loading->loader->is_dry
                ? Q_OK
@@ -155,7 +147,7 @@ static int take_item(void *context, const struct rdb_item *item)
 static int load_value(struct loading *loading, const struct rdb_record *record)
 {
     struct rdb_loader *loader = loading->loader;
-    loading->expires_ms = adjusted(loader, record->expires_ms);
+    loading->expires_ms = record->expires_ms;
     loading->has_live_part = false;
     rdb_parts_begin(&loading->parts, record->value_kind);
     restore_writer_begin_key(&loading->writer, loading->parts.kind, record->name,
@@ -190,7 +182,7 @@ static int take_key(struct loading *loading, const struct rdb_record *record)
     if (err != Q_OK) {
         return err;
     }
-    if (loading->key_count++ % CLOCK_KEYS == 0) {
+    if (loading->key_count++ % CLOCK_KEYS == 0 && !loading->loader->keeps_expired) {
         loading->writer.now_ms = clock_wall_ms();
     }
     return record->kind == RDB_RECORD_KEY ? load_value(loading, record)
@@ -206,12 +198,8 @@ static int take_record(struct loading *loading, const struct rdb_record *record)
     case RDB_RECORD_KEY:
     case RDB_RECORD_MODULE_KEY: return take_key(loading, record);
     case RDB_RECORD_FUNCTION: return load_function(loading, record->value);
-    case RDB_RECORD_MODULE_AUX: return Q_OK; /* Redis 8 writes some even if no module is used. */
     case RDB_RECORD_AUX:
-        if (loader->take_aux != NULL) {
-            loader->take_aux(loader->context, record->name, record->value);
-        }
-        return Q_OK;
+    case RDB_RECORD_MODULE_AUX: return Q_OK; /* Redis 8 writes some even if no module is used. */
     case RDB_RECORD_END: break;
     }
     loader->size = loading->input.file.offset;

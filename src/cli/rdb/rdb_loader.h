@@ -19,16 +19,13 @@ struct rdb_loader {
     /* The number or name of the keyspace that a database fills, valid until the next call; NULL
      * leaves the database out. Called before the database's first key. */
     const char *(*keyspace_of)(void *context, uint64_t database);
-    /* May be NULL. An auxiliary field, such as "repl-id" or "repl-stream-db". */
-    void (*take_aux)(void *context, struct bytes name, struct bytes value);
-    /* May be NULL. The time to store for a key or hash field that expires; 0 = none. */
-    uint64_t (*adjust_expiry)(void *context, uint64_t expires_ms);
     void *context;
     /* The caller sets `address`, `timeout_ms`, and `cluster_id` if it knows it. */
     struct resp_target target;
     bool replaces;        /* Keys may exist already, so each collection is deleted first. */
     bool skips_modules;   /* Keys of modules are counted and left out. Otherwise they fail. */
     bool skips_functions; /* They are counted and left out. */
+    bool keeps_expired;   /* Keys and fields whose time has passed are written, too. */
     bool is_dry;          /* Reads, checks and counts, and connects to nothing. */
     /* Out; also current during a callback. */
     uint64_t keys;    /* Written. */

@@ -1,12 +1,12 @@
 /* `quorate import ...`: flags. The work is done in cli/import. */
 #include "base/os/heap.h"
+#include "cli/follow/follow.h"
 #include "cli/import/import.h"
 #include "cli/import/import_etcd.h"
 #include "cli/import/import_redis.h"
 #include "server/commands/commands.h"
 #include "server/commands/import_rdb_command.h"
-
-#define REDIS_PORT 6379
+#include "server/commands/redis_peer_options.h"
 
 /* clang-format off */
 #define IMPORT_OPTIONS                                                                             \
@@ -27,13 +27,19 @@ static const struct option_spec redis_specs[] = {
     {"all", OPTION_SWITCH, false, "false",
      "every database, into the keyspace of its number, and every master of a Redis Cluster", 0, 0,
      NULL},
-    {"user", OPTION_TEXT, false, "", "of the source", 0, 0, NULL},
-    {"password", OPTION_TEXT, false, "",
-     "of the source; REDISCLI_AUTH in the environment is not seen by others", 0, 0, NULL},
-    {"source-tls-ca", OPTION_PATH, false, "", "CA of a rediss:// source; default the system's", 0,
+    {"prune", OPTION_SWITCH, false, "false", "with --replace: delete keys that the source lacks", 0,
      0, NULL},
-    {"source-tls-cert", OPTION_PATH, false, "", "client certificate for the source", 0, 0, NULL},
-    {"source-tls-key", OPTION_PATH, false, "", "its key", 0, 0, NULL},
+    {"check", OPTION_SWITCH, false, "false", "say what will not work here, and write nothing", 0, 0,
+     NULL},
+    {"follow", OPTION_SWITCH, false, "false",
+     "copy as a replica, and apply later changes until the cut-over", 0, 0, NULL},
+    {"cut-over", OPTION_SWITCH, false, "false",
+     "close the source to writes, and end --follow after the last one", 0, 0, NULL},
+    {"force", OPTION_SWITCH, false, "false", "with --cut-over: the source is gone", 0, 0, NULL},
+    {"pause-ms", OPTION_NUMBER, false, "2000",
+     "longest pause of the source's writes, for --cut-over; if given, also for --verify-only", 10,
+     600000, NULL},
+    REDIS_PEER_OPTIONS("source"),
 };
 static const struct option_spec etcd_specs[] = {
     IMPORT_OPTIONS,
@@ -45,7 +51,8 @@ static const struct option_table redis_options = {
     .command = "import redis",
     .purpose = "Copies the keys of a live Redis or Valkey server, and compares the two.",
     .examples = "  quorate import redis 10.0.0.9:6379\n"
-                "  quorate import redis 10.0.0.9:6379 --all\n"
+                "  quorate import redis 10.0.0.9:6379 --all --follow\n"
+                "  quorate import redis 10.0.0.9:6379 --cut-over\n"
                 "  quorate import redis redis://10.0.0.9/2 --keyspace carts --replace\n",
     .specs = redis_specs,
     .count = sizeof redis_specs / sizeof redis_specs[0],
@@ -68,105 +75,123 @@ static const struct option_table etcd_options = {
     .operands_max = 1,
 };
 
-static enum cli_exit run_jobs(const struct options *options,
-                              const struct cluster_client *client,
-                              const struct import_job *jobs,
-                              size_t count,
-                              bool is_of_many)
+static struct import_request request_of(const struct options *options,
+                                        const struct cluster_client *client)
 {
-    const struct import_request request = {
+    return (struct import_request){
         .client = *client,
         .resp = client->locator->address,
         .keyspace_name = options_text(options, "keyspace"),
         .replaces = options_switch(options, "replace"),
         .skips = options_switch(options, "skip"),
         .verify_only = options_switch(options, "verify-only"),
-        .is_of_many = is_of_many,
     };
-    return import_run(&request, jobs, count);
 }
 
-static bool find_keyspace(const struct options *options,
-                          const struct cluster_client *client,
-                          uint16_t *out_number)
+static bool find_keyspace(const struct import_request *request, uint16_t *out_number)
 {
-    return import_keyspace_number(client, client->locator->address,
-                                  options_text(options, "keyspace"), out_number);
+    return import_keyspace_number(&request->client, request->resp, request->keyspace_name,
+                                  out_number);
 }
 
 /* `source` is NULL when it cannot be read; then `error` says why. */
-static enum cli_exit run(const struct options *options,
-                         const struct cluster_client *client,
+static enum cli_exit run(const struct import_request *request,
                          struct import_source *source,
                          const char *error)
 {
     if (source == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_complain(&request->client, "%s", error);
         return CLI_ERROR;
     }
     struct import_job job = {.source = source};
-    if (!find_keyspace(options, client, &job.keyspace)) {
+    if (!find_keyspace(request, &job.keyspace)) {
         source->close(source);
         return CLI_ERROR;
     }
-    return run_jobs(options, client, &job, 1, false);
+    return import_run(request, &job, 1);
 }
 
-static enum cli_exit run_all(const struct options *options,
-                             const struct cluster_client *client,
-                             const struct import_redis_options *source)
+static enum cli_exit run_all(const struct import_request *request)
 {
-    if (source->database != 0) {
-        cluster_complain(client, "only one of --all and --db can be meant");
-        return CLI_USAGE;
-    }
     char error[IMPORT_ERROR_SIZE] = "";
     size_t count = 0;
     uint16_t keyspace = 0;
-    if (!find_keyspace(options, client, &keyspace)) {
+    if (!find_keyspace(request, &keyspace)) {
         return CLI_ERROR;
     }
-    struct import_job *jobs = import_redis_open_all(source, keyspace, &count, error);
+    /* A database that is empty at the source may have keys here. */
+    const bool looks_both_ways = request->replaces || request->verify_only;
+    json_t *filled =
+        looks_both_ways ? import_filled_keyspaces(&request->client, request->resp) : json_array();
+    if (filled == NULL) {
+        return CLI_ERROR;
+    }
+    struct import_job *jobs =
+        import_redis_open_all(request->server, keyspace, filled, &count, error);
+    json_decref(filled);
     if (jobs == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_complain(&request->client, "%s", error);
         return CLI_ERROR;
     }
-    const enum cli_exit code = run_jobs(options, client, jobs, count, true);
+    const enum cli_exit code = import_run(request, jobs, count);
     heap_free(jobs);
     return code;
 }
 
-static bool is_sound(const struct options *options, const struct cluster_client *client)
+static enum cli_exit run_check(const struct cluster_client *client,
+                               const struct import_redis_options *source,
+                               bool is_all)
 {
-    const int count = (int)options_switch(options, "replace") +
-                      (int)options_switch(options, "skip") +
-                      (int)options_switch(options, "verify-only");
-    if (count > 1) {
-        cluster_complain(client, "only one of --replace, --skip and --verify-only can be meant");
+    char error[IMPORT_ERROR_SIZE] = "";
+    size_t count = 1;
+    struct import_job one = {.source = is_all ? NULL : import_redis_open(source, error)};
+    struct import_job *all = is_all ? import_redis_open_all(source, 0, NULL, &count, error) : NULL;
+    if (all == NULL && one.source == NULL) {
+        cluster_complain(client, "%s", error);
+        return CLI_ERROR;
     }
-    return count <= 1;
+    const enum cli_exit code = import_redis_assess(client, is_all ? all : &one, count);
+    heap_free(all);
+    return code;
 }
 
-/* NULL, or why the operand names no source. */
-static const char *read_source(const struct options *options, struct url *url, int64_t *database)
+static bool is_on(const struct options *options, const char *name)
 {
-    const char *text = options->operands[0];
-    const char *suffix = strrchr(text, '.');
-    if (suffix != NULL && (strcmp(suffix, ".rdb") == 0 || strcmp(suffix, ".aof") == 0)) {
-        return "it is a file; `quorate import rdb` reads an RDB file, and a redis-server an AOF";
+    return cluster_options_has(options, name) && options_switch(options, name);
+}
+
+static bool is_sound(const struct options *options, const struct cluster_client *client)
+{
+    static const char *const modes[] = {"replace", "skip",   "verify-only",
+                                        "check",   "follow", "cut-over"};
+    const char *chosen = NULL;
+    for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
+        if (is_on(options, modes[i]) && chosen != NULL) {
+            cluster_complain(client, "only one of --%s and --%s can be meant", chosen, modes[i]);
+            return false;
+        }
+        chosen = is_on(options, modes[i]) ? modes[i] : chosen;
     }
-    const char *problem = url_read(bytes_of_text(text), url);
-    if (problem != NULL || url->protocol == URL_HTTP) {
-        return problem != NULL ? problem : "its scheme is redis or rediss";
+    const char *problem = NULL;
+    if (is_on(options, "prune") && !is_on(options, "replace")) {
+        problem = "--prune needs --replace";
+    } else if (is_on(options, "force") && !is_on(options, "cut-over")) {
+        problem = "--force needs --cut-over";
+    } else if (cluster_options_has(options, "pause-ms") && !is_on(options, "cut-over") &&
+               !is_on(options, "verify-only")) {
+        problem = "--pause-ms needs --cut-over or --verify-only";
     }
-    const bool has_tls_flag = options_is_set(options, "source-tls-ca") ||
-                              options_is_set(options, "source-tls-cert") ||
-                              options_is_set(options, "source-tls-key");
-    if (has_tls_flag && url->protocol == URL_RESP && !url->is_tls) {
-        return "the --source-tls flags need the scheme rediss";
+    if (problem != NULL) {
+        cluster_complain(client, "%s", problem);
     }
-    url->is_tls = url->is_tls || has_tls_flag;
-    url->address.port = url->address.port != 0 ? url->address.port : REDIS_PORT;
+    return problem == NULL;
+}
+
+/* NULL, or why the operand names no database. */
+static const char *read_database(const struct options *options,
+                                 const struct url *url,
+                                 int64_t *database)
+{
     const int64_t flag = (int64_t)options_number(options, "db");
     *database = flag;
     if (url->database[0] != '\0' && (!bytes_to_int64(bytes_of_text(url->database), database) ||
@@ -178,57 +203,70 @@ static const char *read_source(const struct options *options, struct url *url, i
                : NULL;
 }
 
-static const char *path_or_null(const struct options *options, const char *name)
+static enum cli_exit refuse_source(const struct cluster_client *client, const char *problem)
 {
-    return options_is_set(options, name) ? options_text(options, name) : NULL;
+    cluster_complain(client, "the source (HOST[:PORT] or a redis:// URL) is refused: %s", problem);
+    return CLI_USAGE;
+}
+
+static enum cli_exit run_mode(const struct options *options,
+                              const struct cluster_client *client,
+                              const struct import_redis_options *source)
+{
+    const bool is_all = options_switch(options, "all");
+    const int pause_ms = (int)options_number(options, "pause-ms");
+    if (is_all && source->database != 0) {
+        cluster_complain(client, "only one of --all and --db can be meant");
+        return CLI_USAGE;
+    }
+    if (options_switch(options, "check")) {
+        return run_check(client, source, is_all);
+    }
+    if (options_switch(options, "follow") || options_switch(options, "cut-over")) {
+        const struct follow_request request = {.client = client,
+                                               .source = source,
+                                               .keyspace = options_text(options, "keyspace"),
+                                               .is_all = is_all,
+                                               .pause_ms = pause_ms,
+                                               .is_forced = options_switch(options, "force")};
+        return (options_switch(options, "follow") ? follow_run : cut_over_run)(&request);
+    }
+    char error[IMPORT_ERROR_SIZE] = "";
+    struct import_request request = request_of(options, client);
+    request.prunes = options_switch(options, "prune");
+    request.is_of_many = is_all;
+    request.server = source;
+    request.pause_ms = cluster_options_has(options, "pause-ms") ? pause_ms : 0;
+    return is_all ? run_all(&request) : run(&request, import_redis_open(source, error), error);
 }
 
 static enum cli_exit run_redis(const struct options *options, const struct cluster_client *client)
 {
-    struct url url;
-    int64_t database = 0;
-    const char *problem = read_source(options, &url, &database);
-    if (problem != NULL) {
-        cluster_complain(client, "the source (HOST[:PORT] or a redis:// URL) is refused: %s",
-                         problem);
+    const char *suffix = strrchr(options->operands[0], '.');
+    if (suffix != NULL && (strcmp(suffix, ".rdb") == 0 || strcmp(suffix, ".aof") == 0)) {
+        return refuse_source(
+            client,
+            "it is a file; `quorate import rdb` reads an RDB file, and a redis-server an AOF");
+    }
+    struct redis_peer peer;
+    if (!is_sound(options, client) || !redis_peer_options_read(options, client, "source", &peer)) {
         return CLI_USAGE;
     }
-    const char *variable = options_variable(options, "REDISCLI_AUTH");
-    const bool has_password = options_is_set(options, "password");
-    if (!has_password && variable == NULL) {
-        url_take_user_as_password(&url);
-    }
-    const char *user = options_is_set(options, "user") ? options_text(options, "user") : url.user;
+    int64_t database = 0;
+    const char *problem = read_database(options, &peer.url, &database);
     char address[ADDRESS_SIZE_MAX];
-    address_format(&url.address, address);
-    struct import_redis_options source = {
+    address_format(&peer.url.address, address);
+    const struct import_redis_options source = {
         .address = address,
-        .user = user[0] != '\0' ? user : NULL,
-        .password = has_password       ? options_text(options, "password")
-                    : url.has_password ? url.password
-                                       : variable,
+        .user = peer.url.user[0] != '\0' ? peer.url.user : NULL,
+        .password = peer.url.has_password ? peer.url.password : NULL,
+        .tls = peer.tls,
         .database = (unsigned)database,
         .timeout_ms = client->timeout_ms,
     };
-    char error[IMPORT_ERROR_SIZE] = "";
-    if (!is_sound(options, client)) {
-        return CLI_USAGE;
-    }
-    struct transport_tls *tls = NULL;
-    if (url.is_tls) {
-        tls = transport_tls_new(path_or_null(options, "source-tls-ca"),
-                                path_or_null(options, "source-tls-cert"),
-                                path_or_null(options, "source-tls-key"), error, sizeof error);
-        if (tls == NULL) {
-            cluster_complain(client, "%s", error);
-            return CLI_USAGE;
-        }
-    }
-    source.tls = tls;
-    const enum cli_exit code = options_switch(options, "all")
-                                   ? run_all(options, client, &source)
-                                   : run(options, client, import_redis_open(&source, error), error);
-    transport_tls_free(tls);
+    const enum cli_exit code =
+        problem != NULL ? refuse_source(client, problem) : run_mode(options, client, &source);
+    transport_tls_free(peer.tls);
     return code;
 }
 
@@ -238,9 +276,9 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
     if (!is_sound(options, client)) {
         return CLI_USAGE;
     }
+    const struct import_request request = request_of(options, client);
     const bool allows_empty_values = options_switch(options, "allow-empty-values");
-    return run(options, client, import_etcd_open(options->operands[0], allows_empty_values, error),
-               error);
+    return run(&request, import_etcd_open(options->operands[0], allows_empty_values, error), error);
 }
 
 static const struct subcommand subcommands[] = {

@@ -1,0 +1,353 @@
+/* Attaching to the source: continuing its streams where the target stands, or starting anew. */
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/follow/follower.h"
+
+static int source_failed(struct follower *follower)
+{
+    return target_fail(&follower->target, Q_EUNAVAILABLE, "%s", follower->masters.error);
+}
+
+static unsigned first_database(const struct checkpoint *checkpoint)
+{
+    return checkpoint->database >= 0 ? (unsigned)checkpoint->database : 0;
+}
+
+/* ---- keyspaces ---- */
+
+/* Sends one command without arguments to the keyspace of a database. */
+static int ask_keyspace(struct follower *follower,
+                        unsigned database,
+                        const char *command,
+                        int64_t *out_number)
+{
+    char scratch[16];
+    struct target *target = &follower->target;
+    struct import_reader reader = target_reader(
+        target, checkpoint_keyspace(&follower->checkpoint, target, database, scratch));
+    const int result = target_ask_number(target, &reader, command, out_number);
+    import_reader_deinit(&reader);
+    return result;
+}
+
+static int check_keyspace(struct follower *follower, unsigned database)
+{
+    const struct checkpoint *checkpoint = &follower->checkpoint;
+    struct target *target = &follower->target;
+    const bool has_head = checkpoint->phase != PHASE_NONE && database == first_database(checkpoint);
+    char scratch[16];
+    int64_t count = 0;
+    int result = ask_keyspace(follower, database, "DBSIZE", &count);
+    if (result == Q_OK && count > (has_head ? 1 : 0)) {
+        return target_fail(
+            target, Q_EEXIST,
+            "keyspace %s has %lld keys, and --follow needs an empty one for database "
+            "%u. Name another with --keyspace, or empty it with FLUSHDB",
+            checkpoint_keyspace(checkpoint, target, database, scratch), (long long)count, database);
+    }
+    if (result != Q_OK) {
+        return result;
+    }
+    result = ask_keyspace(follower, database, "Q.RESUMEEXPIRY", &count); /* It changes no key. */
+    return result != Q_EINVAL
+               ? result
+               : target_fail(target, result,
+                             "--follow needs a Raft keyspace in a finalized cluster of release 0.3 "
+                             "or later, and a user with +@all; %s",
+                             target->error);
+}
+
+int attach_check_target(struct follower *follower)
+{
+    struct masters *masters = &follower->masters;
+    int result = check_keyspace(follower, first_database(&follower->checkpoint));
+    if (result != Q_OK || !follower->request->is_all) {
+        return result;
+    }
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    if (masters_find(masters, "") != Q_OK ||
+        masters_ask(masters, masters->items, words, 2) != Q_OK) {
+        return source_failed(follower);
+    }
+    struct bytes info = redis_reply(masters->items[0].redis)->bytes;
+    struct bytes statistics;
+    int64_t database = 0;
+    while (result == Q_OK && redis_next_database(&info, &database, &statistics)) {
+        result = database > 0 ? check_keyspace(follower, (unsigned)database) : Q_OK;
+    }
+    return result;
+}
+
+/* Stops expiry in a keyspace of the import. A cut-over may have ended the import meanwhile, and
+ * then the hold must not stay. *out_shards had none. */
+static int hold_expiry(struct follower *follower, struct space *space, int64_t *out_shards)
+{
+    struct checkpoint *checkpoint = &follower->checkpoint;
+    int result = target_ask_number(&follower->target, &space->reader, "Q.HOLDEXPIRY", out_shards);
+    if (result != Q_OK || *out_shards == 0) {
+        return result;
+    }
+    result = follower_save(follower);
+    if (result == Q_ELOCKED &&
+        (checkpoint->phase == PHASE_NONE || checkpoint->phase == PHASE_CLOSED)) {
+        (void)target_ask_number(&follower->target, &space->reader, "Q.RESUMEEXPIRY", out_shards);
+    }
+    return result;
+}
+
+int attach_database(struct follower *follower, unsigned database, struct space **out_space)
+{
+    struct checkpoint *checkpoint = &follower->checkpoint;
+    *out_space = lanes_find(&follower->lanes, database);
+    if (*out_space != NULL || (checkpoint->database >= 0 && database != checkpoint->database)) {
+        return Q_OK;
+    }
+    int64_t shards = 0;
+    int result = check_keyspace(follower, database);
+    result = result == Q_OK ? lanes_open(&follower->lanes, database, out_space) : result;
+    if (result != Q_OK) {
+        return result;
+    }
+    checkpoint->databases[checkpoint->database_count++] = database;
+    result = follower_save(follower);
+    return result == Q_OK ? hold_expiry(follower, *out_space, &shards) : result;
+}
+
+/* ---- links ---- */
+
+void detach(struct follower *follower)
+{
+    for (size_t i = 0; i < follower->stream_count; i++) {
+        link_close(&follower->streams[i].link);
+    }
+    follower->stream_count = 0;
+    lanes_clear(&follower->lanes);
+    masters_close(&follower->masters);
+}
+
+static int refuse(struct follower *follower, const struct stream *stream, struct bytes reply)
+{
+    struct bytes rest = reply;
+    const struct bytes prefix = resp_info_take(&rest, ' ');
+    const bool may_pass = bytes_equal_word(prefix, "LOADING") ||
+                          bytes_equal_word(prefix, "NOMASTERLINK") ||
+                          bytes_equal_word(prefix, "BUSY");
+    return target_fail(
+        &follower->target, may_pass ? Q_EUNAVAILABLE : Q_EINVAL, "%s refuses PSYNC: %.*s%s",
+        stream->link.redis->address, (int)reply.size, (const char *)reply.data,
+        may_pass ? ""
+                 : ". --follow needs +psync and +replconf, which managed services "
+                   "often deny. Without them, stop the writers and copy in one pass: "
+                   "the same command without --follow");
+}
+
+/* Reads the answer to PSYNC. Q_ESTALE: it is not of the wanted kind. */
+static int await_answer(struct follower *follower,
+                        struct stream *stream,
+                        enum replication_kind kind)
+{
+    struct replication_event event = {.kind = REPLICATION_IDLE};
+    int result = Q_OK;
+    while (result == Q_OK && event.kind == REPLICATION_IDLE) {
+        result = follower_await(follower, stream, &event);
+    }
+    if (result != Q_OK || event.kind == REPLICATION_REFUSED) {
+        return result != Q_OK ? result : refuse(follower, stream, event.bytes);
+    }
+    if (event.kind != kind) {
+        return target_fail(&follower->target, Q_ESTALE, "%s cannot continue its stream",
+                           stream->link.redis->address);
+    }
+    if (event.bytes.size > 0) {
+        memcpy(stream->position.id, event.bytes.data, REPLICATION_ID_SIZE);
+    }
+    stream->position.offset = stream->link.parser.offset;
+    return Q_OK;
+}
+
+/* `positions` is NULL for snapshots. */
+static int open_streams(struct follower *follower, const struct position *positions)
+{
+    const struct masters *masters = &follower->masters;
+    int result = Q_OK;
+    for (size_t i = 0; i < masters->count; i++) {
+        struct stream *stream = &follower->streams[i];
+        struct import_redis_options options = *masters->options;
+        options.address = masters->items[i].address;
+        *stream = (struct stream){0};
+        if (positions != NULL) {
+            stream->position = positions[i];
+        }
+        stream->database = stream->position.database;
+        result = link_open(&stream->link, &options, stream->position.id, stream->position.offset);
+        if (result != Q_OK) {
+            (void)follower_link_failed(follower, stream, result);
+            link_close(&stream->link);
+            return result;
+        }
+        follower->stream_count++;
+    }
+    for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
+        result = await_answer(follower, &follower->streams[i],
+                              positions != NULL ? REPLICATION_CONTINUE : REPLICATION_FULL);
+    }
+    return result;
+}
+
+/* ---- continuing ---- */
+
+/* A master that has restarted without its data must not wipe what may be the only copy. */
+static int check_not_empty(struct follower *follower, struct master *master)
+{
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
+    if (masters_ask(&follower->masters, master, words, 2) != Q_OK) {
+        return source_failed(follower);
+    }
+    struct bytes info = redis_reply(master->redis)->bytes;
+    struct bytes statistics;
+    int64_t database = 0;
+    if (redis_next_database(&info, &database, &statistics)) {
+        return Q_OK;
+    }
+    return target_fail(&follower->target, Q_EINVAL,
+                       "%s is empty and has another history than the copy, which is left as it is. "
+                       "Keep the copy with --cut-over --force, or drop it with FLUSHDB in each of "
+                       "its keyspaces",
+                       master->address);
+}
+
+/* After a failover, the copy may have changes that the new master never got. */
+static int check_history(struct follower *follower, size_t index)
+{
+    const struct position *position = &follower->checkpoint.positions[index];
+    struct master *master = &follower->masters.items[index];
+    const uint64_t furthest = follower->lanes.furthest[index];
+    if (!master_has_history(master, position->id, 0)) {
+        const int result = check_not_empty(follower, master);
+        return result != Q_OK
+                   ? result
+                   : target_fail(&follower->target, Q_ESTALE,
+                                 "%s has another history than the copy", master->address);
+    }
+    if (!master_has_history(master, position->id,
+                            furthest > position->offset ? furthest : position->offset)) {
+        return target_fail(&follower->target, Q_ESTALE, "%s has lost changes that the copy has",
+                           master->address);
+    }
+    if (position->offset < master->backlog_offset) {
+        return target_fail(&follower->target, Q_ESTALE,
+                           "%s no longer has the missed changes; raise its repl-backlog-size",
+                           master->address);
+    }
+    return Q_OK;
+}
+
+static int reopen_keyspace(struct follower *follower, unsigned database)
+{
+    struct space *space = NULL;
+    int64_t shards = 0;
+    int result = lanes_open(&follower->lanes, database, &space);
+    result = result == Q_OK ? hold_expiry(follower, space, &shards) : result;
+    return result != Q_OK || shards == 0
+               ? result
+               : target_fail(&follower->target, Q_ESTALE, "keyspace %s was flushed or resharded",
+                             space->reader.label);
+}
+
+static int resume(struct follower *follower)
+{
+    struct checkpoint *checkpoint = &follower->checkpoint;
+    struct masters *masters = &follower->masters;
+    if (masters->slots_digest != checkpoint->slots_digest ||
+        masters->count != checkpoint->position_count) {
+        return target_fail(&follower->target, Q_ESTALE, "slots have moved in the source");
+    }
+    int result = Q_OK;
+    for (size_t i = 0; i < checkpoint->database_count && result == Q_OK; i++) {
+        result = reopen_keyspace(follower, checkpoint->databases[i]);
+    }
+    for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
+        result = check_history(follower, i);
+    }
+    result = result == Q_OK ? open_streams(follower, checkpoint->positions) : result;
+    for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
+        if (strcmp(follower->streams[i].position.id, masters->items[i].id) != 0) {
+            return target_fail(&follower->target, Q_EAGAIN, "%s has changed its history meanwhile",
+                               masters->items[i].address);
+        }
+    }
+    /* Offsets in the lanes belong to the history that the head names. */
+    for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
+        checkpoint->positions[i] = follower->streams[i].position;
+    }
+    return result == Q_OK ? follower_save(follower) : result;
+}
+
+/* ---- starting anew ---- */
+
+/* The first keyspace goes last, because its head lists the others. */
+static int flush_copy(struct follower *follower)
+{
+    struct checkpoint *checkpoint = &follower->checkpoint;
+    const unsigned first = first_database(checkpoint);
+    int64_t ignored = 0;
+    int result = follower_save(follower);
+    for (size_t i = 0; i < checkpoint->database_count && result == Q_OK; i++) {
+        if (checkpoint->databases[i] != first) {
+            result = ask_keyspace(follower, checkpoint->databases[i], "FLUSHDB", &ignored);
+        }
+    }
+    result = result == Q_OK ? follower_save(follower) : result;
+    result = result == Q_OK ? ask_keyspace(follower, first, "FLUSHDB", &ignored) : result;
+    if (result == Q_OK) {
+        buf_clear(&checkpoint->stored);
+    }
+    return result;
+}
+
+static int load(struct follower *follower)
+{
+    struct checkpoint *checkpoint = &follower->checkpoint;
+    int result = open_streams(follower, NULL);
+    result = result == Q_OK && checkpoint->phase != PHASE_NONE ? flush_copy(follower) : result;
+    if (result != Q_OK) {
+        return result;
+    }
+    checkpoint->phase = PHASE_LOADING;
+    checkpoint->slots_digest = follower->masters.slots_digest;
+    checkpoint->database_count = 0;
+    checkpoint->position_count = follower->stream_count;
+    for (size_t i = 0; i < follower->stream_count; i++) {
+        checkpoint->positions[i] = follower->streams[i].position;
+    }
+    struct space *space = NULL;
+    result = follower_save(follower);
+    result =
+        result == Q_OK ? attach_database(follower, first_database(checkpoint), &space) : result;
+    for (size_t i = 0; i < follower->stream_count && result == Q_OK; i++) {
+        result = snapshot_load(follower, &follower->streams[i]);
+    }
+    if (result != Q_OK) {
+        return result;
+    }
+    checkpoint->phase = PHASE_FOLLOWING;
+    return follower_save(follower);
+}
+
+int attach(struct follower *follower)
+{
+    const struct checkpoint *checkpoint = &follower->checkpoint;
+    const struct masters *masters = &follower->masters;
+    const char *id = checkpoint->position_count > 0 ? checkpoint->positions[0].id : "";
+    if (masters_find(&follower->masters, id) != Q_OK) {
+        return source_failed(follower);
+    }
+    const bool resumes = checkpoint->phase == PHASE_FOLLOWING;
+    const int result = resumes ? resume(follower) : load(follower);
+    for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
+        follower_say(follower, "following %s %s offset %llu", masters->items[i].address,
+                     resumes ? "again, from" : "from",
+                     (unsigned long long)checkpoint->positions[i].offset);
+    }
+    return result;
+}

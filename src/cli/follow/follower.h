@@ -1,0 +1,81 @@
+/* The state that the files of a running `--follow` share.
+ *
+ * Their functions return Q_OK, or one of these with target.error:
+ *   Q_EUNAVAILABLE, Q_EAGAIN   attach to the source again, at the stored positions
+ *   Q_ESTALE                   the copy is of no use: load a new snapshot
+ *   Q_ECORRUPT                 a change was refused: mark the copy as unusable, and give up
+ *   Q_ELOCKED                  somebody else has changed the head; `checkpoint` is what it is now
+ *   any other                  give up
+ */
+#ifndef Q_CLI_FOLLOW_FOLLOWER_H
+#define Q_CLI_FOLLOW_FOLLOWER_H
+
+#include "cli/follow/follow.h"
+#include "cli/follow/lanes.h"
+#include "cli/follow/link.h"
+
+/* The stream of one master. */
+struct stream {
+    struct link link;
+    struct position position; /* Behind the last whole transaction that was parsed. */
+    unsigned database;        /* Selected now. */
+    bool is_in_transaction;
+};
+
+struct follower {
+    const struct follow_request *request;
+    struct target target;
+    struct checkpoint checkpoint;
+    struct masters masters;
+    struct lanes lanes;
+    struct stream streams[MASTERS_MAX];
+    size_t stream_count;
+    uint64_t owner;
+    uint64_t saved_at_ms;
+    uint64_t complained_at_ms;
+    uint64_t reported_at_ms;
+    bool has_status_line; /* On a terminal, without a line end. */
+};
+
+/* follow.c */
+
+/* Prints a line. */
+void follower_say(struct follower *follower, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Whether the next line about progress is due. */
+bool follower_should_report(const struct follower *follower);
+void follower_report(struct follower *follower, const char *text);
+/* Receives from all masters, after waiting up to `wait_ms` for one, and keeps the links alive. */
+void follower_receive(struct follower *follower, int wait_ms);
+int follower_save(struct follower *follower);
+/* Saves if the head would otherwise look abandoned. */
+int follower_beat(struct follower *follower);
+/* As link_next, but waits. */
+int follower_await(struct follower *follower,
+                   struct stream *stream,
+                   struct replication_event *out_event);
+/* Passes on an error of link_next. */
+int follower_link_failed(struct follower *follower, const struct stream *stream, int result);
+
+/* attach.c */
+
+/* Refuses a target that cannot be followed into, or whose keys belong to somebody else. Q_EEXIST:
+ * it has keys. */
+int attach_check_target(struct follower *follower);
+/* Connects to the masters, and continues their streams or loads their snapshots. */
+int attach(struct follower *follower);
+void detach(struct follower *follower);
+/* The keyspace that a database fills, prepared at its first use. NULL if it is not imported. */
+int attach_database(struct follower *follower, unsigned database, struct space **out_space);
+
+/* snapshot.c */
+
+/* Loads the snapshot that follows REPLICATION_FULL. */
+int snapshot_load(struct follower *follower, struct stream *stream);
+
+/* replay.c */
+
+/* Adds a command of the stream, whose words are in its link, to the lanes. It may commit them. */
+int replay_command(struct follower *follower, struct stream *stream, size_t count);
+
+#endif

@@ -1,0 +1,357 @@
+/* Commits the waiting commands of lanes, in waves of one transaction for each connection. */
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/follow/lanes_private.h"
+#include "cli/locator.h"
+
+/* After so long without progress, another node is tried. */
+#define FAIL_OVER_MS 2000
+
+/* One lane's transaction in a wave. */
+struct attempt {
+    struct lanes *lanes;
+    struct lane *lane;
+    struct import_reader *reader;
+    bool is_active;     /* False once it has to wait for another wave, or is done. */
+    size_t reply_count; /* That are expected. */
+};
+
+static const struct lane_unit *unit_at(const struct lane *lane, size_t index)
+{
+    return (const struct lane_unit *)(const void *)buf_bytes(&lane->units).data + index;
+}
+
+static size_t unit_count(const struct lane *lane)
+{
+    return buf_size(&lane->units) / sizeof(struct lane_unit);
+}
+
+/* The number of commands in the units before `index`. */
+static size_t commands_before(const struct lane *lane, size_t index)
+{
+    return index > 0 ? unit_at(lane, index - 1)->end : 0;
+}
+
+static struct bytes command_bytes(const struct lane *lane, size_t from, size_t to)
+{
+    const size_t start = from > 0 ? lane->commands.ends[from - 1] : 0;
+    return bytes_of(buf_bytes(&lane->commands.bytes).data + start,
+                    lane->commands.ends[to - 1] - start);
+}
+
+static struct bytes value_at(const struct lane *lane, uint64_t offset, char out[LANE_TEXT_SIZE])
+{
+    (void)snprintf(out, LANE_TEXT_SIZE, "%zu %llu", lane->stream, (unsigned long long)offset);
+    return bytes_of(out, offset > 0 ? strlen(out) : 0);
+}
+
+/* The units before `end` are committed. */
+static void advance(struct attempt *attempt, size_t end)
+{
+    struct lane *lane = attempt->lane;
+    lane->applied = unit_at(lane, end - 1)->offset;
+    lane->done = end;
+    lane->sent = unit_count(lane);
+    attempt->is_active = false;
+}
+
+/* ---- the connection ---- */
+
+static void break_off(struct attempt *attempt, const char *problem)
+{
+    (void)target_fail(attempt->lanes->target, Q_EUNAVAILABLE, "%s: %s", attempt->reader->address,
+                      problem);
+    import_reader_deinit(attempt->reader);
+    attempt->is_active = false;
+}
+
+/* Takes over `commands`. */
+static void send_commands(struct attempt *attempt, struct buf *commands, size_t count)
+{
+    struct import_reader *reader = attempt->reader;
+    attempt->reply_count = count;
+    if (resp_connection_send(reader->connection, buf_bytes(commands), reader->timeout_ms) != Q_OK) {
+        break_off(attempt, "the connection broke");
+    }
+    buf_deinit(commands);
+}
+
+/* NULL after break_off. */
+static const struct resp_connection *next_reply(struct attempt *attempt)
+{
+    struct import_reader *reader = attempt->reader;
+    if (resp_connection_next(reader->connection, reader->timeout_ms) != Q_OK) {
+        break_off(attempt, "the connection broke");
+    }
+    return reader->connection;
+}
+
+static void describe(const struct resp_reply_item *error, char out[IMPORT_ERROR_SIZE])
+{
+    (void)snprintf(out, IMPORT_ERROR_SIZE, "%.*s", (int)error->bytes.size,
+                   (const char *)error->bytes.data);
+}
+
+/* ---- watching the lane's key ---- */
+
+static void send_watch(struct attempt *attempt)
+{
+    struct import_reader *reader = attempt->reader;
+    if (reader->connection == NULL) {
+        *reader = target_reader(attempt->lanes->target, attempt->lane->space->reader.label);
+        if (import_reader_open(reader) != Q_OK) {
+            break_off(attempt, reader->error);
+            return;
+        }
+    }
+    char key[LANE_TEXT_SIZE];
+    struct buf commands = {0};
+    (void)lane_key(attempt->lanes, attempt->lane, key);
+    buf_append_format(&commands, "UNWATCH\r\nSELECT %s\r\nWATCH %s\r\nGET %s\r\n",
+                      attempt->lane->space->reader.label, key, key);
+    send_commands(attempt, &commands, 4);
+}
+
+/* The key has the offset from before the transaction, or that of an earlier attempt. */
+static int read_watch(struct attempt *attempt)
+{
+    struct lane *lane = attempt->lane;
+    const struct resp_connection *reply = NULL;
+    for (size_t i = 0; i < attempt->reply_count; i++) {
+        reply = next_reply(attempt);
+        if (reply != NULL && reply->items[0].type == RESP_TYPE_ERROR) {
+            char problem[IMPORT_ERROR_SIZE];
+            describe(&reply->items[0], problem);
+            break_off(attempt, problem);
+        }
+        if (!attempt->is_active) {
+            return Q_OK;
+        }
+    }
+    char text[LANE_TEXT_SIZE];
+    const bool exists = reply != NULL && reply->items[0].type == RESP_TYPE_BULK;
+    const struct bytes value = exists ? reply->items[0].bytes : bytes_of_text("");
+    if (bytes_equal(value, value_at(lane, lane->applied, text))) {
+        return Q_OK;
+    }
+    if (bytes_equal(value, value_at(lane, unit_at(lane, lane->sent - 1)->offset, text))) {
+        advance(attempt, lane->sent);
+        return Q_OK;
+    }
+    return target_fail(attempt->lanes->target, Q_EAGAIN,
+                       "another client has changed the import's keys in keyspace %s",
+                       lane->space->reader.label);
+}
+
+/* ---- the transaction ---- */
+
+static bool removes_head(const struct attempt *attempt)
+{
+    const struct lane *lane = attempt->lane;
+    bool flushes = false;
+    for (size_t i = lane->done; i < lane->sent; i++) {
+        flushes = flushes || unit_at(lane, i)->flushes;
+    }
+    return flushes && strcmp(lane->space->reader.label, attempt->lanes->target->first.label) == 0;
+}
+
+static void send_transaction(struct attempt *attempt)
+{
+    const struct lane *lane = attempt->lane;
+    const size_t from = commands_before(lane, lane->done);
+    const size_t to = commands_before(lane, lane->sent);
+    char key[LANE_TEXT_SIZE];
+    char value[LANE_TEXT_SIZE];
+    const struct bytes mark[] = {bytes_of_text("SET"), lane_key(attempt->lanes, lane, key),
+                                 value_at(lane, unit_at(lane, lane->sent - 1)->offset, value)};
+    const struct bytes head[] = {bytes_of_text("SET"), bytes_of_text(CHECKPOINT_HEAD),
+                                 buf_bytes(&attempt->lanes->checkpoint->stored)};
+    const bool restores_head = removes_head(attempt);
+    struct buf commands = {0};
+    buf_append_text(&commands, "MULTI\r\n");
+    buf_append(&commands, command_bytes(lane, from, to));
+    resp_command(&commands, mark, 3);
+    if (restores_head) {
+        resp_command(&commands, head, 3);
+    }
+    buf_append_text(&commands, "EXEC\r\n");
+    send_commands(attempt, &commands, to - from + 3 + restores_head);
+}
+
+/* `index` counts the commands of the transaction; one beyond them blames no command. */
+static int refuse(struct attempt *attempt, int result, size_t index, const char *problem)
+{
+    const struct lane *lane = attempt->lane;
+    const size_t at = commands_before(lane, lane->done) + index;
+    char name[IMPORT_EXAMPLE_SIZE] = "a";
+    char key[IMPORT_EXAMPLE_SIZE] = "transaction";
+    if (at < commands_before(lane, lane->sent)) {
+        const struct bytes command = command_bytes(lane, at, at + 1);
+        const bool has_argument = memcmp(command.data, "*1\r", 3) != 0;
+        import_print_key(resp_word_of(command, 0), name);
+        import_print_key(has_argument ? resp_word_of(command, 1) : bytes_of(NULL, 0), key);
+    }
+    return target_fail(attempt->lanes->target, result, "keyspace %s refuses %s %s: %s",
+                       lane->space->reader.label, name, key, problem);
+}
+
+/* The last reply is an error, because of which the transaction has not taken effect, or may not
+ * have. */
+static int judge_error(struct attempt *attempt, size_t index)
+{
+    struct lane *lane = attempt->lane;
+    const struct resp_connection *reply = attempt->reader->connection;
+    char problem[IMPORT_ERROR_SIZE];
+    describe(&reply->items[0], problem);
+    const bool may_pass = import_reply_may_pass(reply) || resp_connection_failed(reply, "NOSPACE");
+    const bool is_too_big = resp_connection_failed(reply, "TOOBIG");
+    const bool was_resharded =
+        !lane->space->is_sharded &&
+        (resp_connection_failed(reply, "CROSSSLOT") || resp_connection_failed(reply, "EXECABORT"));
+    break_off(attempt, problem);
+    if (is_too_big && lane->sent - lane->done > 1) {
+        lane->sent = lane->done + (lane->sent - lane->done) / 2;
+        return Q_OK;
+    }
+    return may_pass ? Q_OK
+                    : refuse(attempt, is_too_big || was_resharded ? Q_ESTALE : Q_ECORRUPT, index,
+                             problem);
+}
+
+/* The master sends only commands that have succeeded, so an error means that the copy differs. */
+static int judge_replies(struct attempt *attempt, const struct resp_connection *reply)
+{
+    size_t index = 0;
+    size_t nested = 0; /* Items that are left of the current command's reply. */
+    for (size_t i = 1; i < reply->item_count; i++) {
+        const struct resp_reply_item *item = &reply->items[i];
+        index += nested == 0 && i > 1;
+        nested += (item->type == RESP_TYPE_ARRAY ? (size_t)item->number : 0) - (nested > 0);
+        if (item->type == RESP_TYPE_ERROR) {
+            char problem[IMPORT_ERROR_SIZE];
+            describe(item, problem);
+            return refuse(attempt, Q_ECORRUPT, index, problem);
+        }
+    }
+    advance(attempt, attempt->lane->sent);
+    return Q_OK;
+}
+
+static int read_transaction(struct attempt *attempt)
+{
+    const struct resp_connection *reply = NULL;
+    for (size_t i = 0; i < attempt->reply_count; i++) {
+        reply = next_reply(attempt);
+        if (reply == NULL) {
+            return Q_OK;
+        }
+        if (reply->items[0].type == RESP_TYPE_ERROR) {
+            return judge_error(attempt, i > 0 ? i - 1 : attempt->reply_count);
+        }
+    }
+    /* Nil: an earlier attempt has landed meanwhile. The next wave reads the key. */
+    return reply != NULL && reply->items[0].type == RESP_TYPE_ARRAY ? judge_replies(attempt, reply)
+                                                                    : Q_OK;
+}
+
+/* ---- waves ---- */
+
+static int run_wave(struct attempt *attempts, size_t count)
+{
+    int result = Q_OK;
+    for (size_t i = 0; i < count; i++) {
+        /* A node that cannot be reached is not dialled again by the rest of the wave. */
+        attempts[i].is_active = i == 0 || attempts[i - 1].is_active;
+        if (attempts[i].is_active) {
+            send_watch(&attempts[i]);
+        }
+    }
+    for (size_t i = 0; i < count && result == Q_OK; i++) {
+        result = attempts[i].is_active ? read_watch(&attempts[i]) : Q_OK;
+        if (result == Q_OK && attempts[i].is_active) {
+            send_transaction(&attempts[i]);
+        }
+    }
+    for (size_t i = 0; i < count && result == Q_OK; i++) {
+        result = attempts[i].is_active ? read_transaction(&attempts[i]) : Q_OK;
+    }
+    return result;
+}
+
+/* Takes the lanes of the next wave from the waiting ones. */
+static size_t begin_wave(struct lanes *lanes, struct attempt attempts[LANE_CONNECTIONS])
+{
+    size_t count = 0;
+    for (; count < LANE_CONNECTIONS && buf_size(&lanes->waiting) > 0; count++) {
+        attempts[count] = (struct attempt){.lanes = lanes, .reader = &lanes->connections[count]};
+        memcpy((void *)&attempts[count].lane, buf_bytes(&lanes->waiting).data,
+               sizeof(struct lane *));
+        buf_trim(&lanes->waiting, sizeof(struct lane *));
+    }
+    return count;
+}
+
+/* Unfinished lanes wait again. Returns whether any is finished. */
+static bool end_wave(struct lanes *lanes, const struct attempt *attempts, size_t count)
+{
+    bool has_finished = false;
+    for (size_t i = 0; i < count; i++) {
+        struct lane *lane = attempts[i].lane;
+        if (lane->done < unit_count(lane)) {
+            buf_append(&lanes->waiting, bytes_of((const void *)&lane, sizeof(struct lane *)));
+            continue;
+        }
+        resp_batch_deinit(&lane->commands);
+        buf_deinit(&lane->units);
+        lane->done = 0;
+        lane->sent = 0;
+        has_finished = true;
+    }
+    return has_finished;
+}
+
+static void fail_over(struct lanes *lanes)
+{
+    if (locator_fail_over(lanes->target->client->locator)) {
+        for (size_t i = 0; i < LANE_CONNECTIONS; i++) {
+            import_reader_deinit(&lanes->connections[i]);
+        }
+    }
+}
+
+int lanes_commit_some(struct lanes *lanes)
+{
+    struct attempt attempts[LANE_CONNECTIONS];
+    const uint64_t began_ms = clock_monotonic_ms();
+    const size_t count = begin_wave(lanes, attempts);
+    const int result = run_wave(attempts, count);
+    if (result != Q_OK) {
+        return result;
+    }
+    if (count == 0 || end_wave(lanes, attempts, count)) {
+        lanes->stalled_at_ms = 0;
+    } else {
+        lanes->stalled_at_ms = lanes->stalled_at_ms != 0 ? lanes->stalled_at_ms : began_ms;
+        const bool is_unreachable = attempts[0].reply_count == 0;
+        if (is_unreachable || clock_monotonic_ms() > lanes->stalled_at_ms + FAIL_OVER_MS) {
+            fail_over(lanes);
+            lanes->stalled_at_ms = 0;
+        }
+        lanes->target->wait(lanes->target->context);
+    }
+    if (buf_size(&lanes->waiting) == 0) {
+        lanes->waiting_count = 0;
+        lanes->waiting_size = 0;
+        lanes->has_flush = false;
+    }
+    return Q_OK;
+}
+
+int lanes_commit(struct lanes *lanes)
+{
+    int result = Q_OK;
+    while (result == Q_OK && lanes->waiting_count > 0) {
+        result = lanes_commit_some(lanes);
+    }
+    return result;
+}

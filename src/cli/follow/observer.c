@@ -1,0 +1,122 @@
+#include "cli/follow/observer.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+
+#include <poll.h>
+
+#define POLL_MS 5
+/* An importer saves the head ten times a second, but not during an election. */
+#define DEAD_MS 4000
+
+struct observer *observer_new(const struct cluster_client *client,
+                              const char *keyspace,
+                              const struct import_redis_options *source)
+{
+    struct observer *observer = heap_alloc(sizeof *observer);
+    target_init(&observer->target, client, keyspace);
+    observer->masters.options = source;
+    return observer;
+}
+
+void observer_free(struct observer *observer)
+{
+    masters_close(&observer->masters);
+    buf_deinit(&observer->checkpoint.stored);
+    target_deinit(&observer->target);
+    heap_free(observer);
+}
+
+static int load_following(struct observer *observer)
+{
+    const int result = checkpoint_load(&observer->checkpoint, &observer->target);
+    const enum phase phase = observer->checkpoint.phase;
+    if (result != Q_OK || phase == PHASE_FOLLOWING) {
+        return result;
+    }
+    return target_fail(&observer->target, Q_ENOTFOUND,
+                       phase == PHASE_LOADING
+                           ? "keyspace %s has no complete snapshot yet: wait until --follow says "
+                             "that it is following"
+                           : "no import is following into keyspace %s",
+                       observer->target.first.label);
+}
+
+/* Bytes that the importer has yet to apply; -1 if it follows other histories than the masters'. */
+static int64_t lag_of(const struct observer *observer)
+{
+    const struct checkpoint *checkpoint = &observer->checkpoint;
+    const struct masters *masters = &observer->masters;
+    int64_t lag = 0;
+    if (masters->slots_digest != checkpoint->slots_digest ||
+        masters->count != checkpoint->position_count) {
+        return -1;
+    }
+    for (size_t i = 0; i < masters->count; i++) {
+        const struct position *position = &checkpoint->positions[i];
+        const struct master *master = &masters->items[i];
+        if (strcmp(position->id, master->id) != 0) {
+            return -1;
+        }
+        lag += master->offset > position->offset ? (int64_t)(master->offset - position->offset) : 0;
+    }
+    return lag;
+}
+
+int observer_catch_up(struct observer *observer, uint64_t until_ms)
+{
+    struct target *target = &observer->target;
+    struct masters *masters = &observer->masters;
+    int result = load_following(observer);
+    if (result == Q_OK &&
+        (masters->count > 0
+             ? masters_refresh(masters)
+             : masters_find(masters, observer->checkpoint.positions[0].id)) != Q_OK) {
+        return target_fail(target, Q_EUNAVAILABLE, "%s", masters->error);
+    }
+    uint64_t beat_at_ms = clock_monotonic_ms();
+    while (result == Q_OK && lag_of(observer) != 0) {
+        const uint64_t beat = observer->checkpoint.beat;
+        const uint64_t now_ms = clock_monotonic_ms();
+        if (now_ms >= beat_at_ms + DEAD_MS) {
+            return target_fail(target, Q_EUNAVAILABLE, "no importer is running: repeat --follow");
+        }
+        if (now_ms >= until_ms) {
+            return lag_of(observer) < 0
+                       ? target_fail(target, Q_EUNAVAILABLE, "the importer does not follow %s",
+                                     masters->items[0].address)
+                       : target_fail(target, Q_EUNAVAILABLE, "the importer is %lld bytes behind",
+                                     (long long)lag_of(observer));
+        }
+        (void)poll(NULL, 0, POLL_MS);
+        result = load_following(observer);
+        beat_at_ms = observer->checkpoint.beat != beat ? now_ms : beat_at_ms;
+    }
+    return result;
+}
+
+int observer_pause(struct observer *observer, uint64_t pause_ms)
+{
+    struct masters *masters = &observer->masters;
+    uint8_t text[20];
+    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("PAUSE"),
+                                  bytes_of(text, bytes_from_int64((int64_t)pause_ms, text)),
+                                  bytes_of_text("WRITE")};
+    for (size_t i = 0; i < masters->count; i++) {
+        const int result = masters_ask(masters, &masters->items[i], words, 4);
+        if (result != Q_OK) {
+            return target_fail(&observer->target, result, "%s", masters->error);
+        }
+    }
+    return Q_OK;
+}
+
+void observer_unpause(struct observer *observer)
+{
+    struct masters *masters = &observer->masters;
+    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("UNPAUSE")};
+    for (size_t i = 0; i < masters->count; i++) {
+        (void)masters_ask(masters, &masters->items[i], words, 2);
+    }
+}

@@ -1,0 +1,113 @@
+/* Feeds the snapshot at the start of a master's stream to the loader of RDB files. */
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/follow/follower.h"
+#include "cli/rdb/rdb_loader.h"
+
+#define MEBIBYTE (1024.0 * 1024.0)
+
+struct snapshot {
+    struct follower *follower;
+    struct stream *stream;
+    struct rdb_loader loader;
+    struct bytes piece; /* What is unread of the last event. */
+    bool has_ended;
+    int result; /* An error of this file's callbacks, which the loader only passes on. */
+};
+
+static void report(const struct snapshot *snapshot)
+{
+    const struct link *link = &snapshot->stream->link;
+    const uint64_t done = link->parser.snapshot_done;
+    /* Without an announced size, what has arrived is the best estimate. */
+    const uint64_t size =
+        link->parser.snapshot_size > 0 ? link->parser.snapshot_size : done + link_backlog(link);
+    char text[160];
+    (void)snprintf(text, sizeof text, "loading: %llu keys, %.1f of %.1f MiB",
+                   (unsigned long long)snapshot->loader.keys, (double)done / MEBIBYTE,
+                   (double)size / MEBIBYTE);
+    follower_report(snapshot->follower, text);
+}
+
+static int next_piece(struct snapshot *snapshot)
+{
+    struct follower *follower = snapshot->follower;
+    struct replication_event event;
+    follower_receive(follower, 0);
+    int result = follower_beat(follower);
+    result = result == Q_OK ? follower_await(follower, snapshot->stream, &event) : result;
+    if (result != Q_OK) {
+        return result;
+    }
+    if (event.kind == REPLICATION_REFUSED) {
+        return target_fail(&follower->target, Q_EINVAL, "%s could not make a snapshot: %.*s",
+                           snapshot->stream->link.redis->address, (int)event.bytes.size,
+                           (const char *)event.bytes.data);
+    }
+    snapshot->piece = event.bytes;
+    snapshot->has_ended = event.kind == REPLICATION_SNAPSHOT_END;
+    if (follower_should_report(follower)) {
+        report(snapshot);
+    }
+    return Q_OK;
+}
+
+static int read_bytes_of_file(void *context, uint8_t *out, size_t size)
+{
+    struct snapshot *snapshot = context;
+    while (size > 0 && snapshot->result == Q_OK) {
+        const struct bytes piece = snapshot->piece;
+        const size_t taken = piece.size < size ? piece.size : size;
+        if (taken == 0 && snapshot->has_ended) {
+            return Q_EAGAIN;
+        }
+        if (taken == 0) {
+            snapshot->result = next_piece(snapshot);
+            continue;
+        }
+        memcpy(out, piece.data, taken);
+        snapshot->piece = bytes_of(piece.data + taken, piece.size - taken);
+        out += taken;
+        size -= taken;
+    }
+    return snapshot->result == Q_OK ? Q_OK : Q_EIO;
+}
+
+static const char *keyspace_of(void *context, uint64_t database)
+{
+    struct snapshot *snapshot = context;
+    struct space *space = NULL;
+    if (snapshot->result == Q_OK) {
+        snapshot->result = attach_database(snapshot->follower, (unsigned)database, &space);
+    }
+    return snapshot->result == Q_OK && space != NULL ? space->reader.label : NULL;
+}
+
+int snapshot_load(struct follower *follower, struct stream *stream)
+{
+    const struct cluster_client *client = follower->request->client;
+    const char *address = stream->link.redis->address;
+    struct snapshot snapshot = {.follower = follower, .stream = stream};
+    snapshot.loader = (struct rdb_loader){.read = read_bytes_of_file,
+                                          .keyspace_of = keyspace_of,
+                                          .context = &snapshot,
+                                          .target = {.address = follower->target.first.address,
+                                                     .locator = client->locator,
+                                                     .timeout_ms = client->timeout_ms},
+                                          .keeps_expired = true};
+    follower_say(follower, "loading a snapshot of %s", address);
+    follower->reported_at_ms = clock_monotonic_ms();
+    const int result = rdb_loader_run(&snapshot.loader);
+    if (result != Q_OK && snapshot.result == Q_OK) {
+        return target_fail(&follower->target, result == Q_EUNAVAILABLE ? result : Q_EINVAL,
+                           "the snapshot of %s: %s", address, snapshot.loader.error);
+    }
+    while (snapshot.result == Q_OK && !snapshot.has_ended) {
+        snapshot.result = next_piece(&snapshot);
+    }
+    if (snapshot.result == Q_OK) {
+        follower_say(follower, "loaded %llu keys of %s", (unsigned long long)snapshot.loader.keys,
+                     address);
+    }
+    return snapshot.result;
+}

@@ -1,0 +1,179 @@
+#!/usr/bin/python3
+# takes: 10 s
+# time limit: 1800 s
+"""The procedure of docs/guide/migrating.md: its own lines, and with job queues under load.
+
+QUORATE_MIGRATION_KEYS sets how many other keys the source has beside the queues.
+"""
+import contextlib
+import os
+import re
+import threading
+import time
+
+import job_queues
+from following import LIMIT_S, Importer, Redis, Relay, database, url_of
+from harness import (DEFAULT_SHARDS, QUORATE, ROOT, Process, Resp, Serve, case, contains, encode,
+                     equal, expect, main, new_directory, note, run, wait_until)
+
+KEYS = int(os.environ.get("QUORATE_MIGRATION_KEYS", 1_000_000))
+SLOW_S = 900
+JOBS_MAX = 10**9
+
+
+def guide_lines(source, cluster):
+    """The `bash` blocks of the guide, with this test's addresses."""
+    text = (ROOT / "docs" / "guide" / "migrating.md").read_text()
+    for block in re.findall(r"^```bash\n(.*?)^```", text, re.M | re.S):
+        for line in block.splitlines():
+            line = line.replace("redis://db1,db2,db3", url_of(cluster))
+            line = line.replace("-h old-redis", f"-p {source.port}")
+            yield re.sub(r"^quorate", QUORATE, line.replace("old-redis", source.address))
+
+
+@case("the lines of the guide move a server here and back")
+def guide():
+    directory = new_directory()
+    with Redis() as source, Serve(1, options=[DEFAULT_SHARDS]) as cluster:
+        cluster.start_all()
+        source.ok("RPUSH", "queue", "a", "b")
+        variables = []
+        for line in guide_lines(source, cluster):
+            script = "\n".join([*variables, line])
+            if re.match(r"export \w+=", line):
+                variables.append(line)
+            elif "--follow" in line:
+                importer = Process(["bash", "-c", script], directory, "follow")
+                wait_until(lambda: "following" in importer.stderr(), LIMIT_S, "it follows")
+                source.ok("LPOP", "queue")
+            else:
+                pause = " --pause-ms 20000 #" if "--cut-over" in line else " #"
+                code, out, err = run(["bash", "-c", script.replace(" #", pause)])
+                equal(code, 0, f"{line}: {out}{err}")
+                contains(out, "".join(re.findall(r'# "([^"]+)"', line)), line)
+            if "--cut-over" in line:
+                equal(importer.wait(), 0)
+                with Resp(cluster.resp(1)) as target:
+                    equal(target.ok("RPUSH", "queue", "c"), 2)
+        equal(database(source.port), {b"queue": ([b"b", b"c"], -1)})
+
+
+def fill(source, count):
+    """Every type; a fifth of the keys expire."""
+    kinds = [("SET", "value"), ("RPUSH", "a", "b", "c"), ("HSET", "f", 1, "g", 2),
+             ("SADD", "a", "b"), ("ZADD", 1, "a", 2, "b"), ("XADD", "1-1", "f", "v"),
+             ("PFADD", "a", "b")]
+    for first in range(0, count, 5000):
+        commands = []
+        for number in range(first, min(first + 5000, count)):
+            name, *rest = kinds[number % len(kinds)]
+            commands.append(encode(name, f"key:{number}", *rest))
+            commands += [encode("EXPIRE", f"key:{number}", 86400)] * (number % 5 == 0)
+        source.connection.send(b"".join(commands))
+        for _ in commands:
+            source.connection.read()
+
+
+def advance(queues, count=50):
+    for queue in queues:
+        wanted = len(queue.done()) + count
+        wait_until(lambda q=queue, n=wanted: len(q.done()) >= n, SLOW_S, "jobs are done")
+
+
+def drain(queues):
+    for queue in queues:
+        wait_until(lambda q=queue: not q.missing(), SLOW_S, "every acknowledged job is done")
+
+
+@contextlib.contextmanager
+def longest_pauses(queues):
+    """Yields a list that gets the longest time for which each producer acknowledged nothing."""
+    pauses = [0.0] * len(queues)
+    has_ended = threading.Event()
+
+    def watch():
+        last = [(0, time.monotonic())] * len(queues)
+        while not has_ended.wait(0.005):
+            for i, queue in enumerate(queues):
+                size, now = queue.producer.out_path.stat().st_size, time.monotonic()
+                pauses[i] = max(pauses[i], now - last[i][1])
+                last[i] = (size, now) if size != last[i][0] else last[i]
+    thread = threading.Thread(target=watch, daemon=True)
+    thread.start()
+    yield pauses
+    has_ended.set()
+    thread.join()
+
+
+@contextlib.contextmanager
+def at_rest(queues):
+    with contextlib.ExitStack() as stack:
+        for queue in queues:
+            stack.enter_context(queue.paused())
+        drain(queues)
+        time.sleep(1)  # A job is printed before it is marked as done.
+        yield
+
+
+@case("BullMQ and Sidekiq are moved under load and back, and every job runs once", long_only=True)
+def job_queues_move():
+    with Redis("--repl-backlog-size", "256mb") as source, \
+            Serve(3, options=[DEFAULT_SHARDS]) as cluster, contextlib.ExitStack() as stack:
+        cluster.start_all()
+        fill(source, KEYS)
+        name = Relay(source.port)  # Stands for the DNS name or the proxy that clients use.
+        queues = [stack.enter_context(job_queues.JobQueue(kind, [name.address]))
+                  for kind in ("BullMQ", "Sidekiq")]
+        for queue in queues:
+            queue.add(JOBS_MAX)
+        advance(queues)
+
+        importer = Importer(source.address, cluster, "--all")
+        importer.start()
+        stack.callback(lambda: importer.process.kill())
+        with Resp(cluster.resp(1), LIMIT_S) as target:
+            wait_until(lambda: target.ok("DBSIZE") > KEYS // 10, SLOW_S, "keys are loaded")
+        importer.process.kill()
+        importer.start()
+        importer.says("following 127", limit_s=SLOW_S)
+        full_syncs = source.info("sync_full")
+        for turn in range(2):
+            advance(queues)
+            importer.restart()
+        leader = cluster.leader()
+        cluster.processes[leader].kill()
+        advance(queues)
+        cluster.start(leader)
+        cluster.wait_ready()
+        found = importer.verify("--pause-ms", 60000, limit_s=SLOW_S)[0]
+        expect(found["same"] >= KEYS and found["changing"]["count"] == 0, found)
+        equal(source.info("sync_full"), full_syncs)
+
+        with longest_pauses(queues) as pauses:
+            advance(queues)
+            result = importer.cut_over()
+            name.backend = cluster.resp(leader % 3 + 1)
+            source.ok("CLIENT", "KILL", "TYPE", "normal")
+            advance(queues, 200)
+        note(f"{KEYS} keys; the cut-over took {result['paused_ms']} ms; the producers paused for "
+             f"{pauses[0]:.2f} s (BullMQ) and {pauses[1]:.2f} s (Sidekiq)")
+
+        with at_rest(queues):
+            source.ok("CLIENT", "UNPAUSE")
+            source.ok("FLUSHALL")
+            code, out, err = run([QUORATE, "export", "redis", source.address, "--all",
+                                  "--url", url_of(cluster)], SLOW_S)
+            equal(code, 0, out + err)
+            name.backend = source.port
+            with Resp(cluster.resp(leader % 3 + 1)) as target:
+                target.ok("CLIENT", "KILL", "TYPE", "normal")
+        advance(queues, 200)
+        with at_rest(queues):
+            for queue in queues:
+                equal(len(queue.done()), len(set(queue.done())), "jobs that ran")
+                equal(queue.acknowledged(), list(range(len(queue.acknowledged()))))
+                note(f"{len(queue.done())} jobs")
+        expect(source.ok("DBSIZE") >= KEYS)
+
+
+main()
