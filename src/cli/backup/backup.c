@@ -19,16 +19,18 @@
 
 /* ---- the manifest, and what is said in the end ---- */
 
-/* The first keys of the ranges but of the first, ascending. */
-static json_t *make_splits(const json_t *map, const char *name)
+/* The first keys of the ranges but of the first, ascending; without those that a reshard adds. */
+static json_t *make_splits(const json_t *map, const json_t *keyspace)
 {
+    const char *name = json_string_value(json_object_get(keyspace, "name"));
     json_t *splits = json_array();
     const json_t *shards = json_object_get(map, "shards");
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         json_t *split = json_object_get(shard, "split");
         const char *of = json_string_value(json_object_get(shard, "keyspace"));
-        if (json_string_length(split) == 0 || strcmp(of, name) != 0) {
+        if (json_string_length(split) == 0 || strcmp(of, name) != 0 ||
+            cluster_number(shard, "index") >= cluster_number(keyspace, "shards")) {
             continue;
         }
         size_t place = json_array_size(splits);
@@ -50,9 +52,7 @@ static json_t *make_keyspace(const struct backup *backup, const json_t *keyspace
             (void)json_array_append(data, backup->shards[i].data);
         }
     }
-    (void)json_object_set_new(
-        json, "splits",
-        make_splits(backup->map, json_string_value(json_object_get(keyspace, "name"))));
+    (void)json_object_set_new(json, "splits", make_splits(backup->map, keyspace));
     (void)json_object_set_new(json, "reshard", json_null());
     (void)json_object_set_new(json, "data", data);
     return json;
