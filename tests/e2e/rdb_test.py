@@ -121,6 +121,26 @@ def with_valkey():
     round_trip("valkey-server")
 
 
+@case("functions are imported and exported, or named when the other side cannot have them")
+def functions():
+    code = "#!lua name=library\nredis.register_function('seven', function() return 7 end)"
+    with emptied() as ours, Peer() as source:
+        source.ok("FUNCTION", "LOAD", code)
+        contains(quorate("import", "rdb", source.save(), "--skip-functions"), "were left out")
+        equal(ours.ok("FUNCTION", "LIST"), [])
+        contains(quorate("import", "rdb", source.save()), "1 function libraries were loaded")
+        equal(ours.ok("FCALL", "seven", 0), 7)
+        source.ok("FUNCTION", "FLUSH")
+        quorate("export", "redis", source.address, "--all")
+        with Peer(data=exported("--all")) as copy:
+            equal([server.ok("FCALL", "seven", 0) for server in (source, copy)], [7, 7])
+        contains(quorate("export", "rdb", "-", "--all", "--server", "redis-6", code=1),
+                 "--skip-functions")
+        contains(quorate("import", "rdb", "-", code=1,
+                         stdin=file_of(b"\xf5\x12#!lua name=broken\n")), '"broken" is refused')
+        ours.ok("FUNCTION", "FLUSH")
+
+
 def file_of(*records, version=b"REDIS0010"):
     return with_checksum(version + b"\xfe\x00" + b"".join(records) + b"\xff")
 
@@ -154,6 +174,9 @@ def bad_files():
         contains(quorate("import", "rdb", path, "--skip-modules"), "1 keys of modules")
         equal(ours.ok("MGET", "first", "doc", "last"), [b"v", None, b"value"])
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound[:-1], code=1), "incomplete")
+        contains(quorate("import", "rdb", "-", "--replace", stdin=sound + b"*1", code=1), "append")
+        contains(quorate("import", "rdb", "-", "--replace",
+                         stdin=file_of(b"\xfa\x08aof-base\xc0\x01")), "lacks the writes")
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound[:-8] + bytes(8)),
                  "no checksum")
 

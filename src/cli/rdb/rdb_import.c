@@ -19,6 +19,7 @@ struct importing {
     FILE *file;
     uint64_t file_size; /* 0: it is a pipe. */
     uint64_t offset;
+    bool is_aof_base;
     uint16_t first_number; /* Of request->keyspace. */
     char keyspace[24];
     json_t *filled;   /* Owned: the databases that were seen and are imported, ... */
@@ -51,6 +52,13 @@ static int read_file(void *context, uint8_t *out, size_t size)
                       importing->offset);
     }
     return Q_OK;
+}
+
+static void take_aux(void *context, struct bytes name, struct bytes value)
+{
+    struct importing *importing = context;
+    importing->is_aof_base |=
+        bytes_equal(name, bytes_of_text("aof-base")) && bytes_equal(value, bytes_of_text("1"));
 }
 
 /* ---- keyspaces ---- */
@@ -116,6 +124,7 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
     struct rdb_loader *loader = &importing->loader;
     *loader = (struct rdb_loader){.read = read_file,
                                   .keyspace_of = keyspace_of,
+                                  .take_aux = take_aux,
                                   .context = importing,
                                   .target = {.address = request->resp,
                                              .timeout_ms = request->client.timeout_ms,
@@ -128,7 +137,13 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
     progress_begin(&importing->progress, request->client.errors, is_dry ? "check" : "import");
     const int err = rdb_loader_run(loader);
     progress_end(&importing->progress);
-    if (err == Q_OK) {
+    const int next = err == Q_OK ? fgetc(importing->file) : EOF;
+    if (next == '*' || next == '#') { /* A command, or its timestamp. */
+        (void)snprintf(loader->error, sizeof loader->error,
+                       "it is an append-only file, whose commands after offset %" PRIu64
+                       " cannot be read. Let a Redis server load it, and SAVE",
+                       loader->size);
+    } else if (err == Q_OK) {
         return CLI_OK;
     }
     if (importing->refusal == CLI_OK) {
@@ -175,6 +190,13 @@ static void print_result(const struct importing *importing)
         cluster_complain(client, "warning: %s has no checksum, so damage may have gone unnoticed",
                          importing->request->path);
     }
+    if (importing->is_aof_base) {
+        cluster_complain(
+            client,
+            "warning: %s is the base of an append-only file, and lacks the writes since "
+            "its last rewrite",
+            importing->request->path);
+    }
     if (client->output == CLI_TABLE) {
         print_sentence(importing);
     } else if (client->output == CLI_PLAIN) {
@@ -211,16 +233,13 @@ static enum cli_exit import_file(struct importing *importing)
     const off_t start = ftello(importing->file);
     if (start >= 0 && fstat(fileno(importing->file), &status) == 0 && S_ISREG(status.st_mode)) {
         importing->file_size = (uint64_t)status.st_size;
-        enum cli_exit code = run_pass(importing, true);
-        if (code == CLI_OK && fgetc(importing->file) == '*') {
-            cluster_complain(client,
-                             "%s is an append-only file, whose commands after offset %" PRIu64
-                             " would be lost. Let a Redis server load it, and SAVE",
-                             request->path, importing->offset);
-            code = CLI_ERROR;
+        const enum cli_exit code = run_pass(importing, true);
+        if (code != CLI_OK) {
+            return code;
         }
-        if (code != CLI_OK || fseeko(importing->file, start, SEEK_SET) != 0) {
-            return code != CLI_OK ? code : CLI_ERROR;
+        if (fseeko(importing->file, start, SEEK_SET) != 0) {
+            cluster_complain(client, "%s cannot be read again: %s", request->path, strerror(errno));
+            return CLI_ERROR;
         }
     }
     return run_pass(importing, false);
