@@ -381,6 +381,13 @@ bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_T
     return is_local;
 }
 
+uint64_t node_silent_ms(const struct node *node, node_id id)
+{
+    (void)node;
+    (void)id;
+    return 0;
+}
+
 bool node_sees_majority(const struct node *node)
 {
     (void)node;
