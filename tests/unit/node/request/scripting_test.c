@@ -1,5 +1,6 @@
 /* Scripts among other requests: order, group commit, failover, request ids and WATCH. */
 #include "db/script/evaluate.h"
+#include "db/script/function_store.h"
 #include "db/script/registry.h"
 #include "db/transaction.h"
 #include "harness/node_inside.h"
@@ -232,6 +233,38 @@ TEST(a_read_only_script_waits_for_its_text)
     }
 }
 
+TEST(a_call_that_is_under_way_finds_the_library_that_was_replaced)
+{
+    static const char *const TEXTS[] = {
+        "#!lua name=a\nredis.register_function('f', function() return 1 end)",
+        "#!lua name=a\nredis.register_function('f', function() return 2 end)"};
+    struct world world;
+    const node_id leader = open_world(&world);
+    struct answer answers[3] = {0};
+    for (size_t i = 0; i < 2; i++) {
+        const struct bytes args[] = {T(""), T(TEXTS[i])};
+        answer_ask(&world, leader, &answers[i],
+                   (struct request){.op = OP_FUNCTION_STORE,
+                                    .a = FUNCTION_POLICY_REPLACE,
+                                    .args = args,
+                                    .arg_count = 2},
+                   0);
+        answer_wait(&world, &answers[i]);
+        EXPECT(answers[i].item.kind == REPLY_ARRAY);
+        answer_deinit(&answers[i]);
+    }
+    world_run_for(&world, 50);
+    const struct script_sha sha = script_sha_of(T(TEXTS[0]));
+    uint8_t name[SCRIPT_SHA_SIZE + 1] = {[SCRIPT_SHA_SIZE] = 'f'};
+    memcpy(name, sha.digits, SCRIPT_SHA_SIZE);
+    const struct bytes args[] = {bytes_of(name, sizeof name), T(""), T(""), T(""), T(""), T("0")};
+    answer_ask(&world, leader, &answers[2],
+               (struct request){.op = OP_SCRIPT, .a = SCRIPT_BY_HASH, .args = args, .arg_count = 6},
+               0);
+    EXPECT(says_number(&world, &answers[2], 1));
+    world_close(&world);
+}
+
 /* Keeps the script's text from the node in the context, unless that has asked for it. */
 static enum world_verdict withhold_text(struct world *world, const struct world_message *message)
 {
@@ -375,6 +408,7 @@ TEST_MAIN(
     CASE(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection),
     CASE(a_leader_whose_replica_of_the_registry_is_behind_asks_the_leader_of_the_registry),
     CASE(a_read_only_script_waits_for_its_text),
+    CASE(a_call_that_is_under_way_finds_the_library_that_was_replaced),
     CASE(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again),
     CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
     CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
