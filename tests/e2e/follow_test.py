@@ -181,6 +181,8 @@ def exactly_once():
 @case("a key lives on if the source extends it while the importer is down, and expires afterwards")
 def expiry():
     with Redis() as source, importer(source) as following:
+        source.ok("FLUSHDB")  # In the first transaction, which the leader evaluates.
+        following.catch_up(source)
         at = int(time.time() * 1000) + 1500
         pipeline(source.connection, [
             ("SET", "lock", "me", "PXAT", at), ("SET", "doomed", 1, "PXAT", at),

@@ -158,6 +158,7 @@ static bool operate(struct calls *calls, const struct request *request, struct b
     struct machine *machine = evaluation->machine;
     const size_t before = buf_size(reply);
     const size_t operations = machine->overlay.operation_count;
+    const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
     /* A read is not repeated by the entry, so it must not remove the expired keys that it meets. */
     machine->is_applying = op_writes(request->op);
     calls->err = machine_operate(machine, request, reply);
@@ -167,7 +168,9 @@ static bool operate(struct calls *calls, const struct request *request, struct b
         return false;
     }
     const struct bytes own = bytes_of(buf_bytes(reply).data + before, buf_size(reply) - before);
-    if (op_writes(request->op) && machine->overlay.operation_count > operations) {
+    /* A hold on expiry changes META and no row. */
+    if (op_writes(request->op) && (machine->overlay.operation_count > operations ||
+                                   machine->meta.layout.expiry_held_ms != held_ms)) {
         effects_add(&evaluation->writes, request, own);
         overlay_recycle(&machine->overlay, 0);
     }
