@@ -15,6 +15,7 @@
 #define KIND_CONSUMER 1
 
 #define TIME_SIZE        8
+#define ID_SIZE          16
 #define ID_TEXT_SIZE     48
 #define PAGE_BYTES       ((size_t)256 * 1024)
 #define PAGE_COUNT_FIRST 16
@@ -279,11 +280,12 @@ int import_stream_read(const struct stream_reader *reader, struct bytes key)
 
 uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rough)
 {
-    if (is_rough && name.size > 1 && name.data[0] == PAIR_GROUPS) {
-        const size_t id_size = value.size < 16 ? value.size : 16;
-        return name.data[1] == KIND_CONSUMER
-                   ? 0
-                   : hash_bytes_seeded(bytes_of(value.data, id_size), hash_bytes(name));
+    const bool is_of_group = name.size > 1 && name.data[0] == PAIR_GROUPS;
+    if (is_rough && is_of_group && name.data[1] == KIND_CONSUMER) {
+        return 0;
+    }
+    if (is_rough && (is_of_group || name.size == 0) && value.size > ID_SIZE) {
+        value.size = ID_SIZE; /* The last id of the group or the stream, without its counters. */
     }
     if (is_rough && name.size > 1 && name.data[0] == PAIR_PENDING && value.size >= TIME_SIZE + 8) {
         value = bytes_of(value.data + 8, value.size - 8); /* The count is skipped as the time is. */

@@ -23,9 +23,8 @@ struct stream_reader {
 /* Q_OK, also for a key that is gone; what a function returned; or Q_EPROTO for a malformed answer.
  */
 int import_stream_read(const struct stream_reader *reader, struct bytes key);
-/* Of one pair, without its times: servers tell those only as ages. `is_rough` also leaves out what
- * a master does not fully replicate: consumers, and the counts of read entries and of deliveries.
- */
+/* Of one pair, without its times: servers tell those only as ages. `is_rough` also leaves out
+ * consumers and counters, which a master does not fully replicate, and Redis 6 does not keep. */
 uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rough);
 /* Whether the last reply says that the stream or its group is no longer there. */
 bool import_stream_is_gone(const struct resp_connection *connection);
