@@ -1,15 +1,19 @@
 #include "cli/http_client.h"
 
 #include "base/err.h"
+#include "base/os/heap_try.h"
 #include "cli/cli_tls.h"
 #include "cli/credentials.h"
 #include "cli/resp_info.h"
+#include "tls/context.h"
 
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #define ANSWER_SIZE_MAX ((size_t)64 * 1024 * 1024)
 #define LIBRARY         "libcurl.so.4"
@@ -72,25 +76,41 @@ static struct curl_slist *headers_of(const struct http_call *call)
     return list;
 }
 
-static void set_tls(CURL *handle)
+/* libcurl ignores the variables with which OpenSSL, and so our Redis client, finds the system's
+ * CAs. */
+static void set_from_environment(CURL *handle, CURLoption option, const char *variable)
+{
+    const char *path = getenv(variable);
+    if (path != NULL && (option == CURLOPT_CAPATH ? path[0] != '\0' : access(path, R_OK) == 0)) {
+        (void)curl.easy_setopt(handle, option, path);
+    }
+}
+
+static void set_tls(CURL *handle, const struct transport_tls *tls)
 {
     const struct cli_tls files = cli_tls_files();
     (void)curl.easy_setopt(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     if (files.ca != NULL) {
         (void)curl.easy_setopt(handle, CURLOPT_CAINFO, files.ca);
         (void)curl.easy_setopt(handle, CURLOPT_CAPATH, NULL); /* Not the system's as well. */
+    } else {
+        set_from_environment(handle, CURLOPT_CAINFO, "SSL_CERT_FILE");
+        set_from_environment(handle, CURLOPT_CAPATH, "SSL_CERT_DIR");
     }
-    (void)curl.easy_setopt(handle, CURLOPT_SSLCERT, files.cert);
-    (void)curl.easy_setopt(handle, CURLOPT_SSLKEY, files.key);
+    /* libcurl needs the own certificate first, and the file may have any order. */
+    char *chain = tls_context_chain_pem(tls->context);
+    if (chain != NULL) {
+        struct curl_blob blob = {.data = chain, .len = strlen(chain), .flags = CURL_BLOB_COPY};
+        (void)curl.easy_setopt(handle, CURLOPT_SSLCERT_BLOB, &blob);
+        (void)curl.easy_setopt(handle, CURLOPT_SSLKEY, files.key);
+    }
+    heap_try_free(chain);
 }
 
 static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *body)
 {
     char url[600];
     (void)snprintf(url, sizeof url, "%s://%s/", cli_tls_is_on() ? "https" : "http", call->address);
-    if (cli_tls_is_on()) {
-        set_tls(handle);
-    }
     struct curl_slist *headers = headers_of(call);
     (void)curl.easy_setopt(handle, CURLOPT_URL, url);
     (void)curl.easy_setopt(handle, CURLOPT_REQUEST_TARGET, call->path);
@@ -145,14 +165,18 @@ static int explain(
         (void)snprintf(error, size, "the answer of %s is too large", call->address);
         return Q_ETOOBIG;
     }
-    if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY ||
-        code == CURLE_GOT_NOTHING) {
+    if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY) {
         (void)snprintf(error, size, "%s does not speak HTTP; is it the --http address?",
                        call->address);
         return Q_EPROTO;
     }
     if (code == CURLE_PARTIAL_FILE) {
         (void)snprintf(error, size, "%s broke off in its answer", call->address);
+    } else if (code != CURLE_OPERATION_TIMEDOUT) {
+        (void)snprintf(
+            error, size,
+            "%s hung up without an answer: it has stopped, or this is not its --http address",
+            call->address);
     } else {
         (void)snprintf(error, size, "no answer from %s within %d ms", call->address,
                        call->timeout_ms);
@@ -183,6 +207,9 @@ int http_call(const struct http_call *call,
     if (handle == NULL) {
         (void)snprintf(error, error_size, "cannot load " LIBRARY ": install libcurl");
         return Q_EINVAL;
+    }
+    if (tls != NULL) {
+        set_tls(handle, tls);
     }
     struct buf body = {0};
     char detail[CURL_ERROR_SIZE] = "";

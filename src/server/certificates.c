@@ -16,9 +16,10 @@
 /* Changes when a file is written or replaced, or a symbolic link leads elsewhere. */
 static uint64_t stamp_files(const struct tls_config *config)
 {
-    const char *paths[] = {config->ca, config->cert, config->key};
-    uint64_t facts[3][4] = {{0}};
-    for (size_t i = 0; i < 3; i++) {
+    const char *paths[] = {config->ca, config->cert, config->key, config->serving_cert,
+                           config->serving_key};
+    uint64_t facts[sizeof paths / sizeof paths[0]][4] = {{0}};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct stat status;
         if (stat(paths[i], &status) == 0) {
             facts[i][0] = status.st_ino;
@@ -30,24 +31,31 @@ static uint64_t stamp_files(const struct tls_config *config)
     return hash_bytes(bytes_of(facts, sizeof facts));
 }
 
+static void warn_if_exposed(const char *key)
+{
+    struct stat status;
+    if (stat(key, &status) == 0 && (status.st_mode & S_IRWXO) != 0) {
+        log_event(LOG_WARN, "tls_key_exposed", "file=\"%s\" reason=\"%s\"", key,
+                  "every user of this machine may read it; chmod 600");
+    }
+}
+
 static bool load(struct certificates *certificates, char *error, size_t error_size)
 {
     const struct tls_config *config = certificates->config;
     certificates->loaded_stamp = stamp_files(config);
     certificates->seen_stamp = certificates->loaded_stamp;
-    const struct tls_settings settings = tls_config_settings(config);
-    struct tls_context *context = tls_context_new(&settings, error, error_size);
-    if (context == NULL) {
+    struct tls_context *for_peers = NULL;
+    struct tls_context *for_clients = NULL;
+    if (!tls_config_load(config, &for_peers, &for_clients, error, error_size)) {
         return false;
     }
-    tls_context_release(certificates->policy.context);
-    certificates->policy.context = context;
+    certificates_close(certificates);
+    certificates->peers.context = for_peers;
+    certificates->clients.context = for_clients;
     certificates->warn_at_ms = 0;
-    struct stat status;
-    if (stat(config->key, &status) == 0 && (status.st_mode & S_IRWXO) != 0) {
-        log_event(LOG_WARN, "tls_key_exposed", "file=\"%s\" reason=\"%s\"", config->key,
-                  "every user of this machine may read it; chmod 600");
-    }
+    warn_if_exposed(config->key);
+    warn_if_exposed(config->serving_key);
     return true;
 }
 
@@ -56,20 +64,44 @@ bool certificates_open(struct certificates *certificates,
                        char *error,
                        size_t error_size)
 {
-    *certificates =
-        (struct certificates){.config = config, .policy = {.allows_plain = config->allows_plain}};
+    *certificates = (struct certificates){.config = config,
+                                          .peers = {.allows_plain = config->allows_plain},
+                                          .clients = {.allows_plain = config->allows_plain}};
     return !config->is_on || load(certificates, error, error_size);
 }
 
 void certificates_close(struct certificates *certificates)
 {
-    tls_context_release(certificates->policy.context);
-    certificates->policy.context = NULL;
+    tls_context_release(certificates->peers.context);
+    tls_context_release(certificates->clients.context);
+    certificates->peers.context = NULL;
+    certificates->clients.context = NULL;
 }
 
-const struct tls_policy *certificates_policy(const struct certificates *certificates)
+const struct tls_policy *certificates_for_peers(const struct certificates *certificates)
 {
-    return certificates->policy.context != NULL ? &certificates->policy : NULL;
+    return certificates->peers.context != NULL ? &certificates->peers : NULL;
+}
+
+const struct tls_policy *certificates_for_clients(const struct certificates *certificates)
+{
+    return certificates->clients.context != NULL ? &certificates->clients : NULL;
+}
+
+size_t certificates_expiries(const struct certificates *certificates,
+                             struct certificate_expiry out[CERTIFICATE_EXPIRIES_MAX])
+{
+    size_t count = 0;
+    if (certificates->peers.context != NULL) {
+        const struct tls_expiry expiry = tls_context_expiry(certificates->peers.context);
+        out[count++] = (struct certificate_expiry){"node", expiry.own};
+        out[count++] = (struct certificate_expiry){"ca", expiry.ca};
+    }
+    if (certificates->clients.context != certificates->peers.context) {
+        out[count++] = (struct certificate_expiry){
+            "serving", tls_context_expiry(certificates->clients.context).own};
+    }
+    return count;
 }
 
 static int64_t days_until(int64_t unix_s)
@@ -77,9 +109,15 @@ static int64_t days_until(int64_t unix_s)
     return (unix_s - (int64_t)(clock_wall_ms() / 1000)) / DAY_S;
 }
 
+static void log_reloaded(const char *path, const struct tls_context *context)
+{
+    log_event(LOG_INFO, "tls_reloaded", "certificate=\"%s\" days_left=%" PRId64, path,
+              days_until(tls_context_expiry(context).own));
+}
+
 void certificates_reload(struct certificates *certificates)
 {
-    if (certificates->policy.context == NULL) {
+    if (certificates->clients.context == NULL) {
         return;
     }
     char error[700];
@@ -89,26 +127,33 @@ void certificates_reload(struct certificates *certificates)
         log_event(LOG_ERROR, "tls_reload_failed", "reason=\"%s\"", error);
         return;
     }
-    certificates->policy.generation++;
-    log_event(LOG_INFO, "tls_reloaded", "certificate=\"%s\" days_left=%" PRId64,
-              certificates->config->cert,
-              days_until(tls_context_expiry(certificates->policy.context).own));
+    certificates->peers.generation++;
+    certificates->clients.generation++;
+    const struct tls_config *config = certificates->config;
+    if (certificates->peers.context != NULL) {
+        log_reloaded(config->cert, certificates->peers.context);
+    }
+    if (certificates->clients.context != certificates->peers.context) {
+        log_reloaded(config->serving_cert, certificates->clients.context);
+    }
 }
 
 static void warn_of_expiry(const struct certificates *certificates)
 {
-    const struct tls_expiry expiry = tls_context_expiry(certificates->policy.context);
-    const bool is_own = expiry.own <= expiry.ca;
-    const int64_t days = days_until(is_own ? expiry.own : expiry.ca);
-    if (days < WARN_AHEAD_DAYS) {
-        log_event(LOG_WARN, "tls_expiring", "certificate=%s days_left=%" PRId64,
-                  is_own ? "node" : "ca", days);
+    struct certificate_expiry expiries[CERTIFICATE_EXPIRIES_MAX];
+    const size_t count = certificates_expiries(certificates, expiries);
+    for (size_t i = 0; i < count; i++) {
+        const int64_t days = days_until(expiries[i].unix_s);
+        if (days < WARN_AHEAD_DAYS) {
+            log_event(LOG_WARN, "tls_expiring", "certificate=%s days_left=%" PRId64,
+                      expiries[i].name, days);
+        }
     }
 }
 
 void certificates_watch(struct certificates *certificates)
 {
-    if (certificates->policy.context == NULL) {
+    if (certificates->clients.context == NULL) {
         return;
     }
     const uint64_t now_ms = clock_monotonic_ms();

@@ -190,7 +190,7 @@ void clients_set_tls(struct listener_options *options,
                      enum session_kind kind,
                      const struct certificates *certificates)
 {
-    options->tls = certificates_policy(certificates);
+    options->tls = certificates_for_clients(certificates);
     options->tls_role = certificates->config->checks_clients ? TLS_ACCEPT_CERTIFIED : TLS_ACCEPT;
     options->plain_refusal = bytes_of_text(kind == SESSION_HTTP ? HTTP_NEEDS_TLS : RESP_NEEDS_TLS);
 }

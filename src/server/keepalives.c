@@ -47,7 +47,7 @@ static void prepare(struct server *server)
             scripts_ms > KEEPALIVE_COMPUTING_MS ? scripts_ms : KEEPALIVE_COMPUTING_MS);
     }
     if (server->keepalive != NULL) {
-        keepalive_set_targets(server->keepalive, server->certificates.policy.context, targets,
+        keepalive_set_targets(server->keepalive, server->certificates.peers.context, targets,
                               count);
     }
     heap_free(targets);

@@ -160,7 +160,7 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
     struct peer_link_options options = {
         .peer = wanted->id,
         .queue_size_max = server->config.memory.peer_queue,
-        .tls = certificates_policy(&server->certificates),
+        .tls = certificates_for_peers(&server->certificates),
         .context = server,
         .self = self,
         .cluster_id = cluster_id,
@@ -274,7 +274,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
     const struct peer_input_options input_options = {
         .address = server->config.peer,
         .awaits_address = server->config.profile != NULL,
-        .tls = certificates_policy(&server->certificates),
+        .tls = certificates_for_peers(&server->certificates),
         .context = server,
         .self = self,
         .cluster_id = cluster_id,

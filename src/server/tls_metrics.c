@@ -26,20 +26,27 @@ static struct listener_stats sum_client_ports(struct server *server)
     return sum;
 }
 
+static void print_expiries(const struct certificates *certificates, struct buf *out)
+{
+    const char *name = "quorate_tls_expiry_timestamp_seconds";
+    metrics_family(out, name, "gauge",
+                   "When the node's certificate, the first of the CAs above it, and the serving "
+                   "certificate expire.");
+    struct certificate_expiry expiries[CERTIFICATE_EXPIRIES_MAX];
+    const size_t count = certificates_expiries(certificates, expiries);
+    for (size_t i = 0; i < count; i++) {
+        buf_append_format(out, "%s{certificate=\"%s\"} %" PRId64 "\n", name, expiries[i].name,
+                          expiries[i].unix_s);
+    }
+}
+
 void server_print_tls(struct server *server, struct buf *out)
 {
-    const struct tls_policy *policy = &server->certificates.policy;
+    const struct tls_policy *policy = &server->certificates.clients;
     const bool is_on = policy->context != NULL;
-    const struct tls_expiry expiry =
-        is_on ? tls_context_expiry(policy->context) : (struct tls_expiry){0};
     const struct listener_stats clients = sum_client_ports(server);
     const struct listener_stats peers = peer_input_listener_stats(server->peer_input);
     const struct family families[] = {
-        {"quorate_tls_expiry_timestamp_seconds",
-         "gauge",
-         "When the node's certificate expires, and the first of the CAs above it.",
-         {"{certificate=\"node\"}", "{certificate=\"ca\"}"},
-         {(uint64_t)expiry.own, (uint64_t)expiry.ca}},
         {"quorate_tls_reloads_total",
          "counter",
          "Reloads of the TLS files that took effect.",
@@ -64,6 +71,7 @@ void server_print_tls(struct server *server, struct buf *out)
     metrics_number(out, "quorate_insecure", "gauge",
                    "1 when the node runs with --insecure or a profile.",
                    server->config.is_insecure || server->config.profile != NULL ? 1 : 0);
+    print_expiries(&server->certificates, out);
     for (size_t i = 0; i < sizeof families / sizeof families[0]; i++) {
         const struct family *family = &families[i];
         metrics_family(out, family->name, family->type, family->help);

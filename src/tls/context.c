@@ -4,6 +4,7 @@
 #include "tls/private.h"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,12 +12,12 @@
 /* OpenSSL's three, the fastest first. */
 #define CIPHERS_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 
-static bool is_given(const char *text)
+bool tls_is_given(const char *text)
 {
     return text != NULL && text[0] != '\0';
 }
 
-static const char *last_reason(void)
+const char *tls_last_reason(void)
 {
     const char *reason = ERR_reason_error_string(ERR_peek_error());
     return reason != NULL ? reason : "out of memory";
@@ -45,7 +46,7 @@ static bool set_policy(SSL_CTX *ssl)
 
 static bool load_cas(SSL_CTX *ssl, const char *path, char *error, size_t error_size)
 {
-    if (!is_given(path)) {
+    if (!tls_is_given(path)) {
         (void)SSL_CTX_set_default_verify_paths(ssl); /* Without any, every server is refused. */
         return true;
     }
@@ -54,11 +55,28 @@ static bool load_cas(SSL_CTX *ssl, const char *path, char *error, size_t error_s
     for (int i = 0; is_loaded && i < sk_X509_num(cas); i++) {
         is_loaded = X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), sk_X509_value(cas, i)) == 1;
         if (!is_loaded) {
-            (void)snprintf(error, error_size, "cannot use %s: %s", path, last_reason());
+            (void)snprintf(error, error_size, "cannot use %s: %s", path, tls_last_reason());
         }
     }
     certificates_free(cas);
     return is_loaded;
+}
+
+/* Adds the intermediate CAs that only the CA file has: the other side may trust the root alone. */
+static bool complete_chain(SSL_CTX *ssl, X509 *own, certificate_list *chain)
+{
+    certificate_list *known = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ssl));
+    bool is_complete = known != NULL && X509_add_certs(known, chain, X509_ADD_FLAG_UP_REF) == 1;
+    certificate_list *path = is_complete ? X509_build_chain(own, known, NULL, 0, NULL, NULL) : NULL;
+    for (int i = 1; is_complete && i < sk_X509_num(path); i++) {
+        is_complete =
+            X509_add_cert(chain, sk_X509_value(path, i),
+                          X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP | X509_ADD_FLAG_NO_SS) == 1;
+    }
+    certificates_free(path);
+    certificates_free(known);
+    ERR_clear_error();
+    return is_complete;
 }
 
 /* The certificate of the key may stand anywhere in its file; the others are its chain. */
@@ -76,11 +94,13 @@ static bool load_identity(SSL_CTX *ssl,
         }
     }
     ERR_clear_error();
-    const bool is_loaded = own != NULL && SSL_CTX_use_cert_and_key(ssl, own, key, chain, 1) == 1;
+    const bool is_loaded = own != NULL &&
+                           (!tls_is_given(settings->ca) || complete_chain(ssl, own, chain)) &&
+                           SSL_CTX_use_cert_and_key(ssl, own, key, chain, 1) == 1;
     if (key != NULL && own == NULL) {
         (void)snprintf(error, error_size, "%s is not the key of %s", settings->key, settings->cert);
     } else if (key != NULL && !is_loaded) {
-        (void)snprintf(error, error_size, "cannot use %s: %s", settings->cert, last_reason());
+        (void)snprintf(error, error_size, "cannot use %s: %s", settings->cert, tls_last_reason());
     }
     X509_free(own);
     EVP_PKEY_free(key);
@@ -88,76 +108,15 @@ static bool load_identity(SSL_CTX *ssl,
     return is_loaded;
 }
 
-static void note_expiry(struct tls_context *context, const certificate_list *path)
-{
-    context->expiry.own = certificate_expiry(sk_X509_value(path, 0));
-    context->expiry.ca = certificate_expiry(sk_X509_value(path, sk_X509_num(path) - 1));
-    for (int i = 1; i < sk_X509_num(path); i++) {
-        const int64_t expiry = certificate_expiry(sk_X509_value(path, i));
-        context->expiry.ca = expiry < context->expiry.ca ? expiry : context->expiry.ca;
-    }
-}
-
-/* Verifies the own certificate as a peer will. Returns X509_V_OK or what is wrong. */
-static int verify_own(struct tls_context *context, int purpose)
-{
-    certificate_list *chain = NULL;
-    (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    int result = X509_V_ERR_OUT_OF_MEM;
-    if (check != NULL &&
-        X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context->ssl),
-                            SSL_CTX_get0_certificate(context->ssl), chain) == 1 &&
-        X509_STORE_CTX_set_purpose(check, purpose) == 1) {
-        result = X509_verify_cert(check) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(check);
-    }
-    if (result == X509_V_OK) {
-        note_expiry(context, X509_STORE_CTX_get0_chain(check));
-    }
-    X509_STORE_CTX_free(check);
-    return result;
-}
-
-/* A node that its peers would refuse is better told at once, while the old files still work. */
-static bool check_node(struct tls_context *context,
-                       const struct tls_settings *settings,
-                       char *error,
-                       size_t error_size)
-{
-    X509 *own = SSL_CTX_get0_certificate(context->ssl);
-    const char *fault = own != NULL ? tls_context_judge_node(context, own) : "is not given";
-    if (fault != NULL) {
-        (void)snprintf(error, error_size, "%s %s", own != NULL ? settings->cert : "a certificate",
-                       fault);
-        return false;
-    }
-    int result = verify_own(context, X509_PURPOSE_SSL_SERVER);
-    result = result == X509_V_OK ? verify_own(context, X509_PURPOSE_SSL_CLIENT) : result;
-    if (result != X509_V_OK) {
-        (void)snprintf(error, error_size, "%s is not valid under the CAs of %s: %s", settings->cert,
-                       is_given(settings->ca) ? settings->ca : "the system",
-                       X509_verify_cert_error_string(result));
-        return false;
-    }
-    if (!certificate_has_host(own, settings->node_host)) {
-        (void)snprintf(error, error_size,
-                       "%s does not name %s, where peers dial this node (--advertise), among its "
-                       "subject alternative names",
-                       settings->cert, settings->node_host);
-        return false;
-    }
-    return true;
-}
-
 struct tls_context *tls_context_new(const struct tls_settings *settings,
                                     char *error,
                                     size_t error_size)
 {
-    if (is_given(settings->cert) != is_given(settings->key)) {
+    if (tls_is_given(settings->cert) != tls_is_given(settings->key)) {
         (void)snprintf(error, error_size, "a certificate and its key must be given together");
         return NULL;
     }
-    const char *names = is_given(settings->peer_names) ? settings->peer_names : "";
+    const char *names = tls_is_given(settings->peer_names) ? settings->peer_names : "";
     struct tls_context *context = heap_try_alloc(sizeof *context + strlen(names) + 1);
     if (context == NULL) {
         (void)snprintf(error, error_size, "out of memory");
@@ -169,12 +128,12 @@ struct tls_context *tls_context_new(const struct tls_settings *settings,
     context->method = tls_stream_method_new();
     bool is_ready = context->ssl != NULL && context->method != NULL && set_policy(context->ssl);
     if (!is_ready) {
-        (void)snprintf(error, error_size, "cannot set up OpenSSL: %s", last_reason());
+        (void)snprintf(error, error_size, "cannot set up OpenSSL: %s", tls_last_reason());
     }
-    is_ready =
-        is_ready && load_cas(context->ssl, settings->ca, error, error_size) &&
-        (!is_given(settings->cert) || load_identity(context->ssl, settings, error, error_size)) &&
-        (!is_given(settings->node_host) || check_node(context, settings, error, error_size));
+    is_ready = is_ready && load_cas(context->ssl, settings->ca, error, error_size) &&
+               (!tls_is_given(settings->cert) ||
+                load_identity(context->ssl, settings, error, error_size)) &&
+               tls_context_check(context, settings, error, error_size);
     ERR_clear_error();
     if (!is_ready) {
         tls_context_release(context);
@@ -203,6 +162,27 @@ void tls_context_release(struct tls_context *context)
 struct tls_expiry tls_context_expiry(const struct tls_context *context)
 {
     return context->expiry;
+}
+
+char *tls_context_chain_pem(const struct tls_context *context)
+{
+    X509 *own = SSL_CTX_get0_certificate(context->ssl);
+    certificate_list *chain = NULL;
+    (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
+    BIO *memory = own != NULL ? BIO_new(BIO_s_mem()) : NULL;
+    bool is_written = memory != NULL && PEM_write_bio_X509(memory, own) == 1;
+    for (int i = 0; is_written && i < sk_X509_num(chain); i++) {
+        is_written = PEM_write_bio_X509(memory, sk_X509_value(chain, i)) == 1;
+    }
+    char *data = NULL;
+    const size_t size = is_written ? (size_t)BIO_get_mem_data(memory, &data) : 0;
+    char *text = size > 0 ? heap_try_alloc(size + 1) : NULL;
+    if (text != NULL) {
+        memcpy(text, data, size);
+        text[size] = '\0';
+    }
+    BIO_free(memory);
+    return text;
 }
 
 const char *tls_context_judge_node(const struct tls_context *context, X509 *certificate)

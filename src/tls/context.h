@@ -11,6 +11,7 @@
 #ifndef Q_TLS_CONTEXT_H
 #define Q_TLS_CONTEXT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -25,6 +26,9 @@ struct tls_settings {
      * host which `ca` accepts now. */
     const char *node_host;
     const char *peer_names; /* Of a node: peers need one of them (certificate_has_any_name). */
+    /* Of client ports with a certificate of their own. It must be valid for a server now, under
+     * any CA; `ca` verifies only the certificates of clients. */
+    bool is_serving;
 };
 
 /* Unix seconds. */
@@ -33,7 +37,9 @@ struct tls_expiry {
     int64_t ca; /* The earliest among the CAs that the own certificate depends on. */
 };
 
-/* Reads the files. NULL: `error` names the file and the cause. The caller owns one reference. */
+/* Reads the files, and completes the own chain with intermediate CAs of `ca`. A context that will
+ * accept connections also makes a handshake with itself. NULL: `error` names the file and the
+ * cause. The caller owns one reference. */
 struct tls_context *tls_context_new(const struct tls_settings *settings,
                                     char *error,
                                     size_t error_size);
@@ -41,7 +47,10 @@ struct tls_context *tls_context_new(const struct tls_settings *settings,
 struct tls_context *tls_context_share(struct tls_context *context);
 void tls_context_release(struct tls_context *context);
 
-/* Of a node's context. */
+/* Of a node's context or a serving one. */
 struct tls_expiry tls_context_expiry(const struct tls_context *context);
+/* The own certificate and then its chain, in PEM format. NULL when there is no certificate or no
+ * memory. The caller owns the text: heap_try_free. */
+char *tls_context_chain_pem(const struct tls_context *context);
 
 #endif

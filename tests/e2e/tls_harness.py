@@ -45,12 +45,12 @@ class Authority:
         cert, key = self.pair(name)
         return ["--tls-ca", self.ca, "--tls-cert", cert, "--tls-key", key]
 
-    def openssl(self, name, extensions, issuer="ca", days=30, key="ec"):
+    def openssl(self, name, extensions, issuer="ca", days=30, key="ec", curve="P-256"):
         """A certificate from elsewhere; issuer=None makes it self-signed."""
         cert, private = self.pair(name)
         request, settings = self.directory / "request", self.directory / "extensions"
         settings.write_text(extensions + "\n")
-        kind = ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"] if key == "ec" else [key]
+        kind = ["ec", "-pkeyopt", f"ec_paramgen_curve:{curve}"] if key == "ec" else [key]
         must(need("openssl"), "req", "-newkey", *kind, "-nodes", "-keyout", private, "-subj",
              f"/CN={name}", "-out", request)
         signer = ["-signkey", private] if issuer is None else [

@@ -247,17 +247,25 @@ static void check_files(struct doctor *doctor, int64_t node, const struct page *
          is_close ? ": raise the limit (ulimit -n, LimitNOFILE), or clients are refused" : "");
 }
 
+static void check_expiry(struct doctor *doctor, int64_t node, const char *what, double unix_s)
+{
+    const double days = floor((unix_s - (double)clock_wall_ms() / 1000) / 86400);
+    find(doctor, node, "tls", days < EXPIRY_DAYS ? WRONG : FINE, "its %s expires in %.0f days%s",
+         what, days, days < EXPIRY_DAYS ? ": replace the files, which needs no restart" : "");
+}
+
 static void check_tls(struct doctor *doctor, int64_t node, const struct page *page)
 {
     const double own = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"node\"}");
     const double ca = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"ca\"}");
-    if (own < 0) {
-        return;
+    const double serving =
+        metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"serving\"}");
+    if (own >= 0) {
+        check_expiry(doctor, node, own < ca ? "certificate" : "CA", fmin(own, ca));
     }
-    const double days = floor((fmin(own, ca) - (double)clock_wall_ms() / 1000) / 86400);
-    find(doctor, node, "tls", days < EXPIRY_DAYS ? WRONG : FINE, "its %s expires in %.0f days%s",
-         own < ca ? "certificate" : "CA", days,
-         days < EXPIRY_DAYS ? ": replace the files, which needs no restart" : "");
+    if (serving >= 0) {
+        check_expiry(doctor, node, "serving certificate", serving);
+    }
     if (metric(page, "quorate_tls_reload_failing") > 0) {
         find(doctor, node, "tls", WRONG,
              "its changed TLS files cannot be used, and it would not start again: the log event "

@@ -96,11 +96,16 @@ static const struct option_spec specs[] = {
      NULL},
     {"tls-key", OPTION_PATH, false, "", "PEM file with its private key", 0, 0, NULL},
     {"tls-ca", OPTION_PATH, false, "",
-     "PEM file with the CAs that sign the certificates of nodes and clients; all three files are "
+     "PEM file with the CAs that sign the certificates of nodes and clients; all TLS files are "
      "reloaded when they change",
      0, 0, NULL},
+    {"tls-serving-cert", OPTION_PATH, false, "",
+     "PEM file with a certificate and its chain that the Redis and HTTP ports show instead of "
+     "tls-cert, for example from a public CA",
+     0, 0, NULL},
+    {"tls-serving-key", OPTION_PATH, false, "", "PEM file with its private key", 0, 0, NULL},
     {"tls-mode", OPTION_CHOICE, false, OPTION_AUTO,
-     "auto: required if there is a tls-cert; optional: each port also serves plain connections, "
+     "auto: required if there is a certificate; optional: each port also serves plain connections, "
      "while a cluster moves to TLS",
      0, 0, OPTION_AUTO "|required|optional"},
     {"tls-client-auth", OPTION_SWITCH, false, "false",

@@ -8,13 +8,16 @@
 
 #define TLS_PATH_SIZE 1024
 
+/* A path that is not set is empty. */
 struct tls_config {
-    bool is_on;
+    bool is_on;        /* On the client ports; on the peer port too if there is a `cert`. */
     bool allows_plain; /* tls-mode optional. */
     bool checks_clients;
     char ca[TLS_PATH_SIZE];
     char cert[TLS_PATH_SIZE];
     char key[TLS_PATH_SIZE];
+    char serving_cert[TLS_PATH_SIZE];
+    char serving_key[TLS_PATH_SIZE];
     char host[ADDRESS_HOST_SIZE_MAX]; /* Of the advertised peer address. */
     char peer_names[OPTION_VALUE_SIZE_MAX];
 };
@@ -26,8 +29,13 @@ bool tls_config_read(const struct options *options,
                      struct tls_config *out_config,
                      char *error,
                      size_t error_size);
-/* Borrows from the config. */
-struct tls_settings tls_config_settings(const struct tls_config *config);
+/* Reads the files of a config that is on. The caller owns a reference to each context; the one for
+ * peers is NULL without a node certificate. False: `error` says what is wrong. */
+bool tls_config_load(const struct tls_config *config,
+                     struct tls_context **out_for_peers,
+                     struct tls_context **out_for_clients,
+                     char *error,
+                     size_t error_size);
 
 /* NULL when a port for clients, or the peer port, may be reachable without --insecure; else what is
  * missing, as the end of a sentence. */
