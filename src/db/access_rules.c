@@ -3,17 +3,44 @@
 #include "base/glob.h"
 #include "base/limits.h"
 
-/* Takes the next pattern with that sign off the rules, and the sign off the pattern. */
-static bool take_pattern(struct bytes *rules, char sign, struct bytes *out_pattern)
+static struct bytes take_word(struct bytes *rules)
 {
+    const uint8_t *word = rules->data;
+    const uint8_t *space = memchr(word, ' ', rules->size);
+    const size_t size = space != NULL ? (size_t)(space - word) : rules->size;
+    const size_t taken = space != NULL ? size + 1 : size;
+    *rules = bytes_of(word + taken, rules->size - taken);
+    return bytes_of(word, size);
+}
+
+bool access_parse_key_rule(struct bytes word,
+                           enum key_access *out_access,
+                           struct bytes *out_pattern)
+{
+    unsigned access = KEY_ACCESS_BOTH;
+    size_t at = 0;
+    if (word.size > 0 && word.data[0] == '%') {
+        access = 0;
+        for (at = 1; at < word.size && memchr("RWrw", word.data[at], 4) != NULL; at++) {
+            access |=
+                word.data[at] == 'R' || word.data[at] == 'r' ? KEY_ACCESS_READ : KEY_ACCESS_WRITE;
+        }
+    }
+    if (access == 0 || at == word.size || word.data[at] != '~') {
+        return false;
+    }
+    *out_access = (enum key_access)access;
+    *out_pattern = bytes_of(word.data + at + 1, word.size - at - 1);
+    return true;
+}
+
+/* Takes the next pattern of keys that gives that access off the rules. */
+static bool take_pattern(struct bytes *rules, enum key_access access, struct bytes *out_pattern)
+{
+    enum key_access given = KEY_ACCESS_METADATA;
     while (rules->size > 0) {
-        const uint8_t *word = rules->data;
-        const uint8_t *space = memchr(word, ' ', rules->size);
-        const size_t size = space != NULL ? (size_t)(space - word) : rules->size;
-        const size_t taken = space != NULL ? size + 1 : size;
-        *rules = bytes_of(word + taken, rules->size - taken);
-        if (word[0] == (uint8_t)sign) {
-            *out_pattern = bytes_of(word + 1, size - 1);
+        if (access_parse_key_rule(take_word(rules), &given, out_pattern) &&
+            (given & access) == access) {
             return true;
         }
     }
@@ -30,11 +57,11 @@ static struct bytes literal_of(struct bytes pattern)
     return bytes_of(pattern.data, size);
 }
 
-bool access_has_key(struct bytes rules, struct bytes key)
+bool access_allows_key(struct bytes rules, struct bytes key, enum key_access access)
 {
     struct bytes pattern;
     /* A key that is too long is nobody's: matching takes the product of both sizes. */
-    while (key.size <= KEY_SIZE_MAX && take_pattern(&rules, '~', &pattern)) {
+    while (key.size <= KEY_SIZE_MAX && take_pattern(&rules, access, &pattern)) {
         if (glob_matches(pattern, key, GLOB_EXACT)) {
             return true;
         }
@@ -42,10 +69,10 @@ bool access_has_key(struct bytes rules, struct bytes key)
     return false;
 }
 
-bool access_has_prefix(struct bytes rules, struct bytes prefix)
+static bool allows_prefix(struct bytes rules, struct bytes prefix, enum key_access access)
 {
     struct bytes pattern;
-    while (take_pattern(&rules, '~', &pattern)) {
+    while (take_pattern(&rules, access, &pattern)) {
         const struct bytes literal = literal_of(pattern);
         if (pattern.size == literal.size + 1 && pattern.data[literal.size] == '*' &&
             prefix.size >= literal.size &&
@@ -56,35 +83,96 @@ bool access_has_prefix(struct bytes rules, struct bytes prefix)
     return false;
 }
 
-bool access_has_matches(struct bytes rules, struct bytes pattern)
+static bool allows_matches(struct bytes rules, struct bytes pattern, enum key_access access)
 {
     struct bytes rest = rules;
     struct bytes own;
     /* The empty pattern may be taken for none at all. */
-    while (pattern.size > 0 && take_pattern(&rest, '~', &own)) {
+    while (pattern.size > 0 && take_pattern(&rest, access, &own)) {
         if (bytes_equal(own, pattern)) {
             return true;
         }
     }
-    return access_has_prefix(rules, literal_of(pattern));
+    return allows_prefix(rules, literal_of(pattern), access);
+}
+
+bool access_allows_all_keys(struct bytes rules, enum key_access access)
+{
+    return allows_prefix(rules, bytes_of(NULL, 0), access);
+}
+
+bool access_includes_keys(struct bytes rules, struct bytes other)
+{
+    enum key_access access = KEY_ACCESS_METADATA;
+    struct bytes pattern;
+    while (other.size > 0) {
+        if (access_parse_key_rule(take_word(&other), &access, &pattern) &&
+            !allows_matches(rules, pattern, access)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool access_has_key(struct bytes rules, struct bytes key)
+{
+    return access_allows_key(rules, key, KEY_ACCESS_READ);
+}
+
+bool access_has_prefix(struct bytes rules, struct bytes prefix)
+{
+    return allows_prefix(rules, prefix, KEY_ACCESS_READ);
+}
+
+bool access_has_matches(struct bytes rules, struct bytes pattern)
+{
+    return allows_matches(rules, pattern, KEY_ACCESS_READ);
 }
 
 bool access_has_channel(struct bytes rules, struct bytes name, bool is_pattern)
 {
-    struct bytes own;
     /* As for keys, matching takes the product of both sizes. */
-    while (name.size <= 2 * KEY_SIZE_MAX && take_pattern(&rules, '&', &own)) {
-        if (own.size > 0 &&
-            (is_pattern ? bytes_equal(own, name) : glob_matches(own, name, GLOB_EXACT))) {
+    while (name.size <= 2 * KEY_SIZE_MAX && rules.size > 0) {
+        const struct bytes word = take_word(&rules);
+        if (word.size < 2 || word.data[0] != '&') {
+            continue;
+        }
+        const struct bytes own = bytes_of(word.data + 1, word.size - 1);
+        if (is_pattern ? bytes_equal(own, name) : glob_matches(own, name, GLOB_EXACT)) {
             return true;
         }
     }
     return false;
 }
 
-static bool has_key(void *rules, struct bytes key)
+struct key_check {
+    struct bytes rules;
+    struct key_accesses accesses; /* `first` is that of the next key. */
+    struct bytes last;
+};
+
+static bool check_key(void *context, struct bytes key)
 {
-    return access_has_key(*(const struct bytes *)rules, key);
+    struct key_check *check = context;
+    const enum key_access access = check->accesses.first;
+    check->accesses.first = check->accesses.others;
+    check->last = key;
+    return access_allows_key(check->rules, key, access);
+}
+
+bool access_find_denied_key(struct bytes rules,
+                            const struct command *command,
+                            const struct bytes *args,
+                            size_t arg_count,
+                            struct bytes *out_key)
+{
+    struct key_check check = {.rules = rules,
+                              .accesses = command_key_accesses(command, args, arg_count)};
+    if (command_each_key(command, args, arg_count, check_key, &check)) {
+        return false;
+    }
+    *out_key = check.last;
+    return true;
 }
 
 /* The last MATCH counts. */
@@ -97,13 +185,22 @@ static struct bytes pattern_of_scan(const struct bytes *args, size_t arg_count)
     return pattern;
 }
 
+static enum key_access access_to_all(const struct command *command)
+{
+    if (command->id == CMD_FLUSHDB || command->id == CMD_FLUSHALL) {
+        return KEY_ACCESS_WRITE;
+    }
+    return (command->flags & COMMAND_WRITE) != 0 ? KEY_ACCESS_BOTH : KEY_ACCESS_READ;
+}
+
 bool access_has_keys_of(struct bytes rules,
                         const struct command *command,
                         const struct bytes *args,
                         size_t arg_count)
 {
     if (!command_is_about_all_keys(command)) {
-        return command_each_key(command, args, arg_count, has_key, &rules);
+        struct bytes unused;
+        return !access_find_denied_key(rules, command, args, arg_count, &unused);
     }
     if (command->id == CMD_KEYS) {
         return arg_count < 2 || access_has_matches(rules, args[1]); /* Its arity is refused. */
@@ -112,7 +209,8 @@ bool access_has_keys_of(struct bytes rules,
         return access_has_matches(rules, pattern_of_scan(args, arg_count));
     }
     return command->op == OP_EXEC || command->op == OP_DBSIZE || command->op == OP_SLOT_COUNT ||
-           command->id == CMD_WAIT || command->id == CMD_WAITAOF;
+           command->id == CMD_WAIT || command->id == CMD_WAITAOF ||
+           access_allows_all_keys(rules, access_to_all(command));
 }
 
 bool command_is_about_all_keys(const struct command *command)

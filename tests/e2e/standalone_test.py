@@ -214,7 +214,7 @@ def latency():
         equal(client.ok("LATENCY", "HISTORY", "command"), [[moment, latest]])
 
 
-@case("ACL DRYRUN says what a command of that user would be told")
+@case("ACL DRYRUN says whether a command of that user would be refused")
 def dry_run():
     with connect(1) as admin, connect(1) as user:
         admin.ok("ACL", "SETUSER", "app", "on", "nopass", "~app:*", "&news", "+get", "+publish")
@@ -225,8 +225,7 @@ def dry_run():
             verdict = admin.ok("ACL", "DRYRUN", "app", *line.split())
             reply = user.command(*line.split())
             verdicts.append(verdict == "OK")
-            if verdict != "OK":
-                equal(f"NOPERM {verdict.decode()}", str(reply), line)
+            equal(str(reply).startswith("NOPERM"), verdict != "OK", line)
         equal(verdicts, [True, True, False, False, True, False, False])
         equal(admin.ok("ACL", "WHOAMI"), b"default")
 

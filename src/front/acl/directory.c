@@ -6,6 +6,7 @@
 #include "front/acl/http_access.h"
 #include "front/acl/initial_admin.h"
 #include "front/acl/resp_access.h"
+#include "front/acl/selectors.h"
 #include "front/acl/user_change.h"
 
 static const struct cluster_user open_default = {.name = USER_DEFAULT,
@@ -25,7 +26,11 @@ static struct session *next_session(struct front *front, struct session *session
 
 static void compile(struct directory *directory, const struct cluster_map *map)
 {
-    struct user *users = heap_alloc((map->user_count + 1) * sizeof *users);
+    size_t room = map->user_count + 1;
+    for (size_t i = 0; i < map->user_count; i++) {
+        room += selectors_count(&map->users[i]);
+    }
+    struct user *users = heap_alloc(room * sizeof *users);
     size_t count = 0;
     while (count < map->user_count && strcmp(map->users[count].name, USER_DEFAULT) < 0) {
         user_init(&users[count], &map->users[count]);
@@ -37,6 +42,9 @@ static void compile(struct directory *directory, const struct cluster_map *map)
     }
     for (size_t i = place; i < map->user_count; i++) {
         user_init(&users[count++], &map->users[i]);
+    }
+    for (size_t i = 0, end = count; i < count; i++) {
+        end += selectors_init(&users[i], &users[end]);
     }
     const bool is_open = users[place].record.is_enabled && users[place].record.takes_any_password;
     directory->anonymous = is_open ? &users[place] : NULL;
@@ -62,7 +70,7 @@ static void review(struct session *session, const struct user *was_anonymous)
         login->user = is_logged_out ? NULL : user;
     }
     const struct user *now = is_logged_out ? NULL : session_user(session);
-    if (before == NULL || (now != NULL && user_includes(now, before))) {
+    if (before == NULL || (now != NULL && selectors_include(now, before))) {
         return;
     }
     if (session->kind == SESSION_RESP) {
@@ -220,9 +228,10 @@ bool session_has_dialect(const struct session *session, const char *keyspace, bo
     const struct cluster_keyspace *own = keyspace != NULL
                                              ? node_keyspace_by_name(node, bytes_of_text(keyspace))
                                              : node_keyspace(node, KEYSPACE_NONE);
-    return user != NULL && user->has_all_keys && user_has_keyspace(user, own) &&
-           (writes ? user_may_run(user, "set") && user_may_run(user, "del")
-                   : user_may_run(user, "get"));
+    const struct bytes all = {0};
+    return user != NULL && user_has_keyspace(user, own) &&
+           (writes ? user->has_all_keys && user_may_run(user, "set") && user_may_run(user, "del")
+                   : selectors_allow_prefix(user, "get", all));
 }
 
 bool session_awaits_map(struct session *session)

@@ -30,7 +30,7 @@ struct directory {
     bool has_map; /* And, if there is an initial administrator, the map has its users. */
     struct initial_admin *initial; /* Owned; NULL = the node has no --admin-password-file. */
     uint64_t version;              /* The map's users_changed. */
-    struct user *users;            /* Owned; by name, `default` among them. */
+    struct user *users;            /* Owned; by name, `default` among them; then selectors. */
     size_t user_count;
     struct user unrestricted;     /* `default` while the map says nothing of it. */
     const struct user *anonymous; /* Of sessions that have not logged in; NULL = they must. */

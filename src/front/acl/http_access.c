@@ -3,6 +3,7 @@
 #include "base/base64.h"
 #include "base/err.h"
 #include "front/acl/directory.h"
+#include "front/acl/selectors.h"
 #include "front/http/http_answer.h"
 #include "front/http/keys/http_options.h"
 
@@ -79,7 +80,7 @@ static bool admits_without_map(struct http_session *http, enum http_need need)
 
 static bool may_run(struct http_session *http, const char *command)
 {
-    return user_may_run(session_user(http->session), command) ||
+    return selectors_may_run(session_user(http->session), command) ||
            forbid(http, "this user has no permissions to run the command that this stands for",
                   bytes_of_text(command));
 }
@@ -233,8 +234,12 @@ bool http_access_has_key(struct http_session *http, enum op op, struct bytes key
     if (!http->session->front->checks_access) {
         return true;
     }
+    const enum key_access access = op == OP_SET || op == OP_DEL || op == OP_APPEND
+                                       ? KEY_ACCESS_WRITE
+                                   : op_writes(op) ? KEY_ACCESS_BOTH
+                                                   : KEY_ACCESS_READ;
     return may_run(http, command_of(op)) &&
-           (user_has_key(session_user(http->session), key) ||
+           (selectors_allow_key(session_user(http->session), command_of(op), key, access) ||
             forbid(http, "this user has no permissions to access the key", key));
 }
 
@@ -247,7 +252,7 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
     (void)http_query_text(http, "prefix", &prefix); /* A malformed one stays empty: all keys. */
     const bool has_it =
         may_run(http, command) &&
-        (user_has_prefix(session_user(http->session), buf_bytes(&prefix)) ||
+        (selectors_allow_prefix(session_user(http->session), command, buf_bytes(&prefix)) ||
          forbid(http, "this user has no permissions to access all keys of the prefix",
                 buf_bytes(&prefix)));
     buf_deinit(&prefix);

@@ -43,6 +43,29 @@ static json_t *make_keyspaces(const struct cluster_user *user)
     return names;
 }
 
+static void set_permissions(json_t *json, const struct cluster_user *user)
+{
+    char patterns[USER_RULES_SIZE];
+    rules_print_patterns(user, '~', patterns);
+    (void)json_object_set_new(json, "keys", json_text_of(bytes_of_text(patterns)));
+    rules_print_patterns(user, '&', patterns);
+    (void)json_object_set_new(json, "channels", json_text_of(bytes_of_text(patterns)));
+    (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
+}
+
+static json_t *make_selectors(const struct cluster_user *user)
+{
+    json_t *selectors = json_array();
+    const char *rest = user->keys;
+    struct cluster_user selector;
+    while (rules_take_selector(user, &rest, &selector)) {
+        json_t *json = json_object();
+        set_permissions(json, &selector);
+        (void)json_array_append_new(selectors, json);
+    }
+    return selectors;
+}
+
 static json_t *make_user(const struct cluster_user *user)
 {
     json_t *json = json_object();
@@ -52,12 +75,8 @@ static json_t *make_user(const struct cluster_user *user)
     (void)json_object_set_new(json, "passwords", json_integer(user->password_count));
     (void)json_object_set_new(
         json, "level", json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
-    char patterns[USER_RULES_SIZE];
-    rules_print_patterns(user, '~', patterns);
-    (void)json_object_set_new(json, "keys", json_text_of(bytes_of_text(patterns)));
-    rules_print_patterns(user, '&', patterns);
-    (void)json_object_set_new(json, "channels", json_text_of(bytes_of_text(patterns)));
-    (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
+    set_permissions(json, user);
+    (void)json_object_set_new(json, "selectors", make_selectors(user));
     (void)json_object_set_new(json, "keyspaces", make_keyspaces(user));
     return json;
 }

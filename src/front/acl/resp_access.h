@@ -18,8 +18,8 @@ enum access_verdict {
 enum access_verdict resp_access_judge(const struct call *call);
 /* False after printing an error to call->out. */
 bool resp_access_has_keys(struct call *call);
-/* Whether that user could run the command in this session. False after printing why not. */
-bool resp_access_dry_run(struct call *call, const struct user *user);
+/* Prints OK if that user could run the command in this session, else why not. */
+void resp_access_dry_run(struct call *call, const struct user *user);
 /* Whether it may publish there. This one whether access is checked or not. */
 bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel);
 /* Closes a connection that sends much before it has logged in. */

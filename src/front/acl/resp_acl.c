@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "front/acl/resp_access.h"
 #include "front/acl/rules.h"
+#include "front/acl/selectors.h"
 #include "front/acl/user_change.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_options.h"
@@ -35,6 +36,17 @@ static void append_hash(struct buf *out, const struct password_hash *hash)
     }
 }
 
+static void append_permissions(struct buf *text, const struct cluster_user *user)
+{
+    char patterns[USER_RULES_SIZE];
+    rules_print_patterns(user, '~', patterns);
+    buf_append_format(text, "%s%s", patterns, patterns[0] != '\0' ? " " : "");
+    rules_print_patterns(user, '&', patterns);
+    buf_append_format(text, "%s%s%s", rules_limit_channels(user) ? "resetchannels " : "", patterns,
+                      patterns[0] != '\0' ? " " : "");
+    buf_append_text(text, user->commands);
+}
+
 static void print_rules(struct buf *out, const struct cluster_user *user)
 {
     struct buf text = {0};
@@ -44,13 +56,15 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
         buf_append_text(&text, " #");
         append_hash(&text, &user->passwords[i]);
     }
-    char patterns[USER_RULES_SIZE];
-    rules_print_patterns(user, '~', patterns);
-    buf_append_format(&text, "%s%s ", patterns[0] != '\0' ? " " : "", patterns);
-    rules_print_patterns(user, '&', patterns);
-    buf_append_format(&text, "%s%s%s", rules_limit_channels(user) ? "resetchannels " : "", patterns,
-                      patterns[0] != '\0' ? " " : "");
-    buf_append_text(&text, user->commands);
+    buf_append_text(&text, " ");
+    append_permissions(&text, user);
+    const char *selectors = user->keys;
+    struct cluster_user selector;
+    while (rules_take_selector(user, &selectors, &selector)) {
+        buf_append_text(&text, " (");
+        append_permissions(&text, &selector);
+        buf_append_text(&text, ")");
+    }
     buf_append_text(&text, rules_limit_keyspaces(user) ? " resetkeyspaces" : "");
     const char *rest = user->keys;
     struct bytes name;
@@ -115,6 +129,19 @@ static void print_keyspaces(struct buf *out, const struct cluster_user *user)
     buf_deinit(&names);
 }
 
+static void print_permissions(struct buf *out, const struct cluster_user *user)
+{
+    resp_print_text(out, "commands");
+    resp_print_text(out, user->commands);
+    resp_print_text(out, "keys");
+    char patterns[USER_RULES_SIZE];
+    rules_print_patterns(user, '~', patterns);
+    resp_print_text(out, patterns);
+    resp_print_text(out, "channels");
+    rules_print_patterns(user, '&', patterns);
+    resp_print_text(out, patterns);
+}
+
 static void print_fields(struct buf *out, int protocol, const struct cluster_user *user)
 {
     resp_print_map(out, protocol,
@@ -132,17 +159,15 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
         append_hash(&text, &user->passwords[i]);
         print_buf(out, &text);
     }
-    resp_print_text(out, "commands");
-    resp_print_text(out, user->commands);
-    resp_print_text(out, "keys");
-    char patterns[USER_RULES_SIZE];
-    rules_print_patterns(user, '~', patterns);
-    resp_print_text(out, patterns);
-    resp_print_text(out, "channels");
-    rules_print_patterns(user, '&', patterns);
-    resp_print_text(out, patterns);
+    print_permissions(out, user);
     resp_print_text(out, "selectors");
-    resp_print_array(out, 0);
+    resp_print_array(out, selectors_count(user));
+    const char *rest = user->keys;
+    struct cluster_user selector;
+    while (rules_take_selector(user, &rest, &selector)) {
+        resp_print_map(out, protocol, 3);
+        print_permissions(out, &selector);
+    }
     if (user->level != 0) {
         resp_print_text(out, "level");
         resp_print_text(out, cluster_level_text(user->level));
@@ -320,7 +345,6 @@ static void refuse_missing(struct call *call, const char *kind, struct bytes nam
 
 void answer_acl_dryrun(struct call *call)
 {
-    static const char HEAD[] = "-NOPERM ";
     const struct directory *directory = directory_of(call);
     if (directory == NULL) {
         return;
@@ -343,17 +367,7 @@ void answer_acl_dryrun(struct call *call)
     struct call counted = asked;
     counted.arg_count =
         command_takes_options(asked.command) ? resp_options_begin(&asked) : asked.arg_count;
-    if (!call_arity_fits(&counted)) {
-        return;
+    if (call_arity_fits(&counted)) {
+        resp_access_dry_run(&asked, user);
     }
-    struct buf refusal = {0};
-    asked.out = &refusal;
-    if (resp_access_dry_run(&asked, user)) {
-        resp_print_status(call->out, bytes_of_text("OK"));
-    } else {
-        buf_trim(&refusal, sizeof HEAD - 1);
-        buf_chop_to(&refusal, buf_size(&refusal) - 2);
-        resp_print_bulk(call->out, buf_bytes(&refusal));
-    }
-    buf_deinit(&refusal);
 }

@@ -3,10 +3,16 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/glob.h"
+#include "db/access_rules.h"
 #include "front/acl/category.h"
+
+#include <stdio.h>
 
 static const char level_prefix[] = "level=";
 static const char keyspace_prefix[] = "keyspace=";
+static const char too_long[] =
+    "The rules of a user may have 511 bytes for keys, channels, keyspaces and selectors and as "
+    "many for commands; use wider patterns, or categories";
 
 /* ---- texts of rules ---- */
 
@@ -14,8 +20,7 @@ static const char *append(char text[USER_RULES_SIZE], struct bytes rule)
 {
     size_t used = strlen(text);
     if (used + (used > 0 ? 1 : 0) + rule.size >= USER_RULES_SIZE) {
-        return "The rules of a user may have 511 bytes for keys, channels and keyspaces and as "
-               "many for commands; use wider patterns, or categories";
+        return too_long;
     }
     if (used > 0) {
         text[used++] = ' ';
@@ -28,6 +33,12 @@ static const char *append(char text[USER_RULES_SIZE], struct bytes rule)
 static struct bytes without_sign(struct bytes rule)
 {
     return bytes_of(rule.data + 1, rule.size - 1);
+}
+
+/* All patterns of keys count as '~'. */
+static char sign_of(struct bytes rule)
+{
+    return (char)(rule.data[0] == '%' ? '~' : rule.data[0]);
 }
 
 /* ---- kinds of rules ---- */
@@ -63,7 +74,7 @@ static void remove_patterns(struct cluster_user *user, char sign)
     const char *rest = user->keys;
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
-        if (rule.data[0] != (uint8_t)sign) {
+        if (sign_of(rule) != sign) {
             (void)append(kept, rule); /* It did fit. */
         }
     }
@@ -80,16 +91,55 @@ static const char *add_pattern(struct cluster_user *user, struct bytes rule)
     return rules_have(user->keys, rule) ? NULL : append(user->keys, rule);
 }
 
+/* Removes the rule with that pattern of keys, unless it gives all of `access`. Returns what the
+ * pattern is to give from now on. */
+static enum key_access merge_pattern(struct cluster_user *user,
+                                     struct bytes pattern,
+                                     enum key_access access)
+{
+    char kept[USER_RULES_SIZE] = "";
+    const char *rest = user->keys;
+    unsigned merged = access;
+    struct bytes rule;
+    while (rules_take(&rest, &rule)) {
+        enum key_access given = KEY_ACCESS_METADATA;
+        struct bytes own = {0};
+        const bool is_same = access_parse_key_rule(rule, &given, &own) && bytes_equal(own, pattern);
+        merged |= is_same ? given : 0;
+        if (!is_same || (given & access) == access) {
+            (void)append(kept, rule); /* It did fit. */
+        }
+    }
+    memcpy(user->keys, kept, sizeof kept);
+    return (enum key_access)merged;
+}
+
 static const char *apply_pattern(struct cluster_user *user, struct bytes rule)
 {
-    if (bytes_equal(rule, bytes_of_text("~*"))) {
-        remove_patterns(user, '~');
+    static const char *const signs[] = {
+        [KEY_ACCESS_READ] = "%R~", [KEY_ACCESS_WRITE] = "%W~", [KEY_ACCESS_BOTH] = "~"};
+    enum key_access access = KEY_ACCESS_METADATA;
+    struct bytes pattern;
+    if (!access_parse_key_rule(rule, &access, &pattern)) {
+        return "Syntax error";
     }
-    if (rules_have(user->keys, bytes_of_text("~*"))) {
+    if (pattern.size >= USER_RULES_SIZE) {
+        return too_long;
+    }
+    const bool is_all = bytes_equal(pattern, bytes_of_text("*"));
+    if (!is_all && rules_have(user->keys, bytes_of_text("~*"))) {
         return "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does "
                "not have any effect. Try 'resetkeys' to start with an empty list of patterns";
     }
-    return add_pattern(user, rule);
+    access = merge_pattern(user, pattern, access);
+    if (is_all && access == KEY_ACCESS_BOTH) {
+        remove_patterns(user, '~');
+    }
+    uint8_t stored[USER_RULES_SIZE + 3];
+    struct writer w = writer_of(stored, sizeof stored);
+    write_bytes(&w, bytes_of_text(signs[access]));
+    write_bytes(&w, pattern);
+    return add_pattern(user, bytes_of(stored, writer_size(&w)));
 }
 
 /* No rule stands for all channels, as in release 0.1.0, and a lone `&` for none. */
@@ -159,6 +209,70 @@ static const char *apply_level(struct cluster_user *user, struct bytes name)
                : "Unknown level; possible are those of CLIENT LEVEL";
 }
 
+/* The rules that a selector can have, too. */
+static const char *apply_permission(struct cluster_user *user, struct bytes rule)
+{
+    switch (rule.data[0]) {
+    case '+':
+    case '-': return apply_command(user, rule);
+    case '%':
+    case '~': return apply_pattern(user, rule);
+    case '&': return rule.size > 1 ? apply_channel(user, rule) : "Syntax error";
+    default: break;
+    }
+    if (bytes_equal_word(rule, "RESETKEYS")) {
+        remove_patterns(user, '~');
+        return NULL;
+    }
+    if (bytes_equal_word(rule, "RESETCHANNELS") || bytes_equal_word(rule, "ALLCHANNELS")) {
+        return apply_channel(user,
+                             bytes_of_text(bytes_equal_word(rule, "ALLCHANNELS") ? "&*" : "&"));
+    }
+    if (bytes_equal_word(rule, "ALLKEYS")) {
+        return apply_pattern(user, bytes_of_text("~*"));
+    }
+    if (bytes_equal_word(rule, "ALLCOMMANDS") || bytes_equal_word(rule, "NOCOMMANDS")) {
+        return apply_command(
+            user, bytes_of_text(bytes_equal_word(rule, "ALLCOMMANDS") ? "+@all" : "-@all"));
+    }
+    return "Syntax error";
+}
+
+static const char *add_selector(struct cluster_user *user, const struct cluster_user *selector)
+{
+    char word[2 * USER_RULES_SIZE + 2];
+    (void)snprintf(word, sizeof word, "(%s %s ", selector->keys, selector->commands);
+    for (char *space = strchr(word, ' '); space != NULL; space = strchr(space, ' ')) {
+        *space = '\t';
+    }
+    return rules_have(user->keys, bytes_of_text(word)) ? NULL
+                                                       : append(user->keys, bytes_of_text(word));
+}
+
+/* "(+get ~a:*)". A selector begins without commands, keys and channels. */
+static const char *apply_selector(struct cluster_user *user, struct bytes rule)
+{
+    char words[2 * USER_RULES_SIZE] = "";
+    if (rule.data[rule.size - 1] != ')') {
+        return "Unmatched parenthesis in acl selector";
+    }
+    if (rule.size > sizeof words) {
+        return too_long;
+    }
+    memcpy(words, rule.data + 1, rule.size - 2);
+    const char *refusal = strlen(words) == rule.size - 2 ? NULL : "Syntax error";
+    struct cluster_user selector = {.keys = "&", .commands = "-@all"};
+    const char *rest = words;
+    struct bytes word;
+    while (refusal == NULL && rules_take(&rest, &word)) {
+        const bool has_all = word.data[0] == '&' && !rules_limit_channels(&selector);
+        refusal = has_all ? "Adding a pattern after the * pattern (or the 'allchannels' flag) is "
+                            "not valid and does not have any effect"
+                          : apply_permission(&selector, word);
+    }
+    return refusal != NULL ? refusal : add_selector(user, &selector);
+}
+
 static const char *apply_word(struct cluster_user *user, struct bytes rule)
 {
     if (bytes_equal_word(rule, "ON") || bytes_equal_word(rule, "OFF")) {
@@ -166,22 +280,13 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
     } else if (bytes_equal_word(rule, "NOPASS") || bytes_equal_word(rule, "RESETPASS")) {
         user->takes_any_password = bytes_equal_word(rule, "NOPASS");
         user->password_count = 0;
-    } else if (bytes_equal_word(rule, "RESETKEYS")) {
-        remove_patterns(user, '~');
-    } else if (bytes_equal_word(rule, "RESETCHANNELS") || bytes_equal_word(rule, "ALLCHANNELS")) {
-        return apply_channel(user,
-                             bytes_of_text(bytes_equal_word(rule, "ALLCHANNELS") ? "&*" : "&"));
     } else if (bytes_equal_word(rule, "RESET")) {
         /* The salt stays: who is given the same password again is not logged out. */
         const struct password_salt salt = user->salt;
         *user = rules_new_user(bytes_of_text(user->name));
         user->salt = salt;
-    } else if (bytes_equal_word(rule, "ALLKEYS")) {
-        return apply_pattern(user, bytes_of_text("~*"));
-    } else if (bytes_equal_word(rule, "ALLCOMMANDS")) {
-        return apply_command(user, bytes_of_text("+@all"));
-    } else if (bytes_equal_word(rule, "NOCOMMANDS")) {
-        return apply_command(user, bytes_of_text("-@all"));
+    } else if (bytes_equal_word(rule, "CLEARSELECTORS")) {
+        remove_patterns(user, '(');
     } else if (bytes_equal_word(rule, "ALLKEYSPACES")) {
         remove_patterns(user, '=');
     } else if (bytes_equal_word(rule, "RESETKEYSPACES")) {
@@ -192,23 +297,7 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
     } else if (has_prefix(rule, level_prefix)) {
         return apply_level(user, after_prefix(rule, level_prefix));
     } else {
-        return "Syntax error";
-    }
-    return NULL;
-}
-
-/* Rules of Redis that would promise what is not kept here. NULL: it is none of them. */
-static const char *why_unsupported(struct bytes rule)
-{
-    const uint8_t sign = rule.data[0];
-    if (sign == '#' || sign == '!') {
-        return "Unsalted hashes are not supported; use >password, <password or resetpass";
-    }
-    if (sign == '%') {
-        return "Patterns for reads or writes alone are not supported; use ~pattern and two users";
-    }
-    if (sign == '(' || bytes_equal_word(rule, "CLEARSELECTORS")) {
-        return "Selectors are not supported; use a user for each";
+        return apply_permission(user, rule);
     }
     return NULL;
 }
@@ -230,15 +319,13 @@ const char *rule_apply(struct cluster_user *user,
                        struct bytes rule,
                        const struct password_hash *hash)
 {
-    const char *refusal = rule.size > 0 ? why_unsupported(rule) : "Syntax error";
-    if (refusal != NULL) {
-        return refusal;
+    if (rule.size == 0) {
+        return "Syntax error";
     }
     switch (rule.data[0]) {
-    case '+':
-    case '-': return apply_command(user, rule);
-    case '~': return apply_pattern(user, rule);
-    case '&': return rule.size > 1 ? apply_channel(user, rule) : "Syntax error";
+    case '#':
+    case '!': return "Unsalted hashes are not supported; use >password, <password or resetpass";
+    case '(': return apply_selector(user, rule);
     case '>': return add_password(user, hash);
     case '<':
         return remove_password(user, hash)
@@ -293,13 +380,52 @@ bool rules_limit_keyspaces(const struct cluster_user *user)
     return rules_take_pattern(&rest, '=', &unused);
 }
 
+bool rules_need_version_3(const struct cluster_user *user)
+{
+    const char *patterns = user->keys;
+    const char *selectors = user->keys;
+    struct bytes unused;
+    return rules_take_pattern(&patterns, '%', &unused) ||
+           rules_take_pattern(&selectors, '(', &unused);
+}
+
+bool rules_take_selector(const struct cluster_user *user,
+                         const char **text,
+                         struct cluster_user *out_selector)
+{
+    struct bytes stored;
+    if (!rules_take_pattern(text, '(', &stored)) {
+        return false;
+    }
+    *out_selector = *user;
+    remove_patterns(out_selector, '~');
+    remove_patterns(out_selector, '&');
+    remove_patterns(out_selector, '(');
+    out_selector->commands[0] = '\0';
+    char words[USER_RULES_SIZE] = "";
+    for (size_t i = 0; i < stored.size; i++) {
+        words[i] = (char)(stored.data[i] == '\t' ? ' ' : stored.data[i]);
+    }
+    const char *rest = words;
+    struct bytes word;
+    while (rules_take(&rest, &word)) {
+        /* They fit, because they did in the user's. A restored record may have other words. */
+        if (word.data[0] == '+' || word.data[0] == '-') {
+            (void)append(out_selector->commands, word);
+        } else if (sign_of(word) == '~' || word.data[0] == '&') {
+            (void)append(out_selector->keys, word);
+        }
+    }
+    return true;
+}
+
 void rules_print_patterns(const struct cluster_user *user, char sign, char out[USER_RULES_SIZE])
 {
     out[0] = '\0';
     const char *rest = sign == '&' && !rules_limit_channels(user) ? "&*" : user->keys;
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
-        if (rule.data[0] == (uint8_t)sign && !bytes_equal(rule, bytes_of_text("&"))) {
+        if (sign_of(rule) == sign && !bytes_equal(rule, bytes_of_text("&"))) {
             (void)append(out, rule); /* It did fit. */
         }
     }

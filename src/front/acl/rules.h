@@ -18,7 +18,9 @@ bool rules_take(const char **text, struct bytes *out_rule);
 bool rules_have(const char *text, struct bytes rule);
 
 /* The `keys` of a record has the patterns of keys, with the sign '~', those of channels, with '&',
- * and the names or numbers of keyspaces, with '='. No '&' or '=' means all; a lone one, none. */
+ * and the names or numbers of keyspaces, with '='. No '&' or '=' means all; a lone one, none.
+ * Patterns for reading or writing alone begin with "%R~" or "%W~". A selector is one word: '(' and
+ * the words of its own `keys` and `commands`, each followed by a tab. */
 
 /* Takes the next pattern with that sign off it, and the sign off the pattern. */
 bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern);
@@ -26,7 +28,14 @@ bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern)
 bool rules_limit_channels(const struct cluster_user *user);
 /* The same for keyspaces. */
 bool rules_limit_keyspaces(const struct cluster_user *user);
-/* The rules with that sign, as ACL GETUSER shows them. */
+/* It has a selector, or a pattern for reading or writing alone. */
+bool rules_need_version_3(const struct cluster_user *user);
+/* Takes the next selector off `text`, which begins as user->keys. The result is the user with the
+ * selector's commands, keys and channels in place of its own. */
+bool rules_take_selector(const struct cluster_user *user,
+                         const char **text,
+                         struct cluster_user *out_selector);
+/* The rules with that sign, as ACL GETUSER shows them; '~' stands for all patterns of keys. */
 void rules_print_patterns(const struct cluster_user *user, char sign, char out[USER_RULES_SIZE]);
 
 #endif

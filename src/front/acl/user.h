@@ -16,6 +16,9 @@ struct user {
     bool has_all_keyspaces;
     bool is_admin;    /* Has all commands of @admin. */
     bool may_back_up; /* Its keyspaces: it is an administrator, or would be with all of them. */
+    /* Borrowed; NULL = none. The next further set of permissions (selectors.h). The functions
+     * of this file look at one set only. */
+    const struct user *selector;
 };
 
 void user_init(struct user *user, const struct cluster_user *record);

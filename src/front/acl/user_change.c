@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/rules.h"
+#include "front/acl/selectors.h"
 #include "node/health/sight.h"
 #include "node/map/map_change.h"
 
@@ -151,6 +152,11 @@ static void propose(struct user_change *change, const struct cluster_user *recor
                 : "keyspace rules need cluster version 2: run `quorate upgrade finalize` first");
         return;
     }
+    if (rules_need_version_3(record) && !node_has_version(node, CLUSTER_VERSION_3)) {
+        end(change, Q_EINVAL,
+            "selectors, %R~ and %W~ need cluster version 3: run `quorate upgrade finalize` first");
+        return;
+    }
     if (locks_out(change->directory, record)) {
         end(change, Q_EINVAL,
             "nobody would be left who can log in and run ACL SETUSER: make such a user first");
@@ -267,7 +273,8 @@ static void decide(struct user_change *change)
     /* Asked anew, because the newer map may be the one that takes this right away. */
     const struct user *asking = session_user(change->session);
     change->stage = STAGE_DECIDING;
-    if (asking == NULL || !user_may_run(asking, change->deletes ? "acl|deluser" : "acl|setuser")) {
+    if (asking == NULL ||
+        !selectors_may_run(asking, change->deletes ? "acl|deluser" : "acl|setuser")) {
         end(change, Q_EINVAL, "this user may not change users any more; nothing was done");
     } else if (change->deletes) {
         decide_delete(change);
@@ -324,14 +331,35 @@ static struct user_change *change_new(struct session *session,
     }
     for (size_t i = 0; i < count; i++) {
         buf_append(&change->memory, words[i]);
+        buf_append_text(&change->memory, " ");
     }
     const uint8_t *at = buf_bytes(&change->memory).data;
     for (size_t i = 0; i < count; i++) {
         change->words[i] = bytes_of(at, words[i].size);
-        at += words[i].size;
+        at += words[i].size + 1;
     }
     change->word_count = count;
     return change;
+}
+
+/* A selector may come as several words, which lie in `memory` with spaces between them. One that
+ * is never closed stays apart, so that its error shows no password behind it. */
+static void join_selectors(struct user_change *change)
+{
+    struct bytes *words = change->words;
+    size_t count = 0;
+    for (size_t i = 0; i < change->word_count; i++) {
+        const struct bytes first = words[i];
+        const bool opens = first.size > 0 && first.data[0] == '(';
+        for (size_t k = i; opens && k < change->word_count && !rule_has_password(words[k]); k++) {
+            if (words[k].size > 0 && words[k].data[words[k].size - 1] == ')') {
+                i = k;
+                break;
+            }
+        }
+        words[count++] = bytes_of(first.data, (size_t)(words[i].data - first.data) + words[i].size);
+    }
+    change->word_count = count;
 }
 
 static void check_name(struct user_change *change, struct bytes name)
@@ -349,6 +377,7 @@ struct user_change *user_change_new_set(struct session *session,
 {
     struct user_change *change = change_new(session, rules, count);
     const struct password_hasher *hasher = &change->directory->hasher;
+    join_selectors(change);
     check_name(change, name);
     (void)cluster_name_set(&change->name, name); /* Else it is refused. */
     change->job.salt = hasher->new_salt(hasher->context);

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "db/machine/notify.h"
 #include "front/acl/directory.h"
+#include "front/acl/selectors.h"
 #include "front/resp/resp_session.h"
 #include "front/watch/feed.h"
 
@@ -117,7 +118,8 @@ static bool is_active(const struct subscriber *subscriber, bool is_explicit)
     }
     const struct user *user = session->front->checks_access ? session_user(session) : NULL;
     return settings->has_notify_flags &&
-           (!session->front->checks_access || (user != NULL && user->has_all_keys));
+           (!session->front->checks_access ||
+            (user != NULL && selectors_allow_prefix(user, NULL, bytes_of(NULL, 0))));
 }
 
 static bool is_about(const struct subscriber *subscriber,

@@ -1,6 +1,8 @@
 /* COMMAND and its subcommands: the command table, told to clients. */
 #include "base/check.h"
 #include "base/glob.h"
+#include "db/key_access.h"
+#include "front/acl/category.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_session.h"
@@ -36,7 +38,8 @@ static void print_flags(struct buf *out, int protocol, const struct command *com
         {COMMAND_WRITE, "write"}, {COMMAND_READONLY, "readonly"}, {COMMAND_FAST, "fast"},
         {COMMAND_ADMIN, "admin"}, {COMMAND_BLOCKING, "blocking"}, {COMMAND_NO_SCRIPT, "noscript"},
     };
-    size_t count = has_movable_keys(command) ? 1 : 0;
+    const bool is_pubsub = strcmp(command->group, "pubsub") == 0;
+    size_t count = (size_t)has_movable_keys(command) + is_pubsub;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         count += (flags & names[i].flag) != 0 ? 1 : 0;
     }
@@ -45,6 +48,9 @@ static void print_flags(struct buf *out, int protocol, const struct command *com
         if ((flags & names[i].flag) != 0) {
             resp_print_status(out, bytes_of_text(names[i].name));
         }
+    }
+    if (is_pubsub) {
+        resp_print_status(out, bytes_of_text("pubsub"));
     }
     if (has_movable_keys(command)) {
         resp_print_status(out, bytes_of_text("movablekeys"));
@@ -77,20 +83,29 @@ static void print_field(struct call *call, const char *name, int value)
     resp_print_integer(call->out, value);
 }
 
-/* The same for all keys of a command. */
-static void print_access(const struct call *call, const struct command *c)
+static void print_access(const struct call *call, enum key_access access)
 {
-    const bool writes = (c->flags & COMMAND_WRITE) != 0;
-    resp_print_set(call->out, call->protocol, 2);
+    const bool reads = (access & KEY_ACCESS_READ) != 0;
+    const bool writes = (access & KEY_ACCESS_WRITE) != 0;
+    resp_print_set(call->out, call->protocol, 1U + reads + writes);
     resp_print_status(call->out, bytes_of_text(writes ? "RW" : "RO"));
-    resp_print_status(call->out, bytes_of_text(writes ? "update" : "access"));
+    if (reads) {
+        resp_print_status(call->out, bytes_of_text("access"));
+    }
+    if (writes) {
+        resp_print_status(call->out, bytes_of_text("update"));
+    }
 }
 
+/* The same for all keys of a command. */
 static void print_key_flags(struct call *call, const struct command *c)
 {
     resp_print_map(call->out, call->protocol, 3);
     resp_print_text(call->out, "flags");
-    print_access(call, c);
+    const bool writes = (c->flags & COMMAND_WRITE) != 0;
+    resp_print_set(call->out, call->protocol, 2);
+    resp_print_status(call->out, bytes_of_text(writes ? "RW" : "RO"));
+    resp_print_status(call->out, bytes_of_text(writes ? "update" : "access"));
 }
 
 /* Up to `last` (counted from the first key; negative from the end), every `step`th. With a `limit`
@@ -301,43 +316,68 @@ void answer_command_docs(struct call *call)
     }
 }
 
-static bool is_listed(const struct call *call, const struct command *command)
+/* Adds the name to the list if it is in `set` and matches the pattern. Returns how many it added.
+ */
+static size_t list_name(struct buf *list,
+                        const struct command_set *set,
+                        struct bytes pattern,
+                        const struct command *parent,
+                        const struct command *command)
 {
-    return call->arg_count == 2 ||
-           glob_matches(call->args[4], bytes_of_text(command->name), GLOB_IGNORE_CASE);
+    char name[2 * COMMAND_NAME_MAX];
+    (void)snprintf(name, sizeof name, "%s%s%s", parent != NULL ? parent->name : "",
+                   parent != NULL ? "|" : "", command->name);
+    if (!command_set_has(set, parent, command) ||
+        !glob_matches(pattern, bytes_of_text(name), GLOB_IGNORE_CASE)) {
+        return 0;
+    }
+    resp_print_text(list, name);
+    return 1;
+}
+
+static bool is_filtered_by(const struct call *call, const char *kind)
+{
+    return call->arg_count == 5 && bytes_equal_word(call->args[2], "FILTERBY") &&
+           bytes_equal_word(call->args[3], kind);
 }
 
 void answer_command_list(struct call *call)
 {
-    const bool filtered = call->arg_count == 5 && bytes_equal_word(call->args[2], "FILTERBY") &&
-                          bytes_equal_word(call->args[3], "PATTERN");
-    if (call->arg_count != 2 && !filtered) {
+    const bool by_pattern = is_filtered_by(call, "PATTERN");
+    struct command_set set = {0}; /* So it stays for a module, or an unknown category. */
+    if (call->arg_count == 2 || by_pattern) {
+        (void)command_set_of_category(bytes_of_text("all"), &set);
+    } else if (is_filtered_by(call, "ACLCAT")) {
+        (void)command_set_of_category(call->args[4], &set);
+    } else if (!is_filtered_by(call, "MODULE")) {
         (void)call_syntax_error(call);
         return;
     }
+    const struct bytes pattern = by_pattern ? call->args[4] : bytes_of_text("*");
     size_t count = 0;
     size_t listed = 0;
+    struct buf list = {0};
     const struct command *all = commands_all(&count);
     for (size_t i = 0; i < count; i++) {
-        listed += is_listed(call, &all[i]) ? 1 : 0;
-    }
-    resp_print_array(call->out, listed);
-    for (size_t i = 0; i < count; i++) {
-        if (is_listed(call, &all[i])) {
-            resp_print_text(call->out, all[i].name);
+        listed += list_name(&list, &set, pattern, NULL, &all[i]);
+        for (size_t k = 0; k < all[i].subcommand_count; k++) {
+            listed += list_name(&list, &set, pattern, &all[i], &all[i].subcommands[k]);
         }
     }
+    resp_print_array(call->out, listed);
+    buf_append(call->out, buf_bytes(&list));
+    buf_deinit(&list);
 }
 
 /* COMMAND GETKEYS or GETKEYSANDFLAGS, and the command that it asks about. */
 struct key_question {
     const struct call *call;
-    const struct command *command;
+    struct key_accesses accesses; /* `first` is that of the next key. */
 };
 
 static bool print_key(void *context, struct bytes key)
 {
-    const struct key_question *question = context;
+    struct key_question *question = context;
     const struct call *call = question->call;
     const bool has_flags = call->command->id == CMD_COMMAND_GETKEYSANDFLAGS;
     if (has_flags) {
@@ -345,7 +385,8 @@ static bool print_key(void *context, struct bytes key)
     }
     resp_print_bulk(call->out, key);
     if (has_flags) {
-        print_access(call, question->command);
+        print_access(call, question->accesses.first);
+        question->accesses.first = question->accesses.others;
     }
     return true;
 }
@@ -375,6 +416,7 @@ void answer_command_getkeys(struct call *call)
     }
     const size_t own = resp_options_begin(&asked);
     resp_print_array(call->out, command_key_count(command, asked.args, own));
-    (void)command_each_key(command, asked.args, own, print_key,
-                           &(struct key_question){call, command});
+    (void)command_each_key(
+        command, asked.args, own, print_key,
+        &(struct key_question){call, command_key_accesses(command, asked.args, own)});
 }

@@ -3,6 +3,7 @@
 #include "db/parse.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
+#include "front/acl/selectors.h"
 #include "front/resp/resp_cluster.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_options.h"
@@ -79,6 +80,15 @@ bool call_find_keyspace(struct call *call)
     return true;
 }
 
+/* Only SORT asks, and the answer takes time. */
+static bool may_read_any_key(const struct call *call)
+{
+    const struct command *command = call->command;
+    return (command->id == CMD_SORT || command->id == CMD_SORT_RO) &&
+           selectors_allow_prefix(session_user(call->resp->session), command->name,
+                                  bytes_of(NULL, 0));
+}
+
 static bool parse_arguments(struct call *call)
 {
     const struct command *command = call->command;
@@ -92,7 +102,7 @@ static bool parse_arguments(struct call *call)
         .request = &call->request,
         .error = &error,
         .keyspace = call->keyspace,
-        .may_read_any_key = !session->front->checks_access || session_user(session)->has_all_keys};
+        .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};
     if (!command_parse(&parse)) {
         resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
         buf_deinit(&error);

@@ -1,6 +1,7 @@
 /* Reads the changes of the keyspaces that tracking clients use, and notices when it cannot. */
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
+#include "front/acl/selectors.h"
 #include "front/tracking/private.h"
 #include "node/health/sight.h"
 
@@ -50,7 +51,8 @@ static bool is_for(const struct tracker *tracker,
     const struct session *session = tracker->resp->session;
     return change->key.size >= prefix.size &&
            bytes_equal(bytes_of(change->key.data, prefix.size), prefix) &&
-           (!session->front->checks_access || user_has_key(session_user(session), change->key)) &&
+           (!session->front->checks_access ||
+            selectors_allow_key(session_user(session), NULL, change->key, KEY_ACCESS_READ)) &&
            !(tracker->skips_own && followed_is_own(followed, tracker, change));
 }
 

@@ -2,6 +2,7 @@
 
 #include "db/command.h"
 #include "front/acl/directory.h"
+#include "front/acl/selectors.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_origin.h"
 #include "node/request/keyspaces.h"
@@ -108,7 +109,7 @@ static bool may_write(const struct user *user)
     size_t count = 0;
     const struct command *commands = commands_all(&count);
     for (size_t i = 0; i < count; i++) {
-        if ((commands[i].flags & COMMAND_WRITE) != 0 && user_may_run(user, commands[i].name)) {
+        if ((commands[i].flags & COMMAND_WRITE) != 0 && selectors_may_run(user, commands[i].name)) {
             return true;
         }
     }
@@ -146,7 +147,7 @@ void http_console_session(struct http_session *http, const struct http_words *wo
     (void)json_object_set_new(json, "admin", json_boolean(is_admin));
     (void)json_object_set_new(
         json, "info",
-        json_boolean(user == NULL || user->may_back_up || user_may_run(user, "info")));
+        json_boolean(user == NULL || user->may_back_up || selectors_may_run(user, "info")));
     (void)json_object_set_new(json, "write", json_boolean(user == NULL || may_write(user)));
     (void)json_object_set_new(json, "keys", http_json_of_bytes(bytes_of_text(keys)));
     (void)json_object_set_new(json, "keyspaces", make_keyspaces(http));

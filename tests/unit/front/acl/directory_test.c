@@ -296,10 +296,10 @@ TEST(what_is_unsupported_or_too_much_is_refused_and_changes_nothing)
     begin(SESSION_RESP);
     EXPECT(says("AUTH root any", "+OK"));
     const uint64_t version = bench->node.map->version;
-    EXPECT(says("ACL SETUSER u on %R~a", "not supported") &&
+    EXPECT(says("ACL SETUSER u on %R~a", "need cluster version 3") &&
            says("ACL SETUSER u #00", "not supported"));
     EXPECT(says("ACL SETUSER u &a", "need cluster version 2") &&
-           says("ACL SETUSER u (+get)", "not supported"));
+           says("ACL SETUSER u (+get)", "need cluster version 3"));
     EXPECT(says("ACL SETUSER u <secret", "'<...'") && says("ACL SETUSER u \"\"", "Syntax"));
     EXPECT(says("ACL SETUSER u \"~a ~*\"", "Syntax") && says("ACL SETUSER u level=x", "level"));
     EXPECT(says("ACL SETUSER u >1 >2 >3 >4 >5", "4 passwords"));

@@ -1,0 +1,309 @@
+#include "front/acl/resp_permission.h"
+
+#include "db/access_rules.h"
+#include "front/acl/directory.h"
+#include "front/pubsub/notifier.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_select.h"
+#include "front/resp/resp_sentinel.h"
+#include "front/resp/resp_transfer.h"
+
+#include <stdio.h>
+
+/* ---- commands ---- */
+
+/* The subcommand, if there is one; *out_parent is NULL if not. */
+static const struct command *row_of(const struct call *call, const struct command **out_parent)
+{
+    const struct command *sub =
+        call->arg_count > 1 ? commands_find_sub(call->command, call->args[1]) : NULL;
+    *out_parent = sub != NULL ? call->command : call->parent;
+    return sub != NULL ? sub : call->command;
+}
+
+static bool may_run(const struct call *call, const struct user *user)
+{
+    const struct command *parent = NULL;
+    const struct command *command = row_of(call, &parent);
+    /* Tokens are a part of the reads and writes that they are about, and so are options. */
+    return command_set_has(&user->commands, parent, command) || command->id == CMD_Q_TOKEN ||
+           command->id == CMD_Q_AFTER || command->id == CMD_Q_WITH ||
+           command->id == CMD_CLIENT_ON_ERROR || command->id == CMD_CLIENT_TRAILING_OPTIONS;
+}
+
+/* ---- keyspaces ---- */
+
+/* Of a database that SELECT would create, too. */
+static bool has_database(const struct node *node, const struct user *user, int64_t number)
+{
+    if (user->has_all_keyspaces || number < 0 || number > CLUSTER_NUMBER_MAX) {
+        return user->has_all_keyspaces;
+    }
+    const struct cluster_keyspace *keyspace = node_keyspace_by_number(node, (uint16_t)number);
+    struct cluster_keyspace future = {.number = (uint16_t)number};
+    if (keyspace == NULL && number < DATABASE_COUNT) {
+        (void)snprintf(future.name.text, sizeof future.name.text, "db%u", future.number);
+    }
+    return user_has_keyspace(user, keyspace != NULL ? keyspace : &future);
+}
+
+static bool has_selected_keyspace(const struct call *call, const struct user *user)
+{
+    const struct resp_session *resp = call->resp;
+    const struct node *node = resp->session->front->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, resp->keyspace);
+    /* One that is gone may be replaced by whatever has its number. */
+    return keyspace != NULL ? user_has_keyspace(user, keyspace)
+                            : has_database(node, user, resp->keyspace_number);
+}
+
+/* What Q.EXPLAIN asks about is checked when it is prepared. */
+static bool uses_keyspace(const struct command *command)
+{
+    return strcmp(command->group, "pubsub") != 0 &&
+           command_handlers[command->id].start != start_function &&
+           (command_takes_options(command) || command_handlers[command->id].start != NULL ||
+            (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0);
+}
+
+static bool has_keyspace(const struct call *call, const struct user *user)
+{
+    if (call->command->id != CMD_SELECT || call->arg_count != 2) {
+        return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
+    }
+    const struct node *node = call->resp->session->front->node;
+    int64_t number = 0;
+    return bytes_to_int64(call->args[1], &number)
+               ? has_database(node, user, number)
+               : user_has_keyspace(user, node_keyspace_by_name(node, call->args[1]));
+}
+
+/* Of MOVE and COPY to another database. */
+static bool has_destination(const struct call *call, const struct user *user)
+{
+    int64_t number = 0;
+    return !transfer_names_database(call, &number) ||
+           has_database(call->resp->session->front->node, user, number);
+}
+
+/* ---- channels ---- */
+
+static bool reads_all_keys(const struct user *user)
+{
+    return user->has_all_keys || user_has_prefix(user, bytes_of(NULL, 0));
+}
+
+/* Of "__keyspace@<number>__:<key>". Any other notification may tell of every key. */
+static bool has_notified_keys(const struct user *user, struct bytes channel, bool is_pattern)
+{
+    static const char head[] = "__keyspace@";
+    size_t at = sizeof head - 1;
+    if (channel.size < at || memcmp(channel.data, head, at) != 0) {
+        return false;
+    }
+    while (at < channel.size && channel.data[at] >= '0' && channel.data[at] <= '9') {
+        at++;
+    }
+    if (channel.size - at < 3 || memcmp(channel.data + at, "__:", 3) != 0) {
+        return false;
+    }
+    const struct bytes key = bytes_of(channel.data + at + 3, channel.size - at - 3);
+    return is_pattern ? user_has_matches(user, key) : user_has_key(user, key);
+}
+
+static bool has_channel(const struct session *session,
+                        const struct user *user,
+                        struct bytes channel,
+                        bool is_pattern)
+{
+    /* Sentinel's events tell no more than the command SENTINEL. */
+    if (session->listener->mode == LISTENER_SENTINEL || sentinel_reserves(channel)) {
+        return true;
+    }
+    if (!user_has_channel(user, channel, is_pattern)) {
+        return false;
+    }
+    /* A pattern for any keyspace gets the notifications of the user's own. */
+    const int64_t number = notification_database(channel, is_pattern);
+    return !is_notification_channel(channel) ||
+           ((reads_all_keys(user) || has_notified_keys(user, channel, is_pattern)) &&
+            (number < 0 || has_database(session->front->node, user, number)));
+}
+
+/* The position of the first channel that the user lacks; 0 = none. */
+static size_t find_denied_channel(const struct call *call, const struct user *user)
+{
+    const enum command_id id = call->command->id;
+    const bool publishes = id == CMD_PUBLISH || id == CMD_SPUBLISH;
+    const bool subscribes = id == CMD_SUBSCRIBE || id == CMD_PSUBSCRIBE || id == CMD_SSUBSCRIBE;
+    for (size_t i = 1; i < call->arg_count && (subscribes || (publishes && i == 1)); i++) {
+        if (!has_channel(call->resp->session, user, call->args[i], id == CMD_PSUBSCRIBE)) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+/* ---- keys ---- */
+
+/* Of a command without key positions. */
+static bool has_unnamed_keys(const struct call *call, const struct user *user)
+{
+    const struct command *command = call->command;
+    if (strcmp(command->group, "scripting") == 0) {
+        return true; /* Loading code touches no key. */
+    }
+    if (command->id == CMD_MONITOR) {
+        return reads_all_keys(user);
+    }
+    if (command->id == CMD_Q_WATCH) { /* Without an argument its arity is refused next. */
+        return call->arg_count < 2 || user_has_prefix(user, call->args[1]);
+    }
+    return !command_is_about_all_keys(command) ||
+           access_has_keys_of(bytes_of_text(user->record.keys), command, call->args,
+                              call->arg_count);
+}
+
+static struct denial check_keys(const struct call *call, const struct user *user)
+{
+    struct denial denial = {0};
+    if (!key_spec_has_keys(&call->command->keys)) {
+        denial.reason = has_unnamed_keys(call, user) ? DENIED_NOTHING : DENIED_LISTING;
+    } else if (access_find_denied_key(bytes_of_text(user->record.keys), call->command, call->args,
+                                      call->arg_count, &denial.object)) {
+        denial.reason = DENIED_KEY;
+        while (denial.position < call->arg_count &&
+               call->args[denial.position].data != denial.object.data) {
+            denial.position++;
+        }
+    }
+    return denial;
+}
+
+/* ---- verdicts ---- */
+
+/* Of the user alone, or of one selector. */
+static struct denial check_set(const struct call *call, const struct user *user, bool checks_keys)
+{
+    if (!may_run(call, user)) {
+        return (struct denial){.reason = DENIED_COMMAND};
+    }
+    const size_t channel = find_denied_channel(call, user);
+    if (channel > 0) {
+        return (struct denial){DENIED_CHANNEL, call->args[channel], channel};
+    }
+    if (!user->has_all_keyspaces && !has_destination(call, user)) {
+        return (struct denial){.reason = DENIED_KEYSPACE, .position = 1};
+    }
+    if (!user->has_all_keyspaces &&
+        !(checks_keys ? has_selected_keyspace(call, user) : has_keyspace(call, user))) {
+        return (struct denial){.reason = DENIED_KEYSPACE};
+    }
+    if (user->has_all_keys || (!checks_keys && permission_defers_keys(call))) {
+        return (struct denial){0};
+    }
+    return check_keys(call, user);
+}
+
+bool permission_defers_keys(const struct call *call)
+{
+    return command_takes_options(call->command) && call_start(call) == NULL;
+}
+
+struct denial permission_check(const struct call *call, const struct user *user, bool checks_keys)
+{
+    struct denial closest = check_set(call, user, checks_keys);
+    for (const struct user *set = user->selector; set != NULL && closest.reason != DENIED_NOTHING;
+         set = set->selector) {
+        const struct denial denial = check_set(call, set, checks_keys);
+        if (denial.reason == DENIED_NOTHING || denial.reason > closest.reason ||
+            (denial.reason == closest.reason && denial.position > closest.position)) {
+            closest = denial;
+        }
+    }
+    return closest;
+}
+
+bool permission_has_channel(const struct session *session, struct bytes channel)
+{
+    const struct user *set = session_user(session);
+    while (set != NULL && !has_channel(session, set, channel, false)) {
+        set = set->selector;
+    }
+    return set != NULL;
+}
+
+/* ---- messages ---- */
+
+void permission_append_command(struct buf *out, const struct call *call)
+{
+    const struct command *parent = NULL;
+    const struct command *command = row_of(call, &parent);
+    buf_append_format(out, "%s%s%s", parent != NULL ? parent->name : "", parent != NULL ? "|" : "",
+                      command->name);
+}
+
+/* The words behind "no permissions to". */
+static void append_cause(struct buf *out,
+                         const struct call *call,
+                         const struct user *user,
+                         const struct denial *denial)
+{
+    const struct command *parent = NULL;
+    const struct command *command = row_of(call, &parent);
+    const bool is_beyond = !user->has_all_keyspaces &&
+                           ((command->flags & COMMAND_ADMIN) != 0 || command->id == CMD_FLUSHALL);
+    switch (denial->reason) {
+    case DENIED_NOTHING: break;
+    case DENIED_COMMAND:
+        buf_append_text(out, "run the '");
+        permission_append_command(out, call);
+        buf_append_text(out, is_beyond ? "' command: it is limited to keyspaces" : "' command");
+        break;
+    case DENIED_KEYSPACE:
+        buf_append_text(out, command->id == CMD_SELECT || denial->position > 0 ? "access that keyspace"
+                                                       : "access the selected keyspace");
+        break;
+    case DENIED_LISTING:
+        buf_append_format(out,
+                          "access all keys that '%s' could tell of: ask for a prefix that it has",
+                          call->command->name);
+        break;
+    case DENIED_KEY: buf_append_text(out, "access one of the keys used as arguments"); break;
+    case DENIED_CHANNEL:
+        buf_append_text(out, "access one of the channels used as arguments");
+        break;
+    }
+}
+
+void permission_print_error(const struct call *call,
+                            const struct user *user,
+                            const struct denial *denial)
+{
+    struct buf cause = {0};
+    append_cause(&cause, call, user, denial);
+    resp_print_error_format(call->out, "NOPERM", "this user has no permissions to %.*s",
+                            (int)buf_size(&cause), (const char *)buf_bytes(&cause).data);
+    buf_deinit(&cause);
+}
+
+void permission_print_verdict(const struct call *call,
+                              const struct user *user,
+                              const struct denial *denial)
+{
+    if (denial->reason == DENIED_NOTHING) {
+        resp_print_status(call->out, bytes_of_text("OK"));
+        return;
+    }
+    struct buf text = {0};
+    buf_append_text(&text, "This user has no permissions to ");
+    if (denial->reason == DENIED_KEY || denial->reason == DENIED_CHANNEL) {
+        buf_append_text(&text, "access the '");
+        buf_append(&text, denial->object);
+        buf_append_text(&text, denial->reason == DENIED_KEY ? "' key" : "' channel");
+    } else {
+        append_cause(&text, call, user, denial);
+    }
+    resp_print_bulk(call->out, buf_bytes(&text));
+    buf_deinit(&text);
+}
