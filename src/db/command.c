@@ -140,9 +140,11 @@ bool command_takes_options(const struct command *command)
 
 bool command_takes_trailing_options(const struct command *command)
 {
+    /* These had a fixed arity in release 0.2.0, and so took them. */
+    const bool was_fixed = command->id == CMD_ZRANK || command->id == CMD_ZREVRANK;
     return command_takes_options(command) && command->id != CMD_PUBLISH &&
            command->id != CMD_SPUBLISH &&
-           (command->arity > 0 || (command->flags & COMMAND_TRAILING) != 0);
+           (command->arity > 0 || (command->flags & COMMAND_TRAILING) != 0 || was_fixed);
 }
 
 bool command_each_key(const struct command *command,

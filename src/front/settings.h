@@ -14,6 +14,7 @@ struct settings {
     int64_t remembered[SETTINGS_REMEMBERED_MAX];
     bool is_remembered[SETTINGS_REMEMBERED_MAX];
     uint64_t latency_threshold_ms; /* latency-monitor-threshold; 0 = off. */
+    uint64_t tracked_keys_max;     /* tracking-table-max-keys; 0 = only their memory is limited. */
     uint32_t notify_flags;         /* notify-keyspace-events, ... */
     bool has_notify_flags;         /* ... which is AKE until it is set. */
 };

@@ -2,6 +2,7 @@
 #ifndef Q_FRONT_SLOW_LOG_H
 #define Q_FRONT_SLOW_LOG_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,7 +14,8 @@
 struct slow_command {
     const char *name; /* A constant. */
     uint32_t arg_count;
-    uint16_t key_size; /* Of the first argument; maybe more than is kept. */
+    uint16_t key_size;  /* Of the first argument; maybe more than is kept. */
+    bool is_upper_case; /* As the client began the name. */
     uint8_t key[SLOW_KEY_SIZE_MAX];
 };
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # takes: 6 s
-"""Selectors and patterns for reads or writes alone, beside redis-server and over HTTP."""
+"""Selectors, patterns for reads or writes alone, and ACL LOG, beside redis-server."""
 import base64
 import http.client
 import json
@@ -94,11 +94,11 @@ def shown():
             line = next(one for one in ours.ok("ACL", "LIST") if one.startswith(b"user shown "))
             ours.ok("ACL", "SETUSER", "shown", "reset", *line.split()[2:])
             equal(ours.ok("ACL", "GETUSER", "shown"), user, line)
+        malformed = ("(on)", "(keyspace=a)", "%~a", "%X~a", "((+get))", "(~a\t~*)", "(~a\0)")
         for rules, cause in ((["(+get", ">secret", "~a)"], "'(+get': Unmatched"),
-                             (["(on)"], "Syntax"), (["(keyspace=a)"], "Syntax"), (["%~a"], "Syntax"),
-                             (["%X~a"], "Syntax"), (["((+get))"], "Syntax"), (["(~a\t~*)"], "Syntax"),
-                             (["(~a\0)"], "Syntax"), (["(~" + "a" * 505 + ")"], "511 bytes"),
-                             (["%R~" + "a" * 5000], "511 bytes")):
+                             (["(~" + "a" * 505 + ")"], "511 bytes"),
+                             (["%R~" + "a" * 5000], "511 bytes"),
+                             *(([rule], "Syntax") for rule in malformed)):
             contains(str(ours.command("ACL", "SETUSER", "shown", *rules)), cause)
 
 
@@ -111,7 +111,7 @@ def selectors():
                                  "SCAN 0 MATCH in:*"), [True] * 5)
             equal(outcomes(user, "GET out:1; SET in:1 v; COPY in:1 out:3; PUBLISH other 1; PING;"
                                  "SCAN 0 MATCH out:*; Q.WITH LEVEL local GET out:1"), [False] * 7)
-        keys = "/v1/keyspaces/default/keys"
+        keys = "/v1/default"
         equal([over_http("two", *request)[0] for request in (
             ("PUT", f"{keys}/out:1", "v"), ("GET", f"{keys}/out:1"), ("GET", f"{keys}/in:1"),
             ("PUT", f"{keys}/in:1", "v"), ("GET", f"{keys}?prefix=in:"),
@@ -134,7 +134,7 @@ def readers_and_writers():
             equal(outcomes(reader, lines), [True] * 5 + [False] * 3)
             equal(outcomes(writer, lines), [False] * 6 + [True] * 2)
             equal(outcomes(writer, "MONITOR; PSUBSCRIBE __keyspace@0__:*"), [False] * 2)
-        path = "/v1/keyspaces/default/keys/k"
+        path = "/v1/default/k"
         equal([over_http(user, method, path, body)[0] for user in ("reader", "writer")
                for method, body in (("PUT", "v"), ("GET", None))], [403, 404, 200, 403])
         for before, after in (("+@all ~k*", "+@all %R~k*"), ("+@all %W~k", "+@all %R~k"),
@@ -144,6 +144,50 @@ def readers_and_writers():
                 equal(outcomes(user, "MULTI; SET k late"), [True, True])
                 set_user("loser", after, admin)
                 contains(str(user.command("EXEC")), "EXECABORT", after)
+
+
+@case("the calls of a script have the selectors and the patterns of its caller")
+def scripts():
+    with connect() as admin, connect_to_redis() as theirs:
+        set_user("lua", "+eval +get %R~in:* (+set %W~out:*) (+publish &news) ()", admin, theirs)
+        theirs.ok("AUTH", "lua", "any")
+        with connect("lua", node=2) as ours:
+            for words, is_allowed in (("get in:1", 1), ("get out:1", 0), ("set out:1 v", 1),
+                                      ("set out:1 v get", 0), ("set in:1 v", 0), ("del out:1", 0),
+                                      ("publish news 1", 1), ("publish other 1", 0)):
+                for server in (ours, theirs):
+                    reply = server.command("EVAL", "redis.call(unpack(ARGV)) return 1", 0,
+                                           *words.split())
+                    equal(reply == 1, bool(is_allowed), f"{words}: {reply}")
+
+
+def logged(connection):
+    entries = [dict(zip(entry[::2], entry[1::2])) for entry in connection.ok("ACL", "LOG")]
+    return [[entry[name] for name in (b"count", b"reason", b"context", b"object", b"username")]
+            for entry in entries]
+
+
+@case("ACL LOG has the entries that redis-server has, and those of HTTP")
+def acl_log():
+    lines = """AUTH locked wrong; GET a; SET other 1; GET b; CONFIG GET dir; PUBLISH other 1;
+               MGET k more other; MULTI; INCR k; DISCARD"""
+    with connect() as ours, connect_to_redis() as theirs:
+        set_user("noisy", "+set +publish +multi +discard +mget ~k (+mget ~k ~more)", ours, theirs)
+        for server, user in ((ours, connect()), (theirs, connect_to_redis())):
+            server.ok("ACL", "SETUSER", "locked", "on", ">right")
+            server.ok("ACL", "LOG", "RESET")
+            with user:
+                user.ok("AUTH", "noisy", "any")
+                outcomes(user, lines)
+        equal(len(logged(ours)), 6)
+        equal(logged(ours), logged(theirs))
+        ours.ok("CONFIG", "SET", "acllog-max-len", 2)
+        over_http("noisy", "PUT", "/v1/default/web", "v")
+        over_http("a-password", "GET", "/status")
+        equal(logged(ours), [[1, b"auth", b"toplevel", b"AUTH", b"-"],
+                             [1, b"key", b"toplevel", b"web", b"noisy"]])
+        equal(len(ours.ok("ACL", "LOG", 1)), 1)
+        expect(any(line.startswith("log ") for line in ours.ok("ACL", "HELP")), "ACL HELP")
 
 
 @case("COMMAND lists subcommands, filters as redis-server does, and tells how keys are used")

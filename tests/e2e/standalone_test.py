@@ -203,6 +203,31 @@ def small_commands():
         expect(b"total.allocated" in names and set(names) <= set(redis.ok("MEMORY", "STATS")[::2]))
 
 
+@case("ZRANK takes WITHSCORE and still takes a level, and SLOWLOG has the name as it was sent")
+def rank_with_score():
+    with connect(1) as ours:
+        ours.ok("ZADD", "ranked", 1.5, "a", 2, "b")
+        ours.ok("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        equal([ours.ok(*line.split()) for line in (
+            "ZRANK ranked a WITHSCORE", "ZRANK ranked c WITHSCORE", "ZRANK ranked b LEVEL causal",
+            "ZREVRANK ranked a withscore")], [[0, b"1.5"], None, 1, [1, b"1.5"]])
+        equal(ours.ok("SLOWLOG", "GET", 1)[0][3][:2], [b"ZREVRANK", b"ranked"])
+        ours.ok("CONFIG", "SET", "slowlog-log-slower-than", 10000)
+        contains(str(ours.command("ZRANK", "ranked", "a", "WITHSCORES")), "syntax")
+
+
+@case("large elements make a short hash scan in pages, and a stream trim in smaller blocks")
+def large_elements():
+    with connect(2) as ours, connect_to_redis() as theirs:
+        for server in (ours, theirs):
+            server.ok("HSET", "wide", *(word for i in range(72) for word in (f"{i:065}", i)))
+            cursor, page = server.ok("HSCAN", "wide", 0, "COUNT", 20)
+            expect(cursor != b"0" and 20 <= len(page) // 2 < 72, len(page))
+            for _ in range(40):
+                server.ok("XADD", "heavy", "MAXLEN", "~", 10, "*", "body", "x" * 5000)
+            equal(server.ok("XLEN", "heavy"), 10)
+
+
 @case("LATENCY HISTORY has the seconds in which a command was slow")
 def latency():
     with connect(2) as client:

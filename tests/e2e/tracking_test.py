@@ -167,6 +167,17 @@ def limit():
         equal([push[1][0] for push in client.pushes], keys[:len(client.pushes)])
 
 
+@case("tracking-table-max-keys invalidates the oldest keys, also when it is lowered")
+def key_limit():
+    with connect(3, "on") as client:
+        client.ok("MGET", "one", "two", "three")
+        client.ok("CONFIG", "SET", "tracking-table-max-keys", 2)
+        equal(client.invalidated(), [b"one"])
+        client.ok("GET", "four")
+        equal(client.invalidated(), [b"two"])
+        client.ok("CONFIG", "SET", "tracking-table-max-keys", 0)
+
+
 def takes_writes(node):
     with connect(node) as client:
         return client.command("SET", "probe", node) == "OK"

@@ -16,6 +16,23 @@ static bool has_no_keyspace(const json_t *user)
     return json_is_array(keyspaces) && json_array_size(keyspaces) == 0;
 }
 
+/* With the selectors, and a terminator. */
+static void append_commands(struct buf *out, const json_t *user)
+{
+    static const char *const parts[] = {"keys", "channels", "commands"};
+    char unused[24];
+    buf_append_text(out, cluster_field(user, "commands", unused));
+    const json_t *selectors = json_object_get(user, "selectors");
+    for (size_t i = 0; i < json_array_size(selectors); i++) {
+        buf_append_text(out, " (");
+        for (size_t k = 0; k < 3; k++) {
+            const char *rules = cluster_field(json_array_get(selectors, i), parts[k], unused);
+            buf_append_format(out, "%s%s", rules, k == 2 ? ")" : rules[0] != '\0' ? " " : "");
+        }
+    }
+    buf_append(out, bytes_of("", 1));
+}
+
 static void print_user(const struct cluster_client *client, const json_t *user)
 {
     char count[24];
@@ -30,15 +47,18 @@ static void print_user(const struct cluster_client *client, const json_t *user)
     }
     buf_append_text(&keys, has_no_keyspace(user) ? " resetkeyspaces" : "");
     buf_append(&keys, bytes_of("", 1));
+    struct buf commands = {0};
+    append_commands(&commands, user);
     struct buf row = {0};
     buf_append_format(
         &row, client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : ROW_FORMAT,
         cluster_field(user, "name", unused), cluster_truth(user, "enabled") ? "on" : "off",
         cluster_truth(user, "nopass") ? "nopass" : cluster_field(user, "passwords", count),
         cluster_field(user, "level", unused), (const char *)buf_bytes(&keys).data,
-        cluster_field(user, "commands", unused));
+        (const char *)buf_bytes(&commands).data);
     terminal_write(client->out, buf_bytes(&row), TERMINAL_MESSAGE);
     buf_deinit(&row);
+    buf_deinit(&commands);
     buf_deinit(&keys);
 }
 
@@ -101,7 +121,8 @@ static void explain_limits(const struct cluster_client *client, const json_t *us
         cluster_complain(client, "note: %s cannot log in: it has no password; see --password-stdin",
                          name);
     }
-    if (strchr(cluster_field(user, "commands", unused), '+') == NULL) {
+    if (strchr(cluster_field(user, "commands", unused), '+') == NULL &&
+        json_array_size(json_object_get(user, "selectors")) == 0) {
         cluster_complain(client, "note: %s has no commands; grant some, as with `~* +@read`", name);
     } else if (has_no_keyspace(user)) {
         cluster_complain(client, "note: %s has no keyspace; grant one with `keyspace=NAME`", name);

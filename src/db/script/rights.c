@@ -3,14 +3,14 @@
 #include "db/access_rules.h"
 #include "db/script/calls.h"
 
-static struct bytes take_word(struct bytes *words)
+/* Takes what stands before the first `end`, or all. */
+static struct bytes take_until(struct bytes *text, uint8_t end)
 {
-    const uint8_t *space = memchr(words->data, ' ', words->size);
-    const size_t size = space != NULL ? (size_t)(space - words->data) : words->size;
-    const struct bytes word = bytes_of(words->data, size);
-    const size_t taken = space != NULL ? size + 1 : size;
-    *words = bytes_of(words->data + taken, words->size - taken);
-    return word;
+    const uint8_t *found = text->size > 0 ? memchr(text->data, end, text->size) : NULL;
+    const struct bytes part =
+        bytes_of(text->data, found != NULL ? (size_t)(found - text->data) : text->size);
+    *text = found != NULL ? bytes_of(found + 1, text->size - part.size - 1) : bytes_of(NULL, 0);
+    return part;
 }
 
 /* Subcommands are listed as "parent|name". */
@@ -22,7 +22,7 @@ static bool has_command(struct bytes words, const struct command *command, struc
     const size_t size = name.size + (is_sub ? 1 + sub.size : 0);
     const bool has_all = words.size == 0;
     while (words.size > 0) {
-        const struct bytes word = take_word(&words);
+        const struct bytes word = take_until(&words, ' ');
         if (word.size == size && memcmp(word.data, name.data, name.size) == 0 &&
             memcmp(word.data + size - sub.size, sub.data, sub.size) == 0) {
             return true;
@@ -36,16 +36,33 @@ const char *script_rights_refusal(const struct request *script,
                                   const struct bytes *args,
                                   size_t arg_count)
 {
-    const struct bytes keys = script->args[SCRIPT_ARG_KEY_PATTERNS];
-    const struct bytes channels = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
-    if (!has_command(script->args[SCRIPT_ARG_COMMANDS], command, args[0])) {
-        return "can't run this command or subcommand";
-    }
-    if (keys.size > 0 && !access_has_keys_of(keys, command, args, arg_count)) {
-        return "can't access at least one of the keys mentioned in the command arguments";
-    }
+    static const char *const REFUSALS[] = {
+        "can't run this command or subcommand",
+        "can't access at least one of the keys mentioned in the command arguments",
+        "can't publish to the channel mentioned in the command"};
+    struct bytes command_lines = script->args[SCRIPT_ARG_COMMANDS];
+    struct bytes key_lines = script->args[SCRIPT_ARG_KEY_PATTERNS];
+    struct bytes channel_lines = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
     const bool publishes = command->op != OP_NOTHING && strcmp(command->group, "pubsub") == 0;
-    return publishes && channels.size > 0 && !access_has_channel(channels, args[1], false)
-               ? "can't publish to the channel mentioned in the command"
-               : NULL;
+    size_t closest = 0;
+    /* A line for the user and one for each of its selectors. */
+    for (bool has_line = true; has_line;) {
+        const size_t size = command_lines.size;
+        const struct bytes commands = take_until(&command_lines, '\n');
+        const struct bytes keys = take_until(&key_lines, '\n');
+        const struct bytes channels = take_until(&channel_lines, '\n');
+        has_line = commands.size < size;
+        if (!has_command(commands, command, args[0])) {
+            continue;
+        }
+        if (keys.size > 0 && !access_has_keys_of(keys, command, args, arg_count)) {
+            closest = closest > 1 ? closest : 1;
+        } else if (publishes && channels.size > 0 &&
+                   !access_has_channel(channels, args[1], false)) {
+            closest = 2;
+        } else {
+            return NULL;
+        }
+    }
+    return REFUSALS[closest];
 }

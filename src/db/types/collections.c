@@ -55,6 +55,9 @@ int fields_delete(struct machine *machine, const struct request *request, struct
 
 /* ---- going through them ---- */
 
+/* Redis scans a collection with a longer name or value in pages, however few fields it has. */
+#define SMALL_FIELD_SIZE_MAX 64
+
 struct listing {
     struct buf *out;
     size_t start; /* Size of `out` at the beginning. */
@@ -64,13 +67,16 @@ struct listing {
     int64_t parts;      /* LIST_NAMES, LIST_VALUES. */
     const struct bytes *pattern;
     uint64_t looked_at;
-    uint64_t last_hash; /* Of the last field that was looked at, once there is no room for more. */
+    bool has_long_field; /* Among those. */
+    uint64_t last_hash;  /* Of the last field that was looked at, once there is no room for more. */
 };
 
 static bool list_field(void *context, struct bytes name, struct bytes value)
 {
     struct listing *listing = context;
     listing->looked_at++;
+    listing->has_long_field |=
+        name.size > SMALL_FIELD_SIZE_MAX || value.size > SMALL_FIELD_SIZE_MAX;
     if (listing->pattern == NULL || glob_matches(*listing->pattern, name, GLOB_EXACT)) {
         if ((listing->parts & LIST_NAMES) != 0) {
             reply_bulk(listing->out, name);
@@ -106,7 +112,8 @@ static bool list_small(struct fields *fields, struct listing *page)
     } else {
         (void)set_walk_integers(fields, list_field, &whole); /* Else nothing was looked at. */
     }
-    if (whole.looked_at < fields_count(fields)) {
+    if (whole.looked_at < fields_count(fields) ||
+        (whole.has_long_field && whole.looked_at > page->count_max)) {
         buf_clear(page->out);
         return false;
     }

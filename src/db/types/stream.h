@@ -28,8 +28,9 @@
 #define STREAM_ITEMS_MAX 100000
 /* Pending entries that XPENDING looks at, idle or not. */
 #define STREAM_SCAN_MAX 1000000
-/* Trimming with "~" removes whole blocks of so many entries, as Redis does by default. */
+/* Trimming with "~" removes whole blocks of so many entries or bytes, as Redis does by default. */
 #define STREAM_BLOCK_ENTRIES 100
+#define STREAM_BLOCK_BYTES   4096
 
 #define ENTRIES_READ_UNKNOWN (-1)
 

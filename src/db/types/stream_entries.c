@@ -79,15 +79,26 @@ static bool check_trim(const struct trim *trim, bool is_needed, struct buf *erro
            parse_refuse(error, "syntax error, LIMIT cannot be used without the special ~ option");
 }
 
+/* Redis also ends a block at STREAM_BLOCK_BYTES. The oldest entry stands for the others here. */
+static uint64_t block_entries(struct stream *stream)
+{
+    struct stream_entry oldest;
+    if (!stream->machine->follows_version_3 || !stream_entry_at(stream, 0, &oldest)) {
+        return STREAM_BLOCK_ENTRIES;
+    }
+    const size_t fitting = STREAM_BLOCK_BYTES / (oldest.fields.size + 1);
+    return fitting == 0 ? 1 : fitting < STREAM_BLOCK_ENTRIES ? fitting : STREAM_BLOCK_ENTRIES;
+}
+
 /* Rounds down to whole blocks, which are counted from the first entry ever added. A stream that is
  * trimmed on every XADD then has its first pages rewritten once for each block. */
-static uint64_t whole_blocks(const struct stream *stream, const struct trim *trim, uint64_t excess)
+static uint64_t whole_blocks(struct stream *stream, const struct trim *trim, uint64_t excess)
 {
     const uint64_t limit = trim->has_limit ? (uint64_t)trim->limit : TRIM_LIMIT_DEFAULT;
     const uint64_t count = limit > 0 && limit < excess ? limit : excess;
     const uint64_t length = stream_length(stream);
     const uint64_t gone = (uint64_t)stream->state.entries_added - length;
-    const uint64_t spare = (gone + count) % STREAM_BLOCK_ENTRIES;
+    const uint64_t spare = (gone + count) % block_entries(stream);
     return count == length ? count : count > spare ? count - spare : 0;
 }
 
@@ -101,7 +112,7 @@ static uint64_t trim_entries(struct stream *stream, const struct trim *trim)
     } else if (trim->by == TRIM_BY_LENGTH && stream_length(stream) > (uint64_t)trim->length_max) {
         count = stream_length(stream) - (uint64_t)trim->length_max;
     }
-    count = trim->is_approximate ? whole_blocks(stream, trim, count) : count;
+    count = trim->is_approximate && count > 0 ? whole_blocks(stream, trim, count) : count;
     if (count > 0) {
         tree_remove_range(&stream->collection.trees[STREAM_ENTRIES], 0, count);
         notify_event(stream->machine, "xtrim", stream->key);

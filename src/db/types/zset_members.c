@@ -207,6 +207,11 @@ static int reply_rank(struct machine *machine,
                       bool is_reverse,
                       struct buf *reply)
 {
+    const bool has_score = request->arg_count > 2;
+    if (request->arg_count > 3 || (has_score && !bytes_equal_word(request->args[2], "WITHSCORE"))) {
+        (void)parse_syntax_error(reply);
+        return Q_OK;
+    }
     struct zset zset;
     if (!zset_open(&zset, machine, request->args[0], reply)) {
         return zset_close(&zset);
@@ -214,7 +219,15 @@ static int reply_rank(struct machine *machine,
     struct zset_member member = {.name = request->args[1]};
     if (zset_score(&zset, member.name, &member.score)) {
         const uint64_t rank = zset_rank(&zset, member);
+        if (has_score) {
+            reply_array(reply, 2);
+        }
         reply_integer(reply, (int64_t)(is_reverse ? zset_count(&zset) - 1 - rank : rank));
+        if (has_score) {
+            reply_double(reply, member.score);
+        }
+    } else if (has_score) {
+        reply_nil_array(reply);
     } else {
         reply_nil(reply);
     }

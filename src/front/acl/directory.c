@@ -124,6 +124,7 @@ struct directory *directory_new(struct front *front,
     list_init(&directory->attempts_hashing);
     list_init(&directory->attempts_waiting);
     list_init(&directory->changes);
+    acl_log_init(&directory->acl_log);
     if (admin_password.size > 0) {
         directory->initial = initial_admin_new(directory, admin_password);
     }
@@ -139,6 +140,7 @@ void directory_free(struct directory *directory)
     }
     Q_CHECK(list_is_empty(&directory->attempts_hashing) && list_is_empty(&directory->changes));
     initial_admin_free(directory->initial);
+    acl_log_clear(&directory->acl_log);
     heap_free(directory->users);
     heap_free(directory);
 }

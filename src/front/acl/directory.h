@@ -14,6 +14,7 @@
 #ifndef Q_FRONT_ACL_DIRECTORY_H
 #define Q_FRONT_ACL_DIRECTORY_H
 
+#include "front/acl/acl_log.h"
 #include "front/acl/user.h"
 #include "front/session_private.h"
 
@@ -44,6 +45,7 @@ struct directory {
 
     struct list changes; /* user_change.c: all that are under way. */
     struct audit_limit audit_limits[AUDIT_EVENT_COUNT];
+    struct acl_log acl_log;
 };
 
 /* Becomes front->directory. `admin_password` is that of the initial administrator, or empty. The

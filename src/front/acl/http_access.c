@@ -22,6 +22,16 @@ static bool forbid(struct http_session *http, const char *message, struct bytes 
     return false;
 }
 
+/* The same, with an entry in the ACL log. */
+static bool deny(struct http_session *http,
+                 const char *reason,
+                 const char *message,
+                 struct bytes object)
+{
+    acl_log_add(http->session, session_user(http->session)->record.name, reason, object);
+    return forbid(http, message, object);
+}
+
 static bool log_in(struct http_session *http, struct bytes header)
 {
     uint8_t text[HTTP_HEAD_SIZE_MAX];
@@ -81,8 +91,9 @@ static bool admits_without_map(struct http_session *http, enum http_need need)
 static bool may_run(struct http_session *http, const char *command)
 {
     return selectors_may_run(session_user(http->session), command) ||
-           forbid(http, "this user has no permissions to run the command that this stands for",
-                  bytes_of_text(command));
+           deny(http, "command",
+                "this user has no permissions to run the command that this stands for",
+                bytes_of_text(command));
 }
 
 /* One that is not known here is for those who may do everything. */
@@ -240,7 +251,7 @@ bool http_access_has_key(struct http_session *http, enum op op, struct bytes key
                                                    : KEY_ACCESS_READ;
     return may_run(http, command_of(op)) &&
            (selectors_allow_key(session_user(http->session), command_of(op), key, access) ||
-            forbid(http, "this user has no permissions to access the key", key));
+            deny(http, "key", "this user has no permissions to access the key", key));
 }
 
 bool http_access_has_prefix(struct http_session *http, const char *command)
@@ -253,8 +264,8 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
     const bool has_it =
         may_run(http, command) &&
         (selectors_allow_prefix(session_user(http->session), command, buf_bytes(&prefix)) ||
-         forbid(http, "this user has no permissions to access all keys of the prefix",
-                buf_bytes(&prefix)));
+         deny(http, "key", "this user has no permissions to access all keys of the prefix",
+              buf_bytes(&prefix)));
     buf_deinit(&prefix);
     return has_it;
 }

@@ -127,7 +127,7 @@ static bool is_permitted(const struct call *call, const struct user *user, bool 
 {
     const struct denial denial = permission_check(call, user, checks_keys);
     if (denial.reason != DENIED_NOTHING) {
-        permission_print_error(call, user, &denial);
+        permission_refuse(call, user, &denial);
     }
     return denial.reason == DENIED_NOTHING;
 }

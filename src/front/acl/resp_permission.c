@@ -235,7 +235,8 @@ bool permission_has_channel(const struct session *session, struct bytes channel)
 
 /* ---- messages ---- */
 
-void permission_append_command(struct buf *out, const struct call *call)
+/* "get" or "config|set". */
+static void append_command(struct buf *out, const struct call *call)
 {
     const struct command *parent = NULL;
     const struct command *command = row_of(call, &parent);
@@ -257,12 +258,13 @@ static void append_cause(struct buf *out,
     case DENIED_NOTHING: break;
     case DENIED_COMMAND:
         buf_append_text(out, "run the '");
-        permission_append_command(out, call);
+        append_command(out, call);
         buf_append_text(out, is_beyond ? "' command: it is limited to keyspaces" : "' command");
         break;
     case DENIED_KEYSPACE:
-        buf_append_text(out, command->id == CMD_SELECT || denial->position > 0 ? "access that keyspace"
-                                                       : "access the selected keyspace");
+        buf_append_text(out, command->id == CMD_SELECT || denial->position > 0
+                                 ? "access that keyspace"
+                                 : "access the selected keyspace");
         break;
     case DENIED_LISTING:
         buf_append_format(out,
@@ -276,15 +278,32 @@ static void append_cause(struct buf *out,
     }
 }
 
-void permission_print_error(const struct call *call,
-                            const struct user *user,
-                            const struct denial *denial)
+static void add_to_log(const struct call *call,
+                       const struct user *user,
+                       const struct denial *denial)
+{
+    static const char *const reasons[] = {[DENIED_COMMAND] = "command",
+                                          [DENIED_KEYSPACE] = "keyspace",
+                                          [DENIED_LISTING] = "command",
+                                          [DENIED_KEY] = "key",
+                                          [DENIED_CHANNEL] = "channel"};
+    struct buf command = {0};
+    append_command(&command, call);
+    acl_log_add(call->resp->session, user->record.name, reasons[denial->reason],
+                denial->reason >= DENIED_KEY ? denial->object : buf_bytes(&command));
+    buf_deinit(&command);
+}
+
+void permission_refuse(const struct call *call,
+                       const struct user *user,
+                       const struct denial *denial)
 {
     struct buf cause = {0};
     append_cause(&cause, call, user, denial);
     resp_print_error_format(call->out, "NOPERM", "this user has no permissions to %.*s",
                             (int)buf_size(&cause), (const char *)buf_bytes(&cause).data);
     buf_deinit(&cause);
+    add_to_log(call, user, denial);
 }
 
 void permission_print_verdict(const struct call *call,

@@ -28,12 +28,10 @@ struct denial permission_check(const struct call *call, const struct user *user,
 /* Whether the user of the session may publish there. */
 bool permission_has_channel(const struct session *session, struct bytes channel);
 
-/* "get" or "config|set". */
-void permission_append_command(struct buf *out, const struct call *call);
-/* The NOPERM error. */
-void permission_print_error(const struct call *call,
-                            const struct user *user,
-                            const struct denial *denial);
+/* Prints the NOPERM error, and adds it to the ACL log. */
+void permission_refuse(const struct call *call,
+                       const struct user *user,
+                       const struct denial *denial);
 /* The reply of ACL DRYRUN, which names the key or the channel. */
 void permission_print_verdict(const struct call *call,
                               const struct user *user,

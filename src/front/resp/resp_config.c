@@ -5,6 +5,7 @@
  * has, so that a program that relies on another one finds out.
  */
 #include "base/glob.h"
+#include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
@@ -17,6 +18,7 @@
 struct draft {
     struct settings settings;
     uint64_t slow_us;
+    size_t acl_log_max;
 };
 
 enum unit { UNIT_NUMBER, UNIT_BYTES, UNIT_YES_NO };
@@ -110,6 +112,27 @@ static void print_remembered(const struct settings *settings, size_t place, stru
 
 /* ---- settings that mean something here ---- */
 
+static size_t acl_log_max(const struct front *front)
+{
+    return front->directory != NULL ? front->directory->acl_log.count_max : 0;
+}
+
+static void get_acl_log_max(const struct front *front, struct buf *out)
+{
+    buf_append_format(out, "%zu", acl_log_max(front));
+}
+
+static const char *set_acl_log_max(struct draft *draft, struct bytes text)
+{
+    int64_t count = 0;
+    if (!bytes_to_int64(text, &count)) {
+        return NOT_AN_INTEGER;
+    }
+    draft->acl_log_max = (size_t)count;
+    return count < 0 || count > ACL_LOG_COUNT_MAX ? "argument must be between 0 and 4096 inclusive"
+                                                  : NULL;
+}
+
 /* What SELECT takes is below it; not all of that need be there. */
 static void get_databases(const struct front *front, struct buf *out)
 {
@@ -196,6 +219,19 @@ static void get_timeout(const struct front *front, struct buf *out)
     buf_append_format(out, "%u", front->idle_timeout_ms / 1000);
 }
 
+static void get_tracked_keys(const struct front *front, struct buf *out)
+{
+    buf_append_format(out, "%" PRIu64, front->settings.tracked_keys_max);
+}
+
+static const char *set_tracked_keys(struct draft *draft, struct bytes text)
+{
+    int64_t count = 0;
+    const char *why = parse_value(UNIT_NUMBER, 0, text, &count);
+    draft->settings.tracked_keys_max = (uint64_t)count;
+    return why;
+}
+
 static const char DURABLE[] = "every write is durable before it is acknowledged";
 static const char NO_EVICTION[] = "keys are never evicted";
 static const char NO_ROLES[] = "every node takes writes, and a majority stores them";
@@ -209,6 +245,7 @@ static const struct setting {
     const char *(*set)(struct draft *draft, struct bytes text);
     const char *why_fixed;
 } SETTINGS[] = {
+    {"acllog-max-len", .get = get_acl_log_max, .set = set_acl_log_max},
     {"appendfsync", .value = "always", .why_fixed = DURABLE},
     {"appendonly", .value = "yes", .why_fixed = DURABLE},
     {"databases", .get = get_databases, .why_fixed = "use `quorate keyspace create`"},
@@ -227,6 +264,7 @@ static const struct setting {
     {"slowlog-log-slower-than", .get = get_slow_us, .set = set_slow_us},
     {"slowlog-max-len", .get = get_slow_count, .why_fixed = "the slow log has a fixed size"},
     {"timeout", .get = get_timeout, .why_fixed = BY_FLAG},
+    {"tracking-table-max-keys", .get = get_tracked_keys, .set = set_tracked_keys},
 };
 
 #define SETTING_COUNT (sizeof SETTINGS / sizeof SETTINGS[0])
@@ -343,7 +381,7 @@ void answer_config_set(struct call *call)
         (void)call_syntax_error(call);
         return;
     }
-    struct draft draft = {front->settings, front->slow_log.least_us};
+    struct draft draft = {front->settings, front->slow_log.least_us, acl_log_max(front)};
     for (size_t i = 2; i < call->arg_count; i += 2) {
         if (!set_one(call, &draft, call->args[i], call->args[i + 1])) {
             return;
@@ -351,6 +389,9 @@ void answer_config_set(struct call *call)
     }
     front->settings = draft.settings;
     front->slow_log.least_us = draft.slow_us;
+    if (front->directory != NULL) {
+        front->directory->acl_log.count_max = draft.acl_log_max;
+    }
     notifiers_update(front);
     resp_print_status(call->out, bytes_of_text("OK"));
 }

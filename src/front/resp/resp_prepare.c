@@ -117,12 +117,26 @@ static bool parse_arguments(struct call *call)
            (!is_whole || call_one_slot(call));
 }
 
+/* A leader of release 0.2.0 would ignore WITHSCORE. False after printing an error. */
+static bool is_supported(struct call *call)
+{
+    const enum command_id id = call->command->id;
+    if ((id != CMD_ZRANK && id != CMD_ZREVRANK) || call->arg_count == 3 ||
+        node_has_version(call->resp->session->front->node, CLUSTER_VERSION_3)) {
+        return true;
+    }
+    resp_print_error_format(
+        call->out, "ERR",
+        "WITHSCORE needs cluster version 3: run `quorate upgrade finalize` first");
+    return false;
+}
+
 bool resp_session_prepare(struct call *call)
 {
     call->request = (struct request){.op = call->command->op};
     bool fit = call_find_keyspace(call) && resp_options_take(call) && call_arity_fits(call);
     fit = fit && (!call->resp->session->front->checks_access || resp_access_has_keys(call));
-    if (!fit || !sizes_fit(call) || call_redirects(call)) {
+    if (!fit || !is_supported(call) || !sizes_fit(call) || call_redirects(call)) {
         transaction_refuse_arguments(call);
         return false;
     }

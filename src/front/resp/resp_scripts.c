@@ -477,6 +477,7 @@ static void write_commands(const struct user *user, struct buf *out)
 {
     size_t count = 0;
     const struct command *all = commands_all(&count);
+    const size_t start = buf_size(out);
     bool lacks_any = false;
     for (size_t i = 0; i < count; i++) {
         add_if_allowed(user, NULL, &all[i], out, &lacks_any);
@@ -485,34 +486,38 @@ static void write_commands(const struct user *user, struct buf *out)
         }
     }
     if (!lacks_any) {
-        buf_clear(out);
+        buf_chop_to(out, start);
+    } else if (buf_size(out) == start) {
+        buf_append_text(out, " "); /* No command, which is not the same as all. */
     }
 }
 
-/* The rules that begin with `sigil`. Without any it is a lone space, which allows nothing. */
-static void write_patterns(const char *rules, char sigil, bool has_all, struct buf *out)
+/* The patterns of keys ('~') or channels ('&'), and a space, which alone allows nothing. */
+static void write_patterns(const struct user *user, char sign, struct buf *out)
 {
-    struct bytes pattern;
-    while (!has_all && rules_take_pattern(&rules, sigil, &pattern)) {
-        buf_append_uint(out, (uint8_t)sigil, 1);
-        buf_append(out, pattern);
-        buf_append_text(out, " ");
+    if (!(sign == '~' ? user->has_all_keys : user->has_all_channels)) {
+        char patterns[USER_RULES_SIZE];
+        rules_print_patterns(&user->record, sign, patterns);
+        buf_append_format(out, "%s ", patterns);
     }
-    buf_append_text(out, has_all ? "" : " ");
 }
 
-/* The three arguments with the caller's ACL; `rights` holds their bytes. */
+/* The three arguments with the caller's ACL; `rights` holds their bytes. Each has a line for the
+ * user and one for each of its selectors. */
 static void describe_rights(const struct session *session, struct buf *rights, struct bytes *args)
 {
     const struct user *user = session->front->checks_access ? session_user(session) : NULL;
     size_t ends[3] = {0};
-    if (user != NULL) {
-        write_commands(user, rights);
-        ends[0] = buf_size(rights);
-        write_patterns(user->record.keys, '~', user->has_all_keys, rights);
-        ends[1] = buf_size(rights);
-        write_patterns(user->record.keys, '&', user->has_all_channels, rights);
-        ends[2] = buf_size(rights);
+    for (size_t i = 0; i < 3; i++) {
+        for (const struct user *set = user; set != NULL; set = set->selector) {
+            if (i == 0) {
+                write_commands(set, rights);
+            } else {
+                write_patterns(set, i == 1 ? '~' : '&', rights);
+            }
+            buf_append_text(rights, set->selector != NULL ? "\n" : "");
+        }
+        ends[i] = buf_size(rights);
     }
     for (size_t i = 0, start = 0; i < 3; start = ends[i++]) {
         args[SCRIPT_ARG_COMMANDS + i] = bytes_of(buf_bytes(rights).data + start, ends[i] - start);

@@ -14,6 +14,7 @@ void slow_command_note(struct slow_command *out, const struct call *call)
     const struct bytes key = call->arg_count > 1 ? call->args[1] : (struct bytes){0};
     const size_t kept = key.size < SLOW_KEY_SIZE_MAX ? key.size : SLOW_KEY_SIZE_MAX;
     out->name = call->command->name;
+    out->is_upper_case = call->args[0].data[0] < 'a';
     out->arg_count = (uint32_t)call->arg_count;
     out->key_size = (uint16_t)(key.size < UINT16_MAX ? key.size : UINT16_MAX);
     if (kept > 0) {
@@ -64,13 +65,27 @@ void slow_command_answered(struct session *session,
 
 /* ---- SLOWLOG ---- */
 
-static void print_command(struct buf *out, const struct slow_command *command)
+/* Redis has the name as it was sent, which a stand-alone port follows. */
+static void print_name(const struct call *call, const struct slow_command *command)
 {
+    char name[COMMAND_NAME_MAX + 1];
+    (void)snprintf(name, sizeof name, "%s", command->name);
+    const bool is_upper_case =
+        command->is_upper_case && call->resp->session->listener->mode == LISTENER_STANDALONE;
+    for (char *at = name; is_upper_case && *at != '\0'; at++) {
+        *at = (char)(*at >= 'a' && *at <= 'z' ? *at - 'a' + 'A' : *at);
+    }
+    resp_print_text(call->out, name);
+}
+
+static void print_command(const struct call *call, const struct slow_command *command)
+{
+    struct buf *out = call->out;
     const bool has_key = command->arg_count > 1;
     const bool is_cut = command->key_size > SLOW_KEY_SIZE_MAX;
     char text[64];
     resp_print_array(out, 1 + (size_t)has_key + (command->arg_count > 2));
-    resp_print_text(out, command->name);
+    print_name(call, command);
     if (has_key) {
         struct buf key = {0};
         buf_append(&key, bytes_of(command->key, is_cut ? SLOW_KEY_SIZE_MAX : command->key_size));
@@ -107,7 +122,7 @@ void answer_slowlog_get(struct call *call)
         resp_print_integer(call->out, (int64_t)entry->id);
         resp_print_integer(call->out, (int64_t)(entry->wall_ms / 1000));
         resp_print_integer(call->out, (int64_t)entry->took_us);
-        print_command(call->out, &entry->command);
+        print_command(call, &entry->command);
         resp_print_text(call->out, entry->peer);
         resp_print_text(call->out, entry->client);
     }

@@ -112,6 +112,8 @@ void registration_end_read(struct registration *registration, uint64_t version, 
 void tracked_keys_changed(struct tracking *tracking,
                           const struct followed *followed,
                           const struct change_event *change);
+/* Invalidates the oldest keys while there are too many. */
+void tracked_keys_trim(struct tracking *tracking);
 /* Its client's cache has been flushed, or is no longer tracked. */
 void tracked_keys_forget(struct tracker *tracker);
 

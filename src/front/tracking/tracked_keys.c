@@ -124,11 +124,13 @@ static void invalidate_registered(struct registration *registration)
 }
 
 /* Stops at a key that is being read: the limits on what is in flight bound those. */
-static void keep_within_limit(struct tracking *tracking)
+void tracked_keys_trim(struct tracking *tracking)
 {
     const struct budget *budget = tracking->front->share.memory;
     const size_t quarter = budget != NULL ? budget->limit / 4 : 0;
-    while (tracking->memory > quarter && tracking->memory > TRACKING_MEMORY_LEAST) {
+    const uint64_t keys_max = tracking->front->settings.tracked_keys_max;
+    while ((tracking->memory > quarter && tracking->memory > TRACKING_MEMORY_LEAST) ||
+           (keys_max > 0 && tracking->keys.count > keys_max)) {
         struct registration *oldest =
             LIST_ITEM(list_first(&tracking->by_age), struct registration, age_link);
         if (oldest->read_count > 0) {
@@ -147,7 +149,7 @@ struct registration *registration_begin_read(struct tracker *tracker,
     struct registration *registration =
         need_registration(tracker, need_key(tracking, keyspace, key));
     registration->read_count++;
-    keep_within_limit(tracking);
+    tracked_keys_trim(tracking);
     return registration;
 }
 

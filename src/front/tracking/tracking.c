@@ -236,6 +236,7 @@ void tracking_turn(struct front *front, uint64_t now_ms)
     tracking->has_work = false;
     tracking->check_at_ms = now_ms + CHECK_EVERY_MS;
     followed_turn(tracking, now_ms);
+    tracked_keys_trim(tracking); /* The limit may have been lowered. */
     if (tracking->has_relays) {
         tracking->has_relays = false;
         run_relays(&tracking->trackers, now_ms);

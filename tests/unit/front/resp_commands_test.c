@@ -253,7 +253,9 @@ TEST(wrong_commands_are_refused_in_the_words_of_redis)
         bench_says(bench, "get a b\r\n", "-ERR wrong number of arguments for 'get' command\r\n"));
     EXPECT(bench_says(bench, "client id 1\r\n",
                       "-ERR wrong number of arguments for 'client|id' command\r\n"));
-    EXPECT(bench_says(bench, "client nope\r\n", "-ERR unknown subcommand 'nope' of 'client'\r\n"));
+    EXPECT(bench_says(
+        bench, "client nope\r\n",
+        "-ERR unknown subcommand 'nope' of 'client'; its subcommand HELP lists them\r\n"));
     EXPECT(
         bench_says(bench, "client\r\n", "-ERR wrong number of arguments for 'client' command\r\n"));
     bench_free(bench);

@@ -177,7 +177,7 @@ TEST(only_released_commands_of_variable_arity_take_trailing_options)
     EXPECT(is(buf_bytes(&names),
               "delex getex mget mset msetnx set del exists expire expireat pexpire pexpireat scan "
               "touch unlink lpop lpush lpushx rpop rpush rpushx hdel hmget hmset hscan hset sadd "
-              "smismember spop srandmember srem sscan watch usage "));
+              "smismember spop srandmember srem sscan zrank zrevrank watch usage "));
     buf_deinit(&names);
 }
 
