@@ -199,6 +199,10 @@ static int take_record(struct loading *loading, const struct rdb_record *record)
     case RDB_RECORD_MODULE_KEY: return take_key(loading, record);
     case RDB_RECORD_FUNCTION: return load_function(loading, record->value);
     case RDB_RECORD_AUX:
+        if (loader->take_aux != NULL) {
+            loader->take_aux(loader->context, record->name, record->value);
+        }
+        return Q_OK;
     case RDB_RECORD_MODULE_AUX: return Q_OK; /* Redis 8 writes some even if no module is used. */
     case RDB_RECORD_END: break;
     }

@@ -19,6 +19,8 @@ struct rdb_loader {
     /* The number or name of the keyspace that a database fills, valid until the next call; NULL
      * leaves the database out. Called before the database's first key. */
     const char *(*keyspace_of)(void *context, uint64_t database);
+    /* May be NULL. An auxiliary field, such as "aof-base". */
+    void (*take_aux)(void *context, struct bytes name, struct bytes value);
     void *context;
     /* The caller sets `address`, `timeout_ms`, and `cluster_id` if it knows it. */
     struct resp_target target;
