@@ -19,10 +19,16 @@ struct function_cache {
     struct buf catalog;
     struct function_index index;
     uint64_t generation;
+    uint64_t settled_generation; /* This front has waited for all leases on older ones to end. */
     uint64_t leased_until_ms;
     uint64_t renew_at_ms;       /* One caller renews the lease early, so that the others go on. */
     uint64_t local_check_at_ms; /* When a local read next asks the nearest replica. */
 };
+
+struct front;
+
+/* Borrowed while the front has a session. It is kept with the scripts, in resp_scripts.c. */
+struct function_cache *front_function_cache(struct front *front);
 
 void function_cache_deinit(struct function_cache *cache);
 /* Whether a call that needs no lease (LEVEL local), or one that does, can use the copy as it is. */

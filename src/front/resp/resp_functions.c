@@ -24,6 +24,7 @@ struct function_errand {
     bool has_pattern;
     struct list link; /* In front->function_changes, while it waits for the leases. */
     uint64_t until_ms;
+    uint64_t generation; /* Of the catalog after the change. */
 };
 
 static void free_errand(struct function_errand *errand)
@@ -185,6 +186,12 @@ static void wait_for_leases(struct function_errand *errand)
     list_append(&front->function_changes, &errand->link);
 }
 
+/* Some programs load the same library before every call. That makes no new generation. */
+static bool is_settled(struct front *front, uint64_t generation)
+{
+    return generation == 0 || generation == front_function_cache(front)->settled_generation;
+}
+
 static void on_answer(struct node_request *request, struct bytes reply)
 {
     struct function_errand *errand = request->owner;
@@ -192,7 +199,8 @@ static void on_answer(struct node_request *request, struct bytes reply)
     struct reply_item item;
     if (!reply_read(&r, &item) || item.kind != REPLY_ARRAY || !reply_read(&r, &item)) {
         end(errand, reply);
-    } else if (errand->base.runs_alone && item.integer != 0) {
+    } else if (errand->base.runs_alone && !is_settled(errand->front, (uint64_t)item.integer)) {
+        errand->generation = (uint64_t)item.integer;
         wait_for_leases(errand);
     } else {
         succeed(errand, read_bytes(&r, reader_left(&r)));
@@ -237,6 +245,7 @@ void resp_functions_turn(struct front *front, uint64_t now_ms)
     while (resp_functions_deadline(front) <= now_ms) {
         struct function_errand *errand = first_waiting(front);
         list_remove(&errand->link);
+        front_function_cache(front)->settled_generation = errand->generation;
         succeed(errand, bytes_of_text(""));
     }
 }

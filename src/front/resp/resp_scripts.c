@@ -77,6 +77,11 @@ static struct front_scripts *scripts_of(struct front *front)
     return front->scripts;
 }
 
+struct function_cache *front_function_cache(struct front *front)
+{
+    return &scripts_of(front)->functions;
+}
+
 /* Comparing the text with a cached one is many times faster than SHA-1. */
 static struct script_sha sha_of_text(struct front *front, struct bytes text)
 {
