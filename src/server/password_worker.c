@@ -4,6 +4,7 @@
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <stdio.h>
 #include <sys/random.h>
 
 /* A node does not start where this fails. */
@@ -36,15 +37,29 @@ static struct password_hash fingerprint(void *context,
     return hash;
 }
 
+static struct bytes digest_of(struct bytes password, char out[PASSWORD_DIGEST_SIZE + 1])
+{
+    uint8_t digest[PASSWORD_DIGEST_SIZE / 2];
+    const int made = EVP_Digest(password.data, password.size, digest, NULL, EVP_sha256(), NULL);
+    Q_CHECK(made == 1);
+    for (size_t i = 0; i < sizeof digest; i++) {
+        (void)snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    }
+    return bytes_of(out, PASSWORD_DIGEST_SIZE);
+}
+
 /* In a thread of the pool. */
 static void hash_running(uv_work_t *work)
 {
     const struct password_worker *worker = work->data;
     struct password_job *job = worker->running;
-    const int made =
-        PKCS5_PBKDF2_HMAC((const char *)job->password.data, (int)job->password.size,
-                          job->salt.bytes, sizeof job->salt.bytes, (int)job->salt.iterations,
-                          EVP_sha256(), sizeof job->hash.bytes, job->hash.bytes);
+    char digest[PASSWORD_DIGEST_SIZE + 1];
+    const struct bytes input = job->salt.is_prehashed != 0 && !job->is_digest
+                                   ? digest_of(job->password, digest)
+                                   : job->password;
+    const int made = PKCS5_PBKDF2_HMAC((const char *)input.data, (int)input.size, job->salt.bytes,
+                                       sizeof job->salt.bytes, (int)job->salt.iterations,
+                                       EVP_sha256(), sizeof job->hash.bytes, job->hash.bytes);
     Q_CHECK(made == 1);
 }
 

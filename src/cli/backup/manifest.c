@@ -141,7 +141,7 @@ static bool is_manifest(const json_t *manifest)
     const json_t *users = json_object_get(manifest, "users");
     for (size_t i = 0; i < json_array_size(users) && is_sound; i++) {
         const json_t *user = json_array_get(users, i);
-        is_sound = is_name(json_object_get(user, "name")) &&
+        is_sound = json_is_string(json_object_get(user, "name")) &&
                    json_is_string(json_object_get(user, "record"));
     }
     return is_sound && (users == NULL || json_is_array(users)) &&

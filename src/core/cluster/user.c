@@ -3,14 +3,29 @@
 #include "base/err.h"
 #include "core/cluster/map.h"
 
-enum { FLAG_ENABLED = 1, FLAG_ANY_PASSWORD = 2 };
+enum { FLAG_ENABLED = 1, FLAG_ANY_PASSWORD = 2, FLAG_PREHASHED = 4 };
 
 _Static_assert(USER_NAME_SIZE == CLUSTER_NAME_SIZE_MAX, "a valid name fits");
 
+/* Otherwise it is like the name of a keyspace. */
 bool cluster_user_name_is_valid(struct bytes name)
 {
+    uint8_t plain[USER_NAME_SIZE];
+    if (name.size == 0 || name.size >= sizeof plain) {
+        return false;
+    }
+    for (size_t i = 0; i < name.size; i++) {
+        const uint8_t c = name.data[i];
+        plain[i] = c == '@' || c == '+' || c == ':' ? '_' : c;
+    }
     struct cluster_name unused;
-    return name.size > 0 && cluster_name_set(&unused, name) == Q_OK;
+    return cluster_name_set(&unused, bytes_of(plain, name.size)) == Q_OK;
+}
+
+bool cluster_user_has_extended_name(const struct cluster_user *user)
+{
+    struct cluster_name unused;
+    return cluster_name_set(&unused, bytes_of_text(user->name)) != Q_OK;
 }
 
 static bool texts_equal(const char *a, const char *b)
@@ -56,7 +71,8 @@ void cluster_user_write(struct writer *w, const struct cluster_user *user)
 {
     cluster_user_write_name(w, user);
     write_u8(w, (uint8_t)((user->is_enabled ? FLAG_ENABLED : 0) |
-                          (user->takes_any_password ? FLAG_ANY_PASSWORD : 0)));
+                          (user->takes_any_password ? FLAG_ANY_PASSWORD : 0) |
+                          (user->salt.is_prehashed != 0 ? FLAG_PREHASHED : 0)));
     write_u8(w, (uint8_t)user->level);
     write_u32(w, user->salt.iterations);
     write_bytes(w, bytes_of(user->salt.bytes, sizeof user->salt.bytes));
@@ -74,7 +90,7 @@ void cluster_user_read(struct reader *r, struct cluster_user *out_user)
     const uint32_t iterations = read_u32(r);
     read_into(r, out_user->salt.bytes, sizeof out_user->salt.bytes);
     const uint8_t count = read_u8(r);
-    if (flags > (FLAG_ENABLED | FLAG_ANY_PASSWORD) || level > CLUSTER_LEVEL_ALL ||
+    if (flags > (FLAG_ENABLED | FLAG_ANY_PASSWORD | FLAG_PREHASHED) || level > CLUSTER_LEVEL_ALL ||
         iterations == 0 || iterations > INT32_MAX || count > USER_PASSWORDS_MAX) {
         r->failed = true;
         return;
@@ -83,6 +99,7 @@ void cluster_user_read(struct reader *r, struct cluster_user *out_user)
     out_user->takes_any_password = (flags & FLAG_ANY_PASSWORD) != 0;
     out_user->level = (enum cluster_level)level;
     out_user->salt.iterations = iterations;
+    out_user->salt.is_prehashed = (flags & FLAG_PREHASHED) != 0;
     out_user->password_count = count;
     read_into(r, out_user->passwords, count * sizeof out_user->passwords[0]);
     read_text(r, out_user->keys, sizeof out_user->keys);

@@ -20,6 +20,9 @@
 struct password_salt {
     uint8_t bytes[16];
     uint32_t iterations; /* Of PBKDF2-HMAC-SHA256; 1 to INT32_MAX. */
+    /* 1: the input of PBKDF2 is the password's SHA-256 in hex, which is all that Redis keeps of it.
+     * A number, because salts are compared as bytes. Cluster version 3. */
+    uint32_t is_prehashed;
 };
 
 struct password_hash {
@@ -39,8 +42,12 @@ struct cluster_user {
     char commands[USER_RULES_SIZE]; /* "-@all +@read -keys" */
 };
 
-/* As that of a keyspace (cluster_name_set), and not empty. */
+#define USER_NAME_RULE                                                                             \
+    "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - @ + : and begins with neither . nor -"
+
 bool cluster_user_name_is_valid(struct bytes name);
+/* Its name has one of @ + :, which needs cluster version 3. */
+bool cluster_user_has_extended_name(const struct cluster_user *user);
 bool cluster_user_equal(const struct cluster_user *a, const struct cluster_user *b);
 
 /* docs/formats/cluster-map.md. Readers set r->failed on anything malformed. */

@@ -7,11 +7,14 @@
 
 /* Each connection that waits for its login holds one. */
 #define PASSWORD_SIZE_MAX 512
+/* A SHA-256 in lower-case hex. */
+#define PASSWORD_DIGEST_SIZE 64
 
 /* Its owner keeps it, unchanged, until `done`: a job cannot be taken back. */
 struct password_job {
     struct password_salt salt;
     struct bytes password; /* Borrowed until `done`. */
+    bool is_digest;        /* `password` is the SHA-256 in hex already; needs salt.is_prehashed. */
     void (*done)(struct password_job *job);
     struct password_hash hash; /* Out. */
     struct list link;          /* The hasher's. */

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/glob.h"
 #include "db/access_rules.h"
+#include "front/acl/absent_commands.h"
 #include "front/acl/category.h"
 
 #include <stdio.h>
@@ -47,7 +48,7 @@ static const char *apply_command(struct cluster_user *user, struct bytes rule)
 {
     const struct bytes name = without_sign(rule);
     struct command_set unused;
-    if (!command_set_named(name, &unused)) {
+    if (!command_set_named(name, &unused) && !command_is_absent(name)) {
         return "Unknown command or category name in ACL";
     }
     /* What it overrules is dropped, so that the text does not grow with each change. */
@@ -296,7 +297,9 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         return apply_keyspace(user, after_prefix(rule, keyspace_prefix));
     } else if (has_prefix(rule, level_prefix)) {
         return apply_level(user, after_prefix(rule, level_prefix));
-    } else {
+    } else if (!bytes_equal_word(rule, "SANITIZE-PAYLOAD") &&
+               !bytes_equal_word(rule, "SKIP-SANITIZE-PAYLOAD")) {
+        /* Those two have no effect, because RESTORE always checks its payload. */
         return apply_permission(user, rule);
     }
     return NULL;
@@ -312,7 +315,25 @@ struct cluster_user rules_new_user(struct bytes name)
 
 bool rule_has_password(struct bytes rule)
 {
-    return rule.size > 0 && (rule.data[0] == '>' || rule.data[0] == '<');
+    return rule.size > 0 && memchr("><#!", rule.data[0], 4) != NULL;
+}
+
+bool rule_read_hash(struct bytes rule, struct password_hash *out_hash)
+{
+    static const char digits[] = "0123456789abcdef";
+    struct password_hash hash = {{0}};
+    if (rule.size != 1 + PASSWORD_DIGEST_SIZE || (rule.data[0] != '#' && rule.data[0] != '!')) {
+        return false;
+    }
+    for (size_t i = 0; i < PASSWORD_DIGEST_SIZE; i++) {
+        const char *digit = memchr(digits, rule.data[1 + i], sizeof digits - 1);
+        if (digit == NULL) {
+            return false;
+        }
+        hash.bytes[i / 2] = (uint8_t)(hash.bytes[i / 2] << 4 | (digit - digits));
+    }
+    *out_hash = hash;
+    return true;
 }
 
 const char *rule_apply(struct cluster_user *user,
@@ -323,10 +344,10 @@ const char *rule_apply(struct cluster_user *user,
         return "Syntax error";
     }
     switch (rule.data[0]) {
-    case '#':
-    case '!': return "Unsalted hashes are not supported; use >password, <password or resetpass";
     case '(': return apply_selector(user, rule);
+    case '#':
     case '>': return add_password(user, hash);
+    case '!':
     case '<':
         return remove_password(user, hash)
                    ? NULL

@@ -6,8 +6,10 @@
 
 /* A user that is off and may do nothing. The name is valid. */
 struct cluster_user rules_new_user(struct bytes name);
-/* ">password" or "<password". */
+/* ">password", "<password", "#hash" or "!hash". */
 bool rule_has_password(struct bytes rule);
+/* The 64 hex digits of "#hash" or "!hash". False for any other rule. */
+bool rule_read_hash(struct bytes rule, struct password_hash *out_hash);
 /* `hash` is that of the rule's password, if it has one. NULL, or why the rule is refused: a static
  * text; the record is of no use then. */
 const char *rule_apply(struct cluster_user *user,

@@ -44,6 +44,7 @@ struct user_change {
     bool was_there; /* The user whose deletion is proposed. */
     size_t deleted_count;
 
+    struct password_salt new_salt; /* For a new user, and for one that gets its first #hash. */
     struct password_job job;
     struct password_hash hashes[HASHES_MAX]; /* With job.salt, in the order of the rules. */
     size_t hash_count;
@@ -157,6 +158,13 @@ static void propose(struct user_change *change, const struct cluster_user *recor
             "selectors, %R~ and %W~ need cluster version 3: run `quorate upgrade finalize` first");
         return;
     }
+    if ((record->salt.is_prehashed != 0 || cluster_user_has_extended_name(record)) &&
+        !node_has_version(node, CLUSTER_VERSION_3)) {
+        end(change, Q_EINVAL,
+            "#hash and names with @ + : need cluster version 3: run `quorate upgrade finalize` "
+            "first");
+        return;
+    }
     if (locks_out(change->directory, record)) {
         end(change, Q_EINVAL,
             "nobody would be left who can log in and run ACL SETUSER: make such a user first");
@@ -207,7 +215,13 @@ static void refuse_rule(struct user_change *change, struct bytes rule, const cha
 static void hash_password(struct user_change *change, struct bytes rule)
 {
     const struct password_hasher *hasher = &change->directory->hasher;
-    if (rule.size == 1 || rule.size - 1 > PASSWORD_SIZE_MAX) {
+    struct password_hash unused;
+    change->job.is_digest = rule.data[0] == '#' || rule.data[0] == '!';
+    if (change->job.is_digest && !rule_read_hash(rule, &unused)) {
+        refuse_rule(change, rule,
+                    "The password hash must be exactly 64 characters and contain only lowercase "
+                    "hexadecimal characters");
+    } else if (rule.size == 1 || rule.size - 1 > PASSWORD_SIZE_MAX) {
         refuse_rule(change, rule, "A password has 1 to 512 bytes");
     } else if (change->hash_count == HASHES_MAX) {
         refuse_rule(change, rule, "At most 8 passwords can be added and removed at once");
@@ -219,15 +233,52 @@ static void hash_password(struct user_change *change, struct bytes rule)
     }
 }
 
+/* The user's stored hash that the rule names, as ACL LIST shows it; NULL if it names none. */
+static const struct password_hash *find_stored(const struct cluster_user *user, struct bytes rule)
+{
+    struct password_hash hash;
+    for (size_t i = 0; rule_read_hash(rule, &hash) && i < user->password_count; i++) {
+        if (password_hash_equal(&user->passwords[i], &hash)) {
+            return &user->passwords[i];
+        }
+    }
+    return NULL;
+}
+
+/* All passwords of a user are hashed alike. A hash from Redis needs them to be prehashed. */
+static struct password_salt choose_salt(const struct user_change *change,
+                                        const struct cluster_user *old)
+{
+    struct password_salt salt = change->new_salt;
+    for (size_t i = 0; i < change->word_count; i++) {
+        const struct bytes rule = change->words[i];
+        salt.is_prehashed |= rule.size > 0 && rule.data[0] == '#' && find_stored(old, rule) == NULL;
+    }
+    const bool is_in_map = old->salt.iterations > 0;
+    return is_in_map && old->salt.is_prehashed >= salt.is_prehashed ? old->salt : salt;
+}
+
+static bool share_a_password(const struct cluster_user *a, const struct cluster_user *b)
+{
+    for (size_t i = 0; i < a->password_count; i++) {
+        for (size_t j = 0; j < b->password_count; j++) {
+            if (password_hash_equal(&a->passwords[i], &b->passwords[j])) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* From the first rule each time: the user may have changed while a password was hashed. */
 static void decide_set(struct user_change *change)
 {
     const struct bytes name = cluster_name_bytes(&change->name);
     const struct user *user = directory_find(change->directory, name);
-    struct cluster_user record = user != NULL ? user->record : rules_new_user(name);
-    if (record.salt.iterations == 0) { /* It is not in the map yet. */
-        record.salt = change->job.salt;
-    } else if (memcmp(&record.salt, &change->job.salt, sizeof record.salt) != 0) {
+    const struct cluster_user old = user != NULL ? user->record : rules_new_user(name);
+    struct cluster_user record = old;
+    record.salt = choose_salt(change, &old);
+    if (memcmp(&record.salt, &change->job.salt, sizeof record.salt) != 0) {
         change->job.salt = record.salt;
         change->hash_count = 0;
     }
@@ -239,11 +290,19 @@ static void decide_set(struct user_change *change)
             hash_password(change, rule);
             return;
         }
-        const char *why = rule_apply(&record, rule, has_password ? &change->hashes[used++] : NULL);
+        const struct password_hash *made = has_password ? &change->hashes[used++] : NULL;
+        const struct password_hash *stored = find_stored(&old, rule);
+        const char *why = rule_apply(&record, rule, stored != NULL ? stored : made);
         if (why != NULL) {
             refuse_rule(change, rule, why);
             return;
         }
+    }
+    if (record.salt.is_prehashed != old.salt.is_prehashed && share_a_password(&old, &record)) {
+        end(change, Q_EINVAL,
+            "a #hash cannot be added to passwords that were set as text: begin with resetpass, "
+            "and give them again");
+        return;
     }
     propose(change, &record);
 }
@@ -365,8 +424,7 @@ static void join_selectors(struct user_change *change)
 static void check_name(struct user_change *change, struct bytes name)
 {
     if (!cluster_user_name_is_valid(name)) {
-        change->refusal = "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - and begins with "
-                          "neither . nor -";
+        change->refusal = USER_NAME_RULE;
     }
 }
 
@@ -379,8 +437,10 @@ struct user_change *user_change_new_set(struct session *session,
     const struct password_hasher *hasher = &change->directory->hasher;
     join_selectors(change);
     check_name(change, name);
-    (void)cluster_name_set(&change->name, name); /* Else it is refused. */
-    change->job.salt = hasher->new_salt(hasher->context);
+    if (change->refusal == NULL) {
+        memcpy(change->name.text, name.data, name.size);
+    }
+    change->new_salt = hasher->new_salt(hasher->context);
     return change;
 }
 
@@ -389,7 +449,7 @@ struct user_change *user_change_new_add(struct session *session, const struct cl
     struct user_change *change = change_new(session, NULL, 0);
     change->adds = true;
     change->added = *record;
-    (void)cluster_name_set(&change->name, bytes_of_text(record->name)); /* A record's is valid. */
+    memcpy(change->name.text, record->name, sizeof record->name);
     return change;
 }
 

@@ -6,6 +6,7 @@
 #include "cli/import/import_redis.h"
 #include "server/commands/commands.h"
 #include "server/commands/import_rdb_command.h"
+#include "server/commands/import_users_command.h"
 #include "server/commands/redis_peer_options.h"
 
 /* clang-format off */
@@ -284,6 +285,7 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
 static const struct subcommand subcommands[] = {
     {"redis", &redis_options, run_redis},
     {"rdb", &import_rdb_options, import_rdb_command},
+    {"users", &import_users_options, import_users_command},
     {"etcd", &etcd_options, run_etcd},
 };
 

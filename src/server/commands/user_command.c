@@ -55,8 +55,7 @@ static bool check_name(const struct cluster_client *client, const char *name)
     if (cluster_user_name_is_valid(bytes_of_text(name))) {
         return true;
     }
-    cluster_complain(client, "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - and begins with "
-                             "neither . nor -");
+    cluster_complain(client, USER_NAME_RULE);
     return false;
 }
 

@@ -297,7 +297,10 @@ TEST(what_is_unsupported_or_too_much_is_refused_and_changes_nothing)
     EXPECT(says("AUTH root any", "+OK"));
     const uint64_t version = bench->node.map->version;
     EXPECT(says("ACL SETUSER u on %R~a", "need cluster version 3") &&
-           says("ACL SETUSER u #00", "not supported"));
+           says("ACL SETUSER u #00", "exactly 64 characters"));
+    EXPECT(says("ACL SETUSER u #0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
+                "need cluster version 3") &&
+           says("ACL SETUSER u@example.com on", "need cluster version 3"));
     EXPECT(says("ACL SETUSER u &a", "need cluster version 2") &&
            says("ACL SETUSER u (+get)", "need cluster version 3"));
     EXPECT(says("ACL SETUSER u <secret", "'<...'") && says("ACL SETUSER u \"\"", "Syntax"));

@@ -1,0 +1,310 @@
+#include "cli/import/import_users.h"
+
+#include "cli/admin/user.h"
+#include "cli/credentials.h"
+#include "cli/import/import_source.h"
+#include "cli/terminal.h"
+#include "cli/text_file.h"
+
+#define USERS_PATH    "/v1/cluster/users"
+#define FILE_SIZE_MAX ((size_t)4 * 1024 * 1024)
+
+/* ---- reading ---- */
+
+/* Empty at the end of the line. */
+static struct bytes take_word(struct bytes *line)
+{
+    size_t start = 0;
+    while (start < line->size && (line->data[start] == ' ' || line->data[start] == '\t')) {
+        start++;
+    }
+    size_t end = start;
+    while (end < line->size && line->data[end] != ' ' && line->data[end] != '\t') {
+        end++;
+    }
+    const struct bytes word = bytes_of(line->data + start, end - start);
+    *line = bytes_of(line->data + end, line->size - end);
+    return word;
+}
+
+/* False: it is not UTF-8. */
+static bool add_rule(json_t *rules, const char *prefix, struct bytes rule)
+{
+    return json_array_append_new(
+               rules, json_sprintf("%s%.*s", prefix, (int)rule.size, (const char *)rule.data)) == 0;
+}
+
+/* Valkey's rules for databases become those for keyspaces. False as above. */
+static bool translate_rule(json_t *rules, struct bytes rule)
+{
+    const bool lists_databases = rule.size > 3 && bytes_equal_word(bytes_of(rule.data, 3), "DB=");
+    if (bytes_equal_word(rule, "ALLDBS")) {
+        return add_rule(rules, "", bytes_of_text("allkeyspaces"));
+    }
+    if (!lists_databases && !bytes_equal_word(rule, "RESETDBS")) {
+        return add_rule(rules, "", rule);
+    }
+    bool is_sound = add_rule(rules, "", bytes_of_text("resetkeyspaces"));
+    for (struct bytes list = bytes_of(rule.data + 3, rule.size - 3);
+         lists_databases && list.size > 0;) {
+        is_sound = add_rule(rules, "keyspace=", resp_info_take(&list, ',')) && is_sound;
+    }
+    return is_sound;
+}
+
+/* Adds {"rules": [...]} to `users` under the user's name. NULL, or what is wrong with the line. */
+static const char *read_line(struct bytes line, json_t *users)
+{
+    const struct bytes first = take_word(&line);
+    const struct bytes name = take_word(&line);
+    if (first.size == 0 || first.data[0] == '#') {
+        return NULL;
+    }
+    if (!bytes_equal_word(first, "USER") || name.size == 0) {
+        return "it does not begin with `user` and a name";
+    }
+    if (json_object_getn(users, (const char *)name.data, name.size) != NULL) {
+        return "an earlier line has the same user";
+    }
+    /* A new user of Redis 7 has no channels, and one of Quorate has all. */
+    json_t *rules = json_pack("[ss]", "reset", "resetchannels");
+    bool is_text = json_object_setn_new(users, (const char *)name.data, name.size,
+                                        json_pack("{sO}", "rules", rules)) == 0;
+    for (struct bytes rule = take_word(&line); rule.size > 0; rule = take_word(&line)) {
+        is_text = translate_rule(rules, rule) && is_text;
+        if (bytes_equal_word(rule, "RESET")) {
+            (void)add_rule(rules, "", bytes_of_text("resetchannels"));
+        }
+    }
+    json_decref(rules);
+    return is_text ? NULL : "it is not UTF-8";
+}
+
+/* NULL after a message, which never quotes the text: it holds passwords. */
+static json_t *read_users(const struct cluster_client *client,
+                          const char *source,
+                          struct bytes text)
+{
+    json_t *users = json_object();
+    for (size_t number = 1; text.size > 0; number++) {
+        const char *problem = read_line(resp_info_take(&text, '\n'), users);
+        if (problem != NULL) {
+            cluster_complain(client, "%s, line %zu: %s; nothing was imported", source, number,
+                             problem);
+            json_decref(users);
+            return NULL;
+        }
+    }
+    if (json_object_size(users) == 0) {
+        cluster_complain(client, "%s has no users", source);
+        json_decref(users);
+        return NULL;
+    }
+    return users;
+}
+
+/* ---- writing ---- */
+
+struct importing {
+    const struct cluster_client *client;
+    const json_t *existing; /* As the cluster lists them. */
+    bool replaces;
+    json_t *result; /* Arrays of names: "imported", "kept" and "refused". */
+};
+
+static bool has_text(const json_t *user, const char *field, const char *text)
+{
+    char scratch[24];
+    return strcmp(cluster_field(user, field, scratch), text) == 0;
+}
+
+/* `default` counts only if somebody has restricted it. */
+static bool exists(const json_t *existing, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(existing); i++) {
+        const json_t *user = json_array_get(existing, i);
+        if (has_text(user, "name", name)) {
+            return strcmp(name, "default") != 0 || !cluster_truth(user, "enabled") ||
+                   !cluster_truth(user, "nopass") || !has_text(user, "keys", "~*") ||
+                   !has_text(user, "commands", "+@all") || !has_text(user, "channels", "&*") ||
+                   json_is_array(json_object_get(user, "keyspaces"));
+        }
+    }
+    return false;
+}
+
+static bool names_channels(const json_t *rules)
+{
+    for (size_t i = 2; i < json_array_size(rules); i++) {
+        const char *rule = json_string_value(json_array_get(rules, i));
+        if (rule[0] == '&' || strcasestr(rule, "channels") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool set_user(const struct cluster_client *client, const char *name, json_t *body)
+{
+    struct buf path = {0};
+    struct buf line = {0};
+    char printed[IMPORT_EXAMPLE_SIZE];
+    char unused[24];
+    buf_append_text(&path, USERS_PATH "/");
+    for (const char *c = name; *c != '\0'; c++) {
+        buf_append_format(&path, "%%%02X", (unsigned char)*c);
+    }
+    buf_append_uint(&path, 0, 1);
+    json_t *answer = NULL;
+    const int status = cluster_ask(client, "PATCH", (const char *)buf_bytes(&path).data,
+                                   json_incref(body), &answer);
+    import_print_key(bytes_of_text(name), printed);
+    if (status != 200) {
+        const bool has_detail = json_string_length(json_object_get(answer, "detail")) > 0;
+        buf_append_format(
+            &line, "quorate %s: user %s is not imported: %s%s\n", client->command, printed,
+            cluster_field(answer, status == 409 && has_detail ? "detail" : "message", unused),
+            credentials_hint(status));
+        terminal_write(client->errors, buf_bytes(&line), TERMINAL_MESSAGE);
+    } else if (!names_channels(json_object_get(body, "rules"))) {
+        cluster_complain(client, "note: user %s has no rule for channels, and so gets none",
+                         printed);
+    }
+    json_decref(answer);
+    buf_deinit(&path);
+    buf_deinit(&line);
+    return status == 200;
+}
+
+static void import_one(const struct importing *importing, const char *name, json_t *body)
+{
+    const char *outcome = "kept";
+    if (importing->replaces || !exists(importing->existing, name)) {
+        outcome = set_user(importing->client, name, body) ? "imported" : "refused";
+    } else {
+        cluster_complain(importing->client, "user %s exists here, and is kept; see --replace",
+                         name);
+    }
+    (void)json_array_append_new(json_object_get(importing->result, outcome), json_string(name));
+}
+
+/* Changing `default`, or the user that this command logs in as, may end its access. */
+static int turn_of(const char *name)
+{
+    struct bytes login[3];
+    if (credentials_command(login) && bytes_equal(login[1], bytes_of_text(name))) {
+        return 2;
+    }
+    return strcmp(name, "default") == 0 ? 1 : 0;
+}
+
+static enum cli_exit report(const struct cluster_client *client, const json_t *result)
+{
+    const size_t imported = json_array_size(json_object_get(result, "imported"));
+    const size_t kept = json_array_size(json_object_get(result, "kept"));
+    const size_t refused = json_array_size(json_object_get(result, "refused"));
+    if (client->output == CLI_JSON) {
+        cluster_print_json(result, client->out);
+    } else {
+        (void)fprintf(client->out,
+                      client->output == CLI_PLAIN
+                          ? "imported\t%zu\nkept\t%zu\nrefused\t%zu\n"
+                          : "imported %zu users; %zu were there already, %zu were refused\n",
+                      imported, kept, refused);
+    }
+    if (user_default_is_open(client)) {
+        cluster_complain(client, "warning: the cluster is open to all: the user default needs no "
+                                 "password");
+    }
+    return refused == 0 ? CLI_OK : CLI_ERROR;
+}
+
+static enum cli_exit import_text(const struct cluster_client *client,
+                                 const char *source,
+                                 struct bytes text,
+                                 bool replaces)
+{
+    json_t *users = read_users(client, source, text);
+    json_t *listing = users != NULL ? cluster_get(client, USERS_PATH, "users") : NULL;
+    const struct importing importing = {
+        .client = client,
+        .existing = json_object_get(listing, "users"),
+        .replaces = replaces,
+        .result = json_pack("{s[] s[] s[]}", "imported", "kept", "refused")};
+    for (int turn = 0; turn <= 2 && listing != NULL; turn++) {
+        for (void *at = json_object_iter(users); at != NULL;
+             at = json_object_iter_next(users, at)) {
+            if (turn_of(json_object_iter_key(at)) == turn) {
+                import_one(&importing, json_object_iter_key(at), json_object_iter_value(at));
+            }
+        }
+    }
+    const enum cli_exit code = listing != NULL ? report(client, importing.result) : CLI_ERROR;
+    json_decref(importing.result);
+    json_decref(listing);
+    json_decref(users);
+    return code;
+}
+
+/* ---- sources ---- */
+
+enum cli_exit import_users_of_file(const struct cluster_client *client,
+                                   const char *path,
+                                   bool replaces)
+{
+    struct buf text = {0};
+    char error[600];
+    enum cli_exit code = CLI_ERROR;
+    if (text_file_read(path, FILE_SIZE_MAX, &text, error, sizeof error)) {
+        code = import_text(client, path, buf_bytes(&text), replaces);
+    } else {
+        cluster_complain(client, "%s%s", error,
+                         strchr(path, ':') != NULL ? "; a server is named as redis://HOST:PORT"
+                                                   : "");
+    }
+    buf_deinit(&text);
+    return code;
+}
+
+static bool list_users(const struct redis_peer *peer,
+                       struct resp_connection *connection,
+                       struct buf *out,
+                       char error[REDIS_PEER_ERROR_SIZE])
+{
+    char cluster_id[CLUSTER_ID_TEXT_SIZE];
+    if (redis_peer_ask(peer, connection, "INFO", error) &&
+        resp_info_cluster_id(connection->items[0].bytes, cluster_id)) {
+        (void)snprintf(error, REDIS_PEER_ERROR_SIZE,
+                       "it is a node of Quorate, whose hashes are salted; use a backup and "
+                       "`quorate restore --users-only`");
+        return false;
+    }
+    if (!redis_peer_ask(peer, connection, "ACL LIST", error)) {
+        return false;
+    }
+    for (size_t i = 1; i < connection->item_count; i++) {
+        buf_append(out, connection->items[i].bytes);
+        buf_append_text(out, "\n");
+    }
+    return true;
+}
+
+enum cli_exit import_users_of_server(const struct cluster_client *client,
+                                     const struct redis_peer *peer,
+                                     bool replaces)
+{
+    char address[ADDRESS_SIZE_MAX];
+    char error[REDIS_PEER_ERROR_SIZE];
+    struct buf text = {0};
+    enum cli_exit code = CLI_ERROR;
+    address_format(&peer->url.address, address);
+    struct resp_connection *connection = redis_peer_connect(peer, &peer->url.address, error);
+    if (connection != NULL && list_users(peer, connection, &text, error)) {
+        code = import_text(client, address, buf_bytes(&text), replaces);
+    } else {
+        cluster_complain(client, "%s: %s", address, error);
+    }
+    resp_connection_free(connection);
+    buf_deinit(&text);
+    return code;
+}
