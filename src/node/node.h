@@ -126,6 +126,7 @@ struct node_options {
     /* An empty node at a member's address replaces it at once, and the cluster map is rebuilt when
      * such nodes were its majority: node/membership/map_rebuild.h. The same on all nodes. */
     bool rebuilds_map;
+    uint16_t rebuild_version; /* The cluster version that this needs, if later than 2. */
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
     bool gives_up_lost;

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "node/context/data_version.h"
+#include "node/disaster/abandoned.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -327,6 +328,13 @@ bool data_directory_has_space(const char *path)
         return true;
     }
     return (uint64_t)status.f_bavail * status.f_frsize >= DATA_DIRECTORY_SPACE_MIN;
+}
+
+bool data_directory_is_abandoned(const char *path)
+{
+    char mark[PATH_MAX];
+    (void)snprintf(mark, sizeof mark, "%.4080s/" ABANDONED_PATH, path);
+    return access(mark, F_OK) == 0;
 }
 
 bool data_directory_is_unlinked(const struct data_directory *directory)

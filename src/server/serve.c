@@ -232,7 +232,8 @@ static int run(struct invocation *invocation, const struct config *config)
     if (result == Q_EAGAIN) {
         return EXIT_OK;
     }
-    if (result == Q_EGONE && config->starts_over) {
+    if (result == Q_EGONE && config->starts_over &&
+        !data_directory_is_abandoned(config->data_directory)) {
         start_over(invocation, false);
     }
     if (result != Q_OK) {

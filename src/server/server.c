@@ -12,6 +12,7 @@
 #include "front/receiver.h"
 #include "front/turn.h"
 #include "node/context/apply_timer.h"
+#include "node/membership/claims.h"
 #include "node/membership/joining.h"
 #include "node/offline/rescue_alone.h"
 #include "server/allocator.h"
@@ -121,7 +122,9 @@ static void turn(void *context)
         log_event(LOG_ERROR, "node_failed", "reason=\"%s\"", reason);
         if (health == Q_ENOSPC || mark_damage(server, health, reason)) {
             server->hooks.start_again(server->hooks.context);
-        } else if (health == Q_EGONE && server->config.starts_over) {
+        } else if (health == Q_EGONE && server->config.starts_over &&
+                   !node_refuses_writes(server->node)) {
+            /* The losing side of a split brain keeps its data. */
             loop_flush(server->loop, LOOP_CLIENTS); /* One of them may have asked for this. */
             server->hooks.start_over(server->hooks.context, node_has_seen_removal(server->node));
         }

@@ -53,6 +53,22 @@ def partitioned():
         restart_first_view(cluster)
 
 
+@case("sharded: a node of a cluster that was given up stays stopped, and keeps its data")
+def abandoned():
+    with Sharded([1], 1) as cluster:
+        cluster.form()
+        equal(Client(cluster).ask(1, "PUT", "x", value="1")[0], 201)
+        cluster.kill(1)
+        mark = cluster.directory / "data1" / "abandoned"
+        mark.write_text("a damaged mark counts")
+        cluster.start(1)
+        equal(cluster.processes[1].wait(), 1)
+        mark.unlink()
+        cluster.start(1)
+        cluster.wait_until_stable([1])
+        equal(Client(cluster).ask(1, "GET", "x")[0], 200)
+
+
 @case("replicas: killed and started at once on a new directory, it serves")
 def replicas():
     manager = Manager()

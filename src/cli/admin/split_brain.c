@@ -91,10 +91,12 @@ enum cli_exit split_brain_keep(const struct cluster_client *client, const char *
     if (code == CLI_OK && client->output == CLI_JSON) {
         cluster_print_json(answer, client->out);
     } else if (code == CLI_OK && client->output == CLI_TABLE) {
-        (void)fprintf(client->out, "the cluster at %s %s\n", client->http,
-                      cluster_truth(answer, "stops")
-                          ? "is given up: its nodes stop, and keep their data directories"
-                          : "takes writes; to stop the other cluster, run the same command there");
+        (void)fprintf(
+            client->out, "the cluster at %s %s\n", client->http,
+            cluster_truth(answer, "stops")
+                ? "is given up: its nodes stop, and keep their data directories. A node that "
+                  "is down or cut off now is not told: empty it before it runs again"
+                : "takes writes; to stop the other cluster, run the same command there");
     }
     json_decref(answer);
     return code;

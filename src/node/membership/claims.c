@@ -65,7 +65,7 @@ static void determine_age(struct node *node)
         has_founder_of_earlier_release(genesis)) {
         claims->founded_ms = CLAIM_AGE_OLDEST;
         claims->is_unstored = true;
-    } else if (genesis->version > 0) {
+    } else if (genesis->version > 0 && !claims->has_lost_age) {
         claims->founded_ms = before_now(node, 1);
         claims->is_unstored = true;
     }
@@ -386,10 +386,11 @@ int claims_start(struct node *node, char *error, size_t error_size)
     const int err = claims_file_load(node->files, node->identity.cluster_id, &claims->founded_ms,
                                      &claims->foreign);
     if (err == Q_ECORRUPT) {
-        /* Peers repeat the verdicts. A founder must not take its cluster for a new one. */
+        /* Peers repeat the verdicts and the age. */
         log_event(LOG_WARN, "clusters_unreadable", "file=%s reason=\"%s\"", CLAIMS_PATH,
                   err_text(err));
-        claims->founded_ms = node->identity.map.version > 0 ? CLAIM_AGE_OLDEST : CLAIM_AGE_UNKNOWN;
+        claims->founded_ms = CLAIM_AGE_UNKNOWN;
+        claims->has_lost_age = true;
     } else if (err != Q_OK && err != Q_ENOTFOUND) {
         (void)snprintf(error, error_size,
                        "the file " CLAIMS_PATH " of the data directory cannot be used: %s",

@@ -226,7 +226,8 @@ bool map_rebuild_intercepts(struct node *node,
 bool map_rebuild_is_enabled(const struct node *node)
 {
     const struct cluster_map *map = node->view.map;
-    bool is_enabled = node->options.rebuilds_map && node_has_version(node, CLUSTER_VERSION_2);
+    bool is_enabled = node->options.rebuilds_map && node_has_version(node, CLUSTER_VERSION_2) &&
+                      node_has_version(node, node->options.rebuild_version);
     for (size_t i = 0; i < map->node_count && is_enabled; i++) {
         is_enabled = map->nodes[i].first_cell == 0; /* Cells name each other by nonce. */
     }

@@ -7,6 +7,7 @@
 #include "compat/common/server/profile.h"
 #include "compat/ring/cli/ring_client.h"
 #include "compat/ring/front/ring.h"
+#include "core/cluster/version.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -88,6 +89,7 @@ static bool read_start(const struct options *options,
 static void tune(struct node_options *node)
 {
     node->rebuilds_map = true;
+    node->rebuild_version = CLUSTER_VERSION_3; /* Earlier ring servers answer no roll call. */
 }
 
 const struct profile ring_profile = {
