@@ -2,7 +2,6 @@
 #include "db/script/sandbox_private.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define CALL_STEPS 64
 #define LOG_STEPS  20000 /* A line is a system call. */
@@ -33,19 +32,16 @@ _Noreturn void redis_api_raise(lua_State *lua, const char *text)
 
 /* ---- commands ---- */
 
-/* The shortest digits that give the same number again. Lua's own conversion keeps only 14. */
+/* With 17 digits, as Redis 7.0 does: scripts have stored such texts as keys and fields. Lua's own
+ * conversion keeps only 14. */
 static void push_number_text(lua_State *lua, double number)
 {
+    const bool is_whole =
+        number != 0 && number > -0x1p53 && number < 0x1p53 && (double)(int64_t)number == number;
     char text[32];
-    if (number != 0 && number > -0x1p62 && number < 0x1p62 && (double)(int64_t)number == number) {
-        lua_pushlstring(lua, text, bytes_from_int64((int64_t)number, (uint8_t *)text));
-        return;
-    }
-    int digits = 15;
-    do {
-        (void)snprintf(text, sizeof text, "%.*g", digits++, number); /* It fits. */
-    } while (digits <= 17 && strtod(text, NULL) != number);
-    lua_pushstring(lua, text);
+    const size_t size = is_whole ? bytes_from_int64((int64_t)number, (uint8_t *)text)
+                                 : (size_t)snprintf(text, sizeof text, "%.17g", number);
+    lua_pushlstring(lua, text, size);
 }
 
 /* The arguments as the words of a command, in the sandbox's scratch. NULL if one is neither a
