@@ -178,9 +178,9 @@ def key_limit():
         client.ok("CONFIG", "SET", "tracking-table-max-keys", 0)
 
 
-def takes_writes(node):
+def takes_writes(node, key="probe"):
     with connect(node) as client:
-        return client.command("SET", "probe", node) == "OK"
+        return client.command("SET", key, node) == "OK"
 
 
 @case("a node that is cut off flushes its clients' caches")
@@ -193,6 +193,22 @@ def cut_off():
             equal(client.invalidated(), None)
         finally:
             lab("/heal")
+    wait_until(lambda: all(map(takes_writes, cluster.all_nodes())), LIMIT_S, "all are back")
+
+
+@case("a connection is closed when its invalidations cannot reach another node's subscriber")
+def redirect_cut_off():
+    with connect(1, protocol=2) as target:
+        number = target.ok("CLIENT", "ID")
+        target.ok("SUBSCRIBE", "__redis__:invalidate")
+        with connect(2, "on", "REDIRECT", number) as client:
+            client.ok("GET", "cached")
+            lab("/nodes/1/isolate")
+            try:
+                wait_until(lambda: takes_writes(3, "cached"), LIMIT_S, "a write")
+                expect(client.is_closed_by_peer())
+            finally:
+                lab("/heal")
     wait_until(lambda: all(map(takes_writes, cluster.all_nodes())), LIMIT_S, "all are back")
 
 

@@ -19,6 +19,7 @@ enum stage { STAGE_READ, STAGE_WRITE, STAGE_DELETE, STAGE_UNDO };
 struct transfer {
     struct resp_errand base;
     struct node *node;
+    const struct env *env;
     struct token *token; /* Borrowed: the session's. */
     struct node_request request;
     struct buf answer;
@@ -29,6 +30,7 @@ struct transfer {
     uint64_t value_size_max; /* Of the target. */
     int64_t source_version;
     int64_t target_version;
+    int64_t expires_ms; /* Of the copy; 0 or less = never. */
     enum stage stage;
     uint32_t attempts;
     bool moves;
@@ -75,8 +77,9 @@ static void read_source(struct transfer *transfer)
            (struct request){.op = OP_KEY_EXPORT, .args = &key, .arg_count = 1});
 }
 
-static void write_target(struct transfer *transfer, int64_t expires_ms, struct bytes payload)
+static void write_target(struct transfer *transfer, struct bytes payload)
 {
+    const int64_t expires_ms = transfer->expires_ms;
     uint8_t time[20];
     const struct bytes args[] = {
         buf_bytes(&transfer->to),
@@ -111,7 +114,7 @@ static struct reply_item take_item(struct reader *r)
 static void after_read(struct transfer *transfer, struct reader *r, struct buf *out)
 {
     transfer->source_version = take_item(r).integer;
-    const int64_t expires_ms = take_item(r).integer;
+    transfer->expires_ms = take_item(r).integer;
     const struct reply_item payload = take_item(r);
     if (payload.kind == REPLY_NIL) {
         resp_print_integer(out, 0);
@@ -124,7 +127,7 @@ static void after_read(struct transfer *transfer, struct reader *r, struct buf *
             out, "TOOBIG", "a value in that database may have at most %llu bytes (value-size-max)",
             (unsigned long long)transfer->value_size_max);
     } else {
-        write_target(transfer, expires_ms, payload.bytes);
+        write_target(transfer, payload.bytes);
     }
 }
 
@@ -149,8 +152,12 @@ static void after_delete(struct transfer *transfer, struct reader *r, struct buf
 
 static void after_undo(struct transfer *transfer, struct reader *r, struct buf *out)
 {
-    (void)take_item(r); /* If it was not deleted, it may have expired. */
-    if (take_item(r).integer != VERSION_NONE) {
+    /* A copy that is gone and has not expired was deleted by a client, who may have used it. */
+    const struct env *env = transfer->env;
+    const bool is_undone =
+        take_item(r).kind == REPLY_INTEGER ||
+        (transfer->expires_ms > 0 && (uint64_t)transfer->expires_ms <= env->wall_ms(env->context));
+    if (!is_undone || take_item(r).integer != VERSION_NONE) {
         resp_print_error_format(out, "OUTCOMEUNKNOWN",
                                 "- the key was written in both databases during MOVE; both keep "
                                 "what was written");
@@ -303,6 +310,7 @@ struct resp_errand *start_transfer(struct call *call)
     struct transfer *transfer = heap_alloc(sizeof *transfer);
     *transfer = (struct transfer){.base = {.run = run, .abandon = abandon, .runs_alone = true},
                                   .node = front->node,
+                                  .env = front->env,
                                   .token = resp_causal_token(call->resp),
                                   .source = call->keyspace->id,
                                   .target = target->id,

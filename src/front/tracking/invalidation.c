@@ -119,6 +119,20 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
     }
 }
 
+/* The message may be lost, so the cache is flushed as soon as its node answers again. If that takes
+ * long, only the end of the tracking connection can tell the client. */
+static void retry_with_flush(struct tracker *tracker, uint64_t now_ms)
+{
+    struct relay *relay = &tracker->relay;
+    relay->failing_since_ms = relay->failing_since_ms != 0 ? relay->failing_since_ms : now_ms;
+    relay->retry_at_ms = now_ms + RELAY_RETRY_MS;
+    relay_add(tracker, &(struct key_list){.is_all = true});
+    if (now_ms >= relay->failing_since_ms + TRACKING_SILENCE_MS) {
+        tracker->resp->is_closing = true;
+        session_wake(tracker->resp->session);
+    }
+}
+
 static void on_done(struct broadcast *broadcast)
 {
     struct relay *relay = LIST_ITEM(broadcast, struct relay, broadcast);
@@ -129,10 +143,10 @@ static void on_done(struct broadcast *broadcast)
     tracking_of(tracker)->has_work = true;
     if (relay->answer == ANSWER_GONE || node_address(front->node, owner) == NULL) {
         report_broken_redirect(tracker);
-    } else if (relay->answer != ANSWER_DELIVERED) {
-        /* The message may be lost, so the cache is flushed as soon as its node answers again. */
-        relay->retry_at_ms = front->env->monotonic_ms(front->env->context) + RELAY_RETRY_MS;
-        relay_add(tracker, &(struct key_list){.is_all = true});
+    } else if (relay->answer == ANSWER_DELIVERED) {
+        relay->failing_since_ms = 0;
+    } else {
+        retry_with_flush(tracker, front->env->monotonic_ms(front->env->context));
     }
 }
 

@@ -22,7 +22,8 @@ struct relay {
     struct broadcast broadcast;
     struct key_list waiting;
     uint64_t retry_at_ms;
-    uint8_t answer; /* To the broadcast in flight. */
+    uint64_t failing_since_ms; /* 0 = the last message was delivered. */
+    uint8_t answer;            /* To the broadcast in flight. */
     bool is_in_flight;
 };
 

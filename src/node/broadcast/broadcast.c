@@ -256,6 +256,18 @@ static uint64_t last_settled(const struct broadcasts *all)
     return last;
 }
 
+/* When the oldest message is dropped. A peer that is busy, as with a long script, will catch up. */
+static uint64_t keep_until_ms(const struct node *node)
+{
+    const struct broadcasts *all = node->broadcasts;
+    uint64_t until_ms = message_at(all, all->first)->queued_at_ms + BROADCAST_KEEP_MS;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const uint64_t busy_until_ms = node_peer_at(node, i)->busy_until_ms;
+        until_ms = busy_until_ms > until_ms ? busy_until_ms : until_ms;
+    }
+    return until_ms;
+}
+
 void broadcasts_turn(struct node *node)
 {
     struct broadcasts *all = node->broadcasts;
@@ -274,8 +286,7 @@ void broadcasts_turn(struct node *node)
     }
     end_up_to(all, last_settled(all));
     while (all->first <= all->ended &&
-           (all->first <= acknowledged ||
-            node->now_ms >= message_at(all, all->first)->queued_at_ms + BROADCAST_KEEP_MS)) {
+           (all->first <= acknowledged || node->now_ms >= keep_until_ms(node))) {
         drop_first(all);
     }
     all->is_idle = all->first > all->last && !has_silent;
@@ -303,7 +314,7 @@ uint64_t broadcasts_deadline(const struct node *node)
     }
     uint64_t at_ms = all->ended < last_settled(all) ? node->now_ms : UINT64_MAX;
     if (all->first <= all->ended && at_ms == UINT64_MAX) {
-        at_ms = message_at(all, all->first)->queued_at_ms + BROADCAST_KEEP_MS;
+        at_ms = keep_until_ms(node);
     }
     for (size_t i = 0; i < all->exchange_count; i++) {
         const uint64_t due_ms = exchange_deadline(node, &all->exchanges[i]);
