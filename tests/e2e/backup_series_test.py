@@ -57,6 +57,7 @@ def series():
         equal((code, json.loads(out)[0]["verified"], json.loads(out)[2]["verified"]),
               (1, True, False), err)
         contains(quorate(cluster, "backup", directory, "--keep", 1), "a full backup instead")
+        contains(quorate(cluster, "backup", directory, "--keep", 1, "--no-users", code=2), "whole")
         contains(quorate(cluster, "backup", directory / "latest", "--verify"), "backup of 3 keys")
 
         kept = dated(directory)

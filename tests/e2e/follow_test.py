@@ -348,6 +348,22 @@ def empty_source():
         equal(here().ok("KEYS", "*"), [b"precious"])
 
 
+@case("nor does a source that has restarted empty and taken a write")
+def nearly_empty_source():
+    with Redis() as source, importer(source) as following:
+        source.ok("MSET", *range(200))
+        following.catch_up(source)
+        following.process.send_signal(signal.SIGSTOP)
+        source.process.kill()
+        with Redis(port=source.port) as restarted:
+            restarted.ok("SET", "heartbeat", 1)
+            following.process.send_signal(signal.SIGCONT)
+            following.says("is nearly empty")
+            equal(following.process.wait(), 1)
+        following.run("--cut-over", "--force")
+        equal(here().ok("DBSIZE"), 100)
+
+
 @case("all masters of a Redis Cluster are followed, also across moved slots")
 def redis_cluster():
     ports = [free_base_port(1) for _ in range(2)]

@@ -3,6 +3,9 @@
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
 
+/* A master with less than this share of its copied keys has probably lost its data. */
+#define NEARLY_EMPTY_DIVISOR 10
+
 static int source_failed(struct follower *follower)
 {
     return target_fail(&follower->target, Q_EUNAVAILABLE, "%s", follower->masters.error);
@@ -61,7 +64,7 @@ int attach_check_target(struct follower *follower)
 {
     struct masters *masters = &follower->masters;
     int result = check_keyspace(follower, first_database(&follower->checkpoint));
-    if (result != Q_OK || !follower->request->is_all) {
+    if (result != Q_OK) {
         return result;
     }
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
@@ -73,7 +76,13 @@ int attach_check_target(struct follower *follower)
     struct bytes statistics;
     int64_t database = 0;
     while (result == Q_OK && redis_next_database(&info, &database, &statistics)) {
-        result = database > 0 ? check_keyspace(follower, (unsigned)database) : Q_OK;
+        if (follower->request->is_all) {
+            result = database > 0 ? check_keyspace(follower, (unsigned)database) : Q_OK;
+        } else if (database != follower->checkpoint.database) {
+            follower_say(follower,
+                         "warning: database %lld has keys, and is not copied without --all",
+                         (long long)database);
+        }
     }
     return result;
 }
@@ -196,7 +205,8 @@ static int open_streams(struct follower *follower, const struct position *positi
 
 /* ---- continuing ---- */
 
-/* A master that has restarted without its data must not wipe what may be the only copy. */
+/* A master that has restarted without its data must not wipe what may be the only copy. Its clients
+ * may have written a few keys since. */
 static int check_not_empty(struct follower *follower, struct master *master)
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
@@ -206,14 +216,29 @@ static int check_not_empty(struct follower *follower, struct master *master)
     struct bytes info = redis_reply(master->redis)->bytes;
     struct bytes statistics;
     int64_t database = 0;
-    if (redis_next_database(&info, &database, &statistics)) {
+    int64_t key_count = 0;
+    while (redis_next_database(&info, &database, &statistics)) {
+        key_count += redis_statistic(statistics, "keys");
+    }
+    int64_t copied = 0;
+    for (size_t i = 0; i < follower->checkpoint.database_count; i++) {
+        int64_t count = 0;
+        const int result =
+            ask_keyspace(follower, follower->checkpoint.databases[i], "DBSIZE", &count);
+        if (result != Q_OK) {
+            return result;
+        }
+        copied += count;
+    }
+    if (key_count > copied / (int64_t)follower->masters.count / NEARLY_EMPTY_DIVISOR) {
         return Q_OK;
     }
-    return target_fail(&follower->target, Q_EINVAL,
-                       "%s is empty and has another history than the copy, which is left as it is. "
-                       "Keep the copy with --cut-over --force, or drop it with FLUSHDB in each of "
-                       "its keyspaces",
-                       master->address);
+    return target_fail(
+        &follower->target, Q_EINVAL,
+        "%s is %sempty and has another history than the copy, which is left as it is. "
+        "Keep the copy with --cut-over --force, or drop it with FLUSHDB in each of "
+        "its keyspaces",
+        master->address, key_count > 0 ? "nearly " : "");
 }
 
 /* After a failover, the copy may have changes that the new master never got. */

@@ -53,7 +53,10 @@ static int refuse_writes(struct cut_over *cut_over)
                                       bytes_of_text(SETTINGS[i % 2])};
         int result = masters_ask(masters, master, words, 3);
         if (result == Q_OK && master->redis->connection->item_count == 3) {
-            const struct bytes old = master->redis->connection->items[2].bytes;
+            struct bytes old = master->redis->connection->items[2].bytes;
+            if (bytes_equal(old, bytes_of_text(UNMET_REPLICAS))) {
+                old = bytes_of_text("0"); /* An interrupted cut-over has set it. */
+            }
             (void)snprintf(cut_over->settings[i / 2][i % 2], SETTING_SIZE, "%.*s", (int)old.size,
                            (const char *)old.data);
         }
@@ -69,19 +72,24 @@ static int refuse_writes(struct cut_over *cut_over)
     return Q_OK;
 }
 
-static void reopen_source(struct cut_over *cut_over)
+/* False if a master may still be closed; the user has been told what to do. */
+static bool reopen_source(struct cut_over *cut_over)
 {
     struct masters *masters = &cut_over->observer->masters;
-    if (!cut_over->refuses) {
-        observer_unpause(cut_over->observer);
+    bool is_open = cut_over->refuses || observer_unpause(cut_over->observer);
+    if (!is_open) {
+        cluster_complain(cut_over->request->client, "run CLIENT UNPAUSE yourself: %s",
+                         masters->error);
     }
     for (size_t i = 0; i < 2 * masters->count; i++) {
         const char *old = cut_over->settings[i / 2][i % 2];
         if (old[0] != '\0' && set_setting(masters, i / 2, i % 2, old) != Q_OK) {
             cluster_complain(cut_over->request->client, "set %s back to %s yourself: %s",
                              SETTINGS[i % 2], old, masters->error);
+            is_open = false;
         }
     }
+    return is_open;
 }
 
 /* Waits until the importer is so close behind that the rest fits well into the pause. */
@@ -122,7 +130,8 @@ static int drain_source(struct cut_over *cut_over)
     if (result == Q_OK && clock_monotonic_ms() >= until_ms) {
         return target_fail(&observer->target, Q_EUNAVAILABLE, "the pause ended too early");
     }
-    return result;
+    /* Another command may have lifted the first pause, and let writes in. */
+    return result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
 }
 
 /* ---- the target ---- */
@@ -229,8 +238,10 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     if (cut_over->observer->checkpoint.phase == PHASE_CLOSED) { /* The write is in doubt. */
         return fail(cut_over, "The source stays closed to writes. Repeat the command");
     }
-    reopen_source(cut_over);
-    return fail(cut_over, "The cut-over has failed, and the source takes writes again");
+    return fail(cut_over,
+                reopen_source(cut_over)
+                    ? "The cut-over has failed, and the source takes writes again"
+                    : "The cut-over has failed, and the source may still be closed to writes");
 }
 
 static void report(const struct cut_over *cut_over)
@@ -239,7 +250,9 @@ static void report(const struct cut_over *cut_over)
     FILE *out = request->client->out;
     const uint64_t paused_ms =
         cut_over->closed_at_ms > 0 ? clock_monotonic_ms() - cut_over->closed_at_ms : 0;
-    const char *state = request->is_forced ? "unknown" : cut_over->refuses ? "refusing" : "paused";
+    /* The head does not say whether an interrupted cut-over was forced. */
+    const bool has_closed = cut_over->closed_at_ms > 0;
+    const char *state = !has_closed ? "unknown" : cut_over->refuses ? "refusing" : "paused";
     if (request->client->output == CLI_JSON) {
         json_t *json = json_pack("{ss sI}", "source", state, "paused_ms", (json_int_t)paused_ms);
         cluster_print_json(json, out);
@@ -250,6 +263,11 @@ static void report(const struct cut_over *cut_over)
         (void)fputs("the import has ended without the source, so its last changes may be missing. "
                     "Make sure that it takes no writes, and point the clients at Quorate\n",
                     out);
+    } else if (!has_closed) {
+        (void)fputs(
+            "an interrupted cut-over is finished now. Unless it was forced, the source is closed "
+            "to writes and no change is missing. Point the clients at Quorate\n",
+            out);
     } else {
         (void)fprintf(out,
                       "cut over in %llu ms: Quorate has every change of %s, which stays closed to "

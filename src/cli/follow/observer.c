@@ -112,11 +112,13 @@ int observer_pause(struct observer *observer, uint64_t pause_ms)
     return Q_OK;
 }
 
-void observer_unpause(struct observer *observer)
+bool observer_unpause(struct observer *observer)
 {
     struct masters *masters = &observer->masters;
     const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("UNPAUSE")};
+    bool is_lifted = true;
     for (size_t i = 0; i < masters->count; i++) {
-        (void)masters_ask(masters, &masters->items[i], words, 2);
+        is_lifted = masters_ask(masters, &masters->items[i], words, 2) == Q_OK && is_lifted;
     }
+    return is_lifted;
 }

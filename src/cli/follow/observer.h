@@ -22,7 +22,7 @@ void observer_free(struct observer *observer);
 int observer_catch_up(struct observer *observer, uint64_t until_ms);
 /* CLIENT PAUSE of writes at each master that observer_catch_up has found. Q_EINVAL: one refuses. */
 int observer_pause(struct observer *observer, uint64_t pause_ms);
-/* Lifts the pause wherever it can. */
-void observer_unpause(struct observer *observer);
+/* Lifts the pause wherever it can. False, with masters.error, if that is not everywhere. */
+bool observer_unpause(struct observer *observer);
 
 #endif

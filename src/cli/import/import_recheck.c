@@ -266,7 +266,7 @@ static bool run_paused_round(struct recheck *rechecks,
     /* The pause may be a cut-over's by now. Without UNPAUSE, this one ends by itself. */
     if (checkpoint_load(&observer->checkpoint, &observer->target) == Q_OK &&
         observer->checkpoint.phase == PHASE_FOLLOWING) {
-        observer_unpause(observer);
+        (void)observer_unpause(observer); /* This pause also ends by itself. */
     }
     return is_sound;
 }

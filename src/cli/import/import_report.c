@@ -222,7 +222,7 @@ enum cli_exit import_report(const struct import *import, json_t *reports)
     }
     buf_deinit(&verdict);
     const bool is_whole = check->missing.count == 0 && import->extra.count == 0 &&
-                          import->source->left_count == 0 &&
+                          import->changing.count == 0 && import->source->left_count == 0 &&
                           check->different.count <= import->writer.kept;
     return is_whole ? CLI_OK : CLI_ERROR;
 }

@@ -88,6 +88,11 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
         cluster_complain(client, "give only one of --since, --keep and --verify");
         return CLI_USAGE;
     }
+    if (keeps && (options_is_set(options, "keyspace") || options_switch(options, "no-users"))) {
+        cluster_complain(client,
+                         "--keep takes whole backups only: a partial one must not replace them");
+        return CLI_USAGE;
+    }
     if (verifies) {
         return backup_series_verify(client, options->operands[0]);
     }
