@@ -29,12 +29,12 @@ static void doubt_hint(struct node *node, const struct node_request *request)
 }
 
 /* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
- * as long as a script and the applying of its writes can take. A caller's own timeout stays. */
+ * as long as a script and its writes can take with half a core. A caller's own timeout stays. */
 static bool waits_for_busy_node(struct node *node, struct node_request *request)
 {
     const enum op op = request->request.op;
     if ((request->timeout_ms > 0 && !request_is_remote(request)) || op == OP_CHANGES ||
-        op == OP_ACKNOWLEDGED || request->extended_ms >= 2 * scripting_time_limit_ms(node) ||
+        op == OP_ACKNOWLEDGED || request->extended_ms >= 4 * scripting_time_limit_ms(node) ||
         !busy_holds_up_group(node, request->group)) {
         return false;
     }
