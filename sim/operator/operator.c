@@ -223,7 +223,7 @@ static void play_command(struct session *session)
 static bool grow(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
-    wait_until_whole(session, 5 * SETTLE_MS);
+    wait_until_whole(session, UINT64_C(5) * SETTLE_MS);
     if (fleet->map->version == 0) {
         violation_report(fleet->violation, FLEET_CHECKER, "the founders form no cluster");
         return false;

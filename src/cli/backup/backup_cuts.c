@@ -13,7 +13,7 @@
 #include <poll.h>
 
 /* For a source to hand over its frozen slots, which may hold a large collection. */
-#define PIECE_MS       (10 * 60 * 1000)
+#define PIECE_MS       (UINT64_C(10) * 60 * 1000)
 #define PIECE_PAUSE_MS 20
 
 bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace)
