@@ -66,6 +66,7 @@ bool request_is_write(const struct node_request *request)
 
 void request_park(struct node *node, struct node_request *request)
 {
+    request_move(request, REQUEST_SUBMITTED); /* A read that was about to be served starts over. */
     if (lanes_take_back(node, request)) {
         return;
     }

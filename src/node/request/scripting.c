@@ -120,10 +120,8 @@ static void note_usage(struct node *node, const struct script_usage *usage)
     scripting_of(node)->used.steps += usage->steps;
 }
 
-/* A read that was about to be served starts over. */
 static void try_later(struct node *node, struct node_request *request)
 {
-    request_move(request, REQUEST_SUBMITTED);
     (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
 }
 
