@@ -163,7 +163,7 @@ def check():
         equal(source.ok("DEBUG", "DIGEST"), before)
     wanted = [("warning", "commands", "debug is not supported"),
               ("warning", "eviction", "allkeys-lru"), ("warning", "follow", "repl-backlog-size"),
-              ("warning", "functions", "tools"), ("blocker", "users", "app has a selector"),
+              ("warning", "functions", "tools"), ("warning", "users", "app is not copied"),
               ("blocker", "keys", "string over 16 MiB (huge)"),
               ("blocker", "keys", "element over 16 MiB (wide)"),
               ("blocker", "keys", "key name over 16 KiB"),

@@ -55,6 +55,8 @@ def from_server():
         root = logged_in(port, "default")
         expect(digest("second").encode() not in b" ".join(root.ok("ACL", "LIST")))
         contains(str(root.ok("ACL", "GETUSER", "app")), "-shutdown")
+        confined = [line.split()[1] for line in root.ok("ACL", "LIST") if b"keyspace=0" in line]
+        expect(confined and b"app" not in confined, confined)
 
         for name in USERS:
             for line in ("GET r:k", "SET r:k v", "SET w:k v", "GET w:k", "INCR b:k", "GET ann:1",
@@ -78,7 +80,7 @@ def from_file():
     path = new_directory() / "users.acl"
     path.write_bytes("\r\n".join([
         "\ufeff# Written by hand.", "", f"user hashed on #{digest('old')} ~* &* +@all -json.set",
-        "user  plain\ton >pw ~* +get db=0,3", "user typo on nopass ~* +@all -flushal",
+        "user  plain\ton >pw ~* +get +select db=0,3", "user typo on nopass ~* +@all -flushal",
         "user odd on nopass +select|0", "user a/\x1bb on", "user kept off"]).encode())
     with Serve(1) as cluster:
         cluster.start_all()

@@ -205,17 +205,14 @@ static int assess_users(struct assessment *assessment)
         (void)resp_info_take(&rules, ' ');
         const struct bytes name = resp_info_take(&rules, ' ');
         bool is_open = false;
-        bool has_selector = false;
         while (rules.size > 0) {
             const struct bytes rule = resp_info_take(&rules, ' ');
             is_open = is_open || is(rule, "nopass");
-            has_selector = has_selector || (rule.size > 0 && rule.data[0] == '(');
         }
-        if (has_selector || !is_open || !is(name, "default")) {
-            add(assessment, has_selector ? BLOCKER : WARNING, "users", "%.*s %s", (int)name.size,
-                (const char *)name.data,
-                has_selector ? "has a selector, which Quorate lacks"
-                             : "is not copied with the keys: use `quorate import users`");
+        if (!is_open || !is(name, "default")) {
+            add(assessment, WARNING, "users",
+                "%.*s is not copied with the keys: use `quorate import users`", (int)name.size,
+                (const char *)name.data);
         }
     }
     return result;

@@ -52,6 +52,20 @@ static bool translate_rule(json_t *rules, struct bytes rule)
     return is_sound;
 }
 
+/* Whether the user may run SELECT after this rule. `before`: whether it could until now. */
+static bool may_select_after(struct bytes rule, bool before)
+{
+    static const char *const NAMES[] = {"SELECT", "@ALL", "@CONNECTION", "@FAST"};
+    const bool is_signed = rule.data[0] == '+' || rule.data[0] == '-';
+    for (size_t i = 0; is_signed && i < sizeof NAMES / sizeof NAMES[0]; i++) {
+        if (bytes_equal_word(bytes_of(rule.data + 1, rule.size - 1), NAMES[i])) {
+            return rule.data[0] == '+';
+        }
+    }
+    const bool clears = bytes_equal_word(rule, "NOCOMMANDS") || bytes_equal_word(rule, "RESET");
+    return bytes_equal_word(rule, "ALLCOMMANDS") || (before && !clears);
+}
+
 /* Adds {"rules": [...]} to `users` under the user's name. NULL, or what is wrong with the line. */
 static const char *read_line(struct bytes line, json_t *users)
 {
@@ -70,11 +84,17 @@ static const char *read_line(struct bytes line, json_t *users)
     json_t *rules = json_pack("[ss]", "reset", "resetchannels");
     bool is_text = json_object_setn_new(users, (const char *)name.data, name.size,
                                         json_pack("{sO}", "rules", rules)) == 0;
+    bool may_select = false;
     for (struct bytes rule = take_word(&line); rule.size > 0; rule = take_word(&line)) {
         is_text = translate_rule(rules, rule) && is_text;
+        may_select = may_select_after(rule, may_select);
         if (bytes_equal_word(rule, "RESET")) {
             (void)add_rule(rules, "", bytes_of_text("resetchannels"));
         }
+    }
+    if (!may_select) {
+        /* In Redis it reaches database 0 alone. HTTP names a keyspace without SELECT. */
+        (void)translate_rule(rules, bytes_of_text("db=0"));
     }
     json_decref(rules);
     return is_text ? NULL : "it is not UTF-8";
