@@ -4,6 +4,7 @@
  * removes the members whose disks are lost, and adds nodes if there are too few. It runs `recover`
  * only if a group has really lost the majority of its disks. The cluster must become whole.
  */
+#include "node/membership/map_rebuild.h"
 #include "sim/operator/session.h"
 
 #define CHECKER "repair"
@@ -193,6 +194,33 @@ static void add_node(struct session *session)
     (void)command_invite(session, place, old);
 }
 
+static bool is_rebuilding(const struct fleet *fleet)
+{
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        const struct node *node = ward_node(&fleet->ward, place);
+        if (node != NULL && fleet_is_member(fleet, place) && map_rebuild_holds_raft(node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What the log of a waiting rebuild asks for: the absent members run, with or without data. */
+static bool start_absent(struct fleet *fleet)
+{
+    bool has_started = false;
+    for (size_t i = 0; i < fleet->map->node_count; i++) {
+        const struct cluster_node *member = &fleet->map->nodes[i];
+        const node_id place = fleet_address_of(fleet, member);
+        if (member->state != CLUSTER_NODE_REMOVING && ward_node(&fleet->ward, place) == NULL) {
+            fleet_trace(fleet, "operator: machine %u is started for the rebuild", place);
+            fleet_start(fleet, place);
+            has_started = true;
+        }
+    }
+    return has_started;
+}
+
 static void act(struct session *session, uint64_t idle_ms)
 {
     struct fleet *fleet = &session->fleet;
@@ -202,6 +230,8 @@ static void act(struct session *session, uint64_t idle_ms)
     const struct cluster_node *lost = find_lost(fleet);
     if (idle_ms >= SELF_REPAIR_MS && has_lost_group(fleet)) {
         command_recover(session, NODE_NONE);
+    } else if (idle_ms >= SELF_REPAIR_MS && is_rebuilding(fleet) && start_absent(fleet)) {
+        return;
     } else if (lost != NULL) {
         replace_or_remove(session, lost);
     } else if (lacks_nodes(fleet->map)) {
