@@ -1,5 +1,6 @@
 #include "front/resp/resp_scripts.h"
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "db/script/cache.h"
@@ -261,6 +262,7 @@ static bool find_function(struct script_call *script, const struct call *call)
 /* NULL unless the line is a SCRIPT subcommand with a fitting number of arguments. */
 static const struct command *subcommand_of(const struct call *call)
 {
+    Q_CHECK(call->command != NULL);
     if (call->parent != NULL) {
         return call->parent->id == CMD_SCRIPT ? call->command : NULL;
     }
