@@ -737,7 +737,7 @@ static void expect_minimal_moves(node_id id, uint8_t replication)
 
 TEST(ranked_shards_are_even_and_lose_and_regain_only_the_node_that_fails)
 {
-    for (size_t nodes = 3; nodes <= 7; nodes++) {
+    for (uint8_t nodes = 3; nodes <= 7; nodes++) {
         for (uint8_t replication = 2; replication < nodes; replication++) {
             begin_ranked(nodes, replication);
             EXPECT(map.shard_count == 17);
