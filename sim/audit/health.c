@@ -21,11 +21,18 @@ static void send_back(void *context, node_id to, struct bytes body)
     network_carry(&world->network, world->now_us, &way);
 }
 
+/* TCP keeps working in one direction only behind a proxy that discards the other. Such a proxy also
+ * accepts a new connection, so dialling again changes nothing. */
+static bool is_one_way(const struct network *network, node_id a, node_id b)
+{
+    return (network->links[a][b].blocks == 0) != (network->links[b][a].blocks == 0);
+}
+
 static void reset_link(void *context, node_id to)
 {
     struct host *host = context;
     const node_id place = host_place_of(host, to);
-    if (place != NODE_NONE) {
+    if (place != NODE_NONE && !is_one_way(&host->world->network, host->id, place)) {
         world_trace(host->world, "node %u dials node %u again", host->id, place);
         faults_break(host->world, host->id, place);
     }

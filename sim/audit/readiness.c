@@ -113,12 +113,30 @@ static bool should_pass(const struct world *world, const struct link_map *links,
     return serves_all || serves(world, links, id, CLUSTER_GROUP_ROOT);
 }
 
+/* The links as they are for requests that one other node relays (node/peer/relay.h). */
+static struct link_map with_relays(const struct world *world, const struct link_map *links)
+{
+    const node_id count = world->options.node_count;
+    struct link_map relayed = *links;
+    for (node_id a = 1; a <= count; a++) {
+        for (node_id b = 1; b <= count; b++) {
+            for (node_id via = 1; via <= count; via++) {
+                relayed.up[a][b] |= are_linked(links, a, via) && are_linked(links, via, b);
+            }
+        }
+    }
+    return relayed;
+}
+
+/* Where only a relay serves a shard, the probe may end before or after the relay is found. */
 void readiness_audit_check(struct world *world, const struct link_map *links)
 {
     static const char *const TEXTS[] = {"has not ended", "has passed", "has failed"};
+    const struct link_map relayed = with_relays(world, links);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const enum probe_result result = world->partition_watch.readiness.results[id];
-        const bool passes = should_pass(world, links, id);
+        const bool passes = should_pass(world, links, id) ||
+                            (result == PROBE_PASSED && should_pass(world, &relayed, id));
         if (result != (passes ? PROBE_PASSED : PROBE_FAILED)) {
             violation_report(&world->violation, "readiness",
                              "the probe of node %u %s, though another node %s do better", id,
