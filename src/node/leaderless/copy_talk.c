@@ -459,6 +459,15 @@ static bool is_from_before(const struct copy *copy, const struct leaderless_mess
            is_forgotten(copy, report->written, copy->found_logged);
 }
 
+/* A shard that lost all its replicas begins empty. One that it had abandoned before may still know
+ * writes of this node's earlier copy, which says nothing about this directory. */
+static bool predates_copy(const struct copy *copy, node_id peer)
+{
+    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
+    const bool is_made_since_start = copy->found_logged == UINT64_MAX;
+    return is_made_since_start && shard != NULL && cluster_members_have(&shard->abandoned, peer);
+}
+
 /* The peer has more of a replica that is gone: nobody streams that any more. It may have forgotten
  * it since, together with others, while this one was none of the shard's (seed 5202959). */
 static bool is_left_behind(const struct copy *copy, const struct vector *its)
@@ -523,7 +532,7 @@ static void take_report(struct copy *copy, node_id from, const struct leaderless
         return; /* It has nothing, and will not; or this one knows less still. */
     }
     predecessor_reported(copy, from, message);
-    if (is_from_before(copy, message)) {
+    if (is_from_before(copy, message) && !predates_copy(copy, from)) {
         node_fail(
             node, Q_ESTALE,
             "node %u has writes of this node that are not here: the data directory is an old "
