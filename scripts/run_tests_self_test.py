@@ -77,7 +77,7 @@ def cpu_of_orphan_counts():
 
 def is_listed(is_long):
     path = run_tests.ROOT / "tests" / "dialects" / "image_test.py"
-    return run_tests.script_suite("dialects", path, is_long) is not None
+    return "SKIP" not in str(run_tests.script_suite("dialects", path, is_long).command)
 
 
 CASES = [
@@ -89,7 +89,7 @@ CASES = [
     ("background suites run at the lowest priority",
      lambda: outcomes(shell_suite("a", "test $(nice) = 19")), ["passed"]),
     ("the CPU time of an orphan counts", cpu_of_orphan_counts, True),
-    ("a long-only script is in the long run alone",
+    ("a long-only script runs in the long run, and is skipped otherwise",
      lambda: (is_listed(False), is_listed(True)), (False, True)),
     ("cases of a clean run are counted",
      lambda: counts("echo 1..2; echo ok 1 - a; echo ok 2 - b"), (2, 0, 0)),

@@ -3,6 +3,7 @@
 # time limit: 900 s
 """`quorate import redis --follow` and `--cut-over`, from real Redis and Valkey servers."""
 import contextlib
+import json
 import random
 import select
 import signal
@@ -405,8 +406,10 @@ def compare_while_following():
     with Redis() as source, importer(source) as following, Counting(source.port):
         source.ok("MSET", "same", 1, "changed", 1, "removed", 1)
         following.catch_up(source)
-        found = following.verify()
+        code, out, _ = run([*following.command, "--verify-only", "-o", "json"], LIMIT_S)
+        found = json.loads(out)
         equal([found[kind]["count"] for kind in ("different", "missing", "extra")], [0, 0, 0])
+        equal(code, 1 if found["changing"]["count"] else 0)
         with here() as target:
             pipeline(target, [("SET", "changed", 2), ("DEL", "removed"), ("SET", "own key", 1),
                               ("LPUSH", "list:7", "stray"), ("INCRBY", "{c}left", 10**9)])

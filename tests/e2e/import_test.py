@@ -46,9 +46,12 @@ def redis(*words, **more):
 
 def create(name, number, *words):
     """A keyspace of its own, which every node knows when it returns."""
-    code, out, err = run([QUORATE, "keyspace", "create", name, "--number", number, *words,
-                          "--http", f"127.0.0.1:{dev.http(1)}"])
-    equal(code, 0, out + err)
+    def attempt():
+        code, out, err = run([QUORATE, "keyspace", "create", name, "--number", number, *words,
+                              "--http", f"127.0.0.1:{dev.http(1)}"])
+        expect(code == 0 or "too few nodes are alive" in err, out + err)
+        return code == 0
+    wait_until(attempt, 60, "the nodes that an earlier case killed count as alive")
     for node in dev.all_nodes():
         wait_until(lambda node=node: Resp(dev.resp(node)).command("SELECT", number) == "OK", 10,
                    f"node {node} knows {name}")
