@@ -37,7 +37,9 @@ allowed+='|pages_(new|free|discard)'
 allowed+='|v?snprintf|v?f?printf|__v?s?n?f?printf_chk|f?puts|f?putc|putchar|fwrite|stdout|stderr'
 allowed+='|log_event'
 # Correctly rounded, in the "C" locale; errno tells of an overflow.
-allowed+='|strtod|__errno_location'
+allowed+='|strtod|sqrt|fmin|fmax|__errno_location'
+# Decompression of RESTORE's payloads.
+allowed+='|lzf_decompress'
 # Comparators order by all that matters: ties are equal, so an unstable sort gives one result.
 allowed+='|qsort'
 # jansson: its tables have a random seed, but are printed in the order of insertion.
@@ -45,7 +47,7 @@ allowed+='|json_[a-z_]*'
 # Scripts: Lua without its io, os and package libraries, the jump out of a script that is ended,
 # SHA-1, and character classes of the "C" locale.
 allowed+='|lua_[a-z]*|luaL_(add|check|opt)[a-z]*'
-allowed+='|luaL_(argerror|buffinit|error|getmetafield|loadbuffer|pushresult|register)'
+allowed+='|luaL_(argerror|buffinit|error|getmetafield|loadbuffer|prepbuffer|pushresult|register)'
 allowed+='|luaopen_(base|bit|cjson|math|string|table)|__real_luaS_newlstr|_setjmp|__longjmp_chk'
 allowed+='|SHA1Data|__ctype_(b|tolower)_loc'
 # The end of a process, and what the compiler needs.
