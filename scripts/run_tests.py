@@ -111,7 +111,8 @@ class Suite:
 
     @property
     def log(self):
-        return LOGS / (re.sub(r"[^\w.-]+", "-", f"{self.group}-{self.name}") + ".log")
+        name = self.name.split(" [")[0]  # A judge may append its summary in brackets.
+        return LOGS / (re.sub(r"[^\w.-]+", "-", f"{self.group}-{name}") + ".log")
 
 
 def one_case(suite, good, why=""):
