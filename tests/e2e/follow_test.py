@@ -161,6 +161,9 @@ def exactly_once():
 
     with Redis() as source, importer(source, "--all") as following:
         with Counting(source.port, (0, 3)) as writer:
+            # A kill while the importer opens a database's keyspace costs a new snapshot.
+            writer.advance(2)
+            following.catch_up(source)
             for turn in range(30 if LONG else 2):
                 leader = cluster.leader()
                 watched = leader % 3 + 1

@@ -198,7 +198,9 @@ def cut_off():
     wait_until(lambda: reader.ok("ROLE")[0] == b"slave", LIMIT_S, "it stops being the master")
     events = [listener.read()[2].split() for _ in range(2)]
     equal([event[0] for event in events], [b"mymaster", b"shop"])
-    equal(events[0][1:4], [b"127.0.0.1", b"%d" % cluster.standalone(old), b"127.0.0.1"])
+    # Changes within a second share one event, which then begins with an earlier master.
+    equal(events[0][1:4:2], [b"127.0.0.1"] * 2)
+    expect(int(events[0][2]) in map(cluster.standalone, cluster.all_nodes()), events)
     expect(int(events[0][4]) in {cluster.standalone(node) for node in {1, 2, 3} - {old}}, events)
     equal(everything.command("PING"), [b"pong", b""], "what a pattern for everything gets")
     expect_closed_after(waiter, "CLUSTERDOWN", "OUTCOMEUNKNOWN")
