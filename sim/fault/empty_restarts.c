@@ -8,6 +8,7 @@
 #include "db/reply.h"
 #include "node/map/map_change.h"
 #include "node/membership/map_rebuild.h"
+#include "sim/fault/awaited_call.h"
 #include "sim/world/clock.h"
 #include "sim/world/ward_storage.h"
 
@@ -217,22 +218,6 @@ static void settle(struct scenario *scenario)
 
 /* ---- keys ---- */
 
-struct call {
-    struct node_request request;
-    bool is_done;
-    enum reply_kind kind;
-};
-
-static void answered(struct node_request *request, struct bytes reply)
-{
-    struct call *call = request->owner;
-    struct reader r = reader_of(reply);
-    struct reply_item item = {.kind = REPLY_ERROR};
-    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
-    call->kind = item.kind;
-    call->is_done = true;
-}
-
 static struct bytes key_of(size_t number, char out[16])
 {
     return bytes_of(out, (size_t)snprintf(out, 16, "key%zu", number));
@@ -244,10 +229,11 @@ static enum reply_kind ask(struct scenario *scenario, enum op op, enum level lev
     char text[16];
     const struct bytes args[] = {key_of(number, text), bytes_of_text("value")};
     const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    struct call call = {.kind = REPLY_ERROR};
+    struct awaited_call call = {.kind = REPLY_ERROR};
     while (call.kind == REPLY_ERROR && !scenario->violation->found) {
         struct node *node = ward_node(&scenario->ward, any_place(scenario));
-        call = (struct call){.kind = REPLY_ERROR, .request = {.done = answered, .owner = &call}};
+        call = (struct awaited_call){.kind = REPLY_ERROR,
+                                     .request = {.done = awaited_call_answered, .owner = &call}};
         call.request.request = (struct request){.op = op,
                                                 .level = level,
                                                 .keyspace = keyspace_of(node_map(node))->id,

@@ -7,6 +7,7 @@
 #include "node/disaster/rescue.h"
 #include "node/membership/claims.h"
 #include "sim/check/one_cluster.h"
+#include "sim/fault/awaited_call.h"
 #include "sim/world/clock.h"
 #include "sim/world/engine.h"
 #include "sim/world/ward_storage.h"
@@ -145,22 +146,6 @@ static bool knows_cluster(const struct scenario *scenario, node_id id)
 
 /* ---- keys ---- */
 
-struct call {
-    struct node_request request;
-    bool is_done;
-    enum reply_kind kind;
-};
-
-static void answered(struct node_request *request, struct bytes reply)
-{
-    struct call *call = request->owner;
-    struct reader r = reader_of(reply);
-    struct reply_item item = {.kind = REPLY_ERROR};
-    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
-    call->kind = item.kind;
-    call->is_done = true;
-}
-
 /* SET or GET of the one key, in the profile's own keyspace if it has one. */
 static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
 {
@@ -174,7 +159,8 @@ static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
         return REPLY_ERROR;
     }
     const struct bytes args[] = {bytes_of_text("key"), bytes_of_text("value")};
-    struct call call = {.kind = REPLY_ERROR, .request = {.done = answered, .owner = &call}};
+    struct awaited_call call = {.kind = REPLY_ERROR,
+                                .request = {.done = awaited_call_answered, .owner = &call}};
     call.request.request =
         (struct request){.op = op,
                          .level = is_leaderless ? LEVEL_QUORUM : LEVEL_LINEARIZABLE,
