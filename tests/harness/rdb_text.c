@@ -82,7 +82,7 @@ static int read_input(void *context, uint8_t *out, size_t size)
 }
 
 /* New memory of the exact size each time, so that a sanitizer sees overruns and stale strings. */
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
+static uint8_t *lend_room(void *context, size_t room, size_t size)
 {
     struct printing *printing = context;
     heap_free(printing->rooms[room]);
@@ -100,7 +100,8 @@ static int print_item(void *context, const struct rdb_item *item)
 int rdb_value_print(uint8_t type, uint32_t version, struct bytes value, struct buf *out)
 {
     struct printing printing = {.input = reader_of(value), .out = out};
-    struct rdb_reader reader = {read_input, lend_room, print_item, &printing, .version = version};
+    struct rdb_reader reader = {read_input, lend_room, print_item,
+                                &printing,  &printing, .version = version};
     const int err = rdb_read_value(&reader, type);
     for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
         heap_free(printing.rooms[i]);
@@ -120,9 +121,11 @@ static void print_record(const struct rdb_record *record, struct buf *out)
 int rdb_file_print(struct bytes file, struct buf *out, uint64_t *out_size)
 {
     struct printing printing = {.input = reader_of(file), .out = out};
-    struct rdb_file reader = {
-        .source = {
-            .read = read_input, .room = lend_room, .visit = print_item, .context = &printing}};
+    struct rdb_file reader = {.source = {.read = read_input,
+                                         .room = lend_room,
+                                         .room_context = &printing,
+                                         .visit = print_item,
+                                         .context = &printing}};
     struct rdb_record record = {0};
     int err = Q_OK;
     while (err == Q_OK && record.kind != RDB_RECORD_END) {

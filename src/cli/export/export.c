@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "base/os/scratch.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/backup_target.h"
 #include "cli/import/import_source.h"
@@ -129,7 +130,7 @@ static bool choose_jobs(struct exporting *exporting)
 
 struct payload {
     struct reader input;
-    struct buf rooms[RDB_ROOM_COUNT];
+    struct scratch rooms;
 };
 
 static int read_payload(void *context, uint8_t *out, size_t size)
@@ -140,12 +141,6 @@ static int read_payload(void *context, uint8_t *out, size_t size)
     return payload->input.failed ? Q_EPROTO : Q_OK;
 }
 
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
-{
-    struct payload *payload = context;
-    return size <= VALUE_SIZE_MAX ? buf_reserve(&payload->rooms[room], size) : NULL;
-}
-
 /* The manifest has the payload of FUNCTION DUMP: a record for each library, and a footer. */
 static bool read_functions(struct exporting *exporting)
 {
@@ -153,8 +148,11 @@ static bool read_functions(struct exporting *exporting)
     const struct bytes text = bytes_of(json_string_value(json), json_string_length(json));
     uint8_t *decoded = heap_alloc(text.size + 1);
     size_t size = 0;
-    struct payload payload = {0};
-    struct rdb_reader reader = {.read = read_payload, .room = lend_room, .context = &payload};
+    struct payload payload = {.rooms = {.size_max = VALUE_SIZE_MAX}};
+    struct rdb_reader reader = {.read = read_payload,
+                                .room = scratch_lend,
+                                .room_context = &payload.rooms,
+                                .context = &payload};
     bool is_sound = text.size == 0 || base64_decode(text, decoded, &size);
     payload.input = reader_of(bytes_of(decoded, size));
     while (is_sound && reader_left(&payload.input) > PAYLOAD_FOOTER_SIZE) {
@@ -165,9 +163,7 @@ static bool read_functions(struct exporting *exporting)
         buf_append(&exporting->functions, code);
         exporting->function_count++;
     }
-    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
-        buf_deinit(&payload.rooms[i]);
-    }
+    scratch_deinit(&payload.rooms);
     heap_free(decoded);
     if (!is_sound) {
         cluster_complain(&exporting->request->client, "the functions of the backup are malformed");

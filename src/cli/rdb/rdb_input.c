@@ -16,12 +16,6 @@ static int read_input(void *context, uint8_t *out, size_t size)
     return input->read(input->context, out, size);
 }
 
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
-{
-    struct rdb_input *input = context;
-    return size <= ROOM_MAX ? buf_reserve(&input->rooms[room], size) : NULL;
-}
-
 static int visit_item(void *context, const struct rdb_item *item)
 {
     const struct rdb_input *input = context;
@@ -30,16 +24,18 @@ static int visit_item(void *context, const struct rdb_item *item)
 
 void rdb_input_deinit(struct rdb_input *input)
 {
-    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
-        buf_deinit(&input->rooms[i]);
-    }
+    scratch_deinit(&input->rooms);
     buf_deinit(&input->key);
 }
 
 int rdb_input_next(struct rdb_input *input, struct rdb_record *record)
 {
-    input->file.source = (struct rdb_reader){
-        .read = read_input, .room = lend_room, .visit = visit_item, .context = input};
+    input->rooms.size_max = ROOM_MAX;
+    input->file.source = (struct rdb_reader){.read = read_input,
+                                             .room = scratch_lend,
+                                             .room_context = &input->rooms,
+                                             .visit = visit_item,
+                                             .context = input};
     const int err = rdb_file_next(&input->file, record);
     input->is_in_key = (record->kind == RDB_RECORD_KEY || record->kind == RDB_RECORD_MODULE_KEY) &&
                        (err == Q_OK || record->name.size > 0);

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_RDB_RDB_INPUT_H
 #define Q_CLI_RDB_RDB_INPUT_H
 
-#include "base/os/buf.h"
+#include "base/os/scratch.h"
 #include "wire/rdb/file.h"
 
 #define RDB_ERROR_SIZE 900
@@ -15,7 +15,7 @@ struct rdb_input {
     void *context;
     struct rdb_file file;
     /* Private. */
-    struct buf rooms[RDB_ROOM_COUNT];
+    struct scratch rooms;
     struct buf key; /* The last one that was read. */
     uint64_t database;
     bool has_key;

@@ -1,6 +1,7 @@
 #include "db/script/function_payload.h"
 
 #include "base/err.h"
+#include "base/os/scratch.h"
 #include "db/parse.h"
 #include "db/script/catalog.h"
 #include "wire/rdb/read.h"
@@ -13,7 +14,7 @@
 
 struct input {
     struct reader r;
-    struct buf rooms[RDB_ROOM_COUNT];
+    struct scratch rooms;
 };
 
 static void append_to(void *context, struct bytes bytes)
@@ -41,12 +42,6 @@ static int take_input(void *context, uint8_t *out, size_t size)
         memcpy(out, taken.data, taken.size);
     }
     return input->r.failed ? Q_EPROTO : Q_OK;
-}
-
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
-{
-    struct input *input = context;
-    return size <= CATALOG_TEXTS_MAX ? buf_reserve(&input->rooms[room], size) : NULL;
 }
 
 static bool has_checksum(struct bytes payload)
@@ -86,16 +81,16 @@ bool function_payload_read(struct bytes payload,
     if (!has_checksum(payload)) {
         return parse_refuse(error, "DUMP payload version or checksum are wrong");
     }
-    struct input input = {.r = reader_of(bytes_of(payload.data, payload.size - FOOTER_SIZE))};
-    struct rdb_reader reader = {.read = take_input, .room = lend_room, .context = &input};
+    struct input input = {.r = reader_of(bytes_of(payload.data, payload.size - FOOTER_SIZE)),
+                          .rooms = {.size_max = CATALOG_TEXTS_MAX}};
+    struct rdb_reader reader = {
+        .read = take_input, .room = scratch_lend, .room_context = &input.rooms, .context = &input};
     bool is_good = true;
     size_t count = 0;
     for (; is_good && reader_left(&input.r) > 0 && count <= CATALOG_LIBRARIES_MAX; count++) {
         is_good = read_library(&reader, texts, error);
     }
-    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
-        buf_deinit(&input.rooms[i]);
-    }
+    scratch_deinit(&input.rooms);
     if (is_good && count > CATALOG_LIBRARIES_MAX) {
         return catalog_refuse_size(error);
     }

@@ -4,6 +4,7 @@
  * Q_EPROTO means a bad payload and Q_ETOOBIG a limit; errors of the engine cannot occur.
  */
 #include "base/err.h"
+#include "base/os/scratch.h"
 #include "db/double.h"
 #include "db/types/expire.h"
 #include "db/types/field_expiry.h"
@@ -27,7 +28,7 @@ struct restored_stream {
 struct restoring {
     struct work work;
     struct reader input;
-    struct buf rooms[RDB_ROOM_COUNT]; /* Owned. */
+    struct scratch rooms;
     enum rdb_kind kind;
     uint64_t item_count;
     struct collection *collection; /* In the member below that `kind` chooses; NULL for a string. */
@@ -48,11 +49,11 @@ static int read_input(void *context, uint8_t *out, size_t size)
     return restoring->input.failed ? Q_EPROTO : Q_OK;
 }
 
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
+static uint8_t *lend_room(void *context, size_t room, size_t size)
 {
     struct restoring *restoring = context;
     const bool fits = size <= ROOM_MAX && work_read(&restoring->work, WORK_READ, size);
-    return fits ? buf_reserve(&restoring->rooms[room], size) : NULL;
+    return fits ? scratch_lend(&restoring->rooms, room, size) : NULL;
 }
 
 /* Counts storing an element that consists of these. */
@@ -291,9 +292,7 @@ static int close_value(struct restoring *restoring)
     for (size_t i = 0; i < sizeof results / sizeof results[0]; i++) {
         err = err == Q_OK ? results[i] : err;
     }
-    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
-        buf_deinit(&restoring->rooms[i]);
-    }
+    scratch_deinit(&restoring->rooms);
     return err;
 }
 
@@ -302,8 +301,12 @@ static bool read_payload(struct restoring *restoring,
                          const struct request *request,
                          struct buf *error)
 {
-    struct rdb_reader reader = {
-        .read = read_input, .room = lend_room, .visit = take_item, .context = restoring};
+    restoring->rooms.size_max = ROOM_MAX;
+    struct rdb_reader reader = {.read = read_input,
+                                .room = lend_room,
+                                .room_context = restoring,
+                                .visit = take_item,
+                                .context = restoring};
     uint8_t type = 0;
     struct bytes value;
     if (!rdb_open_payload(request->args[2], &type, &reader.version, &value)) {

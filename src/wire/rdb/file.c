@@ -33,12 +33,6 @@ static int read_counted(void *context, uint8_t *out, size_t size)
     return err;
 }
 
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
-{
-    const struct rdb_file *file = context;
-    return file->source.room(file->source.context, room, size);
-}
-
 static int visit_item(void *context, const struct rdb_item *item)
 {
     const struct rdb_file *file = context;
@@ -57,8 +51,11 @@ static void refuse(struct rdb_file *file, enum rdb_fault fault)
 static void read_header(struct rdb_file *file)
 {
     uint8_t header[HEADER_SIZE] = {0};
-    file->reader = (struct rdb_reader){
-        .read = read_counted, .room = lend_room, .visit = visit_item, .context = file};
+    file->reader = (struct rdb_reader){.read = read_counted,
+                                       .room = file->source.room,
+                                       .room_context = file->source.room_context,
+                                       .visit = visit_item,
+                                       .context = file};
     rdb_fail(&file->reader, read_counted(file, header, sizeof header));
     const bool is_valkey = memcmp(header, "VALKEY", 6) == 0;
     bool is_sound = is_valkey || memcmp(header, "REDIS", 5) == 0;

@@ -22,7 +22,8 @@ void rdb_fail(struct rdb_reader *reader, int err)
 uint8_t *rdb_room(struct rdb_reader *reader, enum rdb_room room, uint64_t size)
 {
     const bool may_ask = reader->err == Q_OK && size <= UINT32_MAX;
-    uint8_t *memory = may_ask ? reader->room(reader->context, room, size > 0 ? size : 1) : NULL;
+    uint8_t *memory =
+        may_ask ? reader->room(reader->room_context, room, size > 0 ? size : 1) : NULL;
     rdb_fail(reader, memory != NULL ? Q_OK : Q_ETOOBIG);
     return memory;
 }

@@ -58,11 +58,13 @@ struct rdb_reader {
     /* Fills `out` with the next `size` bytes. Q_OK, or an error such as Q_EPROTO at the end. */
     int (*read)(void *context, uint8_t *out, size_t size);
     /* Lends `size` bytes, at least 1, until the next call for the same room. The input chooses the
-     * size, so the caller must limit it: NULL fails the reader with Q_ETOOBIG. */
-    uint8_t *(*room)(void *context, enum rdb_room room, size_t size);
+     * size, so the caller must limit it: NULL fails the reader with Q_ETOOBIG. `room` is an enum
+     * rdb_room; scratch_lend (base/os/scratch.h) fits. */
+    uint8_t *(*room)(void *room_context, size_t room, size_t size);
     /* Q_OK, or an error that fails the reader. */
     int (*visit)(void *context, const struct rdb_item *item);
     void *context;
+    void *room_context;
     uint32_t version; /* Of the file or payload. */
     int err;          /* Q_EPROTO: the input is malformed. */
 };

@@ -1,6 +1,7 @@
 /* Seeded streams go from the pairs of a backup to an RDB value, and back to the same pairs. */
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/os/scratch.h"
 #include "base/prng.h"
 #include "cli/export/stream_encoder.h"
 #include "cli/rdb/rdb_parts.h"
@@ -12,7 +13,7 @@ struct trip {
     struct stream_encoder encoder;
     struct rdb_parts parts;
     struct reader input;
-    struct buf rooms[RDB_ROOM_COUNT];
+    struct scratch rooms;
     uint64_t digest; /* Of the pairs that went in, less those that came out. */
 };
 
@@ -27,11 +28,6 @@ static int read_input(void *context, uint8_t *out, size_t size)
     const struct bytes next = read_bytes(&trip->input, size);
     memcpy(out, next.data, next.size);
     return trip->input.failed ? Q_EPROTO : Q_OK;
-}
-
-static uint8_t *lend_room(void *context, enum rdb_room room, size_t size)
-{
-    return buf_reserve(&((struct trip *)context)->rooms[room], size);
 }
 
 static int take_item(void *context, const struct rdb_item *item)
@@ -88,10 +84,11 @@ static void add_stream(struct trip *trip, struct prng *prng, uint64_t entries, s
 
 static void expect_round_trip(void **state_, struct prng *prng, uint64_t entries, size_t groups)
 {
-    struct trip trip = {0};
+    struct trip trip = {.rooms = {.size_max = SIZE_MAX}};
     struct buf value = {0};
     struct rdb_writer writer = {.write = append, .context = &value};
-    struct rdb_reader reader = {read_input, lend_room, take_item, &trip, .version = 10};
+    struct rdb_reader reader = {read_input, scratch_lend, take_item,
+                                &trip,      &trip.rooms,  .version = 10};
     stream_encoder_begin(&trip.encoder, &writer);
     add_stream(&trip, prng, entries, groups);
     REQUIRE(stream_encoder_write(&trip.encoder, &writer) == Q_OK);
@@ -102,9 +99,7 @@ static void expect_round_trip(void **state_, struct prng *prng, uint64_t entries
     const bool is_large = entries > 100000;
     EXPECT((trip.parts.pending.file_size > 0) == is_large);
     EXPECT((trip.encoder.nodes.spool.file_size > 0) == is_large);
-    for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
-        buf_deinit(&trip.rooms[i]);
-    }
+    scratch_deinit(&trip.rooms);
     rdb_parts_deinit(&trip.parts);
     stream_encoder_deinit(&trip.encoder);
     buf_deinit(&value);
