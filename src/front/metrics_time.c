@@ -42,6 +42,24 @@ static void print_shards(struct buf *out, const struct node *node, uint64_t now_
     }
 }
 
+static void print_holds(struct buf *out, const struct node *node)
+{
+    const struct cluster_map *map = node_map(node);
+    metrics_family(out, "quorate_keyspace_expiry_held", "gauge",
+                   "1 while an import with --follow stops expiry in the keyspace.");
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        bool is_held = false;
+        for (size_t k = 0; k < map->shard_count && !is_held; k++) {
+            is_held = map->shards[k].keyspace == map->keyspaces[i].id &&
+                      shard_clock_holds_expiry(node, map->shards[k].group);
+        }
+        if (is_held) {
+            buf_append_format(out, "quorate_keyspace_expiry_held{keyspace=\"%s\"} 1\n",
+                              map->keyspaces[i].name.text);
+        }
+    }
+}
+
 void metrics_print_time(struct buf *out, const struct node *node)
 {
     struct node_status status;
@@ -61,4 +79,5 @@ void metrics_print_time(struct buf *out, const struct node *node)
                    "How far their versions are ahead of that, after clocks were set back.",
                    (double)clock->leaderless_lead_ms / 1000);
     print_shards(out, node, clock->now_ms);
+    print_holds(out, node);
 }

@@ -12,7 +12,7 @@ import time
 
 import redis_values
 from differential import Draw, families
-from following import LIMIT_S, Importer, Redis, Relay, database, expect_same
+from following import LIMIT_S, Importer, Redis, Relay, database, expect_same, url_of
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, Error, Resp, Serve, case, contains, encode,
                      equal, expect, free_base_port, main, note, resp, run, settled, wait_until)
 from tls_harness import Authority
@@ -206,6 +206,24 @@ def expiry():
         with here() as target:
             wait_until(lambda: target.ok("EXISTS", "short") == 0, LIMIT_S, "keys expire again")
             equal(target.ok("KEYS", "__*"), [])
+
+
+@case("doctor notes the hold on expiry, and calls it wrong when the importer is gone")
+def abandoned():
+    def findings():
+        out = run([QUORATE, "doctor", "-o", "json", "--http", f"127.0.0.1:{cluster.http(2)}"])[1]
+        return [finding["result"] for finding in json.loads(out)["findings"]
+                if finding["check"] == "expiry"]
+
+    with Redis() as source:
+        pipeline(source.connection, [("SET", "k", 1), ("SELECT", 3), ("SET", "k", 1)])
+        with importer(source, "--all") as following:
+            equal(findings(), ["note", "note"])
+            following.process.kill()
+            equal(findings(), ["wrong", "wrong"])
+        for number, left in (0, ["wrong"]), (3, []):
+            here(number).ok("FLUSHDB")
+            wait_until(lambda left=left: findings() == left, LIMIT_S, "the hold has ended")
 
 
 @case("functions come with the snapshot and the stream")
@@ -480,6 +498,40 @@ def tls_and_user():
             equal(following.cut_over()["source"], "refusing")
         contains(str(source.connection.command("SET", "straggler", 1)), "NOREPLICAS")
         expect_copy(source)
+
+
+@case("a cluster with TLS and users is followed into, compared, cut over to and exported")
+def secured_target():
+    authority = Authority()
+    password = authority.directory / "password"
+    password.write_text("admin secret\n")
+    password.chmod(0o600)
+    options = [DEFAULT_SHARDS, *authority.flags(), "--admin-password-file", password]
+    with Redis() as source, Serve(3, options) as secured:
+        for node in secured.all_nodes():
+            secured.start(node)
+        env = {"QUORATE_URL": url_of(secured).replace("redis:", "rediss:"),
+               "QUORATE_TLS_CA": str(authority.ca), "QUORATE_USER": "admin",
+               "QUORATE_PASSWORD_FILE": str(password)}
+        wait_until(lambda: run([QUORATE, "get", "k"], env=env)[0] == 4, LIMIT_S, "it serves")
+        pipeline(source.connection, [("SELECT", 2), ("RPUSH", "queue", "a")])
+        following = Importer(source.address, secured, "--all")
+        contains(following.run("--follow", code=1), "TLS")
+        following.command = ["env", *[f"{name}={value}" for name, value in env.items()],
+                             QUORATE, "import", "redis", source.address, "--all"]
+        with following:
+            source.ok("RPUSH", "queue", "b")
+            following.restart()
+            secured.processes[1].kill()
+            pipeline(source.connection, [("RPUSH", "queue", "c"), ("SELECT", 0), ("SET", "k", 1)])
+            following.catch_up(source)
+            equal([found["same"] for found in following.verify()], [1, 1])
+            following.cut_over()
+        source.ok("CLIENT", "UNPAUSE")
+        code, out, err = run([QUORATE, "export", "redis", source.address, "--all", "--flush"],
+                             LIMIT_S, env=env)
+        equal(code, 0, out + err)
+        equal(database(source.port, 2), {b"queue": ([b"a", b"b", b"c"], -1)})
 
 
 @case("a source that refuses PSYNC, or an unfit keyspace, is explained, and nothing is written")

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/admin/doctor_expiry.h"
 #include "cli/admin/doctor_founding.h"
 #include "cli/admin/doctor_time.h"
 #include "cli/admin/status.h"
@@ -36,6 +37,7 @@ enum severity { FINE, WORTH_KNOWING, AT_RISK, WRONG };
 struct doctor {
     const struct cluster_client *client; /* NULL inside a node, which asks nobody. */
     json_t *findings;                    /* Owned: objects {node, check, severity, text}. */
+    json_t *held;                        /* Owned: see doctor_expiry_collect. */
     size_t wrong;
     size_t at_risk;
 };
@@ -386,6 +388,7 @@ static void check_page(struct doctor *doctor,
     check_replicas(doctor, number, page);
     check_transfers(doctor, number, page);
     check_lag(doctor, nodes, number, page);
+    doctor_expiry_collect(text_on(page), doctor->held);
 }
 
 struct examined {
@@ -647,6 +650,11 @@ static void check_access(struct doctor *doctor, bool is_open)
     }
 }
 
+static void found_hold(void *context, bool is_wrong, const char *text)
+{
+    find(context, 0, "expiry", is_wrong ? WRONG : WORTH_KNOWING, "%s", text);
+}
+
 /* ---- all of it ---- */
 
 static const char *text_of(const json_t *finding, const char *name)
@@ -679,7 +687,7 @@ static void print_findings(const struct doctor *doctor, const char *verdict)
 
 json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
 {
-    struct doctor doctor = {.findings = json_array()};
+    struct doctor doctor = {.findings = json_array(), .held = json_object()};
     struct page page = {0};
     buf_append(&page.text, bytes_of(metrics, strlen(metrics) + 1));
     check_cluster(&doctor, status);
@@ -691,6 +699,8 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     doctor_founding_check(status, found_wrong,
                           &(struct examined){&doctor, cluster_number(status, "self")});
     check_page(&doctor, json_object_get(status, "nodes"), cluster_number(status, "self"), &page);
+    doctor_expiry_check(NULL, status, doctor.held, found_hold, &doctor);
+    json_decref(doctor.held);
     buf_deinit(&page.text);
     return doctor.findings;
 }
@@ -702,7 +712,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
         return CLI_ERROR;
     }
     member_addresses_correct(client, client->http, status);
-    struct doctor doctor = {.client = client, .findings = json_array()};
+    struct doctor doctor = {.client = client, .findings = json_array(), .held = json_object()};
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");
     check_cluster(&doctor, status);
@@ -714,6 +724,8 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));
     }
+    doctor_expiry_check(client, status, doctor.held, found_hold, &doctor);
+    json_decref(doctor.held);
     char verdict[FINDING_SIZE + 100];
     (void)snprintf(verdict, sizeof verdict, "%s: %.300s",
                    doctor.wrong > 0     ? "Something is wrong"

@@ -12,6 +12,8 @@
 #define CHECKPOINT_PREFIX "__quorate_import__"
 #define CHECKPOINT_HEAD   CHECKPOINT_PREFIX
 #define DATABASES_MAX     64
+/* An importer saves the head ten times a second, but not during an election. */
+#define CHECKPOINT_DEAD_MS 4000
 
 enum phase {
     PHASE_NONE,      /* There is no head. */

@@ -7,8 +7,6 @@
 #include <poll.h>
 
 #define POLL_MS 5
-/* An importer saves the head ten times a second, but not during an election. */
-#define DEAD_MS 4000
 
 struct observer *observer_new(const struct cluster_client *client,
                               const char *keyspace,
@@ -79,7 +77,7 @@ int observer_catch_up(struct observer *observer, uint64_t until_ms)
     while (result == Q_OK && lag_of(observer) != 0) {
         const uint64_t beat = observer->checkpoint.beat;
         const uint64_t now_ms = clock_monotonic_ms();
-        if (now_ms >= beat_at_ms + DEAD_MS) {
+        if (now_ms >= beat_at_ms + CHECKPOINT_DEAD_MS) {
             return target_fail(target, Q_EUNAVAILABLE, "no importer is running: repeat --follow");
         }
         if (now_ms >= until_ms) {
