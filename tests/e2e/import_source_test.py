@@ -135,7 +135,13 @@ def second_pass():
     for mode in "--verify-only", "--replace":
         out = from_redis(port, *first, "--all", mode, "-o", "plain", code=1)[0]
         expect({"key\textra\tlock", "key\textra\tqueue"} <= set(out.splitlines()), out)
-    from_redis(port, *first, "--all", "--replace", "--prune")
+    contains(from_redis(port, *first, "--all", "--replace", "--prune", code=6)[1],
+             "would delete 1 of the 1 keys of keyspace 41")
+    stranger = start_redis()
+    equal(resp(stranger, "MSET", "a", 1, "b", 2, "c", 3), "OK")
+    contains(from_redis(stranger, *first, "--replace", "--prune", code=6)[1], "2 of the 2 keys")
+    equal((ask(first, "DBSIZE"), ask(second, "DBSIZE")), (2, 1))
+    from_redis(port, *first, "--all", "--replace", "--prune", "--force")
     equal((ask(first, "KEYS", "*"), ask(second, "KEYS", "*")), ([b"kept"], []))
     from_redis(port, *first, "--all", "--verify-only")
 

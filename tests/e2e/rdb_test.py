@@ -204,6 +204,29 @@ def choices():
         expect(not any(keyspace["cross_slot"] for keyspace in cluster.status(1)["keyspaces"]))
 
 
+@case("--prune deletes what the file lacks, but most of a keyspace only with --force")
+def prune():
+    with emptied() as ours, Peer() as source:
+        source.ok("DEBUG", "POPULATE", 3000)
+        pipeline(source, [("SELECT", 3), ("SET", "key:1", 1)])
+        quorate("import", "rdb", source.save(), "--all")
+        pipeline(source, [("FLUSHDB",), ("SELECT", 0), ("DEL", "key:1", "key:2"), ("INCR", "new")])
+        path, flags = source.save(), ("--replace", "--prune")
+        contains(quorate("import", "rdb", path, "--all", *flags, code=6),
+                 "would delete 1 of the 1 keys of keyspace 3")
+        quorate("import", "rdb", path, "--prune", code=2)
+        quorate("import", "rdb", "-", *flags, stdin=path.read_bytes(), code=2)
+        equal((ours.ok("DBSIZE"), ours.ok("EXISTS", "new")), (3000, 0))
+        contains(quorate("import", "rdb", path, *flags), "deleted 2 keys")
+        equal(sorted(ours.ok("KEYS", "*")), sorted(source.ok("KEYS", "*")))
+        ours.ok("SELECT", 3)
+        forced = ("import", "rdb", "-", "--all", *flags, "--force", "-o", "json")
+        quorate(*forced, stdin=path.read_bytes()[:-1], code=1)
+        equal(ours.ok("DBSIZE"), 1)
+        equal(json.loads(quorate(*forced, stdin=path.read_bytes()))["pruned"], 1)
+        equal(ours.ok("DBSIZE"), 0)
+
+
 @case("a backup is exported without a cluster, and leaderless keys as they are read")
 def from_backup():
     with emptied() as ours:

@@ -8,8 +8,8 @@
 
 #include "cli/cluster_client.h"
 #include "cli/export/value_encoder.h"
+#include "cli/import/import_redis.h"
 #include "cli/progress.h"
-#include "cli/redis_peer.h"
 
 struct export_request {
     struct cluster_client client;
@@ -26,7 +26,7 @@ enum cli_exit export_rdb(const struct export_request *request,
                          bool replaces);
 /* The databases must be empty, unless `flushes`. */
 enum cli_exit export_redis(const struct export_request *request,
-                           const struct redis_peer *peer,
+                           const struct import_redis_options *server,
                            bool flushes);
 
 /* ---- for the files of export ---- */

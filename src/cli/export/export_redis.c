@@ -3,8 +3,9 @@
  * The target must be empty or be flushed. Merging would bring back keys that were deleted here.
  */
 #include "base/err.h"
+#include "base/os/heap.h"
 #include "cli/export/export.h"
-#include "cli/import/import_source.h"
+#include "cli/follow/masters.h"
 #include "cli/resp_batch.h"
 
 #include <inttypes.h>
@@ -18,14 +19,12 @@
 
 struct target {
     struct exporting *exporting;
-    const struct redis_peer *peer;
+    const struct import_redis_options *peer;
     struct export_server server;
-    struct buf masters;                 /* Of struct address; the peer alone if it is no cluster. */
-    struct address address;             /* Of the connection. */
-    struct resp_connection *connection; /* Owned. */
-    char error[REDIS_PEER_ERROR_SIZE];
-    uint64_t evictions; /* Summed over the masters. */
-    bool is_dry;        /* Values are encoded and not sent. */
+    struct masters *masters; /* Owned; NULL if the peer is no cluster. */
+    struct redis *redis;     /* Owned: the current connection. */
+    uint64_t evictions;      /* Summed over the masters. */
+    bool is_dry;             /* Values are encoded and not sent. */
     struct resp_batch batch;
     /* The current key. */
     struct rdb_writer writer;
@@ -36,37 +35,43 @@ struct target {
 
 /* ---- connections ---- */
 
-/* Prints target->error. Returns false. */
-static bool fail(const struct target *target)
+/* Returns false. */
+static bool fail(const struct target *target, const char *error)
 {
-    char address[ADDRESS_SIZE_MAX];
-    address_format(&target->address, address);
-    cluster_complain(&target->exporting->request->client, "%s: %s", address, target->error);
+    cluster_complain(&target->exporting->request->client, "%s", error);
     return false;
 }
 
 static bool fail_with(struct target *target, const char *problem)
 {
-    (void)snprintf(target->error, sizeof target->error, "%s", problem);
-    return fail(target);
+    cluster_complain(&target->exporting->request->client, "%s: %s", target->redis->address,
+                     problem);
+    return false;
 }
 
-static bool connect_to(struct target *target, const struct address *address)
+static bool connect_to(struct target *target, const char *address)
 {
-    resp_connection_free(target->connection);
-    target->address = *address;
-    target->connection = redis_peer_connect(target->peer, address, target->error);
-    return target->connection != NULL || fail(target);
+    char error[IMPORT_ERROR_SIZE];
+    struct import_redis_options options = *target->peer;
+    options.address = address;
+    redis_free(target->redis);
+    target->redis = redis_connect(&options, error);
+    return target->redis != NULL || fail(target, error);
 }
 
+/* `command` has one word or two. */
 static bool ask(struct target *target, const char *command)
 {
-    return redis_peer_ask(target->peer, target->connection, command, target->error) || fail(target);
+    struct bytes argument = bytes_of_text(command);
+    const struct bytes name = resp_info_take(&argument, ' ');
+    const struct bytes words[] = {name, argument};
+    return redis_ask(target->redis, words, argument.size > 0 ? 2 : 1, command) == Q_OK ||
+           fail(target, target->redis->source.error);
 }
 
 static struct bytes last_reply(const struct target *target)
 {
-    return target->connection->items[0].bytes;
+    return redis_reply(target->redis)->bytes;
 }
 
 static bool select_number(struct target *target, uint64_t database)
@@ -78,66 +83,22 @@ static bool select_number(struct target *target, uint64_t database)
 
 static bool for_each_master(struct target *target, bool (*visit)(struct target *target))
 {
-    const struct bytes masters = buf_bytes(&target->masters);
-    for (size_t at = 0; at < masters.size; at += sizeof(struct address)) {
-        struct address address;
-        memcpy(&address, masters.data + at, sizeof address);
-        if (!connect_to(target, &address) || !visit(target)) {
+    if (target->masters == NULL) {
+        return connect_to(target, target->peer->address) && visit(target);
+    }
+    for (size_t i = 0; i < target->masters->count; i++) {
+        if (!connect_to(target, target->masters->items[i].address) || !visit(target)) {
             return false;
         }
     }
     return true;
 }
 
-/* Redis leaves the host out to mean the one that the client uses. */
-static struct address address_of(const struct target *target, struct bytes host, int64_t port)
-{
-    struct address address = {.port = (uint16_t)port};
-    if (host.size == 0) {
-        host = bytes_of_text(target->address.host);
-    }
-    (void)snprintf(address.host, sizeof address.host, "%.*s", (int)host.size,
-                   (const char *)host.data);
-    return address;
-}
-
 /* ---- before anything is written ---- */
-
-static void add_master(struct target *target, const struct address *address)
-{
-    const struct bytes masters = buf_bytes(&target->masters);
-    for (size_t at = 0; at < masters.size; at += sizeof *address) {
-        struct address known;
-        memcpy(&known, masters.data + at, sizeof known);
-        if (known.port == address->port && strcmp(known.host, address->host) == 0) {
-            return;
-        }
-    }
-    buf_append(&target->masters, bytes_of(address, sizeof *address));
-}
-
-/* In CLUSTER SLOTS, a master is the array that follows the first and the last slot of a range. */
-static bool list_masters(struct target *target)
-{
-    if (!ask(target, "CLUSTER SLOTS")) {
-        return false;
-    }
-    const struct resp_reply_item *items = target->connection->items;
-    for (size_t i = 0; i + 4 < target->connection->item_count; i++) {
-        if (items[i].type == RESP_TYPE_INTEGER && items[i + 1].type == RESP_TYPE_INTEGER &&
-            items[i + 2].type == RESP_TYPE_ARRAY) {
-            const struct address master =
-                address_of(target, items[i + 3].bytes, items[i + 4].number);
-            add_master(target, &master);
-        }
-    }
-    return buf_size(&target->masters) > 0 ||
-           fail_with(target, "no master of its cluster has slots");
-}
 
 static bool identify(struct target *target)
 {
-    if (!connect_to(target, &target->peer->url.address) || !ask(target, "INFO")) {
+    if (!connect_to(target, target->peer->address) || !ask(target, "INFO")) {
         return false;
     }
     const struct bytes info = last_reply(target);
@@ -154,11 +115,13 @@ static bool identify(struct target *target)
     if (!export_server_read(name, &target->server)) {
         return fail_with(target, "it must be Redis 5 or later, or Valkey");
     }
-    if (bytes_equal(resp_info_field(info, "cluster_enabled"), bytes_of_text("1"))) {
-        return list_masters(target);
+    /* Outside a cluster, the master of a replica is not the server that the user has named. */
+    if (!bytes_equal(resp_info_field(info, "cluster_enabled"), bytes_of_text("1"))) {
+        return true;
     }
-    add_master(target, &target->address);
-    return true;
+    target->masters = heap_alloc(sizeof *target->masters);
+    target->masters->options = target->peer;
+    return masters_find(target->masters, "") == Q_OK || fail(target, target->masters->error);
 }
 
 /* An export of all keyspaces also needs the databases to be empty that it has no keys for. */
@@ -199,19 +162,18 @@ static bool flush_keys(struct target *target)
     return select_number(target, exporting->database) && ask(target, "FLUSHDB ASYNC");
 }
 
-/* "MOVED slot host:port" */
-static struct address redirection(const struct target *target)
+/* "MOVED slot host:port". Redis leaves the host out to mean the one that the client uses. */
+static void read_redirection(const struct target *target, char out[ADDRESS_SIZE_MAX])
 {
     struct bytes rest = last_reply(target);
     (void)resp_info_take(&rest, ' ');
     (void)resp_info_take(&rest, ' ');
-    size_t colon = rest.size;
-    while (colon > 0 && rest.data[colon - 1] != ':') {
-        colon--;
+    struct address address = redis_split_address(rest);
+    struct address current;
+    if (address.host[0] == '\0' && address_parse(target->redis->address, &current)) {
+        memcpy(address.host, current.host, sizeof address.host);
     }
-    int64_t port = 0;
-    (void)bytes_to_int64(bytes_of(rest.data + colon, rest.size - colon), &port);
-    return address_of(target, bytes_of(rest.data, colon > 0 ? colon - 1 : 0), port);
+    address_format(&address, out);
 }
 
 static bool fail_command(struct target *target, struct bytes command)
@@ -223,16 +185,17 @@ static bool fail_command(struct target *target, struct bytes command)
         import_print_key(resp_word_of(command, 1), key);
         (void)snprintf(what, sizeof what, "key \"%s\"", key);
     }
-    (void)snprintf(target->error, sizeof target->error, "%s was refused: %.*s", what,
-                   (int)reply.size, (const char *)reply.data);
-    return fail(target);
+    char problem[IMPORT_ERROR_SIZE];
+    (void)snprintf(problem, sizeof problem, "%s was refused: %.*s", what, (int)reply.size,
+                   (const char *)reply.data);
+    return fail_with(target, problem);
 }
 
-/* Sends the batch once. What belongs to other masters stays in it, and *out_next is one of these.
+/* Sends the batch once. What belongs to other masters stays in it, and `out_next` is one of these.
  */
-static bool exchange(struct target *target, struct address *out_next)
+static bool exchange(struct target *target, char out_next[ADDRESS_SIZE_MAX])
 {
-    struct resp_connection *connection = target->connection;
+    struct resp_connection *connection = target->redis->connection;
     const int timeout_ms = target->peer->timeout_ms;
     struct resp_batch moved = {0};
     int err = resp_connection_send(connection, buf_bytes(&target->batch.bytes), timeout_ms);
@@ -241,7 +204,7 @@ static bool exchange(struct target *target, struct address *out_next)
         const struct bytes command = resp_batch_at(&target->batch, i);
         err = resp_connection_next(connection, timeout_ms);
         if (err == Q_OK && resp_connection_failed(connection, "MOVED ")) {
-            *out_next = redirection(target);
+            read_redirection(target, out_next);
             resp_batch_add_written(&moved, command);
         } else if (err == Q_OK && connection->items[0].type == RESP_TYPE_ERROR) {
             is_accepted = fail_command(target, command);
@@ -259,8 +222,8 @@ static bool send_batch(struct target *target)
 {
     for (size_t idle = 0; target->batch.count > 0;) {
         const size_t count = target->batch.count;
-        struct address next = {0};
-        if (!exchange(target, &next) || (target->batch.count > 0 && !connect_to(target, &next))) {
+        char next[ADDRESS_SIZE_MAX] = "";
+        if (!exchange(target, next) || (target->batch.count > 0 && !connect_to(target, next))) {
             return false;
         }
         idle = target->batch.count < count ? 0 : idle + 1;
@@ -365,27 +328,28 @@ static bool write_all(struct target *target, bool flushes)
 }
 
 enum cli_exit export_redis(const struct export_request *request,
-                           const struct redis_peer *peer,
+                           const struct import_redis_options *server,
                            bool flushes)
 {
     struct exporting exporting = {.request = request, .directory_fd = -1, .cleaner_fd = -1};
-    struct target target = {.exporting = &exporting, .peer = peer};
+    struct target target = {.exporting = &exporting, .peer = server};
     enum cli_exit code = CLI_ERROR;
     /* The server may close a connection that is idle while the backup is taken. */
     if (identify(&target) && export_open(&exporting, request, spool_directory()) &&
-        connect_to(&target, &peer->url.address)) {
-        char address[ADDRESS_SIZE_MAX];
-        address_format(&peer->url.address, address);
+        connect_to(&target, server->address)) {
         if (!flushes && !for_each_master(&target, is_empty)) {
             code = CLI_CONDITION_FAILED;
         } else if (walk(&target, true) && write_all(&target, flushes)) {
-            code = export_report(&exporting, address, request->client.out);
+            code = export_report(&exporting, server->address, request->client.out);
         }
     }
     export_close(&exporting);
-    resp_connection_free(target.connection);
+    redis_free(target.redis);
     resp_batch_deinit(&target.batch);
-    buf_deinit(&target.masters);
+    if (target.masters != NULL) {
+        masters_close(target.masters);
+        heap_free(target.masters);
+    }
     buf_deinit(&target.payload);
     return code;
 }

@@ -202,8 +202,11 @@ static int list_masters(struct masters *masters, const char *contact, struct byt
         const struct cluster_line line = redis_take_cluster_line(&nodes);
         struct master master = {0};
         bool is_moving = false;
-        copy_text(master.address, IMPORT_NAME_SIZE,
-                  line.is_myself ? bytes_of_text(contact) : line.address);
+        if (line.is_myself) {
+            copy_text(master.address, IMPORT_NAME_SIZE, bytes_of_text(contact));
+        } else {
+            redis_node_address(&line, masters->options, master.address);
+        }
         (void)remember(masters, master.address);
         if (line.slots.size == 0) {
             continue;

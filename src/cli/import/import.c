@@ -172,14 +172,14 @@ static bool looks_both_ways(const struct import *import)
 }
 
 /* Once for each keyspace. */
-static bool find_all_extra(struct import *imports, size_t count, bool deletes)
+static bool find_all_extra(struct import *imports, size_t count, enum extra_action action)
 {
     for (size_t i = 0; i < count && looks_both_ways(imports); i++) {
         bool is_first = true;
         for (size_t k = 0; k < i; k++) {
             is_first = is_first && imports[k].reader.keyspace != imports[i].reader.keyspace;
         }
-        if (is_first && !import_find_extra(imports + i, count - i, deletes)) {
+        if (is_first && !import_find_extra(imports + i, count - i, action)) {
             return false;
         }
     }
@@ -212,7 +212,7 @@ static bool compare_both_ways(struct import *imports, size_t count, struct obser
     }
     count_others(imports, count);
     return !(request->replaces || request->verify_only) ||
-           (find_all_extra(imports, count, request->prunes) &&
+           (find_all_extra(imports, count, request->prunes ? EXTRA_DELETE : EXTRA_LIST) &&
             (follower == NULL || import_recheck(imports, count, follower)));
 }
 
@@ -230,6 +230,18 @@ static struct observer *find_follower(const struct import *first)
     return NULL;
 }
 
+static enum cli_exit check_pruning(struct import *imports, size_t count)
+{
+    if (!find_all_extra(imports, count, EXTRA_COUNT)) {
+        return CLI_ERROR;
+    }
+    enum cli_exit code = CLI_OK;
+    for (size_t i = 0; i < count; i++) {
+        code = import_may_prune(&imports[i]) ? code : CLI_CONDITION_FAILED;
+    }
+    return code;
+}
+
 static enum cli_exit write_and_compare(struct import *imports, size_t count)
 {
     const struct import_request *request = imports->request;
@@ -242,6 +254,9 @@ static enum cli_exit write_and_compare(struct import *imports, size_t count)
             "that with --cut-over, or with FLUSHDB in each of its keyspaces",
             imports->reader.label);
         code = CLI_CONDITION_FAILED;
+    }
+    if (code == CLI_OK && request->prunes && !request->is_forced) {
+        code = check_pruning(imports, count);
     }
     for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {
         code = write_all(&imports[i]) ? CLI_OK : CLI_ERROR;

@@ -20,7 +20,8 @@ struct import_request {
     const char *keyspace_name;    /* Of the jobs whose keyspace is IMPORT_UNNUMBERED. */
     /* What becomes of keys that are there; with none of them the keyspace must be empty. */
     bool replaces;
-    bool prunes; /* With `replaces`: keys that only the target has are deleted. */
+    bool prunes;    /* With `replaces`: keys that only the target has are deleted. */
+    bool is_forced; /* With `prunes`: even if those are most of a keyspace. */
     bool skips;
     bool verify_only;
     /* Of a server, to compare beside `--follow`; else NULL. */
@@ -62,15 +63,22 @@ struct import {
     struct import_found extra;    /* Those of them that this source would have, if it had them. */
     struct import_found changing; /* Keys that were never at rest to be compared. */
     uint64_t pruned;
+    uint64_t scanned; /* Keys of the keyspace, by import_find_extra; ... */
+    uint64_t absent;  /* ... those that its sources lack. Only in the keyspace's first import. */
     struct progress progress;
 };
 
 /* Says which side has failed: the source, or else the keyspace with `error`. */
 void import_complain(const struct import *import, const char *error);
 
-/* import_extra.c: finds the keys that only the keyspace has, or deletes them. `imports` are all of
+enum extra_action { EXTRA_COUNT, EXTRA_LIST, EXTRA_DELETE };
+
+/* import_extra.c: finds the keys that only the keyspace has. `imports` are all of
  * the run; the keyspace is that of the first. False after a message. */
-bool import_find_extra(struct import *imports, size_t count, bool deletes);
+bool import_find_extra(struct import *imports, size_t count, enum extra_action action);
+/* After EXTRA_COUNT. False after a message: pruning would delete most of the keyspace, as it does
+ * when the wrong source is named. */
+bool import_may_prune(const struct import *import);
 
 /* import_recheck.c: beside a following import, compares the keys that were found to differ again,
  * until they are equal or at rest. False after a message. */

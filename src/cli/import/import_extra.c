@@ -11,6 +11,7 @@ struct page {
     struct import_found names;
     struct bytes *keys;              /* Owned; they borrow from `names`. */
     enum import_presence *presences; /* Owned. */
+    uint64_t absent;                 /* In all pages so far. */
 };
 
 static bool is_checkpoint(struct bytes key)
@@ -64,8 +65,9 @@ static bool is_number(void *context, size_t place, const struct resp_connection 
     return connection->items[0].type == RESP_TYPE_INTEGER;
 }
 
-/* Notes or deletes the keys of the page that are this source's to have, and that it lacks. */
-static int settle_page(struct import *import, struct page *page, bool deletes)
+/* Counts, lists or deletes the keys of the page that are this source's to have, and that it lacks.
+ */
+static int settle_page(struct import *import, struct page *page, enum extra_action action)
 {
     struct import_source *source = import->source;
     struct buf commands = {0};
@@ -77,10 +79,11 @@ static int settle_page(struct import *import, struct page *page, bool deletes)
         }
         page->presences[i] = IMPORT_PRESENT; /* The next source is not to count it again. */
         const struct bytes words[] = {bytes_of_text("DEL"), page->keys[i]};
-        if (deletes) {
+        page->absent++;
+        if (action == EXTRA_DELETE) {
             resp_command(&commands, words, 2);
             count++;
-        } else {
+        } else if (action == EXTRA_LIST) {
             import_found_add(&import->extra, page->keys[i]);
         }
     }
@@ -92,25 +95,28 @@ static int settle_page(struct import *import, struct page *page, bool deletes)
     return result;
 }
 
-bool import_find_extra(struct import *imports, size_t count, bool deletes)
+bool import_find_extra(struct import *imports, size_t count, enum extra_action action)
 {
     struct page page = {.cursor = "0"};
     struct import *failed = imports;
     uint64_t foreign = 0;
     int result = Q_OK;
+    imports->scanned = 0;
     do {
         failed = imports;
         result = scan(imports, &page);
+        imports->scanned += page.names.count;
         for (size_t i = 0; i < count && result == Q_OK; i++) {
             if (imports[i].reader.keyspace == imports->reader.keyspace) {
                 failed = &imports[i];
-                result = settle_page(&imports[i], &page, deletes);
+                result = settle_page(&imports[i], &page, action);
             }
         }
         for (size_t i = 0; i < page.names.count; i++) {
             foreign += page.presences[i] == IMPORT_FOREIGN;
         }
     } while (result == Q_OK && strcmp(page.cursor, "0") != 0);
+    imports->absent = page.absent;
     for (size_t i = 0; i < count; i++) {
         if (imports[i].reader.keyspace == imports->reader.keyspace) {
             imports[i].others = foreign;
@@ -123,4 +129,17 @@ bool import_find_extra(struct import *imports, size_t count, bool deletes)
     heap_free(page.keys);
     heap_free(page.presences);
     return result == Q_OK;
+}
+
+bool import_may_prune(const struct import *import)
+{
+    if (import->absent <= import->scanned / 2) {
+        return true;
+    }
+    cluster_complain(&import->request->client,
+                     "--prune would delete %llu of the %llu keys of keyspace %s, which %s lacks, "
+                     "and nothing was done. If that is the right source, add --force",
+                     (unsigned long long)import->absent, (unsigned long long)import->scanned,
+                     import->reader.label, import->source->name);
+    return false;
 }

@@ -9,9 +9,12 @@ int redis_fail(struct redis *redis, int result, const char *command)
 {
     if (result == Q_OK) {
         const struct bytes text = redis_reply(redis)->bytes;
-        (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE, "%s refuses %s: %.*s",
+        (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE, "%s refuses %s: %.*s%s",
                        redis->options.address, command, (int)(text.size < 300 ? text.size : 300),
-                       (const char *)text.data);
+                       (const char *)text.data,
+                       resp_connection_failed(redis->connection, "NOAUTH")
+                           ? " Give the password in REDISCLI_AUTH or in the URL"
+                           : "");
         return Q_EINVAL;
     }
     (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE, "%s %s", redis->options.address,

@@ -1,7 +1,8 @@
-/* A connection to a Redis server, for the files of import_redis and for cli/follow. */
+/* A connection to a Redis server, for the files of import, follow and export. */
 #ifndef Q_CLI_IMPORT_IMPORT_REDIS_PRIVATE_H
 #define Q_CLI_IMPORT_IMPORT_REDIS_PRIVATE_H
 
+#include "base/address.h"
 #include "cli/import/import_redis.h"
 #include "cli/resp_connection.h"
 
@@ -81,12 +82,19 @@ int64_t redis_statistic(struct bytes list, const char *name);
 struct cluster_line {
     struct bytes id;
     struct bytes address;
+    struct bytes hostname; /* Empty unless it announces one. */
     bool is_myself;
     struct bytes master; /* Its id; "-" for a master. */
     struct bytes slots;
 };
 
 struct cluster_line redis_take_cluster_line(struct bytes *nodes);
+/* Where to connect to that node. With TLS an announced name wins, because certificates have it. */
+void redis_node_address(const struct cluster_line *line,
+                        const struct import_redis_options *options,
+                        char out[IMPORT_NAME_SIZE]);
+/* Redis's "host:port", in which an IPv6 address has no brackets. */
+struct address redis_split_address(struct bytes text);
 
 /* import_redis_contents.c */
 

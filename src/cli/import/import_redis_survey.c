@@ -119,6 +119,8 @@ struct cluster_line redis_take_cluster_line(struct bytes *nodes)
     struct cluster_line line = {.id = resp_info_take(&rest, ' ')};
     struct bytes address = resp_info_take(&rest, ' ');
     line.address = resp_info_take(&address, '@');
+    (void)resp_info_take(&address, ','); /* The port of the cluster bus. */
+    line.hostname = resp_info_take(&address, ',');
     struct bytes flags = resp_info_take(&rest, ' ');
     line.is_myself = is(resp_info_take(&flags, ','), "myself");
     line.master = resp_info_take(&rest, ' ');
@@ -127,6 +129,37 @@ struct cluster_line redis_take_cluster_line(struct bytes *nodes)
     }
     line.slots = rest;
     return line;
+}
+
+struct address redis_split_address(struct bytes text)
+{
+    size_t colon = text.size;
+    while (colon > 0 && text.data[colon - 1] != ':') {
+        colon--;
+    }
+    int64_t port = 0;
+    (void)bytes_to_int64(bytes_of(text.data + colon, text.size - colon), &port);
+    struct address address = {.port = (uint16_t)port};
+    (void)snprintf(address.host, sizeof address.host, "%.*s", colon > 0 ? (int)colon - 1 : 0,
+                   (const char *)text.data);
+    return address;
+}
+
+void redis_node_address(const struct cluster_line *line,
+                        const struct import_redis_options *options,
+                        char out[IMPORT_NAME_SIZE])
+{
+    struct address address = redis_split_address(line->address);
+    if (options->tls != NULL && line->hostname.size > 0) {
+        (void)snprintf(address.host, sizeof address.host, "%.*s", (int)line->hostname.size,
+                       (const char *)line->hostname.data);
+    }
+    address_format(&address, out);
+    for (char *at = out; *at != '\0'; at++) { /* It is printed in messages. */
+        if (*at <= ' ' || *at > '~') {
+            *at = '?';
+        }
+    }
 }
 
 static void survey_masters(struct redis *redis, struct bytes nodes)
@@ -141,8 +174,8 @@ static void survey_masters(struct redis *redis, struct bytes nodes)
     while (nodes.size > 0) {
         const struct cluster_line line = redis_take_cluster_line(&nodes);
         if (line.slots.size > 0 && !bytes_equal(line.id, imported)) {
-            char address[IMPORT_EXAMPLE_SIZE];
-            import_print_key(line.address, address);
+            char address[IMPORT_NAME_SIZE];
+            redis_node_address(&line, &redis->options, address);
             (void)json_array_append_new(redis->source.not_imported,
                                         json_pack("{s:s}", "master", address));
         }

@@ -1,8 +1,9 @@
 #include "cli/import/import_users.h"
 
+#include "base/err.h"
 #include "cli/admin/user.h"
 #include "cli/credentials.h"
-#include "cli/import/import_source.h"
+#include "cli/import/import_redis_private.h"
 #include "cli/terminal.h"
 #include "cli/text_file.h"
 
@@ -286,45 +287,43 @@ enum cli_exit import_users_of_file(const struct cluster_client *client,
     return code;
 }
 
-static bool list_users(const struct redis_peer *peer,
-                       struct resp_connection *connection,
-                       struct buf *out,
-                       char error[REDIS_PEER_ERROR_SIZE])
+/* False with source.error. */
+static bool list_users(struct redis *redis, struct buf *out)
 {
+    const struct bytes words[] = {bytes_of_text("ACL"), bytes_of_text("LIST")};
     char cluster_id[CLUSTER_ID_TEXT_SIZE];
-    if (redis_peer_ask(peer, connection, "INFO", error) &&
-        resp_info_cluster_id(connection->items[0].bytes, cluster_id)) {
-        (void)snprintf(error, REDIS_PEER_ERROR_SIZE,
-                       "it is a node of Quorate, whose hashes are salted; use a backup and "
-                       "`quorate restore --users-only`");
+    if (redis_try(redis, "INFO", "") == Q_OK &&
+        resp_info_cluster_id(redis_reply(redis)->bytes, cluster_id)) {
+        (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                       "%.300s is a node of Quorate, whose hashes are salted; use a backup and "
+                       "`quorate restore --users-only`",
+                       redis->address);
         return false;
     }
-    if (!redis_peer_ask(peer, connection, "ACL LIST", error)) {
+    if (redis_ask(redis, words, 2, "ACL LIST") != Q_OK) {
         return false;
     }
-    for (size_t i = 1; i < connection->item_count; i++) {
-        buf_append(out, connection->items[i].bytes);
+    for (size_t i = 1; i < redis->connection->item_count; i++) {
+        buf_append(out, redis->connection->items[i].bytes);
         buf_append_text(out, "\n");
     }
     return true;
 }
 
 enum cli_exit import_users_of_server(const struct cluster_client *client,
-                                     const struct redis_peer *peer,
+                                     const struct import_redis_options *server,
                                      bool replaces)
 {
-    char address[ADDRESS_SIZE_MAX];
-    char error[REDIS_PEER_ERROR_SIZE];
+    char error[IMPORT_ERROR_SIZE];
     struct buf text = {0};
     enum cli_exit code = CLI_ERROR;
-    address_format(&peer->url.address, address);
-    struct resp_connection *connection = redis_peer_connect(peer, &peer->url.address, error);
-    if (connection != NULL && list_users(peer, connection, &text, error)) {
-        code = import_text(client, address, buf_bytes(&text), replaces);
+    struct redis *redis = redis_connect(server, error);
+    if (redis != NULL && list_users(redis, &text)) {
+        code = import_text(client, server->address, buf_bytes(&text), replaces);
     } else {
-        cluster_complain(client, "%s: %s", address, error);
+        cluster_complain(client, "%s", redis != NULL ? redis->source.error : error);
     }
-    resp_connection_free(connection);
+    redis_free(redis);
     buf_deinit(&text);
     return code;
 }

@@ -7,14 +7,14 @@
 #define Q_CLI_IMPORT_IMPORT_USERS_H
 
 #include "cli/cluster_client.h"
-#include "cli/redis_peer.h"
+#include "cli/import/import_redis.h"
 
 /* Users that the cluster has are kept, unless `replaces`. */
 enum cli_exit import_users_of_file(const struct cluster_client *client,
                                    const char *path,
                                    bool replaces);
 enum cli_exit import_users_of_server(const struct cluster_client *client,
-                                     const struct redis_peer *peer,
+                                     const struct import_redis_options *server,
                                      bool replaces);
 
 #endif

@@ -5,6 +5,7 @@
 #include "cli/import/import.h"
 #include "cli/progress.h"
 #include "cli/rdb/rdb_loader.h"
+#include "cli/rdb/rdb_prune.h"
 #include "cli/resp_connection.h"
 
 #include <errno.h>
@@ -28,6 +29,7 @@ struct importing {
     enum cli_exit refusal;
     struct progress progress;
     struct rdb_loader loader;
+    struct rdb_pruning pruning;
 };
 
 static int read_file(void *context, uint8_t *out, size_t size)
@@ -59,6 +61,11 @@ static void take_aux(void *context, struct bytes name, struct bytes value)
     struct importing *importing = context;
     importing->is_aof_base |=
         bytes_equal(name, bytes_of_text("aof-base")) && bytes_equal(value, bytes_of_text("1"));
+}
+
+static void take_key(void *context, uint64_t database, struct bytes key)
+{
+    rdb_keys_add(&((struct importing *)context)->pruning.keys, database, key);
 }
 
 /* ---- keyspaces ---- */
@@ -125,6 +132,7 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
     *loader = (struct rdb_loader){.read = read_file,
                                   .keyspace_of = keyspace_of,
                                   .take_aux = take_aux,
+                                  .take_key = request->prunes ? take_key : NULL,
                                   .context = importing,
                                   .target = {.address = request->resp,
                                              .timeout_ms = request->client.timeout_ms,
@@ -134,6 +142,7 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
                                   .skips_functions = request->skips_functions,
                                   .is_dry = is_dry};
     importing->offset = 0;
+    rdb_keys_clear(&importing->pruning.keys);
     progress_begin(&importing->progress, request->client.errors, is_dry ? "check" : "import");
     const int err = rdb_loader_run(loader);
     progress_end(&importing->progress);
@@ -144,7 +153,8 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
                        " cannot be read. Let a Redis server load it, and SAVE",
                        loader->size);
     } else if (err == Q_OK) {
-        return CLI_OK;
+        const bool scans = request->prunes && !(is_dry && request->is_forced);
+        return scans ? rdb_prune(&importing->pruning, is_dry) : CLI_OK;
     }
     if (importing->refusal == CLI_OK) {
         const bool is_module = loader->module_keys > 0 && !request->skips_modules;
@@ -167,6 +177,10 @@ static void print_sentence(const struct importing *importing)
                   " more had expired",
                   loader->keys, json_array_size(importing->filled), importing->request->path,
                   (double)progress_ms(&importing->progress) / 1000, loader->expired);
+    if (importing->pruning.pruned > 0) {
+        (void)fprintf(out, "; deleted %" PRIu64 " keys that the file lacks",
+                      importing->pruning.pruned);
+    }
     if (loader->functions > 0) {
         (void)fprintf(out, "; %" PRIu64 " function libraries were %s", loader->functions,
                       loader->skips_functions ? "left out" : "loaded");
@@ -202,14 +216,15 @@ static void print_result(const struct importing *importing)
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out,
                       "keys\t%" PRIu64 "\nexpired\t%" PRIu64 "\nfunctions\t%" PRIu64
-                      "\nmodule_keys\t%" PRIu64 "\nnot_imported\t%zu\n",
+                      "\nmodule_keys\t%" PRIu64 "\nnot_imported\t%zu\npruned\t%" PRIu64 "\n",
                       loader->keys, loader->expired, functions, loader->module_keys,
-                      json_array_size(importing->left_out));
+                      json_array_size(importing->left_out), importing->pruning.pruned);
     } else {
-        json_t *json = json_pack("{sI sI sI sI sO sO}", "keys", (json_int_t)loader->keys, "expired",
-                                 (json_int_t)loader->expired, "functions", (json_int_t)functions,
-                                 "module_keys", (json_int_t)loader->module_keys, "databases",
-                                 importing->filled, "not_imported", importing->left_out);
+        json_t *json = json_pack(
+            "{sI sI sI sI sO sO sI}", "keys", (json_int_t)loader->keys, "expired",
+            (json_int_t)loader->expired, "functions", (json_int_t)functions, "module_keys",
+            (json_int_t)loader->module_keys, "databases", importing->filled, "not_imported",
+            importing->left_out, "pruned", (json_int_t)importing->pruning.pruned);
         cluster_print_json(json, client->out);
         json_decref(json);
     }
@@ -229,6 +244,9 @@ static enum cli_exit import_file(struct importing *importing)
                                 &importing->first_number)) {
         return CLI_ERROR;
     }
+    importing->pruning = (struct rdb_pruning){.request = request,
+                                              .first_number = importing->first_number,
+                                              .databases = importing->filled};
     struct stat status;
     const off_t start = ftello(importing->file);
     if (start >= 0 && fstat(fileno(importing->file), &status) == 0 && S_ISREG(status.st_mode)) {
@@ -241,6 +259,10 @@ static enum cli_exit import_file(struct importing *importing)
             cluster_complain(client, "%s cannot be read again: %s", request->path, strerror(errno));
             return CLI_ERROR;
         }
+    } else if (request->prunes && !request->is_forced) {
+        cluster_complain(client, "a pipe is read only once, so --prune cannot first check how much "
+                                 "it would delete. Name a file, or add --force");
+        return CLI_USAGE;
     }
     return run_pass(importing, false);
 }
@@ -260,6 +282,7 @@ enum cli_exit rdb_import_run(const struct rdb_import_request *request)
     if (code == CLI_OK) {
         print_result(&importing);
     }
+    rdb_keys_clear(&importing.pruning.keys);
     json_decref(importing.filled);
     json_decref(importing.left_out);
     if (!is_stdin) {

@@ -16,6 +16,8 @@ struct rdb_import_request {
     const char *keyspace;         /* ... and the name or number of the keyspace that it fills. */
     bool is_all;                  /* The other databases fill the keyspaces of their numbers. */
     bool replaces;
+    bool prunes;    /* With `replaces`: keys that the file lacks are deleted, ... */
+    bool is_forced; /* ... even if they are most of a keyspace. */
     bool skips_modules;
     bool skips_functions;
 };

@@ -159,6 +159,9 @@ static int load_value(struct loading *loading, const struct rdb_record *record)
     if (!rdb_parts_are_complete(&loading->parts)) {
         return Q_EPROTO;
     }
+    if (loading->has_live_part && loader->take_key != NULL) {
+        loader->take_key(loader->context, loading->database, record->name);
+    }
     loader->keys += loading->has_live_part;
     loader->expired += !loading->has_live_part;
     return loader->is_dry ? Q_OK : after_writing(loading, restore_writer_end_key(&loading->writer));

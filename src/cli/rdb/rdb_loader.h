@@ -21,6 +21,8 @@ struct rdb_loader {
     const char *(*keyspace_of)(void *context, uint64_t database);
     /* May be NULL. An auxiliary field, such as "aof-base". */
     void (*take_aux)(void *context, struct bytes name, struct bytes value);
+    /* May be NULL. A key that is written, or would be in a dry run. */
+    void (*take_key)(void *context, uint64_t database, struct bytes key);
     void *context;
     /* The caller sets `address`, `timeout_ms`, and `cluster_id` if it knows it. */
     struct resp_target target;

@@ -133,7 +133,7 @@ static enum cli_exit run_redis(const struct options *options, const struct clust
     enum cli_exit code = read_request(options, client, http, &request);
     if (code == CLI_OK) {
         code = take_database(&peer.url, &request)
-                   ? export_redis(&request, &peer, options_switch(options, "flush"))
+                   ? export_redis(&request, &peer.options, options_switch(options, "flush"))
                    : CLI_USAGE;
     }
     transport_tls_free(peer.tls);

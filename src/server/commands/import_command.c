@@ -36,7 +36,9 @@ static const struct option_spec redis_specs[] = {
      "copy as a replica, and apply later changes until the cut-over", 0, 0, NULL},
     {"cut-over", OPTION_SWITCH, false, "false",
      "close the source to writes, and end --follow after the last one", 0, 0, NULL},
-    {"force", OPTION_SWITCH, false, "false", "with --cut-over: the source is gone", 0, 0, NULL},
+    {"force", OPTION_SWITCH, false, "false",
+     "with --cut-over: the source is gone; with --prune: delete even most of a keyspace", 0, 0,
+     NULL},
     {"pause-ms", OPTION_NUMBER, false, "2000",
      "longest pause of the source's writes, for --cut-over; if given, also for --verify-only", 10,
      600000, NULL},
@@ -176,8 +178,8 @@ static bool is_sound(const struct options *options, const struct cluster_client 
     const char *problem = NULL;
     if (is_on(options, "prune") && !is_on(options, "replace")) {
         problem = "--prune needs --replace";
-    } else if (is_on(options, "force") && !is_on(options, "cut-over")) {
-        problem = "--force needs --cut-over";
+    } else if (is_on(options, "force") && !is_on(options, "cut-over") && !is_on(options, "prune")) {
+        problem = "--force needs --cut-over or --prune";
     } else if (cluster_options_has(options, "pause-ms") && !is_on(options, "cut-over") &&
                !is_on(options, "verify-only")) {
         problem = "--pause-ms needs --cut-over or --verify-only";
@@ -235,6 +237,7 @@ static enum cli_exit run_mode(const struct options *options,
     char error[IMPORT_ERROR_SIZE] = "";
     struct import_request request = request_of(options, client);
     request.prunes = options_switch(options, "prune");
+    request.is_forced = options_switch(options, "force");
     request.is_of_many = is_all;
     request.server = source;
     request.pause_ms = cluster_options_has(options, "pause-ms") ? pause_ms : 0;
@@ -255,18 +258,9 @@ static enum cli_exit run_redis(const struct options *options, const struct clust
     }
     int64_t database = 0;
     const char *problem = read_database(options, &peer.url, &database);
-    char address[ADDRESS_SIZE_MAX];
-    address_format(&peer.url.address, address);
-    const struct import_redis_options source = {
-        .address = address,
-        .user = peer.url.user[0] != '\0' ? peer.url.user : NULL,
-        .password = peer.url.has_password ? peer.url.password : NULL,
-        .tls = peer.tls,
-        .database = (unsigned)database,
-        .timeout_ms = client->timeout_ms,
-    };
+    peer.options.database = (unsigned)database;
     const enum cli_exit code =
-        problem != NULL ? refuse_source(client, problem) : run_mode(options, client, &source);
+        problem != NULL ? refuse_source(client, problem) : run_mode(options, client, &peer.options);
     transport_tls_free(peer.tls);
     return code;
 }

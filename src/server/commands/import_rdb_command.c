@@ -9,6 +9,10 @@ static const struct option_spec specs[] = {
     {"all", OPTION_SWITCH, false, "false", "every database, into the keyspace of its number", 0, 0,
      NULL},
     {"replace", OPTION_SWITCH, false, "false", "overwrite keys that are there", 0, 0, NULL},
+    {"prune", OPTION_SWITCH, false, "false", "with --replace: delete keys that the file lacks", 0,
+     0, NULL},
+    {"force", OPTION_SWITCH, false, "false", "with --prune: delete even most of a keyspace", 0, 0,
+     NULL},
     {"skip-modules", OPTION_SWITCH, false, "false", "leave out keys that hold a module's value", 0,
      0, NULL},
     {"skip-functions", OPTION_SWITCH, false, "false", "leave out the function libraries", 0, 0,
@@ -39,10 +43,17 @@ enum cli_exit import_rdb_command(const struct options *options, const struct clu
         .keyspace = options_text(options, "keyspace"),
         .is_all = options_switch(options, "all"),
         .replaces = options_switch(options, "replace"),
+        .prunes = options_switch(options, "prune"),
+        .is_forced = options_switch(options, "force"),
         .skips_modules = options_switch(options, "skip-modules"),
         .skips_functions = options_switch(options, "skip-functions")};
     if (request.is_all && request.database != 0) {
         cluster_complain(client, "--all does not go with --db");
+        return CLI_USAGE;
+    }
+    if ((request.prunes && !request.replaces) || (request.is_forced && !request.prunes)) {
+        cluster_complain(client,
+                         request.prunes ? "--prune needs --replace" : "--force needs --prune");
         return CLI_USAGE;
     }
     return rdb_import_run(&request);

@@ -33,7 +33,7 @@ enum cli_exit import_users_command(const struct options *options,
     if (!redis_peer_options_read(options, client, "source", &peer)) {
         return CLI_USAGE;
     }
-    const enum cli_exit code = import_users_of_server(client, &peer, replaces);
+    const enum cli_exit code = import_users_of_server(client, &peer.options, replaces);
     transport_tls_free(peer.tls);
     return code;
 }

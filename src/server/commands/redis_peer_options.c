@@ -36,7 +36,7 @@ bool redis_peer_options_read(const struct options *options,
                              const char *role,
                              struct redis_peer *out_peer)
 {
-    struct redis_peer peer = {.timeout_ms = client->timeout_ms};
+    struct redis_peer peer = {0};
     struct url *url = &peer.url;
     const char *ca = tls_path(options, role, "ca");
     const char *cert = tls_path(options, role, "cert");
@@ -57,7 +57,7 @@ bool redis_peer_options_read(const struct options *options,
     }
     url->address.port = url->address.port != 0 ? url->address.port : REDIS_PORT;
     if (url->is_tls || has_tls_flag) {
-        char error[REDIS_PEER_ERROR_SIZE];
+        char error[IMPORT_ERROR_SIZE];
         peer.tls = transport_tls_new(ca, cert, key, error, sizeof error);
         if (peer.tls == NULL) {
             cluster_complain(client, "%s", error);
@@ -65,5 +65,13 @@ bool redis_peer_options_read(const struct options *options,
         }
     }
     *out_peer = peer;
+    address_format(&url->address, out_peer->address);
+    out_peer->options = (struct import_redis_options){
+        .address = out_peer->address,
+        .user = url->user[0] != '\0' ? out_peer->url.user : NULL,
+        .password = url->has_password ? out_peer->url.password : NULL,
+        .tls = peer.tls,
+        .timeout_ms = client->timeout_ms,
+    };
     return true;
 }

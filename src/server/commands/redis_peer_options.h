@@ -1,10 +1,19 @@
-/* The operand and flags that name a Redis or Valkey server (cli/redis_peer.h). */
+/* The operand and flags that name a Redis or Valkey server. */
 #ifndef Q_SERVER_COMMANDS_REDIS_PEER_OPTIONS_H
 #define Q_SERVER_COMMANDS_REDIS_PEER_OPTIONS_H
 
+#include "base/url.h"
 #include "cli/cluster_client.h"
-#include "cli/redis_peer.h"
+#include "cli/import/import_redis.h"
 #include "server/config/options.h"
+
+/* Not to be copied: `options` borrows from the other members. */
+struct redis_peer {
+    struct url url;            /* With the port, the user and the password that count. */
+    struct transport_tls *tls; /* Owned; NULL = plain. */
+    char address[ADDRESS_SIZE_MAX];
+    struct import_redis_options options; /* For database 0. */
+};
 
 /* `role` is "source" or "target". */
 /* clang-format off */

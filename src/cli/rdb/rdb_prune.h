@@ -1,0 +1,35 @@
+/* `quorate import rdb --prune`: finds and deletes the keys that a file lacks.
+ *
+ * The file's keys are remembered as 64-bit hashes. A collision can only spare a key.
+ */
+#ifndef Q_CLI_RDB_RDB_PRUNE_H
+#define Q_CLI_RDB_RDB_PRUNE_H
+
+#include "base/os/buf.h"
+#include "cli/rdb/rdb_import.h"
+
+/* Hashes are sorted bucket by bucket, so that sorting needs little more memory. */
+#define RDB_KEYS_BUCKETS 256
+
+/* Begins all zero. */
+struct rdb_keys {
+    struct buf buckets[RDB_KEYS_BUCKETS];
+};
+
+void rdb_keys_add(struct rdb_keys *keys, uint64_t database, struct bytes key);
+/* Releases its memory; it is usable again. */
+void rdb_keys_clear(struct rdb_keys *keys);
+
+struct rdb_pruning {
+    const struct rdb_import_request *request;
+    uint16_t first_number;   /* Of request->keyspace. */
+    const json_t *databases; /* The numbers of those in the file. */
+    struct rdb_keys keys;
+    uint64_t pruned; /* Out. */
+};
+
+/* Scans each keyspace that the import covers. A dry run deletes nothing, and fails with
+ * CLI_CONDITION_FAILED if most of a keyspace would go. Errors are printed. */
+enum cli_exit rdb_prune(struct rdb_pruning *pruning, bool is_dry);
+
+#endif
