@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 19
+#define ACTORS_MAX 20
 /* In place of a reply's number: a message that was not asked for. */
 #define ACTOR_PUSH UINT32_MAX
 

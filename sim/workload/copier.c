@@ -2,12 +2,15 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "db/types/chunks.h"
 #include "db/types/dump.h"
 #include "node/leaderless/copy_time.h"
+#include "node/replica/groups.h"
+#include "node/replica/replica.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -168,6 +171,30 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
     return true;
 }
 
+/* NULL unless the cut that was just taken is of a shard that knows of the reshard. */
+static const struct handover *handover_of_cut(const struct copier *copier)
+{
+    const struct cut_opening *opening = &copier->opening;
+    if (opening->reshard == 0 || opening->cut.reshard != opening->reshard) {
+        return NULL;
+    }
+    return &node_replica(copier->world->hosts[copier->host].node, opening->group)->machine.handover;
+}
+
+/* Whether a stored key belongs to the cut, by the two placements and the sources' progress. */
+static bool belongs_to_cut(const struct copier *copier, struct bytes key)
+{
+    const struct handover *handover = handover_of_cut(copier);
+    const bool is_target = copier->opening.passed != NULL;
+    if (handover == NULL) {
+        return !is_target;
+    }
+    const size_t from = placement_index_of_key(&handover->tables->before, key);
+    const size_t to = placement_index_of_key(&handover->tables->after, key);
+    const bool has_moved = from != to && slot_of_key(key) < copier->passed[from];
+    return is_target ? has_moved && to == handover->index : !has_moved && from == handover->index;
+}
+
 /* One key of the state. */
 static bool add_key(struct copier *copier, struct engine *engine, struct bytes row, struct bytes at)
 {
@@ -180,7 +207,8 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
     if (contents.failed || !storage_key_split(at, &place, &record.key)) {
         return false;
     }
-    if (header.expires_ms != 0 && header.expires_ms <= cut->time_ms + cut->lead_ms) {
+    if ((header.expires_ms != 0 && header.expires_ms <= cut->time_ms + cut->lead_ms) ||
+        !belongs_to_cut(copier, record.key)) {
         return true;
     }
     if (value_is_merged(header.type)) {
@@ -246,6 +274,10 @@ static void on_opened(struct cut_opening *opening)
     copier->state = COPIER_IDLE;
     world_trace(world, "copier: a cut of group %u at node %u: %s, entry %llu", opening->group,
                 copier->host, err_text(opening->result), (unsigned long long)opening->cut.index);
+    const struct handover *handover = opening->result == Q_OK ? handover_of_cut(copier) : NULL;
+    if (handover != NULL && opening->passed == NULL) {
+        copier->passed[handover->index] = opening->cut.passed;
+    }
     if (opening->result != Q_OK || host->is_damaged || !sum_state(copier, host->engine)) {
         return;
     }
@@ -276,6 +308,28 @@ static node_id pick_host(struct copier *copier, group_id group)
     return id;
 }
 
+/* As `quorate backup` does, by the newest map. */
+static void ask_for_share(struct copier *copier)
+{
+    const struct cluster_map *map = copier->world->maps.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, copier->opening.group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT || keyspace->next_count == 0) {
+        return;
+    }
+    if (copier->reshard != keyspace->reshard) {
+        copier->reshard = keyspace->reshard;
+        memset(copier->passed, 0, sizeof copier->passed);
+    }
+    copier->opening.reshard = keyspace->reshard;
+    if (shard->index >= keyspace->shard_count ||
+        (shard->index < keyspace->next_count && prng_chance(&copier->prng, 1, 3))) {
+        copier->opening.passed = copier->passed;
+        copier->opening.passed_count = keyspace->shard_count;
+    }
+}
+
 static void open_cut(struct copier *copier)
 {
     struct world *world = copier->world;
@@ -290,6 +344,7 @@ static void open_cut(struct copier *copier)
     copier->least = world->oracles[group].committed_last;
     copier->state = COPIER_OPENING;
     copier->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = copier};
+    ask_for_share(copier);
     node_cut_open(host->node, &copier->opening);
     host_touch(host);
 }

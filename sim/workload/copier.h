@@ -3,6 +3,9 @@
  *
  * What is judged: a cut holds everything that was committed when it was asked for, and its pages
  * hold exactly the keys that the state had at its index, however much later they are read.
+ *
+ * During a reshard it cuts a shard as a source or as a target. A target must give exactly its
+ * keys of the slots that earlier cuts of the sources have left out.
  */
 #ifndef Q_SIM_WORKLOAD_COPIER_H
 #define Q_SIM_WORKLOAD_COPIER_H
@@ -10,6 +13,7 @@
 #include "base/prng.h"
 #include "base/record.h"
 #include "node/backup/cut.h"
+#include "sim/world/limits.h"
 
 struct world;
 
@@ -29,6 +33,9 @@ struct copier {
     uint64_t incarnation; /* ... as long as this process lives. */
     struct cut_opening opening;
     struct cut_page page;
+    /* The last reshard that it has met, and `passed` of each source's last cut in it. */
+    uint64_t reshard;
+    uint16_t passed[SIM_GROUPS_MAX];
     raft_index least; /* Committed before it asked. */
     /* The state when the cut was taken, as the engine showed it then. */
     uint64_t keys;

@@ -631,6 +631,7 @@ struct world *world_new(const struct sim_options *options)
     contenders_init(world);
     functions_init(world);
     mover_init(world);
+    expiry_hold_init(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);

@@ -33,6 +33,7 @@
 #include "sim/workload/contender.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/expiring.h"
+#include "sim/workload/expiry_hold.h"
 #include "sim/workload/functions.h"
 #include "sim/workload/model_client.h"
 #include "sim/workload/mover.h"
@@ -122,6 +123,7 @@ struct world {
     struct contenders contenders;
     struct functions functions;
     struct mover mover;
+    struct expiry_hold expiry_hold;
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */
