@@ -3,6 +3,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "front/resp/resp_functions.h"
+#include "front/resp/resp_transfer.h"
+#include "front/tracking/tracking.h"
 #include "node/peer/peer_message.h"
 #include "node/replica/groups.h"
 #include "sim/world/draw.h"
@@ -221,8 +223,12 @@ static void arm_timer(struct host *host)
 {
     struct world *world = host->world;
     const uint64_t node_ms = node_next_deadline(host->node);
-    const uint64_t functions_ms = resp_functions_deadline(&host->front);
-    const uint64_t deadline_ms = functions_ms < node_ms ? functions_ms : node_ms;
+    const uint64_t parts_ms[] = {resp_functions_deadline(&host->front),
+                                 tracking_deadline(&host->front), transfers_deadline(&host->front)};
+    uint64_t deadline_ms = node_ms;
+    for (size_t i = 0; i < sizeof parts_ms / sizeof parts_ms[0]; i++) {
+        deadline_ms = parts_ms[i] < deadline_ms ? parts_ms[i] : deadline_ms;
+    }
     uint64_t at_us = sim_clock_world_us(&host->clock, deadline_ms);
     if (at_us == UINT64_MAX || at_us >= host->timer_at_us) {
         return;
@@ -300,7 +306,10 @@ void host_turn(struct host *host)
                                       : prng_between(&world->prng, 10, 2000) * MILLISECOND);
         return;
     }
-    resp_functions_turn(&host->front, host->front.env->monotonic_ms(host->front.env->context));
+    const uint64_t now_ms = host->front.env->monotonic_ms(host->front.env->context);
+    resp_functions_turn(&host->front, now_ms);
+    transfers_turn(&host->front, now_ms);
+    tracking_turn(&host->front, now_ms);
     host_follow_links(host);
     damage_look(host);
     if (host->log_wanted) {

@@ -1,6 +1,7 @@
 /* How a simulated machine and its process begin, stand still, die and end. */
 #include "base/check.h"
 #include "base/err.h"
+#include "front/resp/resp_transfer.h"
 #include "node/leaderless/pieces.h"
 #include "sim/audit/health.h"
 #include "sim/world/cold_engine.h"
@@ -384,6 +385,7 @@ static void disconnect_clients(struct host *host)
     consumers_disconnect(world, host->id);
     actors_disconnect(world, host->id);
     disconnect_idle(host);
+    transfers_stop(&host->front);
     if (host->front.session_count != 0) {
         violation_report(&world->violation, "bounds", "node %u has %zu sessions without a client",
                          host->id, host->front.session_count);

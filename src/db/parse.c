@@ -96,9 +96,25 @@ bool command_parse(struct parse *parse)
     if (command->op < OP_FIRST_COMMAND) {
         return encode(parse);
     }
+    if (command->id == CMD_RESTORE_DUMP) {
+        request->a = (int64_t)parse->value_size_max;
+    } else if (command->id == CMD_XINFO_CONSUMERS || command->id == CMD_XINFO_STREAM) {
+        request->a = parse->has_newer_replies;
+    }
     return (command->id != CMD_COPY || parse_copy(parse)) &&
            ((command->id != CMD_SORT && command->id != CMD_SORT_RO) || parse_sort(parse)) &&
            (parse->is_run_at_once || !key_spec_has_keys(&command->keys) || check_arguments(parse));
+}
+
+bool command_word_is_value(const struct command *command, size_t place)
+{
+    return command->id != CMD_RESTORE_DUMP || place != 3;
+}
+
+bool command_adds_data(const struct command *command)
+{
+    return (op_infos[command->op].flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE &&
+           command->op != OP_SCRIPT && command->op != OP_EXEC;
 }
 
 uint32_t command_request_flags(const struct command *command)

@@ -22,7 +22,9 @@ struct parse {
     /* For COPY ... DB and the patterns of SORT, which are refused if these are left zero. */
     const struct cluster_keyspace *keyspace;
     bool may_read_any_key;
-    bool is_run_at_once; /* So the errors that its function finds in the arguments can wait. */
+    bool is_run_at_once;     /* So the errors that its function finds in the arguments can wait. */
+    uint64_t value_size_max; /* For the values in the payload of RESTORE; 0 = the largest. */
+    bool has_newer_replies;  /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
     /* Results. */
     bool reads_any_key;     /* Besides those that it names. */
     reply_adapter_fn adapt; /* To be applied to the reply; NULL = it is typed already. */
@@ -31,6 +33,11 @@ struct parse {
 
 /* False after appending an error reply to parse->error. */
 bool command_parse(struct parse *parse);
+/* Whether the word at that place is one value, and not the payload of RESTORE, which has many. */
+bool command_word_is_value(const struct command *command, size_t place);
+/* Whether `maxmemory` refuses it, with this text. Scripts are judged by their calls. */
+bool command_adds_data(const struct command *command);
+#define OUT_OF_MEMORY_TEXT "command not allowed when used memory > 'maxmemory'."
 /* The request flags that a command has whatever its arguments. */
 uint32_t command_request_flags(const struct command *command);
 

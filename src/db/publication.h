@@ -15,6 +15,10 @@
 /* The first byte of an encoded publication. */
 #define PUBLICATION_TAG 'P'
 
+/* A script asks its node about subscriptions with this byte, the id of the command u16, and its
+ * arguments as in trace_append. */
+#define AUDIENCE_QUESTION_TAG 'Q'
+
 struct publication {
     struct bytes channel; /* Borrowed. */
     struct bytes message; /* Borrowed. */

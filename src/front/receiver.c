@@ -1,7 +1,9 @@
 #include "front/receiver.h"
 
-#include "front/pubsub/channels.h"
+#include "db/publication.h"
+#include "front/pubsub/audience.h"
 #include "front/resp/resp_client_admin.h"
+#include "front/resp/swap_gate.h"
 #include "front/session.h"
 #include "front/tracking/tracking.h"
 #include "node/broadcast/broadcast.h"
@@ -13,6 +15,12 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
         client_admin_receive(front, message, room, answer);
     } else if (message.size > 0 && message.data[0] == TRACKING_REDIRECT_TAG) {
         tracking_receive(front, message, answer);
+    } else if (message.size > 0 && message.data[0] == SWAP_TAG) {
+        swap_gate_receive(front, message, answer);
+    } else if (message.size > 0 && message.data[0] == AUDIENCE_TAG) {
+        audience_receive(front, message, answer);
+    } else if (message.size > 0 && message.data[0] == AUDIENCE_QUESTION_TAG) {
+        audience_answer(front, message, answer);
     } else {
         pubsub_receive(front, message, room, answer);
     }

@@ -78,6 +78,20 @@ struct client_pause {
 };
 
 /* What all sessions of a server share. The caller owns it and fills it before the first session. */
+/* SWAPDB on this node (front/resp/swap_gate.h). Zeroed at first. */
+struct swapping {
+    struct swap *own;         /* That a client of this node has begun; NULL = none. */
+    uint64_t client;          /* For which the gate is closed, ... */
+    uint64_t closed_until_ms; /* ... at most until then; 0 = it is open. */
+    uint64_t map_version;     /* Of the keyspaces below. */
+    size_t known_count;
+    struct known_database {
+        keyspace_id id;
+        uint16_t number;
+        struct cluster_name name;
+    } known[CLUSTER_KEYSPACES_MAX];
+};
+
 struct front {
     struct node *node; /* NULL: there are only HTTP sessions, of a dialect that needs none. */
     const struct env *env;
@@ -130,6 +144,9 @@ struct front {
     struct hash_table clients; /* RESP sessions by id (front/resp/resp_client.h). */
     struct failover failover;
     struct client_pause pause;
+    struct swapping swapping;
+    struct list transfers;     /* MOVEs and COPYs under way; all zero before the first. */
+    struct audience *audience; /* Owned (front/pubsub/audience.h); NULL before the first turn. */
     struct tracking *tracking; /* Owned (front/tracking/tracking.h); NULL = nobody tracks keys. */
 };
 

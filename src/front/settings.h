@@ -15,6 +15,9 @@ struct settings {
     bool is_remembered[SETTINGS_REMEMBERED_MAX];
     uint64_t latency_threshold_ms; /* latency-monitor-threshold; 0 = off. */
     uint64_t tracked_keys_max;     /* tracking-table-max-keys; 0 = only their memory is limited. */
+    uint64_t memory_max;           /* maxmemory (front/memory_limit.h); 0 = none. */
+    uint64_t memory_used;          /* As last measured, ... */
+    uint64_t measure_at_ms;        /* ... which is done again from then on. */
     uint32_t notify_flags;         /* notify-keyspace-events, ... */
     bool has_notify_flags;         /* ... which is AKE until it is set. */
 };

@@ -2,14 +2,24 @@
 
 #include "front/acl/directory.h"
 #include "front/metrics.h"
+#include "front/pubsub/audience.h"
 #include "front/pubsub/notifier.h"
+#include "front/receiver.h"
 #include "front/resp/resp_functions.h"
 #include "front/resp/resp_pause.h"
+#include "front/resp/resp_swap.h"
+#include "front/resp/resp_transfer.h"
+#include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
 
 void front_turn(struct front *front)
 {
     const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    front_receive_broadcasts(front);
+    swap_gate_turn(front, now_ms);
+    swap_turn(front, now_ms);
+    transfers_turn(front, now_ms);
+    audience_turn(front);
     directory_turn(front->directory);
     notifiers_turn(front);
     failover_turn(front, now_ms);
@@ -27,5 +37,17 @@ uint64_t front_deadline(const struct front *front)
     const uint64_t functions_ms = resp_functions_deadline(front);
     uint64_t at_ms = failover_ms < pause_ms ? failover_ms : pause_ms;
     at_ms = functions_ms < at_ms ? functions_ms : at_ms;
+    const uint64_t swap_ms = swap_deadline(front);
+    const uint64_t transfers_ms = transfers_deadline(front);
+    at_ms = swap_ms < at_ms ? swap_ms : at_ms;
+    at_ms = transfers_ms < at_ms ? transfers_ms : at_ms;
+    at_ms = audience_has_work(front) ? 0 : at_ms;
     return tracking_ms < at_ms ? tracking_ms : at_ms;
+}
+
+void front_stop(struct front *front)
+{
+    swap_stop(front);
+    transfers_stop(front);
+    audience_stop(front);
 }

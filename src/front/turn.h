@@ -10,5 +10,7 @@ struct front;
 void front_turn(struct front *front);
 /* Monotonic; UINT64_MAX = none. */
 uint64_t front_deadline(const struct front *front);
+/* Ends what goes on without a session. Before the node is freed. */
+void front_stop(struct front *front);
 
 #endif

@@ -172,6 +172,11 @@ int listener_new(struct loop *loop,
     return Q_OK;
 }
 
+void listener_set_idle_ms(struct listener *listener, uint32_t idle_ms)
+{
+    listener->options.limits.idle_ms = idle_ms;
+}
+
 void listener_adopt(struct listener *listener, int fd)
 {
     if (listener->stopped) {

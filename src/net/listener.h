@@ -85,6 +85,8 @@ int listener_new(struct loop *loop,
                  struct listener **out_listener,
                  char *error,
                  size_t error_size);
+/* Replaces limits.idle_ms, also for the connections that are open. */
+void listener_set_idle_ms(struct listener *listener, uint32_t idle_ms);
 /* Serves a client that another listener has handed over, or refuses it; owns `fd`. */
 void listener_adopt(struct listener *listener, int fd);
 /* Accepts nobody any more; the connections stay. */

@@ -102,6 +102,7 @@ static const struct node_hooks NODE_HOOKS = {
     .snapshot_installed = requests_jumped,
     .map_changed = map_changed,
     .takes_part = node_takes_part,
+    .ask_receiver = node_ask_receiver,
 };
 
 /* ---- life cycle ---- */

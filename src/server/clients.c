@@ -217,6 +217,13 @@ static int open_door(struct server *server,
     return listener_new(server->loop, &options, &door->listener, error, error_size);
 }
 
+void server_follow_idle_timeout(struct server *server)
+{
+    for (size_t i = 0; i < RESP_LISTENERS_MAX && server->resp[i].listener != NULL; i++) {
+        listener_set_idle_ms(server->resp[i].listener, server->front.idle_timeout_ms);
+    }
+}
+
 void server_adopt_client(void *context, size_t door, int fd)
 {
     struct server *server = context;

@@ -107,6 +107,7 @@ static void turn(void *context)
     server_begin_turn(server);
     node_turn(server->node);
     front_turn(&server->front);
+    server_follow_idle_timeout(server);
     const struct table_stats table = table_stats(server->table);
     rocks_note_work(server->rocks, table.hits + table.misses, table.written);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
@@ -327,6 +328,7 @@ void server_stop_node(struct server *server)
 {
     fetch_threads_close(server->fetch_threads);
     server->fetch_threads = NULL;
+    front_stop(&server->front);
     node_free(server->node);
     server->node = NULL;
     if (server->table != NULL) {

@@ -114,6 +114,8 @@ int server_open_doors(struct server *server, char *error, size_t error_size);
 void server_tell_addresses(struct server *server);
 /* For the endpoint; `context` is the server. */
 void server_adopt_client(void *context, size_t door, int fd);
+/* Gives the RESP listeners what CONFIG SET timeout has said. */
+void server_follow_idle_timeout(struct server *server);
 void server_drain_doors(struct server *server);
 void server_close_doors(struct server *server);
 /* The doors one after the other, RESP first; NULL past the last one. */

@@ -28,7 +28,6 @@ DIFFERENCES = [
      "a time is judged before the key is looked at"),
     (("SORT", "l", "BY", "w_*"), "ERR BY option of SORT denied",
      "patterns need one shard, as in Redis Cluster"),
-    (("SWAPDB", "0", "1"), "ERR unknown command 'SWAPDB'", "nodes would not switch at one moment"),
     (("GET", "k", "LEVEL", "local"), None, "LEVEL is Quorate's own option"),
 ]
 

@@ -59,7 +59,7 @@ def leaderboard():
               for start in range(0, 200_000, 1000)])
     equal(ok("ZUNIONSTORE", "board", 1, "board", "WEIGHTS", 0.5), 200_000)
     equal(ok("ZSCORE", "board", 199_998), b"99999")
-    contains(str(nodes["follower"].command("ZUNION", 30, *["board"] * 30)), "WORK_STEPS_MAX")
+    contains(str(nodes["follower"].command("ZUNION", 30, *["board"] * 30)), "2^28 steps of work")
 
 
 @case("a value has 5 MB, and BITOP joins a week of bitmaps")

@@ -13,6 +13,7 @@
 #include "front/session.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_claims.h"
+#include "harness/fake_peers.h"
 #include "harness/fake_probe.h"
 #include "harness/session_waits.h"
 #include "node/backup/cut.h"

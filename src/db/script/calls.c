@@ -30,12 +30,18 @@ static bool refuse(struct calls *calls, const char *text)
     return parse_refuse(&calls->reply, text);
 }
 
+static bool is_about_subscriptions(enum command_id id)
+{
+    return id == CMD_PUBSUB_CHANNELS || id == CMD_PUBSUB_NUMPAT || id == CMD_PUBSUB_NUMSUB ||
+           id == CMD_PUBSUB_SHARDCHANNELS || id == CMD_PUBSUB_SHARDNUMSUB;
+}
+
 static bool is_served_here(const struct command *command)
 {
     const enum command_id id = command->id;
     return id == CMD_PING || id == CMD_ECHO || id == CMD_TIME || id == CMD_INFO ||
            id == CMD_SELECT || id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_DBSIZE ||
-           id == CMD_SCAN;
+           id == CMD_SCAN || is_about_subscriptions(id);
 }
 
 static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
@@ -50,6 +56,10 @@ static bool is_callable(struct calls *calls, const struct command *command, size
     if (!command_arity_fits(command, arg_count)) {
         return refuse(calls, "Wrong number of args calling Redis command from script");
     }
+    if (command->id == CMD_FLUSHALL && !calls->evaluation->host->is_only_database) {
+        return refuse(calls, "FLUSHALL in a script cannot empty the other databases; use FLUSHDB");
+    }
+    command = command->id == CMD_FLUSHALL ? &command_rows[CMD_FLUSHDB] : command;
     if (!is_served_here(command) &&
         (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0 || always_blocks)) {
         return refuse(calls, "This Redis command is not allowed from script");
@@ -94,9 +104,14 @@ static bool is_permitted(struct calls *calls,
         reply_error(&calls->reply, "ERR", "The user executing the script %s", refusal);
         return false;
     }
+    command = command->id == CMD_FLUSHALL ? &command_rows[CMD_FLUSHDB] : command;
     if (calls->is_read_only && command->op != OP_NOTHING &&
         (op_writes(command->op) || op_publishes(command->op))) {
         return refuse(calls, "Write commands are not allowed from read-only scripts.");
+    }
+    if (calls->is_out_of_memory && command_adds_data(command) && !calls->has_written) {
+        reply_error(&calls->reply, "OOM", OUT_OF_MEMORY_TEXT);
+        return false;
     }
     if (command_is_about_all_keys(command) && calls->evaluation->host->are_together != NULL) {
         reply_error(&calls->reply, "ERR", "'%s' in a script needs a keyspace of one shard",
@@ -145,7 +160,7 @@ static bool arguments_fit(struct calls *calls,
 {
     bool do_fit = command_each_key(command, args, arg_count, key_is_reachable, calls);
     for (size_t i = 1; i < arg_count && do_fit; i++) {
-        do_fit = value_fits(calls, args[i].size);
+        do_fit = !command_word_is_value(command, i) || value_fits(calls, args[i].size);
     }
     return do_fit;
 }
@@ -172,6 +187,7 @@ static bool operate(struct calls *calls, const struct request *request, struct b
     if (op_writes(request->op) && (machine->overlay.operation_count > operations ||
                                    machine->meta.layout.expiry_held_ms != held_ms)) {
         effects_add(&evaluation->writes, request, own);
+        calls->has_written = true;
         overlay_recycle(&machine->overlay, 0);
     }
     if (buf_size(&evaluation->writes) > REQUEST_SIZE_MAX || own.size > REPLY_SIZE_MAX ||
@@ -258,6 +274,25 @@ static void select_database(struct calls *calls, struct bytes text)
     }
 }
 
+/* False, with no reply, if the node does not know the cluster's subscriptions. */
+static bool ask_audience(struct calls *calls,
+                         enum command_id id,
+                         const struct bytes *args,
+                         size_t count)
+{
+    const struct evaluation_host *host = calls->evaluation->host;
+    struct buf question = {0};
+    buf_append_uint(&question, AUDIENCE_QUESTION_TAG, 1);
+    buf_append_uint(&question, id, 2);
+    trace_append(&question, args, count);
+    if (host->ask_audience != NULL) {
+        host->ask_audience(host->context, buf_bytes(&question), &calls->reply);
+    }
+    buf_deinit(&question);
+    calls->steps += buf_size(&calls->reply);
+    return buf_size(&calls->reply) > 0;
+}
+
 /* The commands that have no operation. */
 static void serve_here(struct calls *calls, enum command_id id, struct bytes *args, size_t count)
 {
@@ -273,6 +308,12 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
         calls_random_key(calls);
     } else if (id == CMD_DBSIZE) {
         calls_count_keys(calls);
+    } else if (is_about_subscriptions(id)) {
+        if (!ask_audience(calls, id, args + 2, count - 2)) {
+            (void)refuse(
+                calls,
+                "PUBSUB in a script needs cluster version 3: run `quorate upgrade finalize` first");
+        }
     } else if (count == 1) {
         reply_status(&calls->reply, "PONG");
     } else if (count == 2) {
@@ -282,15 +323,17 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
     }
 }
 
-/* The message leaves with the script's reply, so the number of receivers is not known yet. */
-static void keep_publication(struct calls *calls)
+/* The message leaves with the script's reply, so its receivers are counted beforehand. */
+static void keep_publication(struct calls *calls, const struct parse *parse)
 {
     if (buf_size(&calls->reply) > 0 && buf_bytes(&calls->reply).data[0] == REPLY_PUBLICATION) {
         buf_append(&calls->publications, buf_bytes(&calls->reply));
         calls->publication_count++;
         calls->steps += buf_size(&calls->reply);
         buf_clear(&calls->reply);
-        reply_integer(&calls->reply, 0);
+        if (!ask_audience(calls, parse->command->id, parse->args + 1, 1)) {
+            reply_integer(&calls->reply, 0);
+        }
     }
 }
 
@@ -301,6 +344,12 @@ static bool execute(struct calls *calls, struct parse *parse)
     if (is_served_here(parse->command) && id != CMD_SCAN) {
         serve_here(calls, id, parse->args, parse->arg_count);
         return calls->err == Q_OK;
+    }
+    parse->may_read_any_key =
+        (id == CMD_SORT || id == CMD_SORT_RO) &&
+        script_may_read_any_key(calls->script, parse->command, parse->args, parse->arg_count);
+    if (id == CMD_FLUSHALL) {
+        parse->command = &command_rows[CMD_FLUSHDB]; /* There is no other database. */
     }
     if (!command_parse(parse) || !value_fits(calls, parse->value_size)) {
         parse->adapt = NULL;
@@ -317,7 +366,7 @@ static bool execute(struct calls *calls, struct parse *parse)
         return calls->err == Q_OK;
     }
     const bool goes_on = calls_operate(calls, parse->request, &calls->reply);
-    keep_publication(calls);
+    keep_publication(calls, parse);
     return goes_on;
 }
 
@@ -336,6 +385,15 @@ static void trace_call(struct calls *calls, const struct bytes *args, size_t arg
     }
 }
 
+static const struct command *find_command(const struct bytes *args, size_t arg_count)
+{
+    const struct command *command = commands_find_line(args, arg_count);
+    const struct command *sub = command != NULL && command->id == CMD_PUBSUB && arg_count > 1
+                                    ? commands_find_sub(command, args[1])
+                                    : NULL;
+    return sub != NULL ? sub : command;
+}
+
 static uint64_t steps_so_far(const struct machine *machine)
 {
     return WORK_STEPS * machine->work_steps + READ_ROW_STEPS * machine->rows_read +
@@ -346,7 +404,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
 {
     struct calls *calls = context;
     const struct machine *machine = calls->evaluation->machine;
-    const struct command *command = commands_find_line(args, arg_count);
+    const struct command *command = find_command(args, arg_count);
     const uint64_t before = steps_so_far(machine);
     struct request request = {0};
     struct parse parse = {.command = command,
@@ -357,8 +415,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           .error = &calls->reply,
                           .keyspace = calls->evaluation->host->keyspace,
                           .is_run_at_once = true,
-                          .may_read_any_key =
-                              calls->script->args[SCRIPT_ARG_KEY_PATTERNS].size == 0};
+                          .value_size_max = calls->evaluation->host->value_size_max};
     buf_clear(&calls->reply);
     calls->steps = calls->script->args[SCRIPT_ARG_COMMANDS].size / 8;
     const bool is_valid = is_callable(calls, command, arg_count) &&
@@ -378,7 +435,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
 struct script_reply calls_check(void *context, struct bytes *args, size_t arg_count)
 {
     struct calls *calls = context;
-    const struct command *command = commands_find_line(args, arg_count);
+    const struct command *command = find_command(args, arg_count);
     buf_clear(&calls->reply);
     if (command == NULL) {
         (void)refuse(calls, "Invalid command passed to redis.acl_check_cmd()");

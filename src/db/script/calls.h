@@ -14,6 +14,8 @@ struct calls {
 
     const struct request *script; /* That is running. */
     bool is_read_only;
+    bool is_out_of_memory; /* It may not add data, unless it has written already. */
+    bool has_written;
     struct prng random;
     struct buf reply;        /* Of the last command. */
     struct buf publications; /* Of the running script. */
@@ -39,6 +41,12 @@ const char *script_rights_refusal(const struct request *script,
                                   const struct command *command,
                                   const struct bytes *args,
                                   size_t arg_count);
+
+/* Whether that ACL lets the command read keys that it does not name. */
+bool script_may_read_any_key(const struct request *script,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count);
 
 /* whole_shard.c: KEYS, RANDOMKEY and DBSIZE, and the SCAN that is `asked` for. They see the
  * script's own writes. The reply goes to calls->reply. */

@@ -15,6 +15,7 @@
 /* Bit i of a function's flags has the name function_flag_names[i]. */
 #define FUNCTION_FLAG_COUNT      5
 #define FUNCTION_NO_WRITES       0x01U
+#define FUNCTION_ALLOWS_OOM      0x02U
 #define FUNCTION_HAS_DESCRIPTION 0x80U
 extern const char *const function_flag_names[FUNCTION_FLAG_COUNT];
 

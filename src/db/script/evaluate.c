@@ -108,6 +108,7 @@ static bool read_library(const struct request *script,
     }
     *out_source = (struct script_source){.code = library.code,
                                          .has_shebang = true,
+                                         .allows_oom = (script->a & SCRIPT_ALLOWS_OOM) != 0,
                                          .is_read_only = (script->a & SCRIPT_NO_WRITES) != 0};
     return true;
 }
@@ -144,6 +145,11 @@ static bool describe_run(struct calls *calls, struct script_run *run, struct buf
     }
     run->code = source.code;
     calls->is_read_only = script->op == OP_SCRIPT_RO || source.is_read_only;
+    calls->is_out_of_memory = (script->a & SCRIPT_OUT_OF_MEMORY) != 0 && !source.allows_oom;
+    if (calls->is_out_of_memory && source.has_shebang && !calls->is_read_only) {
+        reply_error(error, "OOM", OUT_OF_MEMORY_TEXT);
+        return false;
+    }
     return true;
 }
 

@@ -24,9 +24,11 @@ enum {
 };
 
 /* In `a` of those operations, from cluster version 3 on. */
-#define SCRIPT_BY_HASH      1 /* The body is empty; the node that runs it finds the text. */
-#define SCRIPT_TRACES_CALLS 2 /* The reply is to hold its calls, for MONITOR. */
-#define SCRIPT_NO_WRITES    4 /* The function was registered with that flag. */
+#define SCRIPT_BY_HASH       1  /* The body is empty; the node that runs it finds the text. */
+#define SCRIPT_TRACES_CALLS  2  /* The reply is to hold its calls, for MONITOR. */
+#define SCRIPT_NO_WRITES     4  /* The function was registered with that flag. */
+#define SCRIPT_ALLOWS_OOM    8  /* Likewise. */
+#define SCRIPT_OUT_OF_MEMORY 16 /* The node of the client has reached `maxmemory`. */
 /* Above these bits, the generation of the registry in which the front has seen the script. */
 #define SCRIPT_GENERATION_SHIFT 8
 
@@ -38,11 +40,14 @@ struct evaluation_host {
     bool (*has_watch_failed)(void *context, const struct request *exec);
     /* For SCRIPT_BY_HASH. The text is borrowed until the evaluation ends. False: it is unknown. */
     bool (*find_text)(void *context, const struct script_sha *sha, struct bytes *out_text);
+    /* Appends the reply to a question of db/publication.h, if it knows one. May be NULL. */
+    void (*ask_audience)(void *context, struct bytes question, struct buf *reply);
     void (*log)(void *context, int level, struct bytes text);
     void *context;
     raft_term term;           /* Of the entry that a write becomes. */
     uint16_t cluster_version; /* A script cannot call commands that need a later one. */
     uint64_t value_size_max;
+    bool is_only_database;                   /* The cluster has no other keyspace. */
     const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
 };
 

@@ -31,10 +31,11 @@ static bool has_command(struct bytes words, const struct command *command, struc
     return has_all;
 }
 
-const char *script_rights_refusal(const struct request *script,
-                                  const struct command *command,
-                                  const struct bytes *args,
-                                  size_t arg_count)
+static const char *find_refusal(const struct request *script,
+                                const struct command *command,
+                                const struct bytes *args,
+                                size_t arg_count,
+                                bool reads_any_key)
 {
     static const char *const REFUSALS[] = {
         "can't run this command or subcommand",
@@ -43,7 +44,7 @@ const char *script_rights_refusal(const struct request *script,
     struct bytes command_lines = script->args[SCRIPT_ARG_COMMANDS];
     struct bytes key_lines = script->args[SCRIPT_ARG_KEY_PATTERNS];
     struct bytes channel_lines = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
-    const bool publishes = command->op != OP_NOTHING && strcmp(command->group, "pubsub") == 0;
+    const bool publishes = command->id == CMD_PUBLISH || command->id == CMD_SPUBLISH;
     size_t closest = 0;
     /* A line for the user and one for each of its selectors. */
     for (bool has_line = true; has_line;) {
@@ -55,7 +56,8 @@ const char *script_rights_refusal(const struct request *script,
         if (!has_command(commands, command, args[0])) {
             continue;
         }
-        if (keys.size > 0 && !access_has_keys_of(keys, command, args, arg_count)) {
+        if (keys.size > 0 && (!access_has_keys_of(keys, command, args, arg_count) ||
+                              (reads_any_key && !access_allows_all_keys(keys, KEY_ACCESS_READ)))) {
             closest = closest > 1 ? closest : 1;
         } else if (publishes && channels.size > 0 &&
                    !access_has_channel(channels, args[1], false)) {
@@ -65,4 +67,20 @@ const char *script_rights_refusal(const struct request *script,
         }
     }
     return REFUSALS[closest];
+}
+
+const char *script_rights_refusal(const struct request *script,
+                                  const struct command *command,
+                                  const struct bytes *args,
+                                  size_t arg_count)
+{
+    return find_refusal(script, command, args, arg_count, false);
+}
+
+bool script_may_read_any_key(const struct request *script,
+                             const struct command *command,
+                             const struct bytes *args,
+                             size_t arg_count)
+{
+    return find_refusal(script, command, args, arg_count, true) == NULL;
 }

@@ -62,8 +62,9 @@ static bool read_flags(struct bytes flags, struct script_source *source, struct 
     for (struct bytes flag = take_word(&flags, ","); flag.size > 0; flag = take_word(&flags, ",")) {
         if (bytes_equal(flag, bytes_of_text("no-writes"))) {
             source->is_read_only = true;
-        } else if (!bytes_equal(flag, bytes_of_text("allow-oom")) &&
-                   !bytes_equal(flag, bytes_of_text("allow-stale")) &&
+        } else if (bytes_equal(flag, bytes_of_text("allow-oom"))) {
+            source->allows_oom = true;
+        } else if (!bytes_equal(flag, bytes_of_text("allow-stale")) &&
                    !bytes_equal(flag, bytes_of_text("no-cluster")) &&
                    !bytes_equal(flag, bytes_of_text("allow-cross-slot-keys"))) {
             return refuse(error, "Unexpected flag in script shebang", flag);

@@ -22,6 +22,7 @@ static inline struct bytes script_sha_bytes(const struct script_sha *sha)
 
 struct script_source {
     struct bytes code; /* Borrowed: from the end of the shebang line, so that line numbers hold. */
+    bool allows_oom;
     bool has_shebang;
     bool is_read_only; /* flags=no-writes. */
 };

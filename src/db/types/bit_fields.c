@@ -224,7 +224,7 @@ int bitmap_fields(struct machine *machine, const struct request *request, struct
         reply_error(reply, "ERR", "BITFIELD_RO only supports the GET subcommand");
         return Q_OK;
     }
-    if (!string_size_fits((written_end + 7) / 8, reply)) {
+    if (!string_size_fits(machine, (written_end + 7) / 8, reply)) {
         return Q_OK;
     }
     return string_run(machine, request->args[0], run_clauses, &clauses, reply);

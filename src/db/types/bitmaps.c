@@ -55,7 +55,7 @@ int bitmap_set(struct machine *machine, const struct request *request, struct bu
         return Q_OK;
     }
     bit.value = value == 1;
-    if (!string_size_fits(bit.offset / 8 + 1, reply)) {
+    if (!string_size_fits(machine, bit.offset / 8 + 1, reply)) {
         return Q_OK;
     }
     return string_run(machine, request->args[0], set_bit, &bit, reply);

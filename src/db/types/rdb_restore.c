@@ -23,6 +23,7 @@ struct restored_stream {
     struct stream_group group;   /* That is being read, ... */
     struct stream_name consumer; /* ... and its consumer. */
     uint64_t unowned;            /* Pending entries that no consumer has claimed yet. */
+    bool is_legacy;
 };
 
 struct restoring {
@@ -31,6 +32,7 @@ struct restoring {
     struct scratch rooms;
     enum rdb_kind kind;
     uint64_t item_count;
+    uint64_t value_size_max;
     struct collection *collection; /* In the member below that `kind` chooses; NULL for a string. */
     struct bytes string;           /* In a room. */
     struct collection list;
@@ -59,7 +61,9 @@ static uint8_t *lend_room(void *context, size_t room, size_t size)
 /* Counts storing an element that consists of these. */
 static bool may_store(struct restoring *restoring, struct bytes first, struct bytes second)
 {
-    return first.size <= VALUE_SIZE_MAX && second.size <= VALUE_SIZE_MAX &&
+    const uint64_t limit =
+        restoring->kind == RDB_STREAM ? STREAM_ENTRY_SIZE_MAX : restoring->value_size_max;
+    return first.size <= limit && second.size <= limit &&
            work_write(&restoring->work, first.size + second.size);
 }
 
@@ -91,7 +95,8 @@ static int take_member(struct restoring *restoring, const struct rdb_member *giv
 {
     struct zset_member member = {given->name, given->score};
     double old_score = 0;
-    if (member.name.size > VALUE_SIZE_MAX || !zset_work_store(&restoring->work, member.name)) {
+    if (member.name.size > restoring->value_size_max ||
+        !zset_work_store(&restoring->work, member.name)) {
         return Q_ETOOBIG;
     }
     if ((given->score_text.size > 0 && !double_read(given->score_text, &member.score)) ||
@@ -131,6 +136,11 @@ static int take_entry(struct restoring *restoring, const struct rdb_entry *given
     if (!may_store(restoring, entry.fields, bytes_of(NULL, 0))) {
         return Q_ETOOBIG;
     }
+    for (struct reader r = reader_of(entry.fields); reader_left(&r) > 0 && !r.failed;) {
+        if (read_sized(&r).size > restoring->value_size_max) {
+            return Q_ETOOBIG;
+        }
+    }
     if (entry.id <= stream->state.last_id) {
         return Q_EPROTO;
     }
@@ -150,6 +160,7 @@ static int take_state(struct stream *stream, const struct rdb_stream_state *stat
     return Q_OK;
 }
 
+/* Before RDB version 10, a group has no count of the entries that it has read. */
 static int take_group(struct restored_stream *to, const struct rdb_group *group)
 {
     if (!stream_name_set(&to->group.name, group->name)) {
@@ -160,7 +171,8 @@ static int take_group(struct restored_stream *to, const struct rdb_group *group)
         return Q_EPROTO;
     }
     to->group.last_id = id_of(group->last_id);
-    to->group.entries_read = group->entries_read;
+    to->group.entries_read =
+        to->is_legacy ? stream_entries_up_to(&to->stream, to->group.last_id) : group->entries_read;
     stream_group_put(&to->stream, &to->group);
     return Q_OK;
 }
@@ -319,6 +331,7 @@ static bool read_payload(struct restoring *restoring,
         return false;
     }
     open_value(restoring, request->args[0]);
+    restoring->stream.is_legacy = reader.version < 10;
     const int result = rdb_read_value(&reader, type);
     restoring->stream.stream.is_changed = false;
     if (work_is_spent(&restoring->work)) {
@@ -327,9 +340,10 @@ static bool read_payload(struct restoring *restoring,
     }
     if (result == Q_ETOOBIG) {
         reply_error(error, "TOOBIG",
-                    "the payload announces an element of more than 16 MiB, or a name of a group or "
+                    "the payload announces an element of more than %llu bytes (value-size-max), or "
+                    "a name of a group or "
                     "consumer of more than %d bytes",
-                    STREAM_NAME_MAX);
+                    (unsigned long long)restoring->value_size_max, STREAM_NAME_MAX);
         return false;
     }
     return (result == Q_OK && reader_is_done(&restoring->input) && restoring->item_count > 0 &&
@@ -374,7 +388,8 @@ static bool parse_options(const struct request *request, struct request *times, 
     return true;
 }
 
-/* The payload is judged after the key is read, because Redis replies BUSYKEY first. */
+/* `a` is the limit of each value, or 0. The payload is judged after the key is read, because Redis
+ * replies BUSYKEY first. */
 int key_restore(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct bytes key = request->args[0];
@@ -395,7 +410,10 @@ int key_restore(struct machine *machine, const struct request *request, struct b
         (times.a < 0 && !parse_refuse(reply, "Invalid TTL value, must be >= 0"))) {
         return Q_OK;
     }
-    struct restoring restoring = {.work = {.machine = machine}};
+    const bool has_limit = request->a > 0 && (uint64_t)request->a < VALUE_SIZE_MAX;
+    struct restoring restoring = {.work = {.machine = machine},
+                                  .value_size_max =
+                                      has_limit ? (uint64_t)request->a : VALUE_SIZE_MAX};
     if (read_payload(&restoring, request, reply)) {
         const uint64_t expires_ms = times.a != 0 ? (uint64_t)expiry_of_request(machine, &times) : 0;
         int64_t removed = 0;

@@ -22,7 +22,7 @@
 #define STREAM_BATCH_MAX 10000
 /* XAUTOCLAIM stops when its reply is this large; before cluster version 3, so does a read. */
 #define STREAM_BATCH_BYTES ((size_t)8 * 1024 * 1024)
-/* XREADGROUP leaves the entries that would make its reply larger for the next call. */
+/* An XREADGROUP with a larger reply is refused, and delivers nothing. */
 #define STREAM_DELIVERY_BYTES ((size_t)30 * 1024 * 1024)
 /* Groups, consumers and pending entries that one command lists or removes one by one. */
 #define STREAM_ITEMS_MAX 100000

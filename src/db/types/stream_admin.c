@@ -135,7 +135,7 @@ static void create_consumer(struct stream *stream, struct order *order, struct b
     }
     const bool is_new = !stream_consumer_exists(stream, &order->group, &order->consumer);
     if (is_new) {
-        stream_consumer_touch(stream, &order->group, &order->consumer);
+        stream_consumer_create(stream, &order->group, &order->consumer);
     }
     reply_integer(reply, is_new);
 }

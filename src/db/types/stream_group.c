@@ -9,6 +9,9 @@
 #define KIND_GROUP    0
 #define KIND_CONSUMER 1
 
+/* The last byte of the value of a consumer that has not read yet. Cluster version 3. */
+#define CONSUMER_UNUSED 1
+
 #define NAME_SHOWN_MAX 200 /* In an error. */
 
 /* A key or a value under construction. Do not copy it. */
@@ -229,6 +232,11 @@ void stream_group_advance(const struct stream *stream,
     group->last_id = id;
 }
 
+int64_t stream_entries_up_to(struct stream *stream, stream_id id)
+{
+    return entries_up_to(stream, stream_first_id(stream), id);
+}
+
 bool stream_group_lag(struct stream *stream, const struct stream_group *group, int64_t *out_lag)
 {
     if (stream->state.entries_added == 0) {
@@ -237,7 +245,10 @@ bool stream_group_lag(struct stream *stream, const struct stream_group *group, i
     }
     const stream_id first_id = stream_first_id(stream);
     int64_t read = group->entries_read;
-    if (read == ENTRIES_READ_UNKNOWN || has_gap_from(stream, first_id, group->last_id)) {
+    const bool is_impossible =
+        stream->machine->follows_version_3 && read > stream->state.entries_added;
+    if (read == ENTRIES_READ_UNKNOWN || is_impossible ||
+        has_gap_from(stream, first_id, group->last_id)) {
         read = entries_up_to(stream, first_id, group->last_id);
     }
     if (read == ENTRIES_READ_UNKNOWN) {
@@ -272,8 +283,9 @@ static bool consumer_decode(struct tree_entry entry,
     read_name(&key, out_group);
     read_last_name(&key, &out_consumer->name);
     out_consumer->seen_ms = (int64_t)read_u64(&value);
-    return is_consumer && reader_is_done(&key) && reader_is_done(&value) &&
-           out_consumer->seen_ms >= 0;
+    out_consumer->is_unused = reader_left(&value) > 0;
+    return is_consumer && (!out_consumer->is_unused || read_u8(&value) == CONSUMER_UNUSED) &&
+           reader_is_done(&key) && reader_is_done(&value) && out_consumer->seen_ms >= 0;
 }
 
 struct stream_ranks stream_consumers(struct stream *stream, const struct stream_group *group)
@@ -300,17 +312,37 @@ bool stream_consumer_exists(struct stream *stream,
                      NULL);
 }
 
+static bool put_consumer(struct stream *stream,
+                         const struct stream_group *group,
+                         const struct stream_name *consumer,
+                         int64_t seen_ms,
+                         bool is_unused)
+{
+    struct row key;
+    struct row value;
+    write_u64(row_begin(&value), (uint64_t)seen_ms);
+    if (is_unused && stream->machine->follows_version_3) {
+        write_u8(&value.w, CONSUMER_UNUSED);
+    }
+    stream->is_changed = true;
+    return tree_put(tree_of(stream, STREAM_GROUPS), consumer_key(&key, group, consumer),
+                    row_bytes(&value));
+}
+
 bool stream_consumer_put(struct stream *stream,
                          const struct stream_group *group,
                          const struct stream_name *consumer,
                          int64_t seen_ms)
 {
-    struct row key;
-    struct row value;
-    write_u64(row_begin(&value), (uint64_t)seen_ms);
-    stream->is_changed = true;
-    return tree_put(tree_of(stream, STREAM_GROUPS), consumer_key(&key, group, consumer),
-                    row_bytes(&value));
+    return put_consumer(stream, group, consumer, seen_ms, false);
+}
+
+void stream_consumer_create(struct stream *stream,
+                            const struct stream_group *group,
+                            const struct stream_name *consumer)
+{
+    (void)put_consumer(stream, group, consumer, stream_now_ms(stream), true); /* It is new. */
+    notify_event(stream->machine, "xgroup-createconsumer", stream->key);
 }
 
 void stream_consumer_touch(struct stream *stream,
@@ -490,6 +522,6 @@ bool stream_group_restore(struct stream *stream, enum stream_tree tree, struct t
     if (!consumer_decode(entry, &group.name, &consumer)) {
         return false;
     }
-    (void)stream_consumer_put(stream, &group, &consumer.name, consumer.seen_ms);
+    (void)put_consumer(stream, &group, &consumer.name, consumer.seen_ms, consumer.is_unused);
     return true;
 }

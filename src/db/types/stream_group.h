@@ -21,7 +21,8 @@ struct stream_group {
 };
 
 struct stream_consumer {
-    int64_t seen_ms;
+    int64_t seen_ms; /* When it was created, or last read or claimed entries. */
+    bool is_unused;  /* It has done neither. */
     struct stream_name name;
 };
 
@@ -65,6 +66,8 @@ void stream_group_advance(const struct stream *stream,
                           stream_id first_id,
                           stream_id id,
                           struct stream_group *group);
+/* How many entries were ever added up to `id`, or ENTRIES_READ_UNKNOWN. */
+int64_t stream_entries_up_to(struct stream *stream, stream_id id);
 /* How many entries were added behind the group's position. False: deletions have hidden that. */
 bool stream_group_lag(struct stream *stream, const struct stream_group *group, int64_t *out_lag);
 
@@ -78,6 +81,10 @@ bool stream_consumer_put(struct stream *stream,
                          const struct stream_group *group,
                          const struct stream_name *consumer,
                          int64_t seen_ms);
+/* Adds a consumer that does not exist, with a keyspace event. */
+void stream_consumer_create(struct stream *stream,
+                            const struct stream_group *group,
+                            const struct stream_name *consumer);
 /* Notes that it was seen now, and creates it with a keyspace event if it is new. */
 void stream_consumer_touch(struct stream *stream,
                            const struct stream_group *group,

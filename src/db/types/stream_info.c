@@ -18,6 +18,7 @@ struct report {
     uint64_t item_count;
     const char *refusal; /* A limit of work was passed, and the reply is incomplete. */
     bool has_consumer;
+    bool tells_activity; /* XINFO has the fields of Redis 7.2. */
 };
 
 typedef void (*report_fn)(struct report *report);
@@ -241,14 +242,22 @@ static void describe_consumers(struct report *report, bool is_full)
     for (uint64_t i = 0; i < count && has_room(report) &&
                          stream_consumer_at(&report->stream, ranks.from + i, &consumer);
          i++) {
-        reply_map(report->reply, is_full ? 4 : 3);
+        reply_map(report->reply, (is_full ? 4U : 3U) + report->tells_activity);
         reply_bulk(field(report, "name"), stream_name_bytes(&consumer.name));
         if (is_full) {
             reply_integer(field(report, "seen-time"), consumer.seen_ms);
+            if (report->tells_activity) {
+                reply_integer(field(report, "active-time"),
+                              consumer.is_unused ? -1 : consumer.seen_ms);
+            }
             describe_pending(report, &consumer.name);
         } else {
             reply_integer(field(report, "pending"), pending_count(report, &consumer.name));
             reply_integer(field(report, "idle"), idle_ms(report, consumer.seen_ms));
+            if (report->tells_activity) {
+                reply_integer(field(report, "inactive"),
+                              consumer.is_unused ? -1 : idle_ms(report, consumer.seen_ms));
+            }
         }
     }
 }
@@ -305,7 +314,7 @@ static void list_consumers(struct report *report)
 
 int stream_list_consumers(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct report report = {0};
+    struct report report = {.tells_activity = request->a != 0};
     return parse_stream_name(request->args[2], &report.group.name, reply)
                ? run_report(machine, request->args[1], &report, list_consumers, reply)
                : Q_OK;
@@ -392,7 +401,8 @@ int stream_describe(struct machine *machine, const struct request *request, stru
     if (has_count && !parse_integer(args[4], &wanted, reply)) {
         return Q_OK;
     }
-    struct report report = {.count_max = wanted < 0    ? FULL_COUNT_DEFAULT
+    struct report report = {.tells_activity = request->a != 0,
+                            .count_max = wanted < 0    ? FULL_COUNT_DEFAULT
                                          : wanted == 0 ? INT64_MAX
                                                        : wanted};
     return run_report(machine, args[1], &report, is_full ? describe_fully : describe_briefly,

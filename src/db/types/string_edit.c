@@ -8,7 +8,8 @@
 static int write_part(struct string *string, uint64_t offset, struct bytes part, struct buf *reply)
 {
     /* The offset first: the sum could wrap. */
-    if (!string_size_fits(offset, reply) || !string_size_fits(offset + part.size, reply)) {
+    if (!string_size_fits(string->machine, offset, reply) ||
+        !string_size_fits(string->machine, offset + part.size, reply)) {
         return Q_OK;
     }
     const int err = string_patch(string, offset, part);

@@ -174,10 +174,11 @@ int string_run(struct machine *machine,
     return err;
 }
 
-bool string_size_fits(uint64_t size, struct buf *reply)
+bool string_size_fits(const struct machine *machine, uint64_t size, struct buf *reply)
 {
     if (size > VALUE_SIZE_MAX) {
-        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes", VALUE_SIZE_MAX);
+        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes%s", VALUE_SIZE_MAX,
+                    machine->follows_version_3 ? " (the largest value-size-max)" : "");
     }
     return size <= VALUE_SIZE_MAX;
 }

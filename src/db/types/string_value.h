@@ -55,6 +55,6 @@ int string_run(struct machine *machine,
                const void *parsed,
                struct buf *reply);
 /* False after replying TOOBIG. */
-bool string_size_fits(uint64_t size, struct buf *reply);
+bool string_size_fits(const struct machine *machine, uint64_t size, struct buf *reply);
 
 #endif

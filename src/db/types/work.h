@@ -69,9 +69,12 @@ static inline bool work_expect(struct work *work, uint64_t count, uint64_t steps
 /* The older text is part of what an entry of cluster version 2 replies. */
 static inline void work_refuse(const struct work *work, struct buf *reply)
 {
-    reply_error(reply, "TOOBIG",
-                "the command would go through too many elements at once%s; nothing was done",
-                work->machine->follows_version_3 ? " (the fixed limit WORK_STEPS_MAX)" : "");
+    reply_error(
+        reply, "TOOBIG",
+        "the command would go through too many elements at once%s; nothing was done",
+        work->machine->follows_version_3
+            ? " (over 2^28 steps of work, which no setting raises: split it into smaller commands)"
+            : "");
 }
 
 #endif

@@ -9,17 +9,17 @@ static const char patterns[] =
     "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget "
     "armset arnext arop arring arscan arseek arset "
     "clusterscan commandlog commandlog|?* debug debug|?* digest failover host: hotkeys hotkeys|?* "
-    "increx migrate pfdebug pfselftest post psync replconf restore-asking shutdown stralgo swapdb "
+    "increx migrate pfdebug pfselftest post psync replconf restore-asking shutdown stralgo "
     "sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem "
     "vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack "
-    "?*|help acl|load client|capa client|import-source "
+    "?*|help client|capa client|import-source "
     "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations "
     "cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover "
     "cluster|flushslot cluster|flushslots cluster|forget cluster|getslotmigrations "
     "cluster|meet cluster|migrateslots cluster|migration cluster|myshardid cluster|replicate "
     "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slot-stats "
     "cluster|syncslots config|rewrite latency|doctor latency|graph "
-    "memory|doctor memory|malloc-stats memory|purge "
+    "memory|malloc-stats memory|purge "
     "module|load module|loadex module|unload script|debug script|show";
 
 bool command_is_absent(struct bytes name)

@@ -32,7 +32,7 @@ static const char *subject_of(const struct command *row, const struct command *c
         return "help";
     }
     if (is(command->group, "generic") || is(row->name, "dbsize") || is(row->name, "flushdb") ||
-        is(row->name, "flushall")) {
+        is(row->name, "flushall") || is(row->name, "swapdb")) {
         return "keyspace";
     }
     return is(command->group, "transactions") ? "transaction" : command->group;

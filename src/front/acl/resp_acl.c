@@ -226,7 +226,9 @@ void answer_acl_cat(struct call *call)
             resp_print_text(call->out, category_name(i));
         }
     } else if (call->arg_count > 3) {
-        (void)call_syntax_error(call);
+        resp_print_error_format(
+            call->out, "ERR",
+            "unknown subcommand or wrong number of arguments for 'CAT'. Try ACL HELP.");
     } else if (command_set_of_category(call->args[2], &set)) {
         print_commands(call->out, &set);
     } else {
@@ -370,4 +372,11 @@ void answer_acl_dryrun(struct call *call)
     if (call_arity_fits(&counted)) {
         resp_access_dry_run(&asked, user);
     }
+}
+
+void answer_acl_load(struct call *call)
+{
+    resp_print_error_format(call->out, "ERR",
+                            "This Redis instance is not configured to use an ACL file. Users are "
+                            "stored in the cluster; `quorate import` reads such a file");
 }

@@ -44,19 +44,36 @@ static char sign_of(struct bytes rule)
 
 /* ---- kinds of rules ---- */
 
+/* "config|get|dir". */
+static bool has_argument_of_subcommand(struct bytes name)
+{
+    while (name.size > 0 && name.data[name.size - 1] != '|') {
+        name.size--;
+    }
+    struct command_set unused;
+    return name.size > 1 && memchr(name.data, '|', name.size - 1) != NULL &&
+           command_set_named(bytes_of(name.data, name.size - 1), &unused);
+}
+
 static const char *apply_command(struct cluster_user *user, struct bytes rule)
 {
     const struct bytes name = without_sign(rule);
     struct command_set unused;
     if (!command_set_named(name, &unused) && !command_is_absent(name)) {
-        return "Unknown command or category name in ACL";
+        return has_argument_of_subcommand(name)
+                   ? "Allowing first-arg of a subcommand is not supported"
+                   : "Unknown command or category name in ACL";
     }
     /* What it overrules is dropped, so that the text does not grow with each change. */
     char kept[USER_RULES_SIZE] = "";
     const char *rest = bytes_equal_word(name, "@ALL") ? "" : user->commands;
     struct bytes earlier;
     while (rules_take(&rest, &earlier)) {
-        if (!glob_matches(name, without_sign(earlier), GLOB_IGNORE_CASE)) {
+        struct bytes covered = without_sign(earlier);
+        if (covered.size > name.size && covered.data[name.size] == '|') {
+            covered.size = name.size; /* A command's rule overrules those of its subcommands. */
+        }
+        if (!glob_matches(name, covered, GLOB_IGNORE_CASE)) {
             (void)append(kept, earlier); /* It did fit. */
         }
     }

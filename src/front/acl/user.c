@@ -8,13 +8,15 @@ static bool take_pattern(const char **keys, struct bytes *out_pattern)
     return rules_take_pattern(keys, '~', out_pattern);
 }
 
-/* Administration is about the whole cluster, and so are FLUSHALL and the functions that other users
- * call. MONITOR is filtered instead, and FUNCTION FLUSH is refused only if there are libraries. */
+/* Administration is about the whole cluster, and so are FLUSHALL, SWAPDB and the functions that
+ * other users call. MONITOR is filtered instead, and FUNCTION FLUSH is refused only if there are
+ * libraries. */
 static void remove_cluster_commands(struct command_set *commands)
 {
     struct command_set removed = {0};
     (void)command_set_of_category(bytes_of_text("admin"), &removed); /* It exists. */
     removed.rows[CMD_FLUSHALL] = UINT32_MAX;
+    removed.rows[CMD_SWAPDB] = UINT32_MAX;
     removed.rows[CMD_MONITOR] = 0;
     static const char *const CHANGES[] = {"function|load", "function|delete", "function|restore"};
     for (size_t i = 0; i < sizeof CHANGES / sizeof CHANGES[0]; i++) {

@@ -423,7 +423,10 @@ static void join_selectors(struct user_change *change)
 
 static void check_name(struct user_change *change, struct bytes name)
 {
-    if (!cluster_user_name_is_valid(name)) {
+    if (name.size > 0 &&
+        (memchr(name.data, ' ', name.size) != NULL || memchr(name.data, 0, name.size) != NULL)) {
+        change->refusal = "Usernames can't contain spaces or null characters: " USER_NAME_RULE;
+    } else if (!cluster_user_name_is_valid(name)) {
         change->refusal = USER_NAME_RULE;
     }
 }

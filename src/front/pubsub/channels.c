@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "db/publication.h"
 #include "front/hash_table.h"
+#include "front/pubsub/audience.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 
@@ -87,6 +88,17 @@ size_t channels_count(const struct front *front, enum topic_kind kind)
     return front->channels != NULL ? front->channels->topic_counts[kind] : 0;
 }
 
+void channels_note_all(struct front *front)
+{
+    for (size_t kind = 0; front->channels != NULL && kind < TOPIC_KIND_COUNT; kind++) {
+        const struct list *end = &front->channels->topics[kind];
+        for (struct list *at = end->next; at != end; at = at->next) {
+            const struct topic *topic = LIST_ITEM(at, struct topic, link);
+            audience_note(front, topic->kind, name_of(topic), topic->count);
+        }
+    }
+}
+
 bool channels_see_new_map(struct front *front)
 {
     const struct cluster_map *map = front->channels != NULL ? node_map(front->node) : NULL;
@@ -149,6 +161,7 @@ struct subscription *subscription_add(struct subscriber *subscriber,
     hash_table_add(&all->subscription_table, &subscription->entry,
                    subscription_hash(subscriber, topic));
     topic->count++;
+    audience_note(subscriber->resp->session->front, kind, name, topic->count);
     subscriber->counts[kind]++;
     subscriber->bytes += memory_of(topic);
     return subscription;
@@ -165,6 +178,7 @@ void subscription_remove(struct subscription *subscription)
     list_remove(&subscription->subscriber_link);
     hash_table_remove(&all->subscription_table, &subscription->entry);
     heap_free(subscription);
+    audience_note(subscriber->resp->session->front, topic->kind, name_of(topic), topic->count - 1);
     if (--topic->count == 0) {
         all->topic_counts[topic->kind]--;
         list_remove(&topic->link);

@@ -1,7 +1,8 @@
 /* The subscriptions of one node's clients, and the delivery of messages to them.
  *
- * No node knows another's subscriptions. A publication, and a question of PUBSUB, is broadcast to
- * all nodes (node/broadcast/broadcast.h), and each answers for its own clients:
+ * Delivery does not depend on knowing other nodes' subscriptions. A publication, and a question of
+ * PUBSUB, is broadcast to all nodes (node/broadcast/broadcast.h), and each answers for its own
+ * clients:
  *
  *   message                                   answer
  *   a publication (db/publication.h)          receivers u64
@@ -81,6 +82,8 @@ void pubsub_receive(const struct front *front,
 
 /* Names with subscribers on this node. */
 size_t channels_count(const struct front *front, enum topic_kind kind);
+/* Calls audience_note for each of them. */
+void channels_note_all(struct front *front);
 /* Whether the cluster map has changed since the last call. False without subscribers. */
 bool channels_see_new_map(struct front *front);
 

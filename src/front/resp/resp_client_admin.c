@@ -362,6 +362,7 @@ struct survey {
     struct form form;
     struct buf message; /* Owned. */
     struct outcome outcome;
+    bool names_one; /* At most one client matches. */
 };
 
 static void free_survey(struct survey *survey)
@@ -380,11 +381,37 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
     buf_append(&outcome->lines, read_bytes(&r, reader_left(&r)));
 }
 
+/* A node whose silence leaves the reply incomplete. One that is disconnected counts as stopped,
+ * except for CLIENT KILL: its caller relies on the end of connections that may still be open. */
+static node_id missing_node(const struct survey *survey)
+{
+    const struct broadcast *broadcast = &survey->broadcast;
+    const bool is_found = survey->outcome.count > 0 || buf_size(&survey->outcome.lines) > 0;
+    if (survey->names_one && is_found) {
+        return NODE_NONE;
+    }
+    return broadcast->silent == NODE_NONE && survey->form.command == CMD_CLIENT_KILL
+               ? broadcast->disconnected
+               : broadcast->silent;
+}
+
 static void on_done(struct broadcast *broadcast)
 {
     struct survey *survey = LIST_ITEM(broadcast, struct survey, broadcast);
     struct buf out = {0};
-    print_outcome(&survey->form, &survey->outcome, &out);
+    const node_id missing = missing_node(survey);
+    if (missing == NODE_NONE) {
+        print_outcome(&survey->form, &survey->outcome, &out);
+    } else if (survey->form.command == CMD_CLIENT_LIST) {
+        resp_print_error_format(&out, "TRYAGAIN",
+                                "node %u does not answer, so the list would lack its clients",
+                                (unsigned)missing);
+    } else {
+        resp_print_error_format(
+            &out, "OUTCOMEUNKNOWN",
+            "- node %u does not answer; the command took effect on the nodes that did",
+            (unsigned)missing);
+    }
     resp_errand_ended(&survey->base, buf_bytes(&out));
     buf_deinit(&out);
     free_survey(survey);
@@ -427,6 +454,7 @@ struct resp_errand *start_client_admin(struct call *call)
     survey->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
     survey->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     survey->form = form_of(call);
+    survey->names_one = order.id_count == 1 || order.address != NULL;
     buf_append_uint(&survey->message, CLIENT_ADMIN_TAG, 1);
     buf_append_uint(&survey->message, order.is_as_redis ? AS_REDIS : 0, 1);
     buf_append_uint(&survey->message, order.caller, 8);

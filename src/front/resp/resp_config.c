@@ -19,6 +19,7 @@ struct draft {
     struct settings settings;
     uint64_t slow_us;
     size_t acl_log_max;
+    uint32_t idle_timeout_ms;
 };
 
 enum unit { UNIT_NUMBER, UNIT_BYTES, UNIT_YES_NO };
@@ -167,6 +168,19 @@ static void get_maxclients(const struct front *front, struct buf *out)
     buf_append_format(out, "%zu", front->clients_max);
 }
 
+static void get_memory_max(const struct front *front, struct buf *out)
+{
+    buf_append_format(out, "%" PRIu64, front->settings.memory_max);
+}
+
+static const char *set_memory_max(struct draft *draft, struct bytes text)
+{
+    int64_t size = 0;
+    const char *why = parse_value(UNIT_BYTES, 0, text, &size);
+    draft->settings.memory_max = (uint64_t)size;
+    return why;
+}
+
 static void get_notify(const struct front *front, struct buf *out)
 {
     settings_print_notify(&front->settings, out);
@@ -219,6 +233,19 @@ static void get_timeout(const struct front *front, struct buf *out)
     buf_append_format(out, "%u", front->idle_timeout_ms / 1000);
 }
 
+static const char *set_timeout(struct draft *draft, struct bytes text)
+{
+    int64_t seconds = 0;
+    if (!bytes_to_int64(text, &seconds)) {
+        return NOT_AN_INTEGER;
+    }
+    if (seconds < 0 || seconds > UINT32_MAX / 1000) {
+        return "argument must be between 0 and 4294967 inclusive";
+    }
+    draft->idle_timeout_ms = (uint32_t)seconds * 1000;
+    return NULL;
+}
+
 static void get_tracked_keys(const struct front *front, struct buf *out)
 {
     buf_append_format(out, "%" PRIu64, front->settings.tracked_keys_max);
@@ -252,7 +279,7 @@ static const struct setting {
     {"dir", .get = get_dir, .why_fixed = BY_FLAG},
     {"latency-monitor-threshold", .get = get_latency_threshold, .set = set_latency_threshold},
     {"maxclients", .get = get_maxclients, .why_fixed = BY_FLAG},
-    {"maxmemory", .value = "0", .why_fixed = NO_EVICTION},
+    {"maxmemory", .get = get_memory_max, .set = set_memory_max},
     {"maxmemory-policy", .value = "noeviction", .why_fixed = NO_EVICTION},
     {"min-replicas-to-write", .value = "0", .why_fixed = NO_ROLES},
     {"notify-keyspace-events", .get = get_notify, .set = set_notify},
@@ -263,7 +290,7 @@ static const struct setting {
     {"slave-read-only", .value = "no", .why_fixed = NO_ROLES},
     {"slowlog-log-slower-than", .get = get_slow_us, .set = set_slow_us},
     {"slowlog-max-len", .get = get_slow_count, .why_fixed = "the slow log has a fixed size"},
-    {"timeout", .get = get_timeout, .why_fixed = BY_FLAG},
+    {"timeout", .get = get_timeout, .set = set_timeout},
     {"tracking-table-max-keys", .get = get_tracked_keys, .set = set_tracked_keys},
 };
 
@@ -381,13 +408,15 @@ void answer_config_set(struct call *call)
         (void)call_syntax_error(call);
         return;
     }
-    struct draft draft = {front->settings, front->slow_log.least_us, acl_log_max(front)};
+    struct draft draft = {front->settings, front->slow_log.least_us, acl_log_max(front),
+                          front->idle_timeout_ms};
     for (size_t i = 2; i < call->arg_count; i += 2) {
         if (!set_one(call, &draft, call->args[i], call->args[i + 1])) {
             return;
         }
     }
     front->settings = draft.settings;
+    front->idle_timeout_ms = draft.idle_timeout_ms;
     front->slow_log.least_us = draft.slow_us;
     if (front->directory != NULL) {
         front->directory->acl_log.count_max = draft.acl_log_max;

@@ -2,9 +2,11 @@
 
 #include "base/glob.h"
 #include "base/os/heap.h"
+#include "db/parse.h"
 #include "db/script/function_payload.h"
 #include "db/script/function_store.h"
 #include "front/acl/directory.h"
+#include "front/memory_limit.h"
 #include "front/resp/function_cache.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
@@ -409,6 +411,12 @@ struct resp_errand *start_function(struct call *call)
     }
     if (call_start(call) == NULL) {
         call_answer(call);
+        return NULL;
+    }
+    const bool adds_code =
+        call->command->id == CMD_FUNCTION_LOAD || call->command->id == CMD_FUNCTION_RESTORE;
+    if (adds_code && memory_limit_is_reached(call->resp->session->front)) {
+        resp_print_error_format(call->out, "OOM", OUT_OF_MEMORY_TEXT);
         return NULL;
     }
     struct function_errand *errand = heap_alloc(sizeof *errand);

@@ -134,7 +134,8 @@ static void info_memory(struct buf *out, const struct report *report)
                           (double)usage->resident_bytes / allocated);
     }
     buf_append_format(out, "number_of_cached_scripts:%zu\r\n", resp_scripts_cached(report->front));
-    buf_append_text(out, "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:noeviction\r\n");
+    print_size(out, "maxmemory", report->front->settings.memory_max);
+    buf_append_text(out, "maxmemory_policy:noeviction\r\n");
 }
 
 /* All that was acknowledged is on disk, and a node whose log cannot be written stops. */

@@ -4,6 +4,7 @@
 #include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
 #include "front/acl/selectors.h"
+#include "front/memory_limit.h"
 #include "front/resp/resp_cluster.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_options.h"
@@ -32,12 +33,18 @@ static bool key_fits(void *context, struct bytes key)
     return key.size <= KEY_SIZE_MAX;
 }
 
+static uint64_t value_limit(const struct call *call)
+{
+    const uint64_t here = call->resp->session->front->value_size_max;
+    return call->keyspace->value_size_max < here ? call->keyspace->value_size_max : here;
+}
+
 /* Whether a value may be so large in this keyspace, over this node. An error begins with `lead`. */
 static bool call_value_fits(struct call *call, uint64_t size, const char *lead)
 {
     const struct cluster_keyspace *keyspace = call->keyspace;
     const uint64_t here = call->resp->session->front->value_size_max;
-    const uint64_t limit = keyspace->value_size_max < here ? keyspace->value_size_max : here;
+    const uint64_t limit = value_limit(call);
     if (size <= limit) {
         return true;
     }
@@ -60,7 +67,8 @@ static bool sizes_fit(struct call *call)
 {
     bool do_fit = command_each_key(call->command, call->args, call->arg_count, key_fits, call);
     for (size_t i = 1; i < call->arg_count && do_fit; i++) {
-        do_fit = call_value_fits(call, call->args[i].size, "");
+        do_fit = !command_word_is_value(call->command, i) ||
+                 call_value_fits(call, call->args[i].size, "");
     }
     return do_fit;
 }
@@ -89,6 +97,26 @@ static bool may_read_any_key(const struct call *call)
                                   bytes_of(NULL, 0));
 }
 
+/* False after printing that `maxmemory` is reached. A script finds out when it writes. */
+static bool memory_admits(struct call *call)
+{
+    struct front *front = call->resp->session->front;
+    struct transaction *transaction = &call->resp->transaction;
+    if (front->settings.memory_max == 0 && !transaction->is_open) {
+        return true;
+    }
+    const bool adds =
+        call->command->id == CMD_EXEC ? transaction->adds_data : command_adds_data(call->command);
+    transaction->adds_data |= adds && transaction->is_open;
+    if (!adds || !memory_limit_is_reached(front)) {
+        return true;
+    }
+    /* The error of EXEC becomes part of an EXECABORT, without its own prefix. */
+    resp_print_error_format(call->out, call->command->id == CMD_EXEC ? "ERR OOM" : "OOM",
+                            OUT_OF_MEMORY_TEXT);
+    return false;
+}
+
 static bool parse_arguments(struct call *call)
 {
     const struct command *command = call->command;
@@ -102,6 +130,9 @@ static bool parse_arguments(struct call *call)
         .request = &call->request,
         .error = &error,
         .keyspace = call->keyspace,
+        .value_size_max = value_limit(call),
+        .has_newer_replies = session->listener->mode == LISTENER_STANDALONE &&
+                             node_has_version(session->front->node, CLUSTER_VERSION_3),
         .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};
     if (!command_parse(&parse)) {
         resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
@@ -136,7 +167,8 @@ bool resp_session_prepare(struct call *call)
     call->request = (struct request){.op = call->command->op};
     bool fit = call_find_keyspace(call) && resp_options_take(call) && call_arity_fits(call);
     fit = fit && (!call->resp->session->front->checks_access || resp_access_has_keys(call));
-    if (!fit || !is_supported(call) || !sizes_fit(call) || call_redirects(call)) {
+    if (!fit || !is_supported(call) || !sizes_fit(call) || !memory_admits(call) ||
+        call_redirects(call)) {
         transaction_refuse_arguments(call);
         return false;
     }

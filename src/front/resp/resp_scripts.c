@@ -8,6 +8,7 @@
 #include "db/script/registry.h"
 #include "front/acl/directory.h"
 #include "front/acl/rules.h"
+#include "front/memory_limit.h"
 #include "front/resp/function_cache.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
@@ -538,14 +539,17 @@ static int64_t options_of(const struct call *call)
     if (!node_has_version(front->node, CLUSTER_VERSION_3)) {
         return 0;
     }
-    const int64_t tracing = monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0;
+    const int64_t common = (monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0) |
+                           (memory_limit_is_reached(front) ? SCRIPT_OUT_OF_MEMORY : 0);
     if (names_function(call->command)) {
         const bool is_read_only = (call->resp->script->function_flags & FUNCTION_NO_WRITES) != 0;
-        return SCRIPT_BY_HASH | tracing | (is_read_only ? SCRIPT_NO_WRITES : 0);
+        const bool allows_oom = (call->resp->script->function_flags & FUNCTION_ALLOWS_OOM) != 0;
+        return SCRIPT_BY_HASH | common | (allows_oom ? SCRIPT_ALLOWS_OOM : 0) |
+               (is_read_only ? SCRIPT_NO_WRITES : 0);
     }
     const bool is_by_hash = names_sha(call->command) && call->request.level != LEVEL_LOCAL;
     const int64_t generation = (int64_t)(scripts_of(front)->generation << SCRIPT_GENERATION_SHIFT);
-    return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) | tracing;
+    return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) | common;
 }
 
 bool resp_scripts_prepare(struct call *call)

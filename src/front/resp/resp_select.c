@@ -5,6 +5,7 @@
 #include "front/dead_nodes.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_transfer.h"
+#include "front/resp/swap_gate.h"
 #include "node/health/sight.h"
 #include "node/map/map_change.h"
 
@@ -122,7 +123,7 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
     return keyspace->is_provisional && (call->command->flags & COMMAND_WRITE) != 0;
 }
 
-/* Likewise, for the database that MOVE or COPY writes to. */
+/* Likewise, for the database that MOVE, COPY or SWAPDB writes to. */
 static bool find_target_change(const struct node *node,
                                int64_t number,
                                struct cluster_command *out_command)
@@ -181,8 +182,16 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
 enum access_verdict resp_select_prepare(struct call *call)
 {
     struct resp_session *resp = call->resp;
+    if (swap_gate_holds(call)) {
+        return ACCESS_HELD;
+    }
     int64_t target = 0;
-    const bool has_target = !resp->transaction.is_open && transfer_names_database(call, &target);
+    int64_t partner = 0;
+    const bool swaps = call->command->id == CMD_SWAPDB && call->arg_count == 3 &&
+                       bytes_to_int64(call->args[1], &target) &&
+                       bytes_to_int64(call->args[2], &partner);
+    const bool has_target =
+        !resp->transaction.is_open && (swaps || transfer_names_database(call, &target));
     const bool checks_selected = call->command->id == CMD_SELECT || resp->is_provisional;
     if (!checks_selected && !has_target) {
         return ACCESS_GRANTED;
@@ -193,7 +202,8 @@ enum access_verdict resp_select_prepare(struct call *call)
     struct cluster_command command;
     const bool has_change =
         (checks_selected && find_change(call, &command)) ||
-        (has_target && find_target_change(resp->session->front->node, target, &command));
+        (has_target && find_target_change(resp->session->front->node, target, &command)) ||
+        (has_target && swaps && find_target_change(resp->session->front->node, partner, &command));
     const enum access_verdict verdict = has_change ? ask(resp, &command) : ACCESS_GRANTED;
     if (verdict != ACCESS_HELD) {
         resp_select_free(resp);

@@ -1,5 +1,6 @@
 /* Small commands about the server: its time, role, persistence and memory. */
 #include "base/err.h"
+#include "front/memory_limit.h"
 #include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_isolation.h"
@@ -115,6 +116,25 @@ void answer_bgrewriteaof(struct call *call)
 }
 
 /* ---- memory ---- */
+
+void answer_memory_doctor(struct call *call)
+{
+    struct front *front = call->resp->session->front;
+    const struct metrics *metrics = front->metrics;
+    const struct process_usage usage = metrics != NULL && metrics->process_usage != NULL
+                                           ? metrics->process_usage()
+                                           : (struct process_usage){0};
+    struct buf text = {0};
+    buf_append_format(
+        &text, "This node has allocated %llu bytes, and %llu are resident. Its data is on disk.\n",
+        (unsigned long long)usage.allocated_bytes, (unsigned long long)usage.resident_bytes);
+    if (memory_limit_is_reached(front)) {
+        buf_append_text(&text, "That is above maxmemory, so it refuses commands that add data.\n");
+    }
+    buf_append_text(&text, "`quorate doctor` checks the whole cluster.\n");
+    client_print_page(call->resp, call->protocol, call->out, buf_bytes(&text));
+    buf_deinit(&text);
+}
 
 void answer_memory_stats(struct call *call)
 {

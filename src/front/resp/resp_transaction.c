@@ -448,6 +448,10 @@ static bool queue_other(struct transaction *transaction, struct call *call)
     if (!call_enter_subcommand(&inner)) {
         return false;
     }
+    if (command->id == CMD_SAVE) {
+        resp_print_error_format(call->out, "ERR", "Command not allowed inside a transaction");
+        return false;
+    }
     if (!command_is_deferred(inner.command)) {
         resp_print_error_format(
             call->out, "ERR", "'%s' is not possible inside MULTI: %s", command->name,

@@ -40,6 +40,7 @@ struct transaction {
     bool is_open;         /* MULTI came. */
     bool is_aborted;      /* A command, or a WATCH, was refused. */
     bool writes_all_keys; /* FLUSHDB is queued. */
+    bool adds_data;       /* For `maxmemory`. */
     bool flushes_all;     /* FLUSHALL is. */
     keyspace_id keyspace; /* Of all its keys, once there is one. */
     /* Owned from here. */

@@ -6,11 +6,16 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 #include "node/peer/upgrade.h"
-#include "wire/rdb/rdb.h"
+
+#include <stdio.h>
 
 #define ATTEMPTS_MAX 8
-/* What a payload has besides the bytes of a long string: type, length, version and checksum. */
-#define STRING_OVERHEAD 16
+/* A step whose outcome is open is repeated under its request id, for well less than ids are kept.
+ */
+#define REPEAT_EVERY_MS 250
+#define REPEAT_FOR_MS   300000
+/* The client is told of an outage after so long. The move is finished all the same. */
+#define CLIENT_WAIT_MS 10000
 /* It leaves room in the request for a key and the options. */
 #define PAYLOAD_SIZE_MAX (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX)
 
@@ -18,13 +23,23 @@ enum stage { STAGE_READ, STAGE_WRITE, STAGE_DELETE, STAGE_UNDO };
 
 struct transfer {
     struct resp_errand base;
+    struct list link; /* In front->transfers, once it runs. */
+    struct front *front;
     struct node *node;
     const struct env *env;
-    struct token *token; /* Borrowed: the session's. */
+    struct token *token; /* Borrowed: the session's; NULL once the client has gone. */
     struct node_request request;
     struct buf answer;
     struct buf from;
     struct buf to;
+    struct buf payload;
+    char id[REQUEST_ID_SIZE_MAX + 1]; /* Of the step. */
+    uint64_t random;
+    uint64_t began_ms;
+    uint64_t repeat_at_ms; /* 0 = a request is in flight. */
+    uint32_t step_count;
+    bool is_in_doubt; /* An earlier try of the step may have taken effect. */
+    bool has_client;
     keyspace_id source;
     keyspace_id target;
     uint64_t value_size_max; /* Of the target. */
@@ -40,17 +55,38 @@ struct transfer {
 
 static void free_transfer(struct transfer *transfer)
 {
+    list_remove(&transfer->link);
+    buf_deinit(&transfer->payload);
     buf_deinit(&transfer->answer);
     buf_deinit(&transfer->from);
     buf_deinit(&transfer->to);
     heap_free(transfer);
 }
 
+static void cancel(struct transfer *transfer)
+{
+    if (transfer->repeat_at_ms == 0) {
+        node_cancel(transfer->node, &transfer->request);
+    }
+    free_transfer(transfer);
+}
+
+/* A MOVE that may have written its copy goes on. The request in flight borrows the session's token,
+ * so it is cancelled and repeated. */
 static void abandon(struct resp_errand *base)
 {
     struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
-    node_cancel(transfer->node, &transfer->request);
-    free_transfer(transfer);
+    if (!transfer->moves || transfer->stage == STAGE_READ) {
+        cancel(transfer);
+        return;
+    }
+    if (transfer->repeat_at_ms == 0) {
+        node_cancel(transfer->node, &transfer->request);
+    }
+    transfer->has_client = false;
+    transfer->token = NULL;
+    transfer->is_in_doubt = true;
+    transfer->repeat_at_ms = 1;
 }
 
 /* ---- requests ---- */
@@ -61,6 +97,16 @@ static void submit(struct transfer *transfer, enum stage stage, struct request r
 {
     const bool is_at_source = stage == STAGE_READ || stage == STAGE_DELETE;
     request.keyspace = is_at_source ? transfer->source : transfer->target;
+    if (transfer->repeat_at_ms == 0) {
+        (void)snprintf(transfer->id, sizeof transfer->id, "%llu-move%llx.%u",
+                       (unsigned long long)transfer->env->wall_ms(transfer->env->context),
+                       (unsigned long long)transfer->random, (unsigned)++transfer->step_count);
+        transfer->is_in_doubt = false;
+    }
+    if (transfer->moves && stage != STAGE_READ) {
+        request.request_id = bytes_of_text(transfer->id);
+    }
+    transfer->repeat_at_ms = 0;
     transfer->stage = stage;
     transfer->request = (struct node_request){
         .request = request, .token = transfer->token, .done = on_answer, .owner = transfer};
@@ -77,17 +123,19 @@ static void read_source(struct transfer *transfer)
            (struct request){.op = OP_KEY_EXPORT, .args = &key, .arg_count = 1});
 }
 
-static void write_target(struct transfer *transfer, struct bytes payload)
+static void write_target(struct transfer *transfer)
 {
     const int64_t expires_ms = transfer->expires_ms;
     uint8_t time[20];
     const struct bytes args[] = {
         buf_bytes(&transfer->to),
-        bytes_of(time, bytes_from_int64(expires_ms > 0 ? expires_ms : 0, time)), payload,
-        bytes_of_text("ABSTTL"), bytes_of_text("REPLACE")};
+        bytes_of(time, bytes_from_int64(expires_ms > 0 ? expires_ms : 0, time)),
+        buf_bytes(&transfer->payload), bytes_of_text("ABSTTL"), bytes_of_text("REPLACE")};
     submit(transfer, STAGE_WRITE,
-           (struct request){
-               .op = OP_KEY_IMPORT, .args = args, .arg_count = transfer->replaces ? 5 : 4});
+           (struct request){.op = OP_KEY_IMPORT,
+                            .a = (int64_t)transfer->value_size_max,
+                            .args = args,
+                            .arg_count = transfer->replaces ? 5 : 4});
 }
 
 /* MOVE keeps the name of the key, so this serves both databases. */
@@ -121,13 +169,10 @@ static void after_read(struct transfer *transfer, struct reader *r, struct buf *
     } else if (payload.kind != REPLY_BULK || payload.bytes.size > PAYLOAD_SIZE_MAX) {
         resp_print_error_format(
             out, "TOOBIG", "a key of 32 MiB or more cannot change its database; nothing was done");
-    } else if (payload.bytes.data[0] == RDB_TYPE_STRING &&
-               payload.bytes.size > transfer->value_size_max + STRING_OVERHEAD) {
-        resp_print_error_format(
-            out, "TOOBIG", "a value in that database may have at most %llu bytes (value-size-max)",
-            (unsigned long long)transfer->value_size_max);
     } else {
-        write_target(transfer, payload.bytes);
+        buf_clear(&transfer->payload);
+        buf_append(&transfer->payload, payload.bytes);
+        write_target(transfer);
     }
 }
 
@@ -161,7 +206,7 @@ static void after_undo(struct transfer *transfer, struct reader *r, struct buf *
         resp_print_error_format(out, "OUTCOMEUNKNOWN",
                                 "- the key was written in both databases during MOVE; both keep "
                                 "what was written");
-    } else if (transfer->attempts == ATTEMPTS_MAX) {
+    } else if (transfer->attempts == ATTEMPTS_MAX || !transfer->has_client) {
         resp_print_error_format(out, "TRYAGAIN",
                                 "the key is written too often to be moved; nothing was done");
     } else {
@@ -169,12 +214,27 @@ static void after_undo(struct transfer *transfer, struct reader *r, struct buf *
     }
 }
 
-static void after_error(const struct transfer *transfer, struct bytes answer, struct buf *out)
+/* Whether giving up could leave the key in both databases, and another try can succeed. */
+static bool must_repeat(const struct transfer *transfer, struct bytes answer)
+{
+    const bool may_pass = reply_is_error(answer, "OUTCOMEUNKNOWN") ||
+                          reply_is_error(answer, "CLUSTERDOWN") ||
+                          reply_is_error(answer, "TRYAGAIN") || reply_is_error(answer, "BUSY");
+    return transfer->moves && may_pass && transfer->stage != STAGE_READ &&
+           (transfer->stage != STAGE_WRITE || transfer->is_in_doubt);
+}
+
+static void after_error(struct transfer *transfer, struct bytes answer, struct buf *out)
 {
     const struct bytes text = reply_error_text(answer);
-    if (transfer->stage == STAGE_WRITE && reply_is_error(answer, "BUSYKEY")) {
+    const uint64_t now_ms = transfer->env->monotonic_ms(transfer->env->context);
+    transfer->is_in_doubt |= reply_is_error(answer, "OUTCOMEUNKNOWN");
+    if (must_repeat(transfer, answer) && now_ms < transfer->began_ms + REPEAT_FOR_MS) {
+        transfer->repeat_at_ms = now_ms + REPEAT_EVERY_MS;
+    } else if (transfer->stage == STAGE_WRITE && reply_is_error(answer, "BUSYKEY")) {
         resp_print_integer(out, 0);
-    } else if (transfer->stage == STAGE_READ || transfer->stage == STAGE_WRITE) {
+    } else if (transfer->stage == STAGE_READ ||
+               (transfer->stage == STAGE_WRITE && (!transfer->moves || !transfer->is_in_doubt))) {
         resp_print_error(out, text);
     } else {
         resp_print_error_format(out, "OUTCOMEUNKNOWN", "- the key may be in both databases (%.*s)",
@@ -206,8 +266,10 @@ static void go_on(struct transfer *transfer)
         step(transfer, buf_bytes(&answer), &out);
         buf_deinit(&answer);
     }
-    if (buf_size(&out) > 0) {
+    if (buf_size(&out) > 0 && transfer->has_client) {
         resp_errand_ended(&transfer->base, buf_bytes(&out));
+    }
+    if (buf_size(&out) > 0) {
         free_transfer(transfer);
     }
     buf_deinit(&out);
@@ -225,8 +287,78 @@ static void on_answer(struct node_request *request, struct bytes reply)
 static void run(struct resp_errand *base)
 {
     struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
+    if (transfer->front->transfers.next == NULL) {
+        list_init(&transfer->front->transfers);
+    }
+    list_append(&transfer->front->transfers, &transfer->link);
     read_source(transfer);
     go_on(transfer);
+}
+
+/* ---- repeating a step ---- */
+
+static void release_client(struct transfer *transfer)
+{
+    if (transfer->has_client) {
+        transfer->has_client = false;
+        transfer->token = NULL;
+        resp_errand_ended(&transfer->base,
+                          bytes_of_text("-OUTCOMEUNKNOWN - the key may be in both databases until "
+                                        "their shards answer again\r\n"));
+    }
+}
+
+static void repeat(struct transfer *transfer, uint64_t now_ms)
+{
+    if (now_ms >= transfer->began_ms + CLIENT_WAIT_MS) {
+        release_client(transfer);
+    }
+    if (transfer->stage == STAGE_WRITE) {
+        write_target(transfer);
+    } else {
+        delete_version(transfer, transfer->stage,
+                       transfer->stage == STAGE_DELETE ? transfer->source_version
+                                                       : transfer->target_version);
+    }
+    go_on(transfer);
+}
+
+static struct transfer *next_to_repeat(const struct front *front)
+{
+    struct transfer *first = NULL;
+    const struct list *end = &front->transfers;
+    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
+        struct transfer *transfer = LIST_ITEM(at, struct transfer, link);
+        if (transfer->repeat_at_ms != 0 &&
+            (first == NULL || transfer->repeat_at_ms < first->repeat_at_ms)) {
+            first = transfer;
+        }
+    }
+    return first;
+}
+
+uint64_t transfers_deadline(const struct front *front)
+{
+    const struct transfer *transfer = next_to_repeat(front);
+    return transfer != NULL ? transfer->repeat_at_ms : UINT64_MAX;
+}
+
+void transfers_turn(struct front *front, uint64_t now_ms)
+{
+    while (transfers_deadline(front) <= now_ms) {
+        repeat(next_to_repeat(front), now_ms);
+    }
+}
+
+void transfers_stop(struct front *front)
+{
+    const struct list *end = &front->transfers;
+    for (struct list *at = end->next; at != NULL && at != end;) {
+        struct transfer *transfer = LIST_ITEM(at, struct transfer, link);
+        at = at->next;
+        release_client(transfer);
+        cancel(transfer);
+    }
 }
 
 /* ---- the command ---- */
@@ -291,7 +423,7 @@ static const struct cluster_keyspace *find_target(struct call *call,
 
 struct resp_errand *start_transfer(struct call *call)
 {
-    const struct front *front = call->resp->session->front;
+    struct front *front = call->resp->session->front;
     const bool moves = call->command->id == CMD_MOVE;
     const struct bytes to = call->args[moves ? 1 : 2];
     int64_t number = 0;
@@ -309,6 +441,10 @@ struct resp_errand *start_transfer(struct call *call)
     }
     struct transfer *transfer = heap_alloc(sizeof *transfer);
     *transfer = (struct transfer){.base = {.run = run, .abandon = abandon, .runs_alone = true},
+                                  .front = front,
+                                  .random = resp_session_random(call->resp),
+                                  .began_ms = front->env->monotonic_ms(front->env->context),
+                                  .has_client = true,
                                   .node = front->node,
                                   .env = front->env,
                                   .token = resp_causal_token(call->resp),

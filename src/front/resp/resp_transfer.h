@@ -15,4 +15,13 @@ bool transfer_names_database(const struct call *call, int64_t *out_number);
 /* For such a command, and for any MOVE. */
 struct resp_errand *start_transfer(struct call *call);
 
+struct front;
+
+/* Repeats the steps of MOVEs whose outcome is open. */
+void transfers_turn(struct front *front, uint64_t now_ms);
+/* UINT64_MAX = none. */
+uint64_t transfers_deadline(const struct front *front);
+/* Before the node is freed. */
+void transfers_stop(struct front *front);
+
 #endif

@@ -17,6 +17,7 @@ struct message {
     struct broadcast *broadcast; /* NULL = ended or cancelled. */
     uint64_t queued_at_ms;
     size_t size;
+    bool is_advisory;
     uint8_t data[];
 };
 
@@ -66,9 +67,8 @@ static struct message *message_at(const struct broadcasts *all, uint64_t number)
 
 static void skip_to(struct broadcasts *all, struct exchange *exchange, uint64_t number)
 {
-    if (exchange->acknowledged < number) {
-        all->dropped += number - exchange->acknowledged;
-        exchange->acknowledged = number;
+    while (exchange->acknowledged < number) {
+        all->dropped += !message_at(all, ++exchange->acknowledged)->is_advisory;
     }
 }
 
@@ -87,6 +87,16 @@ static void drop_first(struct broadcasts *all)
     }
 }
 
+static void note_missing(const struct broadcasts *all, struct broadcast *broadcast)
+{
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        const struct exchange *exchange = &all->exchanges[i];
+        if (exchange->acknowledged < broadcast->number) {
+            *(exchange->is_silent ? &broadcast->silent : &broadcast->disconnected) = exchange->id;
+        }
+    }
+}
+
 /* Ends the broadcasts up to that one, in order. Their owners may begin others. */
 static void end_up_to(struct broadcasts *all, uint64_t number)
 {
@@ -95,6 +105,7 @@ static void end_up_to(struct broadcasts *all, uint64_t number)
         struct broadcast *broadcast = message->broadcast;
         message->broadcast = NULL;
         if (broadcast != NULL) {
+            note_missing(all, broadcast);
             broadcast->done(broadcast);
         }
     }
@@ -444,6 +455,14 @@ void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *c
     node->broadcasts->receiver = context;
 }
 
+void node_ask_receiver(const struct node *node, struct bytes message, struct buf *answer)
+{
+    const struct broadcasts *all = node->broadcasts;
+    if (all->receive != NULL) {
+        all->receive(all->receiver, message, BROADCAST_ANSWERS_MAX, answer);
+    }
+}
+
 bool node_broadcast_has_room(struct node *node, size_t size)
 {
     struct broadcasts *all = node->broadcasts;
@@ -458,9 +477,9 @@ void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes
     Q_CHECK(message.size > 0 && message.size <= BROADCAST_SIZE_MAX);
     struct broadcasts *all = node->broadcasts;
     struct buf answer = {0};
-    if (all->receive != NULL) {
-        all->receive(all->receiver, message, BROADCAST_ANSWERS_MAX, &answer);
-    }
+    broadcast->silent = NODE_NONE;
+    broadcast->disconnected = NODE_NONE;
+    node_ask_receiver(node, message, &answer);
     broadcast->answered(broadcast, buf_bytes(&answer));
     buf_deinit(&answer);
     follow_peers(node);
@@ -472,6 +491,7 @@ void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes
     struct message *queued = heap_alloc_raw(sizeof *queued + message.size);
     queued->broadcast = broadcast;
     queued->queued_at_ms = node->env->monotonic_ms(node->env->context);
+    queued->is_advisory = broadcast->is_advisory;
     queued->size = message.size;
     memcpy(queued->data, message.data, message.size);
     buf_append(&all->queue, bytes_of(&queued, sizeof(struct message *)));

@@ -36,7 +36,11 @@ struct broadcast {
     /* Once for each node that answers in time; empty from one without a receiver. Borrowed. */
     void (*answered)(struct broadcast *broadcast, struct bytes answer);
     void (*done)(struct broadcast *broadcast);
-    uint64_t number; /* Private. */
+    bool is_advisory; /* Its sender makes up for a loss, so that is not counted as dropped. */
+    /* For `done`: a peer that has not answered, ... */
+    node_id silent;       /* ... although it is connected; NODE_NONE = none. */
+    node_id disconnected; /* ... and is not. */
+    uint64_t number;      /* Private. */
 };
 
 /* Appends the answer to a message, of about `room` bytes at most. It must not broadcast. */
@@ -47,6 +51,8 @@ typedef void (*broadcast_receiver_fn)(void *context,
 
 /* NULL = messages are acknowledged and ignored. */
 void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context);
+/* Hands a message to this node's receiver alone. Appends nothing if there is none. */
+void node_ask_receiver(const struct node *node, struct bytes message, struct buf *answer);
 /* False: messages that peers have yet to answer fill the queue. */
 bool node_broadcast_has_room(struct node *node, size_t size);
 /* Copies the message. Needs cluster version 2. Past the room only for what cannot be refused. */

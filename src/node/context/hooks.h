@@ -45,8 +45,9 @@ struct node_hooks {
     void (*snapshot_installed)(struct replica *replica, raft_index index);
     /* The view has a newer map, which is stored. */
     void (*map_changed)(struct node *node);
-    /* The one question, not an event: node_takes_part, for cluster time. */
+    /* Questions, not events: node_takes_part, for cluster time; node_ask_receiver, for scripts. */
     bool (*takes_part)(const struct node *node);
+    void (*ask_receiver)(const struct node *node, struct bytes message, struct buf *answer);
 };
 
 #endif

@@ -202,6 +202,13 @@ static bool find_text(void *context, const struct script_sha *sha, struct bytes 
     return script_texts_find(asking->replica->node->requests->scripting->texts, sha, out_text);
 }
 
+static void ask_audience(void *context, struct bytes question, struct buf *reply)
+{
+    const struct asking *asking = context;
+    const struct node *node = asking->replica->node;
+    node->hooks->ask_receiver(node, question, reply);
+}
+
 static void log_line(void *context, int level, struct bytes text)
 {
     (void)context;
@@ -229,6 +236,7 @@ static struct evaluation_host host_of(struct asking *asking)
     struct evaluation_host host = {.are_together = are_together,
                                    .has_watch_failed = has_watch_failed,
                                    .find_text = find_text,
+                                   .ask_audience = ask_audience,
                                    .log = log_line,
                                    .context = asking,
                                    .term = asking->replica->raft.hard.term,
@@ -240,6 +248,7 @@ static struct evaluation_host host_of(struct asking *asking)
     if (keyspace != NULL && view_placement(&node->view, keyspace->id) != NULL) {
         asking->keyspace = keyspace->id;
         host.keyspace = keyspace;
+        host.is_only_database = node_keyspace_count(node) == 1;
         host.are_together = keyspace_has_slot_rule(keyspace) ? are_together : NULL;
         if (keyspace->value_size_max < host.value_size_max) {
             host.value_size_max = keyspace->value_size_max;

@@ -3,6 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 
 #include "harness/fake_claims.h"
+#include "harness/fake_peers.h"
 #include "harness/fake_probe.h"
 #include "node/health/readiness.h"
 #include "node/leaderless/conflicts.h"

@@ -66,7 +66,10 @@ enum cluster_command_kind {
      * NODE_NONE to none. */
     CLUSTER_COMMAND_PIN_LEADER = 26,
     /* Likewise. All cells of the process of node.id get node.evicts_leaders. */
-    CLUSTER_COMMAND_EVICT_LEADERS
+    CLUSTER_COMMAND_EVICT_LEADERS,
+    /* Likewise. keyspace.id and `partner` exchange their numbers and names; keyspace.number is the
+     * one that the first gets. Made for the later of their two versions. */
+    CLUSTER_COMMAND_SWAP
 };
 
 /* Only the fields of its kind count; the rest is zero. */
@@ -84,8 +87,9 @@ struct cluster_command {
     /* Create and reshard, with CLUSTER_RF_GIVEN: the replicas of each shard, see
      * cluster_command_add_seats. Borrowed. */
     struct bytes seats;
-    uint64_t key_count; /* Drop: that were found in it. */
-    uint64_t epoch;     /* Target, placed, filled. Passed: when the reshard began. */
+    keyspace_id partner; /* Swap. */
+    uint64_t key_count;  /* Drop: that were found in it. */
+    uint64_t epoch;      /* Target, placed, filled. Passed: when the reshard began. */
     /* Filled: whose replica, for which seal (0 = none yet), and a time above all that it has. */
     uint64_t sealed;
     hlc_time time;

@@ -80,6 +80,11 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u64(w, command->sealed);
         write_u64(w, command->time);
         break;
+    case CLUSTER_COMMAND_SWAP:
+        write_u32(w, command->keyspace.id);
+        write_u32(w, command->partner);
+        write_u16(w, command->keyspace.number);
+        break;
     case CLUSTER_COMMAND_UNSEAL: write_u32(w, command->keyspace.id); break;
     case CLUSTER_COMMAND_USE:
         write_u32(w, command->keyspace.id);
@@ -150,6 +155,13 @@ static void read_drop(struct reader *r, struct cluster_command *out_command)
     }
 }
 
+static void read_swap(struct reader *r, struct cluster_command *out_command)
+{
+    out_command->keyspace.id = read_u32(r);
+    out_command->partner = read_u32(r);
+    out_command->keyspace.number = read_u16(r);
+}
+
 static void read_shard(struct reader *r, struct cluster_command *out_command)
 {
     const struct cluster_members *members = &out_command->members;
@@ -168,7 +180,7 @@ static void read_shard(struct reader *r, struct cluster_command *out_command)
 
 static enum cluster_command_kind read_kind(struct reader *r)
 {
-    const int kind = map_read_choice(r, CLUSTER_COMMAND_EVICT_LEADERS);
+    const int kind = map_read_choice(r, CLUSTER_COMMAND_SWAP);
     r->failed = r->failed || (kind > CLUSTER_COMMAND_USE && kind < CLUSTER_COMMAND_PIN_LEADER);
     return (enum cluster_command_kind)kind;
 }
@@ -193,6 +205,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
         break;
     case CLUSTER_COMMAND_RESHARD:
     case CLUSTER_COMMAND_CREATE: read_create(&r, out_command); break;
+    case CLUSTER_COMMAND_SWAP: read_swap(&r, out_command); break;
     case CLUSTER_COMMAND_ALTER: map_read_keyspace(&r, &out_command->keyspace); break;
     case CLUSTER_COMMAND_DROP: read_drop(&r, out_command); break;
     case CLUSTER_COMMAND_TARGET:

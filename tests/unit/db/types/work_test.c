@@ -49,9 +49,10 @@ TEST(a_request_of_version_3_has_the_higher_limit)
     const size_t most = WORK_STEPS_MAX / WORK_OPEN;
     EXPECT(repeat(&bench, CMD_SUNIONSTORE, "to", "none", most + 1).kind == REPLY_INTEGER);
     EXPECT(repeat(&bench, CMD_SUNION, "none", "none", most + 1).kind == REPLY_ERROR);
-    EXPECT(reply_prints(&bench, RESP2, NULL,
-                        "-TOOBIG the command would go through too many elements at once (the fixed "
-                        "limit WORK_STEPS_MAX); nothing was done"));
+    EXPECT(reply_prints(
+        &bench, RESP2, NULL,
+        "-TOOBIG the command would go through too many elements at once (over 2^28 steps of work, "
+        "which no setting raises: split it into smaller commands); nothing was done"));
     EXPECT(repeat(&bench, CMD_PFCOUNT, "none", "none", 65536).kind == REPLY_INTEGER);
     EXPECT(repeat(&bench, CMD_PFCOUNT, "none", "none", 65537).kind == REPLY_ERROR);
     bench.follows_version_3 = false;
