@@ -128,6 +128,7 @@ static void draw_functions_and_mover(struct sim_options *out, uint64_t seed)
     out->functions = prng_chance(&prng, 1, 6);
     out->mover = prng_chance(&prng, 1, 3);
     out->expiry_hold = prng_chance(&prng, 1, 8);
+    out->cachers = prng_chance(&prng, 1, 6);
 }
 
 /* Order is most at risk where requests are forwarded, and where shards move. */

@@ -86,6 +86,7 @@
       "clients that overwrite the same keys in the rovers' keyspace")                              \
     X(bool, functions, "functions", 0, 1, 0, "clients that load and call a function")              \
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
+    X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
     X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \

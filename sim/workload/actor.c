@@ -103,7 +103,7 @@ static void send_batch(struct actor *actor)
     struct world *world = actor->world;
     struct connection *connection = &actor->connection;
     if (connection->host == NODE_NONE ||
-        (world->phase == PHASE_FIRE && prng_chance(&actor->prng, 1, 8))) {
+        (world->phase == PHASE_FIRE && !actor->role->stays && prng_chance(&actor->prng, 1, 8))) {
         disconnect(actor);
         const node_id id = atlas_choose_host(world, &actor->prng);
         if (id == NODE_NONE || !host_has_version_2(&world->hosts[id])) {
@@ -190,8 +190,9 @@ static void collect(struct actor *actor)
         world_trace(world, "%s %u <- node %u: %.*s", actor->role->name, actor->number,
                     actor->connection.host, shown_size(reply.text), (const char *)reply.text.data);
         world_note(world, hash_bytes(reply.text), (uint64_t)reply.kind << 32 | actor->place);
-        const uint32_t at =
-            actor->replies_due > 0 ? actor->reply_count - actor->replies_due-- : ACTOR_PUSH;
+        const uint32_t at = actor->replies_due > 0 && !reply.is_push
+                                ? actor->reply_count - actor->replies_due--
+                                : ACTOR_PUSH;
         actor->role->hear(actor, at, &reply);
         buf_trim(output, consumed);
     }

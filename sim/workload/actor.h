@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 20
+#define ACTORS_MAX 23
 /* In place of a reply's number: a message that was not asked for. */
 #define ACTOR_PUSH UINT32_MAX
 
@@ -26,6 +26,7 @@ struct actor_role {
     /* The connection was lost before the last reply. May be NULL. */
     void (*lose)(struct actor *actor);
     bool takes_pushes;
+    bool stays;         /* It changes its node only when it must. */
     bool wakes_in_step; /* All actors of the role send their batches at the same moments. */
 };
 

@@ -32,11 +32,21 @@ static int read_one(struct bytes in, size_t *at, struct resp_reply *out)
         out->kind = type == '+' ? RESP_STATUS : RESP_ERROR;
         return Q_OK;
     }
+    if (type == '_') {
+        out->kind = RESP_NIL;
+        return Q_OK;
+    }
     if (!bytes_to_int64(line, &out->integer)) {
         return Q_EPROTO;
     }
     if (type == ':') {
         out->kind = RESP_INTEGER;
+        return Q_OK;
+    }
+    if (type == '>' || type == '%') {
+        out->kind = RESP_ARRAY;
+        out->is_push = type == '>';
+        out->integer *= type == '%' ? 2 : 1;
         return Q_OK;
     }
     if (type != '$' && type != '*') {

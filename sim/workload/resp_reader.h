@@ -1,4 +1,5 @@
-/* Reads RESP2 replies the way a client does; independent of wire/resp, which it helps to test. */
+/* Reads RESP2, and the maps, nulls and pushes of RESP3, as a client does; independent of wire/resp,
+ * which it helps to test. */
 #ifndef Q_SIM_WORKLOAD_RESP_READER_H
 #define Q_SIM_WORKLOAD_RESP_READER_H
 
@@ -14,6 +15,7 @@ struct resp_reply {
      * of arrays inside it too, joined by ',' and borrowed from the `joined` given; NIL is "(nil)".
      */
     struct bytes text;
+    bool is_push; /* An ARRAY that RESP3 marks as no reply. */
 };
 
 /* Reads the reply at the front of `in`. Q_OK; Q_EAGAIN when more bytes are needed; Q_EPROTO. */

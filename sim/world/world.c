@@ -630,6 +630,7 @@ struct world *world_new(const struct sim_options *options)
     pubsub_init(world);
     contenders_init(world);
     functions_init(world);
+    cachers_init(world);
     mover_init(world);
     expiry_hold_init(world);
     enter(world, PHASE_FIRE, options->duration_us);

@@ -27,6 +27,7 @@
 #include "sim/run/trace.h"
 #include "sim/workload/actor.h"
 #include "sim/workload/cache.h"
+#include "sim/workload/cacher.h"
 #include "sim/workload/canary.h"
 #include "sim/workload/client.h"
 #include "sim/workload/consumer.h"
@@ -122,6 +123,7 @@ struct world {
     struct pubsub pubsub;
     struct contenders contenders;
     struct functions functions;
+    struct cacher cachers[CACHERS];
     struct mover mover;
     struct expiry_hold expiry_hold;
     uint32_t operations_left;
