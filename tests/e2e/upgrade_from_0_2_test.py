@@ -53,6 +53,7 @@ def rolling_upgrade():
         equal(settled(cluster.resp(3), *LOAD), b"a")
         equal(settled(cluster.resp(4), "FCALL", "f", "0"), 1)
         load.wait_served()
+        load.check_new_commands(3)
     for node in NODES:
         load.check(node)
         expect_same_replicas(node)

@@ -11,6 +11,7 @@ from harness import Error, Resp, encode, equal, expect, wait_until
 
 RAFT, LEADERLESS = 0, 1  # Keyspace numbers.
 EXPIRES_AT_MS = 4102444800000  # The year 2100.
+DUMP_OF_V = bytes.fromhex("000176090041fa9f7e4dbee97f")  # The string "v".
 TAGS = 8  # Hash tags that the collections are spread over.
 # What a client may be told while nodes restart. Any other error is a fault.
 TRANSIENT = ("OUTCOMEUNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "LOADING")
@@ -115,22 +116,62 @@ class Writer(threading.Thread):
         equal(self.faults, [], "errors")
 
 
+class NewCommandWriter(Writer):
+    """Uses the commands of cluster version 3, which are refused until the upgrade is finalized."""
+
+    REFUSALS = ("unknown command", "cluster version")
+
+    def commands(self, i):
+        tag = f"{{{i % TAGS}}}"
+        return [("GEOADD", f"{tag}places", 13, 52, i),
+                ("HSETEX", f"{tag}fields", "PXAT", EXPIRES_AT_MS, "FIELDS", 1, i, i),
+                ("MSETEX", 1, f"{tag}many:{i}", i, "PXAT", EXPIRES_AT_MS),
+                ("RESTORE", f"restored:{i}", 0, DUMP_OF_V, "REPLACE")]
+
+    def removals(self, i):
+        return [("HSETEX", "taken", "FIELDS", 1, i, i), ("HGETDEL", "taken", "FIELDS", 1, i)]
+
+    def send(self, client, commands):
+        is_done = super().send(client, commands)
+        if not self.acknowledged:
+            self.faults = [fault for fault in self.faults if not self.is_refusal(fault)]
+        return is_done
+
+    def is_refusal(self, fault):
+        return any(words in fault for words in self.REFUSALS)
+
+    def check(self, node):
+        with Resp(self.cluster.resp(node)) as client:
+            for i in sorted(self.acknowledged):
+                tag = f"{{{i % TAGS}}}"
+                lines = [("GEOHASH", f"{tag}places", i),
+                         ("HPEXPIRETIME", f"{tag}fields", "FIELDS", 1, i),
+                         ("PEXPIRETIME", f"{tag}many:{i}"), ("GET", f"restored:{i}"),
+                         ("HEXISTS", "taken", i)]
+                places, *rest = [client.ok(*words) for words in lines]
+                expect(places != [None], f"place {i} is lost")
+                equal(rest, [[EXPIRES_AT_MS], EXPIRES_AT_MS, b"v", 0], f"round {i}")
+        # A node may learn of the new version a moment after another has served a round.
+        equal([fault for fault in self.faults if not self.is_refusal(fault)], [], "errors")
+
+
 class Load:
-    """One writer for each engine."""
+    """One writer for each engine, and one of the newest commands."""
 
     def __init__(self, cluster):
         self.cluster = cluster
         self.writers = [Writer(cluster, RAFT), Writer(cluster, LEADERLESS)]
+        self.newer = NewCommandWriter(cluster, RAFT)
 
     def __enter__(self):
-        for writer in self.writers:
+        for writer in [*self.writers, self.newer]:
             writer.start()
         return self
 
     def __exit__(self, *ignored):
-        for writer in self.writers:
+        for writer in [*self.writers, self.newer]:
             writer.is_stopped.set()
-        for writer in self.writers:
+        for writer in [*self.writers, self.newer]:
             writer.join(60)
 
     def wait_served(self):
@@ -143,6 +184,11 @@ class Load:
                        for writer, counts in zip(self.writers, before)
                        for node, count in counts.items())
         wait_until(is_served, 60, "every node takes writes to both engines")
+
+    def check_new_commands(self, node):
+        """After the upgrade is finalized."""
+        wait_until(lambda: all(self.newer.served_by.values()), 60, "every node serves them")
+        self.newer.check(node)
 
     def check(self, node):
         for writer in self.writers:
