@@ -77,7 +77,8 @@ static const char *apply_command(struct cluster_user *user, struct bytes rule)
             (void)append(kept, earlier); /* It did fit. */
         }
     }
-    const char *refusal = append(kept, rule);
+    const bool adds_nothing = rule.data[0] == '+' && strcmp(kept, "+@all") == 0;
+    const char *refusal = adds_nothing ? NULL : append(kept, rule);
     for (size_t i = 0; i < sizeof kept; i++) {
         user->commands[i] =
             (char)(kept[i] >= 'A' && kept[i] <= 'Z' ? kept[i] - 'A' + 'a' : kept[i]);
