@@ -15,6 +15,8 @@
 #define BACKOFF_FIRST_MS      50
 #define BACKOFF_MAX_MS        500
 #define UNACKNOWLEDGED_MAX_MS 3000
+/* Between failed dials of a loopback address: an empty node there listens for only 250 ms. */
+#define BACKOFF_LOOPBACK_MS 50
 /* While dialling fails, a new reason is logged at most this often. */
 #define REASON_EVERY_MS 5000
 /* A connection that ends sooner was refused by the peer (another cluster, a wrong list): dialling
@@ -401,7 +403,9 @@ static void dial_later(struct peer_link *link)
         (void)uv_timer_start(&link->timer, dial, 0, 0);
         return;
     }
-    const uint32_t wait_ms = link->backoff_ms;
+    const bool awaits_local_start = link->failures > 0 && !link->was_turned_down &&
+                                    address_names_loopback(link->options.address.host);
+    const uint32_t wait_ms = awaits_local_start ? BACKOFF_LOOPBACK_MS : link->backoff_ms;
     link->backoff_ms = wait_ms * 2 < BACKOFF_MAX_MS ? wait_ms * 2 : BACKOFF_MAX_MS;
     /* Jitter keeps nodes that lost each other at the same moment from dialling in step. */
     const uint32_t jitter_ms = (uint32_t)(clock_monotonic_us() % (wait_ms / 4 + 1));

@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Members redial a loopback address every 100 ms, and others every 500 ms (net/peer_link.c). */
+/* Members redial a loopback address every 50 ms, and others every 500 ms (net/peer_link.c). */
 #define FOUNDING_WAIT_LOOPBACK_MS 250
 
 static const struct option_spec specs[] = {

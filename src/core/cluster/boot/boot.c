@@ -263,6 +263,20 @@ static bool is_listening(const struct boot *boot, uint64_t now_ms)
     return boot->state == BOOT_WAITING && may_found(boot) && now_ms < boot->listens_until_ms;
 }
 
+/* The wait passes in ten steps, and a late one counts as one: a busy host delays members too. */
+static void listen_on(struct boot *boot, uint64_t now_ms)
+{
+    if (boot->listens_until_ms == UINT64_MAX) {
+        boot->listens_until_ms = now_ms + boot->config.wait_ms;
+    } else if (is_listening(boot, boot->hello_at_ms) && now_ms > boot->hello_at_ms) {
+        boot->listens_until_ms += now_ms - boot->hello_at_ms;
+    }
+    if (is_listening(boot, now_ms)) {
+        const uint64_t step_ms = now_ms + boot->config.wait_ms / 10 + 1;
+        boot->hello_at_ms = step_ms < boot->listens_until_ms ? step_ms : boot->listens_until_ms;
+    }
+}
+
 static bool may_found_now(const struct boot *boot, uint64_t now_ms)
 {
     return may_found(boot) && now_ms >= boot->listens_until_ms && now_ms >= boot->held_until_ms;
@@ -650,12 +664,8 @@ void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
     memset(effects, 0, sizeof *effects);
     boot_check(boot);
-    if (boot->listens_until_ms == UINT64_MAX) {
-        boot->listens_until_ms = now_ms + boot->config.wait_ms;
-    }
-    if (is_listening(boot, now_ms)) {
-        boot->hello_at_ms = boot->listens_until_ms;
-    } else if (may_vote(boot, now_ms)) {
+    listen_on(boot, now_ms);
+    if (!is_listening(boot, now_ms) && may_vote(boot, now_ms)) {
         effects->store_vote = founding_tick(&boot->founding, now_ms, boot->known);
     }
     try_to_form(boot, now_ms, effects); /* A list of one has nobody to hear from. */
@@ -690,6 +700,7 @@ int boot_receive(struct boot *boot,
     if (result != Q_OK) {
         return result;
     }
+    listen_on(boot, now_ms);
     effects->reply_to = hello.self;
     switch (boot->state) {
     case BOOT_WAITING:
