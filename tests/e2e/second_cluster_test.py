@@ -10,8 +10,6 @@ from harness import (LONG, QUORATE, Process, Serve, case, contains, equal, expec
                      resp, run, settled, wait_until)
 
 RACES = 20 if LONG else 1
-# On a busy machine the members may dial later than a founder on loopback waits by default.
-PATIENT = {"founding_wait_ms": 20000}
 SETTLE_S = 40
 
 
@@ -100,7 +98,7 @@ def founder_returns():
         cluster.grow()
         for _ in range(RACES):
             cluster.wipe(1)
-            cluster.start(1, **({} if LONG else PATIENT))
+            cluster.start(1)
             cluster.expect_return(b"old")
             cluster.wait_whole()
 
@@ -132,7 +130,7 @@ def older_is_kept():
         cluster.start(1)
         expect_stopped(cluster, 1, f"has kept cluster {old}")
         cluster.wipe(1)
-        cluster.start(1, **PATIENT)
+        cluster.start(1)
         cluster.expect_return(b"older" if LONG else None)
 
 
@@ -154,6 +152,44 @@ def newer_is_kept():
         for node in (2, 3):
             expect_stopped(cluster, node, f"has kept cluster {new}")
         equal(resp(cluster.resp(1), "SET", "k", "newest"), "OK")
+
+
+@case("a member that was down when its cluster was given up stops when it returns")
+def late_member():
+    with Grown() as cluster:
+        cluster.grow()
+        _, new = cluster.split()
+        cluster.processes[3].kill()
+        wait_until(lambda: tool(cluster, 2, "split-brain", "keep", new)[0] == 0, SETTLE_S,
+                   "the first cluster takes the decision")
+        expect_stopped(cluster, 2, f"has kept cluster {new}")
+        equal(settled(cluster.resp(1), "SET", "k", "newer"), "OK")
+        cluster.processes[1].kill()
+        cluster.start(1)
+        cluster.start(3)
+        expect_stopped(cluster, 3, f"has kept cluster {new}")
+        equal(settled(cluster.resp(1), "GET", "k"), b"newer")
+
+
+@case("doctor reports a cluster that dials the address of a member that it is removing",
+      long_only=True)
+def removing_member():
+    with Grown() as cluster:
+        cluster.grow()
+        old = cluster.status(1)["cluster_id"]
+        # A shard whose only replica is lost keeps the removal from ending.
+        equal(tool(cluster, 2, "keyspace", "create", "one", "--rf", "1", "--shards", "3")[0], 0)
+        equal(tool(cluster, 2, "keyspace", "alter", "default", "--rf", "2")[0], 0)
+        cluster.wipe(1)
+        wait_until(lambda: tool(cluster, 2, "member", "remove", "1", "--force",
+                                "--no-wait")[0] == 0, SETTLE_S, "the removal begins")
+        wait_until(lambda: all(b"removing" in http_get(cluster.http(node), "/v1/cluster")[2]
+                               for node in (2, 3)), SETTLE_S, "both members know of it")
+        cluster.start(1)
+        cluster.wait_ready([1])
+        wait_until(lambda: cluster.status(1)["foreign_clusters"], SETTLE_S, "node 1 reports it")
+        expect_wrong(cluster, 1, f"cluster {old}")
+        equal(settled(cluster.resp(1), "SET", "k", "new"), "OK")
 
 
 @case("with --bootstrap never an empty founder waits for its cluster")

@@ -23,6 +23,12 @@ bool node_refuses_writes(const struct node *node)
     return false;
 }
 
+bool node_is_claimed(const struct node *node)
+{
+    (void)node;
+    return false;
+}
+
 int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_t error_size)
 {
     (void)node;

@@ -17,6 +17,9 @@ void split_brain_explain(const json_t *status,
     } else if (strcmp(state, "overruled") == 0) {
         meaning = "still runs, although you have kept";
         advice = "run the same `quorate split-brain keep` there, or remove that member from it";
+    } else if (strcmp(state, "conceded") == 0) {
+        meaning = "was given up for";
+        advice = "its nodes are stopping";
     } else if (strcmp(state, "kept") == 0) {
         meaning = "was kept instead of";
         advice = "its nodes are stopping";
@@ -95,7 +98,7 @@ enum cli_exit split_brain_keep(const struct cluster_client *client, const char *
             client->out, "the cluster at %s %s\n", client->http,
             cluster_truth(answer, "stops")
                 ? "is given up: its nodes stop, and keep their data directories. A node that "
-                  "is down or cut off now is not told: empty it before it runs again"
+                  "is down or cut off now stops when it reaches the cluster that was kept"
                 : "takes writes; to stop the other cluster, run the same command there");
     }
     json_decref(answer);

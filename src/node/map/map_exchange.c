@@ -104,7 +104,7 @@ void map_tick(struct node *node)
     }
     /* Even when nobody is asked: a deadline that stays in the past would have no turn end. */
     exchange->probe_at_ms = node->now_ms + MAP_PROBE_EVERY_MS;
-    if (!node->booted || !node_takes_part(node)) {
+    if (!node->booted) {
         return;
     }
     const node_id id = next_to_probe(node);
@@ -115,7 +115,9 @@ void map_tick(struct node *node)
     if (may_not_know_this_node(node, id)) {
         send_map(node, id, 0);
     }
-    (void)ask(node, id);
+    if (node_takes_part(node)) {
+        (void)ask(node, id);
+    }
 }
 
 uint64_t map_deadline(const struct node *node)

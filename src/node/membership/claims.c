@@ -81,7 +81,7 @@ static void log_verdict(const struct foreign_cluster *cluster)
                   cluster->member.text,
                   "that cluster is older and counts a node of this one as its member; writes are "
                   "refused until quorate split-brain keep is run");
-    } else if (cluster->verdict == FOREIGN_OVERRULED || cluster->verdict == FOREIGN_KEPT) {
+    } else if (cluster->verdict != FOREIGN_FORMER) {
         log_event(LOG_WARN, "split_brain_resolved", "cluster=%016llx kept=%s", id,
                   cluster->verdict == FOREIGN_KEPT ? "that" : "this");
     }
@@ -145,11 +145,24 @@ static void send_to_peer(struct node *node, node_id to, bool is_answer)
     node_send_end(node, to);
 }
 
+static void answer_stranger(struct node *node, const struct cluster_address *address)
+{
+    uint8_t body[CLAIM_SIZE_MAX];
+    const size_t size = write_claim(node, 0, true, body);
+    strangers_tell(node, address, PEER_CLAIM, bytes_of(body, size));
+}
+
 /* To the peers that have not been heard since they connected, or to all. */
 static void send_round(struct node *node, bool to_all)
 {
     struct claims *claims = claims_of(node);
+    const struct foreign_cluster *kept = foreign_clusters_with(&claims->foreign, FOREIGN_KEPT);
     claims->send_at_ms = UINT64_MAX;
+    if (kept != NULL && kept->member.text[0] != '\0') {
+        /* That cluster outlives this one, and passes the decision on to members that are down. */
+        answer_stranger(node, &kept->member);
+        claims->send_at_ms = node->now_ms + CLAIMS_EVERY_MS;
+    }
     for (size_t i = 0; i < node_peer_count(node); i++) {
         const struct peer *peer = node_peer_at(node, i);
         if (peer->connected && (to_all || peer->may_have_restarted)) {
@@ -248,6 +261,22 @@ static bool is_former(const struct node *node, uint64_t cluster_id)
     return foreign_clusters_verdict(&claims_of(node)->foreign, cluster_id) == FOREIGN_FORMER;
 }
 
+/* A cluster that was given up tells the kept one, which tells the nodes that missed it. */
+static void take_concession(struct node *node,
+                            const struct known_cluster *other,
+                            const struct claim *claim)
+{
+    const enum foreign_verdict ours =
+        foreign_clusters_verdict(&claim->verdicts, node_cluster_id(node));
+    const struct foreign_cluster cluster = {.id = other->cluster_id,
+                                            .verdict = ours == FOREIGN_KEPT ? FOREIGN_CONCEDED
+                                                                            : FOREIGN_KEPT,
+                                            .member = other->member};
+    if ((ours == FOREIGN_KEPT || ours == FOREIGN_CONCEDED) && note(node, &cluster)) {
+        publish(node);
+    }
+}
+
 static void hear_stranger(struct node *node,
                           node_id from,
                           uint64_t cluster_id,
@@ -261,16 +290,25 @@ static void hear_stranger(struct node *node,
         rescued_dismiss(node, from, claim->sender_nonce, &other);
         return;
     }
-    const bool claims_node = claim->member_nonce != 0;
-    if (claim->member_nonce == node->identity.nonce || !(claims_node || claim->is_answer)) {
-        return; /* It is this node's cluster before or after a recovery, or wants nothing of it. */
+    if (claim->member_nonce == node->identity.nonce) {
+        return; /* It is this node's cluster before or after a recovery. */
     }
-    meet(node, &other, claims_node ? claim->age_ms : CLAIM_AGE_UNKNOWN);
+    take_concession(node, &other, claim);
+    /* A cluster that is removing its member at this address is reported, and stops no writes. */
+    meet(node, &other, claim->member_nonce != 0 ? claim->age_ms : CLAIM_AGE_UNKNOWN);
     if (!claim->is_answer && node->failure == Q_OK) {
-        uint8_t body[CLAIM_SIZE_MAX];
-        const size_t size = write_claim(node, 0, true, body);
-        strangers_tell(node, &claim->sender, PEER_CLAIM, bytes_of(body, size));
+        answer_stranger(node, &claim->sender);
     }
+}
+
+void claims_note_claimed(struct node *node)
+{
+    claims_of(node)->claimed_until_ms = node->now_ms + CLAIMS_EXPECTED_MS;
+}
+
+bool node_is_claimed(const struct node *node)
+{
+    return node->env->monotonic_ms(node->env->context) < claims_of(node)->claimed_until_ms;
 }
 
 void claims_receive(struct node *node, node_id from, uint64_t cluster_id, struct reader *r)
@@ -281,6 +319,9 @@ void claims_receive(struct node *node, node_id from, uint64_t cluster_id, struct
         return;
     }
     if (!node->booted) {
+        if (claim.member_nonce != 0) {
+            claims_note_claimed(node);
+        }
         /* With its own nonce it is that member, and has only not got the map yet. */
         if (claim.member_nonce != 0 && claim.member_nonce != node->identity.nonce) {
             boot_driver_claimed(node, &(struct known_cluster){cluster_id, claim.sender});

@@ -19,6 +19,8 @@
 #define CLAIMS_CONTACT_MS 5000
 /* A node that must stop spreads the operator's decision for so long first. */
 #define CLAIMS_FAREWELL_MS 1500
+/* An empty node counts as expected back for so long after a member last claimed or probed it. */
+#define CLAIMS_EXPECTED_MS 3000
 
 struct node;
 
@@ -34,6 +36,8 @@ struct foreign_status {
 size_t node_foreign_clusters(const struct node *node,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX]);
 bool node_refuses_writes(const struct node *node);
+/* Of a node without a cluster: one has lately counted it as a member, so it is on its way back. */
+bool node_is_claimed(const struct node *node);
 /* The operator's decision, which binds only this node's cluster. With that cluster's own id it
  * takes writes again. With the id of a foreign cluster all its nodes stop for good, and keep their
  * data. Q_OK; Q_EINVAL or the error of the disk, with a text. The node must be booted. */
@@ -45,6 +49,8 @@ int claims_start(struct node *node, char *error, size_t error_size);
 void claims_tick(struct node *node);
 uint64_t claims_deadline(const struct node *node);
 void claims_connected(struct node *node, node_id id);
+/* A member has claimed or probed this node, which has no cluster. */
+void claims_note_claimed(struct node *node);
 /* PEER_CLAIM, from whomever. */
 void claims_receive(struct node *node, node_id from, uint64_t cluster_id, struct reader *r);
 /* A message for a member of another cluster has arrived. Below cluster version 3 that cluster sends

@@ -30,10 +30,11 @@ struct claims {
      * CLAIM_AGE_OLDEST. */
     uint64_t founded_ms;
     struct foreign_clusters foreign;
-    bool has_lost_age;    /* The file was damaged, so only a peer can tell the age. */
-    bool is_unstored;     /* The file lacks the age or a verdict. */
-    uint64_t send_at_ms;  /* The next round of claims; UINT64_MAX = none is needed. */
-    uint64_t stops_at_ms; /* The operator has kept another cluster; 0 = no. */
+    bool has_lost_age;         /* The file was damaged, so only a peer can tell the age. */
+    bool is_unstored;          /* The file lacks the age or a verdict. */
+    uint64_t send_at_ms;       /* The next round of claims; UINT64_MAX = none is needed. */
+    uint64_t stops_at_ms;      /* The operator has kept another cluster; 0 = no. */
+    uint64_t claimed_until_ms; /* See node_is_claimed. */
 };
 
 struct membership {

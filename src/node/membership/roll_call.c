@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "core/cluster/boot/known_cluster.h"
-#include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/map/map_exchange.h"
+#include "node/membership/claims.h"
 #include "node/membership/joining.h"
 #include "node/membership/map_rebuild.h"
 #include "node/membership/membership.h"
@@ -85,18 +85,6 @@ void roll_call_ask_one(struct node *node, const struct cluster_node *member)
     send(node, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
 }
 
-/* A member that missed this node's joining ignores its probes until it has the newer map. */
-static void introduce(struct node *node, const struct peer *peer)
-{
-    const struct cluster_map *map = node->view.map;
-    if (peer->map_version < cluster_map_node(map, node->self)->changed) {
-        struct buf whole = {0};
-        map_append(&whole, map, 0);
-        send(node, peer->id, PEER_MAP, buf_bytes(&whole));
-        buf_deinit(&whole);
-    }
-}
-
 void roll_call_ask(struct node *node, bool asks_all)
 {
     const struct cluster_map *map = node->view.map;
@@ -110,9 +98,6 @@ void roll_call_ask(struct node *node, bool asks_all)
         const bool is_lost = cluster_node_is_lost(member);
         if (is_lost && member->state == CLUSTER_NODE_REMOVING) {
             continue;
-        }
-        if (asks_all && !is_lost && roll_call_answer(node, member) == NULL) {
-            introduce(node, peer);
         }
         roll_call_ask_one(node, member);
     }
@@ -169,6 +154,7 @@ static void answer_as_empty(struct node *node,
         return;
     }
     if (!probe->is_leaving) {
+        claims_note_claimed(node);
         learn_of_cluster(node, cluster_id, probe);
     }
     if (node->failure == Q_OK) {

@@ -18,11 +18,9 @@ static size_t place_of(const struct foreign_clusters *table, uint64_t id)
 /* How much is lost if the entry is forgotten. A cluster that stops ours matters most. */
 static unsigned weight_of(const struct foreign_cluster *cluster)
 {
-    static const unsigned WEIGHTS[] = {[FOREIGN_SEEN] = 0,
-                                       [FOREIGN_FORMER] = 1,
-                                       [FOREIGN_OVERRULED] = 1,
-                                       [FOREIGN_OLDER] = 2,
-                                       [FOREIGN_KEPT] = 3};
+    static const unsigned WEIGHTS[] = {
+        [FOREIGN_SEEN] = 0,     [FOREIGN_FORMER] = 1, [FOREIGN_OVERRULED] = 1,
+        [FOREIGN_CONCEDED] = 1, [FOREIGN_OLDER] = 2,  [FOREIGN_KEPT] = 3};
     return WEIGHTS[cluster->verdict];
 }
 

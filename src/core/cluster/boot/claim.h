@@ -25,8 +25,9 @@ enum foreign_verdict {
     FOREIGN_SEEN = 0,      /* It is only reported; neither stored nor sent. */
     FOREIGN_OLDER = 1,     /* It is older and claims a node of ours: we refuse writes. */
     FOREIGN_OVERRULED = 2, /* The operator has kept our cluster. */
-    FOREIGN_KEPT = 3,      /* The operator has kept that cluster: our nodes stop. */
-    FOREIGN_FORMER = 4     /* Our cluster was recovered from it: its nodes are told to stop. */
+    FOREIGN_CONCEDED = 3,  /* It has been given up for ours: its late nodes learn that from us. */
+    FOREIGN_KEPT = 4,      /* The operator has kept that cluster: our nodes stop. */
+    FOREIGN_FORMER = 5     /* Our cluster was recovered from it: its nodes are told to stop. */
 };
 
 struct foreign_cluster {

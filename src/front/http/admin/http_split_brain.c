@@ -19,11 +19,10 @@ static json_t *make_id(uint64_t cluster_id)
 
 static json_t *make_foreign(const struct foreign_status *foreign)
 {
-    static const char *const STATES[] = {[FOREIGN_SEEN] = "seen",
-                                         [FOREIGN_OLDER] = "older",
-                                         [FOREIGN_OVERRULED] = "overruled",
-                                         [FOREIGN_KEPT] = "kept",
-                                         [FOREIGN_FORMER] = "former"};
+    static const char *const STATES[] = {
+        [FOREIGN_SEEN] = "seen",           [FOREIGN_OLDER] = "older",
+        [FOREIGN_OVERRULED] = "overruled", [FOREIGN_CONCEDED] = "conceded",
+        [FOREIGN_KEPT] = "kept",           [FOREIGN_FORMER] = "former"};
     const struct bytes member = cluster_address_bytes(&foreign->member);
     json_t *json = json_object();
     (void)json_object_set_new(json, "cluster_id", make_id(foreign->cluster_id));
