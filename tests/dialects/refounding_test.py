@@ -11,7 +11,7 @@ import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
-from harness import LONG, case, equal, main, wait_until  # noqa: E402
+from harness import LONG, QUORATE, case, equal, expect, main, run, wait_until  # noqa: E402
 from replicas_manager import Manager  # noqa: E402
 from ring_servers import SERVERS, Ring, generate  # noqa: E402
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded  # noqa: E402
@@ -69,6 +69,45 @@ def abandoned():
         equal(Client(cluster).ask(1, "GET", "x")[0], 200)
 
 
+def give_up_second_cluster(cluster):
+    """Node 2 has been added. These profiles erase a node that is removed, but not one given up."""
+    def foreign():
+        return cluster.native(1, "/status")["foreign_clusters"]
+
+    cluster.wait_until_stable([1, 2])
+    cluster.processes[2].send_signal(signal.SIGSTOP)
+    cluster.kill(1)
+    cluster.start(1, is_empty=True)
+    cluster.wait_until_stable([1])
+    equal(Client(cluster).ask(1, "PUT", "x", value="1")[0], 201)
+    identity = (cluster.directory / "data1" / "identity").read_bytes()
+    cluster.processes[2].send_signal(signal.SIGCONT)
+    old = wait_until(foreign, SETTLE_S, "the clusters meet")[0]["cluster_id"]
+    code, _, error = run([QUORATE, "split-brain", "keep", old,
+                          "--http", f"127.0.0.2:{cluster.port + 1}"])
+    equal(code, 0, error)
+    equal(cluster.processes[1].wait(), 1)
+    equal((cluster.directory / "data1" / "identity").read_bytes(), identity)
+    expect(any((cluster.directory / "data1" / "wal").iterdir()), "the log is kept")
+
+
+@case("sharded: split-brain keep stops the losing node, and erases nothing")
+def sharded_keep():
+    with Sharded([1], 1) as cluster:
+        cluster.form()
+        cluster.start(2)
+        give_up_second_cluster(cluster)
+
+
+@case("partitioned: split-brain keep stops the losing node, and erases nothing", long_only=True)
+def partitioned_keep():
+    with Partitioned([1], 2) as cluster:
+        cluster.form()
+        cluster.start(2)
+        equal(cluster.add(1, 2)[0], 200)
+        give_up_second_cluster(cluster)
+
+
 @case("replicas: killed and started at once on a new directory, it serves")
 def replicas():
     manager = Manager()
@@ -95,15 +134,21 @@ def resume(pid):
 
 @case("ring: any two servers that restart empty come back with their keys")
 def ring():
+    def is_whole():
+        try:
+            return all(servers.held((key // 64 + i) % 4, key) for key in keys for i in range(3))
+        except SystemException:
+            return False
+
     generate()
+    from chord.ttypes import SystemException
     keys = [0, 64, 128, 192]
     servers = Ring()
     servers.start(*SERVERS)
     for key in keys:
         servers.put(3, key, f"value{key}", "QUORUM")
     for pair in ((0, 1), (0, 2), (1, 2), (2, 3)) if LONG else ((0, 1),):
-        wait_until(lambda: all(servers.held((key // 64 + i) % 4, key) for key in keys
-                               for i in range(3)), SETTLE_S, "every replica has its keys")
+        wait_until(is_whole, SETTLE_S, "every replica has its keys")
         servers.kill(*pair)
         for server in pair:
             shutil.rmtree(servers.data_directory(server))

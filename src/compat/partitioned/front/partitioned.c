@@ -6,6 +6,7 @@
 #include "db/reply.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
+#include "node/membership/claims.h"
 
 #define NAME       "partitioned"
 #define PATH       "/kvs"
@@ -100,13 +101,30 @@ enum form_result partitioned_field(const struct http_session *http,
     return result != FORM_ABSENT ? result : form_get(&query, name, PARTITIONED_VALUE_MAX, out);
 }
 
+/* A node that restarted empty belongs to the partition of its address, also while a predecessor
+ * still has the seat. */
+static bool find_own(const struct node *node,
+                     const struct partitioning *partitions,
+                     uint16_t *out_number)
+{
+    const struct cluster_map *map = node_map(node);
+    const struct cluster_node *self = cluster_map_node(map, node_self(node));
+    bool is_found = partitioning_find(partitions, node_self(node), out_number);
+    for (size_t i = 0; self != NULL && i < map->node_count && !is_found; i++) {
+        is_found = self->replaces != NODE_NONE &&
+                   cluster_address_compare(&map->nodes[i].peer, &self->peer) == 0 &&
+                   partitioning_find(partitions, map->nodes[i].id, out_number);
+    }
+    return is_found;
+}
+
 /* The shard of this node's partition; CLUSTER_GROUP_ROOT when the map has changed meanwhile. */
 static group_id own_group(const struct front *front, const struct partitioning *partitions)
 {
     const struct cluster_map *map = node_map(front->node);
     const keyspace_id keyspace = partitioned_keyspace(front->node)->id;
     uint16_t number = 0;
-    (void)partitioning_find(partitions, node_self(front->node), &number);
+    (void)find_own(front->node, partitions, &number);
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == keyspace && map->shards[i].index == number) {
             return map->shards[i].group;
@@ -150,7 +168,7 @@ static void count_keys(struct http_session *http, const struct partitioning *par
 static void tell_own(struct http_session *http, const struct partitioning *partitions)
 {
     uint16_t own = 0;
-    (void)partitioning_find(partitions, node_self(http->session->front->node), &own);
+    (void)find_own(http->session->front->node, partitions, &own);
     http_answer_json(
         http, 200, json_pack("{s:s, s:i}", "msg", "success", "partition_id", partitions->ids[own]));
 }
@@ -229,12 +247,12 @@ static bool is_in_view(struct http_session *http, struct partitioning *out_parti
     char wait[VIEW_REASON_SIZE_MAX];
     uint16_t own = 0;
     if (partitioned_read(front, out_partitions)) {
-        if (partitioning_find(out_partitions, node_self(front->node), &own)) {
+        if (find_own(front->node, out_partitions, &own)) {
             return true;
         }
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else if ((front->awaits_invite || node_is_outside(front->node)) &&
-               !view_explain_wait(front->node, wait)) {
+               !node_is_claimed(front->node) && !view_explain_wait(front->node, wait)) {
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else {
         partitioned_refuse(http, 503, "the nodes of the view have not found each other yet");

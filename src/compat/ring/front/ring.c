@@ -217,6 +217,21 @@ static unsigned own_number(const struct ring_session *ring)
     return ring->session->front->place;
 }
 
+/* After an empty restart reads are forwarded, and would show another server's copy. */
+static bool awaits_copy(const struct ring_session *ring)
+{
+    const struct node *node = ring->session->front->node;
+    const struct cluster_keyspace *keyspace = ring_keyspace(node);
+    if (keyspace == NULL || node_map(node) == NULL) {
+        return false;
+    }
+    uint8_t key[RING_OWN_KEY_SIZE];
+    ring_own_key_write(ring->call.kv.key, own_number(ring), key);
+    const struct cluster_shard *shard = cluster_map_shard(
+        node_map(node), node_group_of_key(node, keyspace->id, bytes_of(key, sizeof key)));
+    return shard != NULL && !cluster_members_have(&shard->replicas, node_self(node));
+}
+
 static void on_server_get(struct ring_session *ring, bool has_failed)
 {
     if (has_failed) {
@@ -272,6 +287,8 @@ static void serve_server(struct ring_session *ring)
         fail(ring, BAD_REQUEST);
     } else if (kv->value.size > VALUE_MAX) {
         fail(ring, TOO_LARGE);
+    } else if (method == THRIFT_SERVER_GET && awaits_copy(ring)) {
+        fail(ring, NOT_ENOUGH);
     } else if (method == THRIFT_SERVER_GET) {
         ring_ask(ring, OP_MGET, LEVEL_ONE, LEVEL_ONE, on_server_get);
     } else {
