@@ -7,6 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Beyond these a run is a livelock, and ends in a failed check that campaigns report by seed. */
+#define LIVELOCK_LOG_JOBS 100000  /* Of one node in one millisecond. */
+#define LIVELOCK_LETTERS  1000000 /* Under way. */
+
 struct letter {
     struct list link;
     node_id from_id; /* As in a frame; NODE_NONE = it has no number. */
@@ -209,7 +213,8 @@ static bool is_paused(const struct ward_place *place)
 static void deliver(struct ward *ward)
 {
     struct list *link = ward->mail.next;
-    while (link != &ward->mail) {
+    for (size_t letters = 0; link != &ward->mail; letters++) {
+        Q_CHECK(letters < LIVELOCK_LETTERS);
         struct letter *letter = LIST_ITEM(link, struct letter, link);
         struct node *to = ward->places[letter->to].node;
         link = link->next;
@@ -278,7 +283,8 @@ static void tell_links(struct ward_place *place)
 static void take_turn(struct ward_place *place)
 {
     node_turn(place->node);
-    while (place->has_job) {
+    for (size_t jobs = 0; place->has_job; jobs++) {
+        Q_CHECK(jobs < LIVELOCK_LOG_JOBS);
         place->has_job = false;
         int err = wal_job_write(node_wal(place->node));
         err = err == Q_OK ? wal_job_sync(node_wal(place->node)) : err;

@@ -16,6 +16,8 @@
 #define POLL_US     (50 * MILLISECOND)
 #define EVENTS_MAX  UINT64_C(200000000) /* A run beyond is a livelock. */
 #define LIVENESS_US (30 * SECOND)       /* For each phase after the faults. */
+/* More events than these without an advance of the clock are a livelock. */
+#define EVENTS_AT_ONCE_MAX 1000000
 
 void world_note(struct world *world, uint64_t a, uint64_t b)
 {
@@ -541,9 +543,16 @@ static void happen(struct world *world, struct event *event)
 void world_run_until(struct world *world, uint64_t until_us)
 {
     struct event event;
+    uint64_t at_once = 0;
     while (world->phase != PHASE_OVER && !world->violation.found &&
            events_next_at(&world->events) <= until_us && events_pop(&world->events, &event)) {
         Q_CHECK(event.at_us >= world->now_us);
+        at_once = event.at_us == world->now_us ? at_once + 1 : 0;
+        if (at_once == EVENTS_AT_ONCE_MAX) {
+            violation_report(&world->violation, "liveness",
+                             "livelock: time stands still, with events of kind %d at node %u",
+                             (int)event.kind, event.node);
+        }
         world->now_us = event.at_us;
         trace_ends(world);
         if (is_for_dead_process(world, &event)) {
