@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "node/peer/peer_message.h"
 #include "sim/world/world.h"
 
 #define KEYSPACE_NAME   "single"
@@ -75,6 +76,23 @@ void readiness_audit_step(struct world *world)
     }
 }
 
+static bool has_relays(const struct world *world)
+{
+    return world->options.partition_leader != 1;
+}
+
+bool readiness_audit_drops(const struct world *world, struct bytes body)
+{
+    if (!world->partition_watch.readiness.has_probed || world->phase != PHASE_FIRE ||
+        has_relays(world)) {
+        return false;
+    }
+    struct reader r = reader_of(body);
+    struct peer_header header;
+    peer_header_read(&r, &header);
+    return !r.failed && header.type == PEER_RELAY;
+}
+
 static bool are_linked(const struct link_map *links, node_id a, node_id b)
 {
     return a == b || (links->up[a][b] && links->up[b][a]);
@@ -132,7 +150,7 @@ static struct link_map with_relays(const struct world *world, const struct link_
 void readiness_audit_check(struct world *world, const struct link_map *links)
 {
     static const char *const TEXTS[] = {"has not ended", "has passed", "has failed"};
-    const struct link_map relayed = with_relays(world, links);
+    const struct link_map relayed = has_relays(world) ? with_relays(world, links) : *links;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const enum probe_result result = world->partition_watch.readiness.results[id];
         const bool passes = should_pass(world, links, id) ||

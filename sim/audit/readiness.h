@@ -5,6 +5,9 @@
  * node serves a shard if it is linked both ways with its leader. The probe must fail if a
  * neighbour serves a shard that the node does not, or if the node serves neither every shard nor
  * the cluster map. Otherwise it must pass.
+ *
+ * A relay can serve a shard in place of a link, and so hide a probe that passes wrongly. In the
+ * runs whose first leader is node 1, relayed messages are therefore lost from the probes on.
  */
 #ifndef Q_SIM_AUDIT_READINESS_H
 #define Q_SIM_AUDIT_READINESS_H
@@ -30,6 +33,8 @@ struct readiness_audit {
 bool readiness_audit_prepare(struct world *world);
 /* During the cut. */
 void readiness_audit_step(struct world *world);
+/* True when the message that arrives now is to be lost. */
+bool readiness_audit_drops(const struct world *world, struct bytes body);
 /* At its end. */
 void readiness_audit_check(struct world *world, const struct link_map *links);
 

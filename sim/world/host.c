@@ -362,7 +362,7 @@ void host_message(struct host *host, struct event *event)
         faults_break(world, event->is_sent_back ? host->id : from,
                      event->is_sent_back ? from : host->id);
     }
-    if (err != Q_OK) {
+    if (err != Q_OK || readiness_audit_drops(world, frame.body)) {
         return;
     }
     world_note(world, hash_bytes(frame.body), event->node);
