@@ -2,7 +2,6 @@
 
 #include "front/metrics.h"
 #include "node/node.h"
-#include "node/replica/shard_clock.h"
 
 enum { AHEAD, REWOUND, REFUSED_FROM, REFUSED_UNTIL, FAMILY_COUNT };
 
@@ -47,15 +46,19 @@ static void print_holds(struct buf *out, const struct node *node)
     const struct cluster_map *map = node_map(node);
     metrics_family(out, "quorate_keyspace_expiry_held", "gauge",
                    "1 while an import with --follow stops expiry in the keyspace.");
-    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
-        bool is_held = false;
-        for (size_t k = 0; k < map->shard_count && !is_held; k++) {
-            is_held = map->shards[k].keyspace == map->keyspaces[i].id &&
-                      shard_clock_holds_expiry(node, map->shards[k].group);
+    bool is_held[CLUSTER_KEYSPACES_MAX] = {0};
+    for (size_t place = 0; map != NULL && place < node_group_count(node); place++) {
+        struct node_group_status group;
+        node_group_status(node, place, &group);
+        const struct cluster_shard *shard = cluster_map_shard(map, group.group);
+        if (!group.holds_expiry || shard == NULL) {
+            continue;
         }
-        if (is_held) {
+        const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+        if (!is_held[keyspace - map->keyspaces]) {
+            is_held[keyspace - map->keyspaces] = true;
             buf_append_format(out, "quorate_keyspace_expiry_held{keyspace=\"%s\"} 1\n",
-                              map->keyspaces[i].name.text);
+                              keyspace->name.text);
         }
     }
 }

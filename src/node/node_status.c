@@ -79,6 +79,7 @@ void node_group_status(const struct node *node, size_t place, struct node_group_
         .ids_refused_to_ms = refused.to_ms,
         .takes_part = replica->resume.is_done,
         .is_installing = snapshot_is_installing(replica),
+        .holds_expiry = replica->machine.meta.layout.expiry_held_ms != 0,
         .is_converting = maintenance_is_converting(replica),
     };
 }

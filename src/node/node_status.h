@@ -93,6 +93,7 @@ struct node_group_status {
     uint64_t ids_refused_to_ms;
     bool takes_part;
     bool is_installing;
+    bool holds_expiry;  /* By Q.HOLDEXPIRY. */
     bool is_converting; /* To the storage layout of cluster version 2. */
 };
 /* By place, as node_group_at. */

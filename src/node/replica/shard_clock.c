@@ -167,12 +167,6 @@ void shard_clock_observe_giver(struct replica *replica, const struct request *ta
     hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, handover_giver_ms(take)));
 }
 
-bool shard_clock_holds_expiry(const struct node *node, group_id group)
-{
-    const struct replica *replica = node_replica(node, group);
-    return replica != NULL && replica->machine.meta.layout.expiry_held_ms != 0;
-}
-
 void shard_clock_applied(struct replica *replica)
 {
     struct shard_clock *clock = &replica->shard_clock;

@@ -39,9 +39,6 @@ bool shard_clock_is_ahead(const struct replica *replica);
 /* Proposes an entry of the leader's own that has no arguments. False when the log takes none. */
 bool shard_clock_propose(struct replica *replica, const struct request *request);
 
-/* Whether this node's replica of the group is under Q.HOLDEXPIRY. */
-bool shard_clock_holds_expiry(const struct node *node, group_id group);
-
 /* After entries were applied. */
 void shard_clock_applied(struct replica *replica);
 void shard_clock_turn(struct replica *replica);
