@@ -138,7 +138,8 @@ bool import_may_prune(const struct import *import)
     }
     cluster_complain(&import->request->client,
                      "--prune would delete %llu of the %llu keys of keyspace %s, which %s lacks, "
-                     "and nothing was done. If that is the right source, add --force",
+                     "and nothing was done. If that is the right source, and not just one master "
+                     "of a Redis Cluster, add --force",
                      (unsigned long long)import->absent, (unsigned long long)import->scanned,
                      import->reader.label, import->source->name);
     return false;

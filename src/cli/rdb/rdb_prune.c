@@ -16,9 +16,15 @@ struct file_source {
     uint64_t database;
 };
 
+/* With consecutive seeds, XXH3 gives equal hashes for short keys that are nearly equal. */
+static uint64_t hash_of(uint64_t database, struct bytes key)
+{
+    return hash_bytes_seeded(key, hash_bytes(bytes_of(&database, sizeof database)));
+}
+
 void rdb_keys_add(struct rdb_keys *keys, uint64_t database, struct bytes key)
 {
-    const uint64_t hash = hash_bytes_seeded(key, database);
+    const uint64_t hash = hash_of(database, key);
     buf_append(&keys->buckets[hash % RDB_KEYS_BUCKETS], bytes_of(&hash, sizeof hash));
 }
 
@@ -52,7 +58,7 @@ static int find_keys(struct import_source *source,
 {
     const struct file_source *file = (struct file_source *)source;
     for (size_t i = 0; i < count; i++) {
-        const uint64_t hash = hash_bytes_seeded(keys[i], file->database);
+        const uint64_t hash = hash_of(file->database, keys[i]);
         const struct bytes bucket = buf_bytes(&file->keys->buckets[hash % RDB_KEYS_BUCKETS]);
         const bool is_present =
             bucket.size > 0 && bsearch(&hash, bucket.data, bucket.size / sizeof hash, sizeof hash,
