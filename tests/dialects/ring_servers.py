@@ -107,7 +107,8 @@ class Ring:
         expect(self.processes[server].is_running(), lambda: self.processes[server].stderr())
         from chord.ttypes import SystemException
         try:
-            self.ask(server, "serverGet", self.kv(server * 64))
+            for back in range(3):
+                self.ask(server, "serverGet", self.kv((server - back) % 4 * 64))
             return True
         except (SystemException, TTransport.TTransportException):
             return False

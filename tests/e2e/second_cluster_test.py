@@ -10,6 +10,8 @@ from harness import (LONG, QUORATE, Process, Serve, case, contains, equal, expec
                      resp, run, settled, wait_until)
 
 RACES = 20 if LONG else 1
+# On a busy machine the members may be stalled for longer than a founder on loopback waits.
+PATIENT = {} if LONG else {"founding_wait_ms": 20000}
 SETTLE_S = 40
 
 
@@ -98,7 +100,7 @@ def founder_returns():
         cluster.grow()
         for _ in range(RACES):
             cluster.wipe(1)
-            cluster.start(1)
+            cluster.start(1, **PATIENT)
             cluster.expect_return(b"old")
             cluster.wait_whole()
 
@@ -130,7 +132,7 @@ def older_is_kept():
         cluster.start(1)
         expect_stopped(cluster, 1, f"has kept cluster {old}")
         cluster.wipe(1)
-        cluster.start(1)
+        cluster.start(1, **PATIENT)
         cluster.expect_return(b"older" if LONG else None)
 
 

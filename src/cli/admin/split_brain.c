@@ -97,8 +97,8 @@ enum cli_exit split_brain_keep(const struct cluster_client *client, const char *
         (void)fprintf(
             client->out, "the cluster at %s %s\n", client->http,
             cluster_truth(answer, "stops")
-                ? "is given up: its nodes stop, and keep their data directories. A node that "
-                  "is down or cut off now stops when it reaches the cluster that was kept"
+                ? "is given up: its nodes stop, and keep their data directories. Empty a node that "
+                  "is down or cut off now before it runs again"
                 : "takes writes; to stop the other cluster, run the same command there");
     }
     json_decref(answer);

@@ -394,6 +394,9 @@ int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_
         refusal = "this node has not met that cluster: see quorate split-brain status";
     } else if (keeps_own && claims_of(node)->stops_at_ms != 0) {
         refusal = "this cluster has been given up already";
+    } else if (!keeps_own && foreign_clusters_verdict(&claims_of(node)->foreign, cluster_id) ==
+                                 FOREIGN_CONCEDED) {
+        refusal = "that cluster has been given up already";
     } else if (!keeps_own && !node_has_version(node, CLUSTER_VERSION_3)) {
         refusal = "that needs cluster version 3: stop this cluster's nodes instead";
     }

@@ -69,10 +69,11 @@ bool foreign_clusters_note(struct foreign_clusters *table, const struct foreign_
         table->all[place] = (struct foreign_cluster){.id = cluster->id};
     }
     struct foreign_cluster *known = &table->all[place];
-    if (cluster->member.text[0] != '\0' && known->member.text[0] == '\0') {
+    const bool is_fresher = cluster->contact_until_ms > known->contact_until_ms;
+    if (cluster->member.text[0] != '\0' && (known->member.text[0] == '\0' || is_fresher)) {
         known->member = cluster->member;
     }
-    if (cluster->contact_until_ms > known->contact_until_ms) {
+    if (is_fresher) {
         known->contact_until_ms = cluster->contact_until_ms;
     }
     const bool rises = cluster->verdict > known->verdict;
