@@ -11,6 +11,7 @@ import ssl
 import subprocess
 import threading
 
+from deployment_recipes import Recipes
 from harness import ROOT, Error, Resp, contains, encode, equal, expect, note, run, wait_until
 from hosts import do
 
@@ -165,6 +166,7 @@ class Reader:
         }
         self.after = {
             "4. Start the nodes": self.verify_closed,
+            "6. Check the cluster": lambda: Recipes(network, DIRECTORY).check(self.shell),
             "Renew certificates or rotate the CA": self.verify_new_ca,
             "Restore a keyspace": self.verify_restored_keyspace,
             "Restore the whole cluster": self.verify_restored_cluster,
