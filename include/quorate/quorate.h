@@ -210,7 +210,8 @@ QUORATE_API int quorate_increment(struct quorate *db,
 
 /* ---- many keys ----
  *
- * Keys of different hash slots are read and written one by one: others may see a part of it. */
+ * Each call is atomic in a raft keyspace. In a leaderless one, or without transactions across
+ * shards, others may see a part of it. */
 
 /* QUORATE_OK, also when there was none of them. out_deleted, which may be NULL: how many there
  * were. */

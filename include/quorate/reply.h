@@ -33,10 +33,10 @@ QUORATE_API int quorate_command(struct quorate *db,
                                 const struct quorate_options *options,
                                 struct quorate_reply **out_reply);
 
-/* Has 1 to 500 commands done as one: others see all of it or nothing, with nothing in between. All
- * keys must be in one hash slot of a raft keyspace ({user7}a, {user7}b). QUORATE_OK: *out_reply,
- * which may be NULL, is an array with the answer to each; one that fails (QUORATE_ERROR) does not
- * undo the others. QUORATE_REFUSED: nothing was done. */
+/* Has 1 to 500 commands done as one: others see all of it or nothing, with nothing in between. It
+ * needs a raft keyspace, and is fastest in one hash slot ({user7}a, {user7}b). QUORATE_OK:
+ * *out_reply, which may be NULL, is an array with the answer to each; one that fails
+ * (QUORATE_ERROR) does not undo the others. QUORATE_REFUSED: nothing was done. */
 QUORATE_API int quorate_transaction(struct quorate *db,
                                     const struct quorate_words *commands,
                                     size_t count,

@@ -147,12 +147,11 @@ static const struct odd_line ODD[][6] = {
 #define ODD_COUNT  (sizeof ODD / sizeof ODD[0])
 #define ODD_LEAVES (ODD_COUNT - 1)
 
-/* The steward's reshards may lead to one shard or away from it. */
-static bool may_lack_slot_rule(const struct teller *teller, const struct odd_line *line)
+/* The slot rule holds only with several shards, and before cluster version 3. */
+static bool may_have_slot_rule(const struct teller *teller)
 {
     const struct sim_options *options = &teller->world->options;
-    return line->one_shard_command != NULL &&
-           (options->shard_count == 1 || options->steward_every_us > 0);
+    return options->upgrades && (options->shard_count > 1 || options->steward_every_us > 0);
 }
 
 static void say_odd(struct teller *teller)
@@ -161,7 +160,7 @@ static void say_odd(struct teller *teller)
     (void)snprintf(number, sizeof number, "%u", (unsigned)teller->ticket.line);
     for (const struct odd_line *line = ODD[teller->oddity]; line->command != NULL; line++) {
         const char *text =
-            may_lack_slot_rule(teller, line) ? line->one_shard_command : line->command;
+            line->one_shard_command != NULL ? line->one_shard_command : line->command;
         const char *hole = strstr(text, "%u");
         if (hole == NULL) {
             say(teller, "%s", text);
@@ -582,8 +581,8 @@ static bool is_answer(const struct resp_reply *reply, const char *answer)
 static void hear_odd(struct teller *teller, uint32_t at, const struct resp_reply *reply)
 {
     const struct odd_line *line = &ODD[teller->oddity][at];
-    const bool may_lack_rule = may_lack_slot_rule(teller, line);
-    const bool may_have_rule = !may_lack_rule || teller->world->options.steward_every_us > 0;
+    const bool may_lack_rule = line->one_shard_command != NULL;
+    const bool may_have_rule = !may_lack_rule || may_have_slot_rule(teller);
     if (!(may_have_rule && is_answer(reply, line->answer)) &&
         !(may_lack_rule && is_answer(reply, line->one_shard_answer))) {
         complain(teller, reply);

@@ -130,6 +130,8 @@
     X(COMPACT_OLDEST_SEGMENT, "a group is cut off because it holds the oldest segment")            \
     X(RAFT_BATCH_SENT, "messages of several groups leave in one frame")                            \
     X(FORWARD_HINTED, "the node asked names another leader, which is asked")                       \
+    X(LOCK_QUEUED, "a transaction waits for a lock")                                               \
+    X(LOCK_ABORTED, "a home aborts a transaction whose coordinator is silent")                     \
     X(SCATTERED, "a request goes to several groups")                                               \
     X(SCATTER_IN_DOUBT, "a write of several groups is not whole")                                  \
     X(SCATTER_REFUSED, "no group did its part of a request")                                       \

@@ -164,6 +164,7 @@ struct quorate {
 bool request_options(const struct quorate_options *given, struct quorate_options *out);
 /* What is wrong with a command; NULL: nothing. */
 const char *request_words_mistake(const struct quorate_bytes *words, size_t count);
+bool request_names_keys(const struct quorate_bytes *words, size_t count);
 /* The slot of all its keys, if they have one; SLOT_NONE. */
 int32_t request_slot(const struct quorate_bytes *words, size_t count);
 /* A request without words and slot yet, for request_start; NULL: *out_result says why not. */

@@ -88,6 +88,12 @@ static const char *find_mistake(const struct quorate_options *options)
     return NULL;
 }
 
+bool request_names_keys(const struct quorate_bytes *words, size_t count)
+{
+    const struct key_ranges keys = keys_of(words, count);
+    return keys.ranges[0].from < keys.ranges[0].end || keys.ranges[1].from < keys.ranges[1].end;
+}
+
 int32_t request_slot(const struct quorate_bytes *words, size_t count)
 {
     const struct key_ranges keys = keys_of(words, count);

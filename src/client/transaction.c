@@ -5,13 +5,10 @@
 /* As a part of what a connection has in flight. */
 #define COMMANDS_MAX 500
 
-/* What is wrong with it; NULL: nothing, and *out_slot is that of all its keys. */
-static const char *find_mistake(const struct quorate_words *commands,
-                                size_t count,
-                                int32_t *out_slot)
+/* What is wrong with it; NULL: nothing. */
+static const char *find_mistake(const struct quorate_words *commands, size_t count)
 {
     size_t size = 0;
-    *out_slot = SLOT_NONE;
     if (count == 0 || count > COMMANDS_MAX) {
         return "a transaction has 1 to 500 commands";
     }
@@ -20,13 +17,9 @@ static const char *find_mistake(const struct quorate_words *commands,
         if (mistake != NULL) {
             return mistake;
         }
-        const int32_t slot = request_slot(commands[i].words, commands[i].count);
-        if (slot == SLOT_NONE || (i > 0 && slot != *out_slot)) {
-            return "all commands of a transaction must name keys, and these must be in one hash "
-                   "slot: "
-                   "give them one hash tag ({user7}a, {user7}b)";
+        if (!request_names_keys(commands[i].words, commands[i].count)) {
+            return "all commands of a transaction must name keys";
         }
-        *out_slot = slot;
         for (size_t j = 0; j < commands[i].count; j++) {
             size += commands[i].words[j].size;
         }
@@ -40,9 +33,8 @@ static int begin(struct quorate *db,
                  const struct quorate_options *options,
                  const struct caller *caller)
 {
-    int32_t slot = SLOT_NONE;
     int result = QUORATE_OK;
-    const char *mistake = find_mistake(commands, count, &slot);
+    const char *mistake = find_mistake(commands, count);
     if (mistake != NULL) {
         return handle_fail(db, QUORATE_MISUSE, "%s", mistake);
     }
@@ -50,7 +42,7 @@ static int begin(struct quorate *db,
     if (request == NULL) {
         return result;
     }
-    request->slot = slot;
+    request->slot = request_slot(commands[0].words, commands[0].count);
     request->before_count = count + 1;
     stream_command(&request->before, 1);
     stream_word_text(&request->before, "MULTI");

@@ -34,7 +34,10 @@ enum command_flag {
     COMMAND_DANGEROUS = 1 << 17, /* In the ACL category of that name, like all of COMMAND_ADMIN. */
     COMMAND_FREES = 1 << 18,     /* A write that adds no data: accepted on a full disk. */
     COMMAND_SINCE_0_3 = 1 << 19, /* With COMMAND_SINCE_0_2: not in 0.2.0 either; needs version 3. */
-    COMMAND_IN_MULTI = 1 << 20   /* Names no keys, but can be part of a transaction or script. */
+    COMMAND_IN_MULTI = 1 << 20,  /* Names no keys, but can be part of a transaction or script. */
+    COMMAND_LOCKS = 1 << 28,     /* Operations only: it may lock keys. */
+    COMMAND_PASSES_ID = 1 << 29, /* Operations only: its request id is that of another request. */
+    COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only. */
 };
 
 /* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
@@ -47,7 +50,7 @@ enum op {
 };
 
 /* Every number is below it. */
-#define OP_LIMIT ((size_t)416)
+#define OP_LIMIT ((size_t)450)
 /* From this number on, the arguments of an operation are the words of a command after its name. */
 #define OP_FIRST_COMMAND 128
 

@@ -188,7 +188,7 @@ void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere)
 {
     /* Both in one number: a map has fewer than 2^48 versions, and there are 2^14 slots. */
     reply_error(out, "ELSEWHERE", "%llu",
-                (unsigned long long)(elsewhere.job << 15 | elsewhere.passed));
+                (unsigned long long)(elsewhere.job << 15 | elsewhere.passed | elsewhere.cause));
 }
 
 bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere)
@@ -202,6 +202,10 @@ bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewher
         !bytes_to_int64(bytes_of(item.bytes.data + word.size, item.bytes.size - word.size),
                         &both)) {
         return false;
+    }
+    if (both > 0 && both <= ELSEWHERE_SPANS) { /* No reshard has the number 0. */
+        *out_elsewhere = (struct reply_elsewhere){.cause = (enum elsewhere_cause)both};
+        return true;
     }
     *out_elsewhere =
         (struct reply_elsewhere){.job = (uint64_t)both >> 15, .passed = (uint16_t)(both & 0x7fff)};

@@ -87,7 +87,15 @@ void reply_write(struct buf *out, struct reply_item item);
 /* Not for clients: the shard does not have the keys, or they are on their way to another one, and
  * nothing was done. In the reshard `job`, the newest that it knows, it has handed over what is
  * below slot `passed`. */
+enum elsewhere_cause {
+    ELSEWHERE_MOVED,
+    /* Cluster version 3. These have no `job` and no `passed`. */
+    ELSEWHERE_LOCKED, /* A transaction holds a key. */
+    ELSEWHERE_PAUSED, /* One holds the whole shard. */
+    ELSEWHERE_SPANS   /* A script has named a key of another shard. */
+};
 struct reply_elsewhere {
+    enum elsewhere_cause cause;
     uint64_t job;
     uint16_t passed;
 };

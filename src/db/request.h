@@ -75,7 +75,9 @@ enum request_flag {
 #define CONDITION_NOT 1 /* `b` of SET IFEQ and DELETE_IF. */
 #define LIST_NAMES    1 /* `a` of HGETALL: fields, */
 #define LIST_VALUES   2 /* ... their values, each behind its field. */
-#define PICK_ONE      INT64_MIN
+/* `a` of SORT: it has patterns. Cluster version 3. */
+#define SORT_READS_ANY_KEY 1
+#define PICK_ONE           INT64_MIN
 /* `b` of RESTORE: its data are members, or fields with values. Else it is one string, with expiry
  * as for SET, and `b` is its position among the siblings, from 1. */
 #define RESTORE_MEMBERS      INT64_C(-1)

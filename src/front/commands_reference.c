@@ -66,9 +66,8 @@ static const char *const transactions =
     "\nA transaction is one entry of the log: every node applies all of its commands, with "
     "nothing\n"
     "between them, or none. Reads in it are linearizable, also when it only reads.\n\n"
-    "- With several shards, all keys of WATCH and of the queued commands must be in one hash\n"
-    "  slot (use a hash tag: `{user7}a`, `{user7}b`); else `CROSSSLOT`, and EXEC answers\n"
-    "  `EXECABORT`.\n"
+    "- Its keys may be in [several shards](../guide/growing.md). It then takes two entries in\n"
+    "  each of them.\n"
     "- WATCH notes the version of each key, which every write changes, as the leader has it. EXEC\n"
     "  compares and does nothing when one differs: nil. A key that was created and removed\n"
     "  counts as changed, and so may an absent key after a restart, a reshard or very many "
@@ -143,9 +142,7 @@ static const char *atomicity_of(const struct command *command)
         (!key_spec_has_keys(&command->keys) && command->op != OP_EXEC)) {
         return "";
     }
-    const struct request plain = plain_request(command);
-    const bool has_many = command->keys.last < 0 && command->op != OP_VERSIONS;
-    return has_many && request_splits(&plain) ? "in each shard" : "yes";
+    return "yes";
 }
 
 static void write_command(struct buf *out, const char *parent, const struct command *command)

@@ -9,6 +9,7 @@
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
 #include "node/peer/upgrade.h"
+#include "node/request/cross_shard/stats.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -141,6 +142,28 @@ static void print_numbers(struct buf *out, const struct number *numbers, size_t 
     for (size_t i = 0; i < count; i++) {
         metrics_number(out, numbers[i].name, numbers[i].type, numbers[i].help, numbers[i].value);
     }
+}
+
+static void print_cross_shard(struct buf *out, const struct front *front)
+{
+    const struct cross_shard_stats crossing = node_cross_shard_stats(front->node);
+    const struct number numbers[] = {
+        {"quorate_cross_shard_transactions_total", "counter",
+         "Transactions across shards that this node coordinated and committed.",
+         (double)crossing.committed},
+        {"quorate_cross_shard_reads_total", "counter",
+         "Reads across shards that this node served without locks.", (double)crossing.read},
+        {"quorate_cross_shard_failures_total", "counter",
+         "Requests across shards that were refused or left in doubt.", (double)crossing.failed},
+        {"quorate_cross_shard_lock_waits_total", "counter",
+         "Times that a transaction asked for a lock and had to wait.", (double)crossing.waits},
+        {"quorate_cross_shard_restarts_total", "counter",
+         "Attempts at a transaction that were given up for another.", (double)crossing.restarts},
+        {"quorate_cross_shard_recoveries_total", "counter",
+         "Locks and decisions of silent coordinators that this node acted on.",
+         (double)crossing.recovered},
+    };
+    print_numbers(out, numbers, sizeof numbers / sizeof numbers[0]);
 }
 
 static void print_node(struct buf *out, const struct front *front)
@@ -389,6 +412,7 @@ void metrics_print(struct buf *out, const struct front *front)
                    "Replicas here that still convert keys of an older release after finalizing.",
                    (double)metrics_converting_count(front->node));
     print_node(out, front);
+    print_cross_shard(out, front);
     print_peers(out, front);
     print_lags(out, front);
     print_shards(out, front);

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Unmodified libraries against a cluster with default settings, through two different nodes."""
 # takes: 25 s
+import os
+
 import django_package
 import job_queues
 import node_packages
@@ -9,7 +11,9 @@ from harness import (DEFAULT_SHARDS, ROOT, Process, Resp, Serve, case, contains,
 
 HERE = ROOT / "tests" / "e2e" / "applications"
 PYTHON = "/usr/bin/python3"
-cluster = Serve(4, options=[DEFAULT_SHARDS])
+# With SHARDS=8 in the environment, the same scenarios use transactions across shards.
+cluster = Serve(4, options=["--shards", os.environ["SHARDS"]] if "SHARDS" in os.environ
+                else [DEFAULT_SHARDS])
 
 
 def ports():

@@ -129,7 +129,7 @@ def transactions():
         equal(db.transaction(("SET", "{t}b", "y"), ("SET", "{t}b"))[0], lib.REFUSED)
         contains(db.error(), "wrong number of arguments")  # And not only that it was aborted.
         equal(db.get("{t}b"), (lib.OK, b"x"))
-        equal(db.transaction(("SET", "a", 1), ("SET", "b", 1))[0], lib.MISUSE)
+        equal(db.transaction(("SET", "a", 1), ("SET", "b", 1))[0], lib.OK)
         equal(db.transaction(("PING",))[0], lib.MISUSE)
         equal(db.transaction(*[("INCR", "{t}many")] * 501)[0], lib.MISUSE)
         equal(db.transaction(*[("INCR", "{t}many")] * 500), (lib.OK, list(range(1, 501))))

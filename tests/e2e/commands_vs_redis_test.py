@@ -23,11 +23,8 @@ CHOSEN, OF_VALKEY = ([name for name in families(peer) if os.environ.get("FAMILY"
 
 # (words, Quorate's reply or a prefix of its error, reason)
 DIFFERENCES = [
-    (("RENAME", "a", "b"), "CROSSSLOT", "both names must be in one hash slot, as in Redis Cluster"),
     (("GETEX", "none", "EX", "0"), "ERR invalid expire time in 'getex' command",
      "a time is judged before the key is looked at"),
-    (("SORT", "l", "BY", "w_*"), "ERR BY option of SORT denied",
-     "patterns need one shard, as in Redis Cluster"),
     (("GET", "k", "LEVEL", "local"), None, "LEVEL is Quorate's own option"),
 ]
 

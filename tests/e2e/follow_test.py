@@ -262,7 +262,7 @@ def reshard():
 def sharded():
     with Redis() as source:
         following = importer(source, "--keyspace", 20)
-        create_keyspace(20, "--shards", 3)
+        create_keyspace(20, "--shards", 3, "--cross-shard", "refuse")
         with following, Counting(source.port) as writer:
             source.ok("MSET", *[word for n in range(500) for word in (f"key:{n}", n)])
             source.ok("DEL", *[f"key:{n}" for n in range(0, 500, 2)])

@@ -90,9 +90,9 @@ def outcome():
         connection.ok("MULTI")
         for key in ("a", "b"):
             equal(connection.command("SET", key, "1"), "QUEUED")
-        spread = connection.command("EXEC", "REQID", new_id("exec"))
-        expect(isinstance(spread, Error) and str(spread).startswith("CROSSSLOT with REQID"), spread)
-        equal(connection.command("GET", "a"), None)
+        spread = new_id("exec")
+        equal(connection.command("EXEC", "REQID", spread), ["OK", "OK"])
+        equal(connection.command("Q.OUTCOME", "a", spread), ["done", ["OK", "OK"]])
     expect(isinstance(resp(port, "Q.OUTCOME", "n", "nonsense"), Error), "an id has a form")
 
 

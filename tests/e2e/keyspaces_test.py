@@ -98,15 +98,15 @@ def scan():
             equal(len(set(seen)), wanted, f"keyspace {number}")
 
 
-@case("a transaction stays in its keyspace, and its keys are together as the placement has it")
+@case("a transaction stays in its keyspace, and may use all its ranges")
 def transactions():
     with selected(1, 4) as connection:
         equal(connection.command("WATCH", "key1"), "OK")
         equal(connection.command("MULTI"), "OK")
         equal(connection.command("SET", "key1", "a"), "QUEUED")
         equal(connection.command("SET", "key2", "b"), "QUEUED")  # Another slot, the same range.
-        contains(str(connection.command("SET", "key7", "c")), "CROSSSLOT")
-        contains(str(connection.command("EXEC")), "EXECABORT")
+        equal(connection.command("SET", "key7", "c"), "QUEUED")
+        equal(connection.command("EXEC"), ["OK"] * 3)
         equal(connection.command("MULTI"), "OK")
         contains(str(connection.command("SELECT", "0")), "not possible inside MULTI")
         contains(str(connection.command("EXEC")), "EXECABORT")

@@ -74,15 +74,14 @@ def selected_only():
         contains(err, "--force")
 
 
-@case("a restore into several shards warns of cross-slot commands; one key in a database stops it")
+@case("a restore into several shards needs no warning; one key in a database stops it")
 def more_shards():
     with Serve(1, OPTIONS) as server:
         server.start_all()
         in_database(server, 9, "SET", "a", "new")
         contains(quorate(server, "restore", backup)[2], "the cluster has a keyspace db9")
         fine(server, "keyspace", "drop", "db9", "--force")
-        contains(fine(server, "restore", backup, "--shards", 2),
-                 "together in keyspace shop. It now has several shards")
+        expect("CROSSSLOT" not in fine(server, "restore", backup, "--shards", 2))
 
 
 if __name__ == "__main__":

@@ -35,12 +35,12 @@ def loaded():
     contains(str(ask(2, "EVALSHA", sha("return 'unknown'"), "0")), "NOSCRIPT")
 
 
-@case("with several shards a script keeps to the slot of its keys")
+@case("with several shards a script may use any key")
 def slots():
     equal(ask(2, "EVAL", CALL, "1", "{t}a", "set", "{t}undeclared", "1"), "OK")
-    contains(str(ask(2, "EVAL", CALL, "1", "{t}a", "get", "b")), "CROSSSLOT")
-    contains(str(ask(2, "EVAL", CALL, "0", "get", "b")), "CROSSSLOT")
-    contains(str(ask(2, "EVAL", "return 1", "2", "a", "b")), "CROSSSLOT")
+    equal(ask(2, "EVAL", CALL, "1", "{t}a", "set", "b", "2"), "OK")
+    equal(ask(2, "EVAL", CALL, "0", "get", "b"), b"2")
+    equal(ask(2, "EVAL", "return 1", "2", "a", "b"), 1)
 
 
 @case("a script past a limit writes nothing, and takes its transaction with it")

@@ -105,14 +105,16 @@ def cluster_tools():
           ["0-16381", "16382-16383"])
 
 
-@case("doctor suggests sharding; reshard asks for confirmation after cross-slot operations")
+@case("doctor suggests sharding; reshard asks before it makes cross-slot operations fail")
 def reshard():
     started()
     with Resp(cluster.resp(3)) as client:
         client.ok("SET", "from", 1)
         client.ok("RENAME", "from", "to")
         wait_until(lambda: keyspaces()["default"]["cross_slot"], 20, "the map has the mark")
-        contains(tool("doctor")[1], "1 of 4 nodes hold none of its data")
+        contains(tool("doctor")[1],
+                 "1 of 4 nodes hold none of its data: quorate reshard default --shards 4")
+        equal(tool("keyspace", "alter", "default", "--cross-shard", "refuse")[0], 0)
         code, _, err = tool("reshard", "default", "--shards", 4)
         equal(code, 1)
         contains(err, "CROSSSLOT")

@@ -42,6 +42,9 @@ CONVERSATIONS = [
     ["MULTI", "SETNX a 1", "SETNX a 2", "SET a x NX GET", "GETSET a y", "DEL a", "EXISTS a",
      "TYPE a", "EXEC"],
     ["WATCH a", "MULTI", "EXEC"],
+    ["WATCH a b", "MULTI", "SET a 1", "SET b 1", "MSETNX a 2 c 2", "RENAME a c", "EXEC"],
+    ["DEL a b", "WATCH a b", "SET b 1", "DEL b", "MULTI", "SET a 1", "EXEC"],
+    ["MSET a 1 b 1", "MULTI", "SET c 1", "FLUSHALL", "SET b 2", "EXEC", "MGET a b c"],
     ["WATCH a", "SET a 3", "MULTI", "EXEC", "MULTI", "GET a", "EXEC"],
     ["WATCH a", "SET a 3", "MULTI", "FOO", "EXEC"],
     ["WATCH a", "SET a 3", "UNWATCH", "MULTI", "GET a", "EXEC"],
@@ -71,11 +74,6 @@ DIFFERENCES = [
     (["MULTI", "SET a 1 FOO", "EXEC"], "EXECABORT ", "syntax is judged when a command is queued"),
     (["MULTI", "KEYS *"], "ERR 'keys' is not possible inside MULTI", "it names no key"),
     (["MULTI", "SELECT 1", "EXEC"], "EXECABORT ", "one transaction, one database"),
-    (["MULTI", "FLUSHALL"], "ERR 'flushall' inside MULTI needs", "one transaction, one shard"),
-    (["MULTI", "SET a 1", "SET b 1"], "CROSSSLOT ", "one transaction, one shard"),
-    (["MULTI", "SET a 1", "SET b 1", "EXEC"], "EXECABORT ", "one transaction, one shard"),
-    (["WATCH a b"], "CROSSSLOT ", "one transaction, one shard"),
-    (["MSETNX a 1 b 1"], "CROSSSLOT ", "one command, one entry of the log"),
     (["MULTI", "GET a LEVEL local"], "ERR LEVEL, MAXSTALE and REQID", "EXEC takes options"),
 ]
 

@@ -2,6 +2,8 @@
 #ifndef Q_TESTS_FUZZ_SESSION_CUTS_H
 #define Q_TESTS_FUZZ_SESSION_CUTS_H
 
+#include "node/request/cross_shard/pause.h"
+
 static const struct node_cut the_cut = {.id = 7, .group = 1, .index = 9, .term = 3, .time_ms = 5};
 
 static void end_opening(struct node *node)
@@ -22,6 +24,29 @@ static void end_page(struct node *node)
     page->result = page->cut == the_cut.id ? Q_OK : Q_ENOTFOUND;
     page->bytes = bytes_of(&page->slot_from, sizeof page->slot_from);
     page->done(page);
+}
+
+void node_pause_begin(struct node *node,
+                      struct write_pause *pause,
+                      keyspace_id keyspace,
+                      uint32_t limit_ms)
+{
+    (void)keyspace;
+    (void)limit_ms;
+    node_pause_end(node, pause);
+}
+
+void node_pause_end(struct node *node, struct write_pause *pause)
+{
+    (void)node;
+    pause->is_held = false;
+    pause->done(pause);
+}
+
+void node_pause_cancel(struct node *node, struct write_pause *pause)
+{
+    (void)node;
+    (void)pause;
 }
 
 void node_cut_open(struct node *node, struct cut_opening *opening)

@@ -26,6 +26,7 @@
 #include "node/map/map_change.h"
 #include "node/rebalance/resharding.h"
 #include "node/request/blocking/unblock.h"
+#include "node/request/cross_shard/stats.h"
 #include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_scan_snapshot.h"
@@ -243,6 +244,26 @@ const char *node_keyspace_missing(const struct node *node, keyspace_id id, const
     (void)id;
     *out_prefix = "ERR";
     return "the keyspace was dropped";
+}
+
+/* The slot rule is the front's part; transactions across shards are the node's. */
+bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    (void)node;
+    (void)keyspace;
+    return false;
+}
+
+bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    (void)node;
+    return keyspace_has_several_shards(keyspace);
+}
+
+struct cross_shard_stats node_cross_shard_stats(const struct node *node)
+{
+    (void)node;
+    return (struct cross_shard_stats){0};
 }
 
 void keyspace_note_cross_slot(struct node *node, keyspace_id id)

@@ -236,6 +236,19 @@ static void check_load(struct doctor *doctor, int64_t node, const struct page *p
     }
 }
 
+static void check_crossing(struct doctor *doctor, int64_t node, const struct page *page)
+{
+    const double writes = metric(page, "quorate_cross_shard_transactions_total");
+    const double reads = metric(page, "quorate_cross_shard_reads_total");
+    const double waits = metric(page, "quorate_cross_shard_lock_waits_total");
+    if (writes + reads > 0) {
+        find(doctor, node, "crossing", waits > writes ? WORTH_KNOWING : FINE,
+             "%.0f transactions and %.0f reads have crossed shards, with %.0f waits for locks%s",
+             writes, reads, waits,
+             waits > writes ? ": give the keys that are used together one {hash tag}" : "");
+    }
+}
+
 static void check_files(struct doctor *doctor, int64_t node, const struct page *page)
 {
     const double open = metric(page, "process_open_fds");
@@ -376,6 +389,7 @@ static void check_page(struct doctor *doctor,
                        const struct page *page)
 {
     check_load(doctor, number, page);
+    check_crossing(doctor, number, page);
     check_disk(doctor, number, page);
     check_space(doctor, number, page);
     check_quotas(doctor, number, page);
@@ -608,12 +622,20 @@ static void check_sharding(struct doctor *doctor, const json_t *status)
     const json_t *first = json_array_get(keyspaces, 0);
     const int64_t replicas = cluster_number(first, "rf");
     char scratch[24];
+    const bool keeps_slot_rule =
+        json_object_get(first, "cross_shard") != NULL ||
+        cluster_number(json_object_get(status, "upgrade"), "cluster_version") < 3;
+    long long shards = 2;
+    while (shards < nodes) {
+        shards *= 2;
+    }
     if (cluster_number(first, "shards") == 1 && replicas > 0 && replicas < nodes) {
+        const char *name = cluster_field(first, "name", scratch);
         find(doctor, 0, "sharding", WORTH_KNOWING,
              "keyspace %.63s has one shard, so %lld of %lld nodes hold none of its data: "
-             "quorate reshard would spread it%s",
-             cluster_field(first, "name", scratch), (long long)(nodes - replicas), (long long)nodes,
-             json_is_true(json_object_get(first, "cross_slot"))
+             "quorate reshard %.63s --shards %lld would spread it%s",
+             name, (long long)(nodes - replicas), (long long)nodes, name, shards,
+             keeps_slot_rule && json_is_true(json_object_get(first, "cross_slot"))
                  ? ", but its cross-slot operations would then fail"
                  : "");
     }

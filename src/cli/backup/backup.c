@@ -169,7 +169,8 @@ static bool copy_shards(struct backup *backup)
         begin_again(backup);
     }
     cluster_complain(&backup->request->client,
-                     "keyspaces and shards change all the time: wait until they are made");
+                     "keyspaces and shards change all the time, or a shard has no leader: see "
+                     "`quorate doctor`");
     return false;
 }
 

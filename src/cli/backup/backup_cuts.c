@@ -182,12 +182,42 @@ static int open_cut(struct backup *backup, struct backup_shard *shard)
     return result;
 }
 
+/* ---- one point in time ---- */
+
+/* Its shards are cut while its writes are paused. */
+static bool needs_pause(const struct backup *backup, const json_t *keyspace)
+{
+    char scratch[24];
+    return cluster_number(backup->map, "cluster_version") >= 3 &&
+           strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0 &&
+           (cluster_number(keyspace, "shards") > 1 || cut_needs_share(keyspace));
+}
+
+/* The shards of one keyspace follow each other in the list. */
+static int cut_keyspace(struct backup *backup, size_t *at)
+{
+    const struct backup_shard *first = &backup->shards[*at];
+    const bool pauses = needs_pause(backup, first->keyspace);
+    struct cut_pause pause;
+    if (pauses && !cut_pause_begin(&backup->cuts, first->id, &pause)) {
+        return Q_ESTALE;
+    }
+    int result = Q_OK;
+    for (; result == Q_OK && *at < backup->shard_count &&
+           backup->shards[*at].keyspace == first->keyspace;
+         ++*at) {
+        result = open_cut(backup, &backup->shards[*at]);
+    }
+    const bool is_one_point = !pauses || cut_pause_end(&backup->cuts, &pause);
+    return result == Q_OK && !is_one_point ? Q_ESTALE : result;
+}
+
 int backup_cut_all(struct backup *backup)
 {
     int result = list_shards(backup) ? Q_OK : Q_ENOTFOUND;
     backup->began_ms = clock_wall_ms();
-    for (size_t i = 0; i < backup->shard_count && result == Q_OK; i++) {
-        struct backup_shard *shard = &backup->shards[i];
+    for (size_t i = 0; i < backup->shard_count && result == Q_OK;) {
+        const struct backup_shard *shard = &backup->shards[i];
         if (cut_needs_share(shard->keyspace) && reshard_of(shard) == 0) {
             cluster_complain(&backup->request->client,
                              "keyspace %s is being resharded, and this node's release cannot back "
@@ -195,7 +225,7 @@ int backup_cut_all(struct backup *backup)
                              json_string_value(json_object_get(shard->keyspace, "name")));
             return Q_EPROTO;
         }
-        result = open_cut(backup, shard);
+        result = cut_keyspace(backup, &i);
     }
     backup->cut_ms = clock_wall_ms();
     return result == Q_OK && !layout_is_same(backup) ? Q_ESTALE : result;
@@ -203,6 +233,9 @@ int backup_cut_all(struct backup *backup)
 
 int backup_cut_again(struct backup *backup, struct backup_shard *shard)
 {
+    if (needs_pause(backup, shard->keyspace)) {
+        return Q_ESTALE; /* A later cut would not fit the others. */
+    }
     /* A source has passed more slots by now. Its targets are copied later, and are cut anew then.
      */
     for (size_t i = 0; i < backup->shard_count && !shard->is_target; i++) {

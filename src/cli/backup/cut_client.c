@@ -418,3 +418,45 @@ int cut_read_table(const struct cut_client *cuts,
     }
     return result;
 }
+
+/* ---- pauses ---- */
+
+static int ask_about_pause(const struct cut_client *cuts,
+                           const char *method,
+                           const struct cut_pause *pause,
+                           int64_t *out_number)
+{
+    struct cluster_client client = cuts->client;
+    client.http = pause->address;
+    json_t *answer = NULL;
+    const int status = cluster_ask(&client, method, pause->path, NULL, &answer);
+    *out_number = cluster_number(answer, "pause");
+    json_decref(answer);
+    return status;
+}
+
+bool cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *out_pause)
+{
+    const json_t *nodes = json_object_get(cuts->cluster, "nodes");
+    const size_t size = (size_t)snprintf(out_pause->path, sizeof out_pause->path,
+                                         "/v1/cluster/shards/%" PRId64 "/pauses", shard);
+    int status = Q_EUNAVAILABLE;
+    int64_t number = 0;
+    /* The node that was named, and then the others, until one answers. */
+    for (size_t i = 0; i <= json_array_size(nodes) && status < 0; i++) {
+        const char *address = address_of(
+            cuts, i == 0 ? cuts->home : cluster_number(json_array_get(nodes, i - 1), "number"));
+        if (address != NULL && is_of_cluster(cuts, address)) {
+            (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", address);
+            status = ask_about_pause(cuts, "POST", out_pause, &number);
+        }
+    }
+    (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "/%" PRId64, number);
+    return status == 200;
+}
+
+bool cut_pause_end(const struct cut_client *cuts, const struct cut_pause *pause)
+{
+    int64_t number = 0;
+    return ask_about_pause(cuts, "DELETE", pause, &number) == 200;
+}

@@ -75,4 +75,15 @@ int cut_read_table(const struct cut_client *cuts,
                    uint64_t alive_ms,
                    struct shard_table *out_table);
 
+/* While it lasts, no shard of a keyspace takes writes. */
+struct cut_pause {
+    char address[300]; /* Of the node that keeps it. */
+    char path[96];
+};
+
+/* Of the keyspace of that shard. False: no node could begin one. */
+bool cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *out_pause);
+/* False: it may not have lasted until now. */
+bool cut_pause_end(const struct cut_client *cuts, const struct cut_pause *pause);
+
 #endif

@@ -319,18 +319,25 @@ static json_t *unused_name(const json_t *keyspaces)
 }
 
 /* Only once the data are in: they may be over it. */
-static void copy_quota(json_t *to, const json_t *from)
+static void copy_restrictions(json_t *to, const json_t *from)
 {
     if (json_object_get(from, "quota") != NULL) {
         copy_field(to, from, "quota");
+    }
+    if (json_object_get(from, "cross_shard") != NULL) {
+        copy_field(to, from, "cross_shard");
     }
 }
 
 /* `there` is the restored keyspace, and `name` what it is going to be called. */
 static void keep_cross_slot(const struct cluster_client *client,
                             const json_t *there,
+                            bool crosses_shards,
                             const char *name)
 {
+    if (cluster_number(there, "shards") > 1 && crosses_shards) {
+        return;
+    }
     if (cluster_number(there, "shards") > 1) {
         cluster_complain(client,
                          "warning: clients used keys of different hash slots together in keyspace "
@@ -367,6 +374,8 @@ bool restore_mark_cross_slot(const struct restore *restore)
         if (there != NULL && cluster_truth(keyspace, "cross_slot") &&
             cluster_number(keyspace, "shards") == 1) {
             keep_cross_slot(client, there,
+                            cluster_number(cluster, "cluster_version") >= 3 &&
+                                json_object_get(keyspace, "cross_shard") == NULL,
                             restore->name[0] != '\0' ? restore->name : name_of(keyspace));
         }
     }
@@ -380,7 +389,7 @@ json_t *restore_final_settings(const json_t *keyspace)
     copy_field(body, keyspace, "number");
     copy_field(body, keyspace, "value_size_max");
     copy_full_order(body, keyspace);
-    copy_quota(body, keyspace);
+    copy_restrictions(body, keyspace);
     return body;
 }
 
@@ -403,7 +412,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "floor");
         copy_field(body, first, "value_size_max");
         copy_full_order(body, first);
-        copy_quota(body, first);
+        copy_restrictions(body, first);
     } else {
         (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }

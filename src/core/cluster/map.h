@@ -111,7 +111,8 @@ struct cluster_keyspace {
     bool is_provisional;
     /* With one shard, it has served an atomic operation that several shards would refuse. */
     bool has_cross_slot;
-    uint8_t replication; /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
+    bool refuses_cross_shard; /* Atomic operations stay in one slot. Cluster version 3. */
+    uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
     uint16_t virtual_nodes; /* Ring: tokens of each shard; 0 otherwise. */

@@ -82,6 +82,7 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
 #define PLACEMENT_QUOTA       0x20U /* A quota follows that byte. */
+#define PLACEMENT_ONE_SLOT    0x10U /* Since cluster version 3. */
 
 void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspace)
 {
@@ -95,6 +96,7 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     write_u8(w, (uint8_t)((unsigned)keyspace->placement |
                           (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
                           (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0) |
+                          (keyspace->refuses_cross_shard ? PLACEMENT_ONE_SLOT : 0) |
                           (keyspace->quota > 0 ? PLACEMENT_QUOTA : 0)));
     if (keyspace->quota > 0) {
         write_u64(w, keyspace->quota);
@@ -311,12 +313,13 @@ static void read_node(struct reader *r, struct cluster_node *out_node)
 static void read_placement(struct reader *r, struct cluster_keyspace *out_keyspace)
 {
     const unsigned byte = read_u8(r);
-    const unsigned placement =
-        byte & ~(PLACEMENT_PROVISIONAL | PLACEMENT_CROSS_SLOT | PLACEMENT_QUOTA);
+    const unsigned placement = byte & ~(PLACEMENT_PROVISIONAL | PLACEMENT_CROSS_SLOT |
+                                        PLACEMENT_ONE_SLOT | PLACEMENT_QUOTA);
     r->failed = r->failed || placement < 1 || placement > CLUSTER_PLACEMENT_RENDEZVOUS;
     out_keyspace->placement = (enum cluster_placement)(r->failed ? 1 : placement);
     out_keyspace->is_provisional = (byte & PLACEMENT_PROVISIONAL) != 0;
     out_keyspace->has_cross_slot = (byte & PLACEMENT_CROSS_SLOT) != 0;
+    out_keyspace->refuses_cross_shard = (byte & PLACEMENT_ONE_SLOT) != 0;
     if ((byte & PLACEMENT_QUOTA) != 0) {
         out_keyspace->quota = read_u64(r);
         r->failed = r->failed || out_keyspace->quota == 0;

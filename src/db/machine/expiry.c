@@ -12,11 +12,14 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/cross_shard/locks.h"
 #include "db/machine/machine_private.h"
 #include "db/types/fields.h"
 
 /* How long the removal of fields waits while their hash moves to another shard. */
 #define POSTPONE_MS 250
+/* A purge steps over so many locked keys before they count against its limit. */
+#define LOCKED_KEYS_PASSED_MAX 256
 
 uint64_t machine_ms(const struct machine *machine)
 {
@@ -226,6 +229,8 @@ int expiry_purge(struct machine *machine, size_t limit)
     struct engine_iterator *iterator = index_iterator(machine, machine->meta.expiring_from_ms);
     size_t purged = 0;
     uint64_t from_ms = UINT64_MAX;
+    uint64_t locked_ms = UINT64_MAX; /* A locked key stays until it is released. */
+    size_t locked_count = 0;
     int err = Q_OK;
     /* A hash can have two rows, and both go when either removes it. */
     const bool has_hashes = machine->meta.layout.field_expiry_rows > 0;
@@ -242,6 +247,9 @@ int expiry_purge(struct machine *machine, size_t limit)
         } else if (ms > now_ms || purged == limit) {
             Q_MARK_IF(MACHINE_PURGE_STOPS, ms <= now_ms);
             from_ms = ms;
+        } else if (machine->has_locks && locks_hold_key(machine, key)) {
+            locked_ms = ms < locked_ms ? ms : locked_ms;
+            purged += ++locked_count > LOCKED_KEYS_PASSED_MAX;
         } else if (storage_key_is_field_expiry(row)) {
             err = purge_fields(machine, key, ms, limit, &purged);
             /* If the row has not moved, more fields of that time are left. */
@@ -258,6 +266,7 @@ int expiry_purge(struct machine *machine, size_t limit)
     Q_MARK_IF(MACHINE_PURGED, purged > 0);
     const uint64_t added_ms = machine->meta.expiring_from_ms;
     from_ms = added_ms != 0 && added_ms < from_ms ? added_ms : from_ms;
+    from_ms = locked_ms < from_ms ? locked_ms : from_ms;
     /* The count and the rows must agree: both say whether anything is left. */
     if (err == Q_OK && (from_ms == UINT64_MAX) != (machine->meta.expiring_count == 0)) {
         err = Q_ECORRUPT;

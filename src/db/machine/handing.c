@@ -6,6 +6,7 @@
 #include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
 #include "db/collection/rows.h"
+#include "db/cross_shard/locks.h"
 #include "db/transaction.h"
 
 /* What one entry deletes, and looks at for it, of keys that have gone. */
@@ -118,7 +119,9 @@ static bool is_usable(const struct machine *machine, const struct request *reque
                             REQUEST_ARGS_MAX - request->arg_count, key_is_usable, &handover);
 }
 
-bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
+bool machine_has_keys(const struct machine *machine,
+                      const struct request *request,
+                      struct buf *reply)
 {
     if (machine->handover.tables == NULL || is_usable(machine, request)) {
         return true;
@@ -127,6 +130,12 @@ bool machine_admits(const struct machine *machine, const struct request *request
     reply_elsewhere(reply, (struct reply_elsewhere){.job = handover_job(&machine->handover),
                                                     .passed = machine->handover.passed});
     return false;
+}
+
+bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return machine_has_keys(machine, request, reply) &&
+           (!machine->has_locks || locks_admit(machine, request, reply));
 }
 
 /* ---- entries ---- */
@@ -392,6 +401,10 @@ int handover_take(struct machine *machine, const struct request *request, struct
     if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {
         /* Keys that have expired there would come back here. */
         reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
+        return Q_OK;
+    }
+    if (locks_hold_shard(machine)) {
+        reply_error(reply, "TRYAGAIN", "a transaction has locked this shard");
         return Q_OK;
     }
     if (!take_part(machine, request->args[0], head.index, reply)) {

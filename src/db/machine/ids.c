@@ -18,8 +18,7 @@
 /* First byte of a row with a fingerprint; no reply begins with it. */
 #define ROW_WITH_FINGERPRINT 'F'
 
-/* The window in which ids are remembered. */
-static bool is_in_window(const struct machine *machine, const struct id_key *key)
+bool ids_window_has(const struct machine *machine, const struct id_key *key)
 {
     const uint64_t ms = key->ms;
     const uint64_t now = machine_ms(machine);
@@ -35,7 +34,7 @@ bool ids_admit(const struct machine *machine,
                bool is_repeat,
                struct buf *reply)
 {
-    if (is_in_window(machine, key)) {
+    if (ids_window_has(machine, key)) {
         return true;
     }
     if (is_repeat) {
@@ -182,7 +181,7 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
         return err;
     }
     const bool is_done = row.exists && !ids_is_withdrawn(row.contents);
-    const bool is_known = row.exists || is_in_window(machine, &key);
+    const bool is_known = row.exists || ids_window_has(machine, &key);
     reply_array(reply, 2);
     reply_status(reply, is_done ? "done" : is_known ? "never" : "expired");
     if (is_done) {
@@ -198,13 +197,46 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
     return Q_OK;
 }
 
+int ids_look_up(struct machine *machine,
+                const struct request *request,
+                struct buf *reply,
+                bool *out_is_answered)
+{
+    const struct id_key key = key_of_request(request);
+    return lookup(machine, request, &key, reply, out_is_answered);
+}
+
+static int remember_reply(struct machine *machine,
+                          const struct request *request,
+                          const struct id_key *key,
+                          struct bytes reply)
+{
+    struct id_row row = {.fingerprint = request->fingerprint, .reply = reply};
+    const int err = row.fingerprint != 0 && request_takes_version(request)
+                        ? key_read_version(machine, request_first_key(request), &row.version)
+                        : Q_OK;
+    if (err == Q_OK) {
+        ids_remember(machine, key, &row, (request->flags & REQUEST_PACK_ID) != 0);
+    }
+    return err;
+}
+
+int ids_remember_reply(struct machine *machine, const struct request *request, struct bytes reply)
+{
+    const struct id_key key = key_of_request(request);
+    return remember_reply(machine, request, &key, reply);
+}
+
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct id_key key = key_of_request(request);
     const uint64_t id_ms = key.name.size > 0 ? key.ms : UINT64_MAX; /* Else it gets no row. */
-    if (ids_are_many(request) || request->op == OP_OUTCOME) {
-        const int err = request->op == OP_OUTCOME ? ids_tell_outcome(machine, request, reply)
-                                                  : ids_apply_many(machine, request, reply);
+    const bool passes_id = (op_infos[request->op].flags & COMMAND_PASSES_ID) != 0;
+    if (passes_id || ids_are_many(request) || request->op == OP_OUTCOME) {
+        const operation_fn apply = passes_id                   ? machine_operate
+                                   : request->op == OP_OUTCOME ? ids_tell_outcome
+                                                               : ids_apply_many;
+        const int err = apply(machine, request, reply);
         if (err == Q_OK) {
             ids_evict(machine, id_ms);
         }
@@ -221,17 +253,11 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
         return err;
     }
     const struct bytes all = buf_bytes(reply);
-    struct id_row row = {.fingerprint = request->fingerprint,
-                         .reply = bytes_of(all.data + before, all.size - before)};
-    if (row.fingerprint != 0 && request_takes_version(request)) {
-        err = key_read_version(machine, request_first_key(request), &row.version);
+    err = remember_reply(machine, request, &key, bytes_of(all.data + before, all.size - before));
+    if (err == Q_OK) {
+        ids_evict(machine, id_ms);
     }
-    if (err != Q_OK) {
-        return err;
-    }
-    ids_remember(machine, &key, &row, (request->flags & REQUEST_PACK_ID) != 0);
-    ids_evict(machine, id_ms);
-    return Q_OK;
+    return err;
 }
 
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply)

@@ -59,6 +59,13 @@ void storage_key_handover(struct storage_key *out, group_id group)
     add(out, bytes_of_text("handover"));
 }
 
+void storage_key_lock(struct storage_key *out, group_id group, uint64_t row)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("lock"));
+    add_uint(out, row, 4);
+}
+
 void storage_key_past(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);

@@ -110,6 +110,8 @@ void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t u
 void storage_key_gone(struct storage_key *out, group_id group);
 /* Of what the shard knows of its keyspace's reshards. */
 void storage_key_handover(struct storage_key *out, group_id group);
+/* Of a transaction across shards. */
+void storage_key_lock(struct storage_key *out, group_id group, uint64_t row);
 /* Of what the values of the shard rest on elsewhere. */
 void storage_key_past(struct storage_key *out, group_id group);
 /* The first possible row of a hash slot in KEY, ELEMENT or ID; SLOT_COUNT for the end of the space.

@@ -20,11 +20,17 @@ void layout_write(const struct layout *layout, struct writer *w)
     write_u64(w, layout->convert_place);
     write_u64(w, layout->taken_job);
     write_u8(w, layout->is_converting);
-    if (layout->field_expiry_rows > 0 || layout->expiry_held_ms > 0) {
+    const bool has_transactions = layout->lock_rows > 0 || layout->aborted_to > 0;
+    if (layout->field_expiry_rows > 0 || layout->expiry_held_ms > 0 || has_transactions) {
         write_u64(w, layout->field_expiry_rows);
     }
-    if (layout->expiry_held_ms > 0) {
+    if (layout->expiry_held_ms > 0 || has_transactions) {
         write_u64(w, layout->expiry_held_ms);
+    }
+    if (has_transactions) {
+        write_u64(w, layout->lock_rows);
+        write_u64(w, layout->aborted_to);
+        write_u64(w, layout->forgotten_to);
     }
 }
 
@@ -43,6 +49,11 @@ void layout_read(struct reader *r, struct layout *out_layout)
     out_layout->is_converting = read_u8(r) != 0;
     out_layout->field_expiry_rows = reader_left(r) > 0 ? read_u64(r) : 0;
     out_layout->expiry_held_ms = reader_left(r) > 0 ? read_u64(r) : 0;
+    if (reader_left(r) > 0) {
+        out_layout->lock_rows = read_u64(r);
+        out_layout->aborted_to = read_u64(r);
+        out_layout->forgotten_to = read_u64(r);
+    }
     r->failed = r->failed || out_layout->counted_to > KEY_PLACE_END ||
                 out_layout->convert_place >= KEY_PLACE_END;
 }
@@ -125,8 +136,7 @@ int machine_find_any_key(const struct machine *machine)
     return err == Q_OK && !has_key ? Q_ENOTFOUND : err;
 }
 
-/* The shard stores exactly the keys that it has, and none of them is frozen. */
-static bool keys_are_in_place(const struct machine *machine)
+bool machine_keys_are_in_place(const struct machine *machine)
 {
     const struct handover *handover = &machine->handover;
     return handover_is_settled(handover) ||
@@ -159,7 +169,7 @@ bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *o
 {
     const struct shard_meta *meta = &machine->meta;
     uint64_t due = 0;
-    if (meta->layout.counted_to < KEY_PLACE_END || !keys_are_in_place(machine) ||
+    if (meta->layout.counted_to < KEY_PLACE_END || !machine_keys_are_in_place(machine) ||
         (expiry_is_due(machine, meta->shard_time) && !count_due(machine, &due))) {
         return false;
     }
@@ -213,7 +223,7 @@ void key_row_delete(struct machine *machine, struct bytes key)
 
 static bool may_convert(const struct machine *machine)
 {
-    return machine->meta.list_count > 0 && keys_are_in_place(machine);
+    return machine->meta.list_count > 0 && machine_keys_are_in_place(machine);
 }
 
 bool machine_needs_maintenance(const struct machine *machine)
@@ -248,19 +258,12 @@ static void hide_spaces(struct machine *machine, enum space first, enum space en
     overlay_hide_range(&machine->overlay, storage_key_bytes(&from), storage_key_bytes(&to));
 }
 
-int machine_flush(struct machine *machine, const struct request *request, struct buf *reply)
+void machine_remove_all_keys(struct machine *machine)
 {
-    (void)request;
     struct shard_meta *meta = &machine->meta;
-    if (!keys_are_in_place(machine)) {
-        reply_error(reply, "TRYAGAIN",
-                    "the keyspace is being resharded; this shard was not flushed");
-        return Q_OK;
-    }
-    reply_status(reply, "OK");
     meta->layout.expiry_held_ms = 0;
     if (meta->layout.counted_to == KEY_PLACE_END && meta->layout.key_count == 0) {
-        return Q_OK;
+        return;
     }
     hide_spaces(machine, SPACE_KEY, SPACE_ID);
     hide_spaces(machine, SPACE_EXPIRY, SPACE_END);
@@ -270,8 +273,25 @@ int machine_flush(struct machine *machine, const struct request *request, struct
     meta->layout = (struct layout){.counted_to = KEY_PLACE_END,
                                    .last_id = meta->layout.last_id,
                                    .taken_job = meta->layout.taken_job,
+                                   .lock_rows = meta->layout.lock_rows,
+                                   .aborted_to = meta->layout.aborted_to,
+                                   .forgotten_to = meta->layout.forgotten_to,
                                    .is_on = true};
     machine->met_key.is_known = false;
+}
+
+int machine_flush(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    if (!machine_keys_are_in_place(machine)) {
+        reply_error(reply, "TRYAGAIN",
+                    "the keyspace is being resharded; this shard was not flushed");
+    } else if (machine->has_locks) {
+        reply_error(reply, "TRYAGAIN", "a transaction holds locks; this shard was not flushed");
+    } else {
+        reply_status(reply, "OK");
+        machine_remove_all_keys(machine);
+    }
     return Q_OK;
 }
 

@@ -26,11 +26,15 @@ struct layout {
     uint64_t taken_job;         /* The last reshard of which rows have arrived. */
     uint64_t field_expiry_rows; /* Of the rows of EXPIRY, those for the fields of a hash. */
     uint64_t expiry_held_ms;    /* Keys with a later time do not expire; 0 = there is no hold. */
-    bool is_converting;         /* A key at that place is partly converted. */
+    /* Of transactions across shards (db/cross_shard/lock_table.h). */
+    uint64_t lock_rows;
+    uint64_t aborted_to;   /* No attempt with a number up to this one can begin here. */
+    uint64_t forgotten_to; /* Up to this number, one may have committed though it has no row. */
+    bool is_converting;    /* A key at that place is partly converted. */
     bool is_on;
 };
 
-#define LAYOUT_SIZE (8 * 8 + 1)
+#define LAYOUT_SIZE (11 * 8 + 1)
 
 struct machine;
 struct request;
@@ -50,8 +54,11 @@ int machine_find_any_key(const struct machine *machine);
  */
 bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *out_expiring);
 
+/* The shard stores exactly the keys that it has, and none of them is frozen. */
+bool machine_keys_are_in_place(const struct machine *machine);
+void machine_remove_all_keys(struct machine *machine);
 /* An operation function. Removes all keys in constant time; request ids stay. Replies OK, or
- * TRYAGAIN while keys move between shards. */
+ * TRYAGAIN while keys move between shards or are locked. */
 int machine_flush(struct machine *machine, const struct request *request, struct buf *reply);
 /* Whether the entry that was applied last has done that. Its batch is not committed. */
 bool machine_has_flushed(const struct machine *machine);

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
+#include "db/cross_shard/locks.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 
@@ -77,8 +78,10 @@ static int load(struct machine *machine)
         return map_load(machine);
     }
     int load_err = past_load(machine);
+    load_err = load_err == Q_OK ? locks_load(machine) : load_err;
     load_err = load_err == Q_OK ? handover_load(machine) : load_err;
     if (load_err != Q_OK) {
+        locks_free(machine);
         heap_free(machine->past);
         machine->past = NULL;
     }
@@ -90,8 +93,11 @@ int machine_init_with(struct machine *machine,
                       group_id group,
                       struct machine_shared *shared)
 {
-    *machine = (struct machine){
-        .engine = engine, .group = group, .args = shared->args, .tables = &shared->tables};
+    *machine = (struct machine){.engine = engine,
+                                .group = group,
+                                .args = shared->args,
+                                .tables = &shared->tables,
+                                .history = shared->history};
     return load(machine);
 }
 
@@ -118,6 +124,7 @@ void machine_deinit(struct machine *machine)
     heap_free(machine->map);
     heap_free(machine->past);
     handover_deinit(&machine->handover);
+    locks_free(machine);
     if (machine->owns_args) {
         pages_free(machine->args, REQUEST_ARGS_MAX * sizeof *machine->args);
     }

@@ -81,10 +81,19 @@ struct met_key {
     bool is_stored;
 };
 
+/* The node's memory of recent changes. Only reads may use it: it differs between replicas. */
+struct key_history {
+    /* Whether one of the keys, each behind an index u64 and with a size u32, has changed in a later
+     * entry, or too little is remembered to tell. */
+    bool (*may_have_changed)(void *context, group_id group, struct bytes keys, bool counts_flush);
+    void *context;
+};
+
 /* What machines of one thread share. */
 struct machine_shared {
     struct bytes *args; /* REQUEST_ARGS_MAX, for decoding: holds nothing between two calls. */
     struct list tables; /* Of reshards: struct handover_tables. */
+    const struct key_history *history; /* Borrowed; may be NULL. */
 };
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
@@ -136,6 +145,11 @@ struct machine {
     bool follows_version_3; /* Of the request that is being served. */
     uint64_t read_now_ms;   /* Of machine_read_at; 0 = none. */
     uint64_t read_due_ms;
+    /* Transactions across shards (db/cross_shard/locks.h). */
+    bool has_locks;
+    struct lock_table *locks;          /* Owned; NULL until the shard takes part in one. */
+    raft_index last_lock_index;        /* That this replica has proposed. */
+    const struct key_history *history; /* Borrowed; may be NULL. */
     /* Cache of machine_next_expiry, good for one applied index. */
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
@@ -204,6 +218,10 @@ int machine_commit(struct machine *machine);
 
 /* True when the shard has the keys that the request is about. Else it was answered that they are
  * elsewhere (db/reply.h). */
+bool machine_has_keys(const struct machine *machine,
+                      const struct request *request,
+                      struct buf *reply);
+/* The same, and no transaction has locked them. */
 bool machine_admits(const struct machine *machine,
                     const struct request *request,
                     struct buf *reply);

@@ -144,6 +144,15 @@ int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_ve
 
 /* Idempotency ids: does a request that has one, unless an earlier try has done it. */
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply);
+/* The steps of ids_apply before and after a request runs. *out_is_answered: a reply was appended,
+ * and the request must not run. */
+int ids_look_up(struct machine *machine,
+                const struct request *request,
+                struct buf *reply,
+                bool *out_is_answered);
+int ids_remember_reply(struct machine *machine, const struct request *request, struct bytes reply);
+/* Whether the id's time is in the window in which ids are remembered. */
+bool ids_window_has(const struct machine *machine, const struct id_key *key);
 /* Before an entry with an id: ids_read_ahead is due, with no row of an id left in the overlay. */
 bool ids_must_read_ahead(const struct machine *machine);
 int ids_read_ahead(struct machine *machine);

@@ -4,7 +4,8 @@
 #include "base/os/heap.h"
 #include "db/machine/machine.h"
 
-/* The number of an event is its place in EVENTS. These are the first ones. */
+/* The number of an event is its place in EVENTS, and is logged by transactions across shards: new
+ * events go to the end. These are the first ones. */
 enum {
     EVENT_NONE,
     EVENT_SET,
@@ -186,6 +187,20 @@ bool notification_read(struct reader *r, struct notification *out_notification)
     out_notification->events = read_u32(r);
     out_notification->key = read_bytes(r, read_u16(r));
     return !r->failed;
+}
+
+bool notifications_are_sound(struct bytes records)
+{
+    struct reader r = reader_of(records);
+    struct notification notification;
+    while (notification_read(&r, &notification)) {
+        for (event_list events = notification.events; events != 0; events >>= 8) {
+            if ((events & UINT8_MAX) >= EVENT_COUNT) {
+                return false;
+            }
+        }
+    }
+    return !r.failed;
 }
 
 /* Consecutive events of one key share a record. */

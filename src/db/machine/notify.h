@@ -55,6 +55,8 @@ void notifications_free(struct notifications *notifications);
 struct reader notifications_take(struct machine *machine);
 /* The `expired` events so far. */
 uint64_t notifications_expired_count(const struct notifications *notifications);
+/* Whether records that came from elsewhere are well formed. */
+bool notifications_are_sound(struct bytes records);
 bool notification_read(struct reader *r, struct notification *out_notification);
 
 /* The default events of an operation on a key. */

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "db/access_rules.h"
+#include "db/cross_shard/workspace.h"
 #include "db/machine/machine_private.h"
 #include "db/parse.h"
 #include "db/publication.h"
@@ -113,7 +114,9 @@ static bool is_permitted(struct calls *calls,
         reply_error(&calls->reply, "OOM", OUT_OF_MEMORY_TEXT);
         return false;
     }
-    if (command_is_about_all_keys(command) && calls->evaluation->host->are_together != NULL) {
+    const struct evaluation_host *host = calls->evaluation->host;
+    const bool walks_shards = host->has_several_shards && !op_writes(command->op);
+    if (command_is_about_all_keys(command) && (host->are_together != NULL || walks_shards)) {
         reply_error(&calls->reply, "ERR", "'%s' in a script needs a keyspace of one shard",
                     command->name);
         return false;
@@ -337,6 +340,33 @@ static void keep_publication(struct calls *calls, const struct parse *parse)
     }
 }
 
+/* False after putting the reason into calls->reply. */
+static bool is_admitted(struct calls *calls, const struct request *command)
+{
+    struct evaluation *evaluation = calls->evaluation;
+    const struct evaluation_host *host = evaluation->host;
+    struct request at_level = *command;
+    at_level.level = calls->level;
+    const bool may_span = host->is_in_shard != NULL;
+    const bool is_here =
+        (!may_span || (!request_reaches_all_keys(command) &&
+                       request_all_keys(command, NULL, 0, host->is_in_shard, host->context))) &&
+        machine_has_keys(evaluation->machine, command, &calls->reply);
+    if (is_here) {
+        evaluation->is_turned_away = !machine_admits(evaluation->machine, &at_level, &calls->reply);
+        return !evaluation->is_turned_away;
+    }
+    buf_clear(&calls->reply);
+    evaluation->is_turned_away = may_span;
+    if (may_span) {
+        reply_elsewhere(&calls->reply, (struct reply_elsewhere){.cause = ELSEWHERE_SPANS});
+    } else {
+        reply_error(&calls->reply, "CROSSSLOT",
+                    "a key of the script is being moved to another shard; nothing was done");
+    }
+    return false;
+}
+
 /* False when the script must end. */
 static bool execute(struct calls *calls, struct parse *parse)
 {
@@ -355,10 +385,7 @@ static bool execute(struct calls *calls, struct parse *parse)
         parse->adapt = NULL;
         return true;
     }
-    if (!machine_admits(calls->evaluation->machine, parse->request, &calls->reply)) {
-        buf_clear(&calls->reply);
-        reply_error(&calls->reply, "CROSSSLOT",
-                    "a key of the script is being moved to another shard; nothing was done");
+    if (!is_admitted(calls, parse->request)) {
         return false;
     }
     if (id == CMD_SCAN) {
@@ -415,6 +442,8 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           .error = &calls->reply,
                           .keyspace = calls->evaluation->host->keyspace,
                           .is_run_at_once = true,
+                          .may_cross_shards = calls->evaluation->host->has_several_shards &&
+                                              calls->evaluation->host->are_together == NULL,
                           .value_size_max = calls->evaluation->host->value_size_max};
     buf_clear(&calls->reply);
     calls->steps = calls->script->args[SCRIPT_ARG_COMMANDS].size / 8;

@@ -12,6 +12,7 @@ struct calls {
     struct bytes home_key; /* Under the slot rule, all keys are beside this one, ... */
     bool has_home;         /* ... and there are none without it. */
 
+    enum level level;
     const struct request *script; /* That is running. */
     bool is_read_only;
     bool is_out_of_memory; /* It may not add data, unless it has written already. */

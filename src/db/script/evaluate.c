@@ -218,7 +218,7 @@ static bool watches_hold(struct calls *calls, const struct request *exec)
             return false;
         }
     }
-    return !host->has_watch_failed(host->context, exec);
+    return host->has_watch_failed == NULL || !host->has_watch_failed(host->context, exec);
 }
 
 /* As calls_operate: a command that must end takes the whole transaction with it. */
@@ -264,6 +264,40 @@ static struct calls calls_of(struct evaluation *evaluation, const struct request
                           .has_home = !is_keyless_script};
 }
 
+/* False when nothing is to be kept. A shard that turns the request away says so in `reply`. */
+static bool run_request(struct calls *calls, const struct request *request, struct buf *reply)
+{
+    struct evaluation *evaluation = calls->evaluation;
+    calls->level = request->level;
+    evaluation->is_turned_away = !machine_admits(evaluation->machine, request, reply);
+    if (evaluation->is_turned_away) {
+        return false;
+    }
+    const bool is_kept =
+        (request->op == OP_EXEC ? run_transaction : run_script)(calls, request, reply);
+    if (evaluation->is_turned_away) {
+        buf_clear(reply);
+        buf_append(reply, buf_bytes(&calls->reply));
+    }
+    return is_kept;
+}
+
+int evaluate_in_place(struct evaluation *evaluation,
+                      const struct request *request,
+                      struct buf *reply)
+{
+    struct machine *machine = evaluation->machine;
+    const struct shard_meta meta = machine->meta;
+    struct calls calls = calls_of(evaluation, request);
+    effects_clear(&evaluation->writes);
+    if (!run_request(&calls, request, reply)) {
+        machine->meta = meta;
+        overlay_rewind(&machine->overlay, 0);
+    }
+    calls_deinit(&calls);
+    return calls.err;
+}
+
 /* What the entry will do besides its writes (purging keys, recording ids) is not visible to
  * commands, so it is left out here. */
 int evaluate_write(struct evaluation *evaluation,
@@ -287,8 +321,7 @@ int evaluate_write(struct evaluation *evaluation,
     machine->meta.layout.is_on = true; /* As the entry will say. */
     effects_clear(&evaluation->writes);
     computed_begin(machine);
-    bool is_kept = machine_admits(machine, request, reply) &&
-                   (request->op == OP_EXEC ? run_transaction : run_script)(&calls, request, reply);
+    bool is_kept = run_request(&calls, request, reply);
     if (buf_size(reply) + buf_size(&evaluation->writes) > REQUEST_SIZE_MAX && is_kept) {
         is_kept = false;
         buf_clear(reply);
@@ -327,9 +360,7 @@ int evaluate_read(struct evaluation *evaluation,
     machine->follows_version_3 = request->follows_version_3;
     machine->read_now_ms = now_ms;
     machine->read_due_ms = 0;
-    if (machine_admits(machine, request, &evaluation->reply)) {
-        (void)run_script(&calls, request, &evaluation->reply); /* There is nothing to undo. */
-    }
+    (void)run_request(&calls, request, &evaluation->reply); /* There is nothing to undo. */
     *out_due_ms = machine->read_due_ms;
     machine->read_now_ms = 0;
     machine->read_due_ms = 0;

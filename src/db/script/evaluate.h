@@ -36,6 +36,9 @@ enum {
 struct evaluation_host {
     /* Under the slot rule, whether two keys are always in one shard; NULL = no slot rule. */
     bool (*are_together)(void *context, struct bytes key, struct bytes other);
+    /* Whether the key is in the machine's shard. A script that names another one is turned away, to
+     * run across shards. NULL = it cannot. */
+    bool (*is_in_shard)(void *context, struct bytes key);
     /* Whether a key that the transaction watched as absent may have existed since. */
     bool (*has_watch_failed)(void *context, const struct request *exec);
     /* For SCRIPT_BY_HASH. The text is borrowed until the evaluation ends. False: it is unknown. */
@@ -46,6 +49,7 @@ struct evaluation_host {
     void *context;
     raft_term term;           /* Of the entry that a write becomes. */
     uint16_t cluster_version; /* A script cannot call commands that need a later one. */
+    bool has_several_shards;
     uint64_t value_size_max;
     bool is_only_database;                   /* The cluster has no other keyspace. */
     const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
@@ -59,7 +63,8 @@ struct evaluation {
 
     /* Results. */
     struct script_usage usage;
-    bool is_cross_slot; /* Its commands named keys of several hash slots. */
+    bool is_cross_slot;  /* Its commands named keys of several hash slots. */
+    bool is_turned_away; /* The reply says why (reply_elsewhere); there is nothing to log. */
     struct buf reply;
     struct buf writes;
     struct bytes entry_args[EFFECTS_ARG_COUNT];
@@ -83,6 +88,11 @@ int evaluate_write(struct evaluation *evaluation,
                    const struct request *request,
                    hlc_time stamp,
                    struct request *out_entry);
+/* Runs it at the machine's time, and leaves its writes in the overlay. Q_OK or the engine's error.
+ */
+int evaluate_in_place(struct evaluation *evaluation,
+                      const struct request *request,
+                      struct buf *reply);
 /* As machine_read_at; the reply is in the evaluation. */
 int evaluate_read(struct evaluation *evaluation,
                   const struct request *request,

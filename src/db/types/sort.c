@@ -390,7 +390,8 @@ bool parse_sort(struct parse *parse)
     const struct cluster_keyspace *keyspace = parse->keyspace;
     const bool has_one_shard =
         keyspace != NULL && keyspace->shard_count == 1 && keyspace->next_count == 0;
-    parse->reads_any_key = has_one_shard && parse->may_read_any_key;
+    parse->reads_any_key = (has_one_shard || parse->may_cross_shards) && parse->may_read_any_key;
+    parse->request->a = parse->may_cross_shards ? SORT_READS_ANY_KEY : 0;
     if (!parse->reads_any_key) {
         reply_error(parse->error, "ERR", "%s option of SORT denied %s", options.pattern_option,
                     parse->may_read_any_key ? "in a keyspace of several shards."

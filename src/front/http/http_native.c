@@ -7,6 +7,7 @@
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
 #include "front/http/admin/http_cluster.h"
+#include "front/http/admin/http_cut.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/admin/http_readiness.h"
 #include "front/http/admin/http_scripts.h"
@@ -146,6 +147,10 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/leader", http_cluster_pin,
      NO_KEYS},
+    {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/pauses", http_cut_pause,
+     NO_KEYS},
+    {HTTP_METHOD_DELETE, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/pauses/{pause}",
+     http_cut_resume, NO_KEYS},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/slowlog", http_inspect_slow_log, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/split-brain/keep", http_split_brain_keep,
      NO_KEYS | BODY},

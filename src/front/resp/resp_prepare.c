@@ -133,6 +133,8 @@ static bool parse_arguments(struct call *call)
         .value_size_max = value_limit(call),
         .has_newer_replies = session->listener->mode == LISTENER_STANDALONE &&
                              node_has_version(session->front->node, CLUSTER_VERSION_3),
+        .may_cross_shards = (command->flags & COMMAND_FAST) == 0 &&
+                            keyspace_crosses_shards(session->front->node, call->keyspace),
         .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};
     if (!command_parse(&parse)) {
         resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
@@ -140,7 +142,7 @@ static bool parse_arguments(struct call *call)
         return false;
     }
     call->adapt = parse.adapt;
-    if (parse.reads_any_key) {
+    if (parse.reads_any_key && !keyspace_has_several_shards(call->keyspace)) {
         keyspace_note_cross_slot(session->front->node, call->keyspace->id);
     }
     const bool is_whole = key_spec_has_many(&command->keys) && !request_splits(&call->request);

@@ -42,7 +42,7 @@ bool cluster_lends_slot(const struct call *call)
         node_keyspace(session->front->node, call->resp->keyspace);
     return session->listener->shows_two_masters && keyspace != NULL &&
            keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
-           keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace_has_slot_rule(keyspace);
+           keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace_has_several_shards(keyspace);
 }
 
 /* Those who sent a cluster command know MOVED; to anybody else it is an error. */
@@ -72,6 +72,13 @@ static bool is_wanted_here(const struct call *call,
     return reads_here && node_shard_view_has(view, self);
 }
 
+static bool leaves_transaction_slot(const struct call *call, uint16_t slot)
+{
+    const struct transaction *transaction = &call->resp->transaction;
+    return transaction->has_key &&
+           (transaction->is_spread || slot_of_key(buf_bytes(&transaction->key)) != slot);
+}
+
 bool call_redirects(struct call *call)
 {
     /* Who computes slots where keys do not go by them would be sent the wrong way. */
@@ -86,12 +93,17 @@ bool call_redirects(struct call *call)
     if (keys.key_count == 0 || (slot >= CLUSTER_LENT_SLOT && cluster_lends_slot(call))) {
         return false;
     }
-    if (!is_one_slot && keyspace_has_slot_rule(call->keyspace)) {
+    const struct front *front = call->resp->session->front;
+    if (keyspace_has_several_shards(call->keyspace) &&
+        keyspace_crosses_shards(front->node, call->keyspace) &&
+        (!is_one_slot || leaves_transaction_slot(call, slot))) {
+        return false; /* No node is a better place than this one. */
+    }
+    if (!is_one_slot && keyspace_has_several_shards(call->keyspace)) {
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "Keys in request don't hash to the same slot");
         return true;
     }
-    const struct front *front = call->resp->session->front;
     struct front_listener *listener = call->resp->session->listener;
     struct node_shard_view view;
     struct client_address address;

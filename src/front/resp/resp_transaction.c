@@ -396,7 +396,7 @@ static bool reaches_all_keys(struct call *call)
 {
     const struct command *command = call->command;
     if (key_spec_has_keys(&command->keys) || (command->flags & COMMAND_WRITE) == 0 ||
-        !keyspace_has_slot_rule(call->keyspace)) {
+        !keyspace_has_slot_rule(call->resp->session->front->node, call->keyspace)) {
         return true;
     }
     resp_print_error_format(call->out, "ERR", "'%s' inside MULTI needs a keyspace of one shard",
@@ -555,7 +555,8 @@ bool prepare_exec(struct call *call)
         transaction_reset(transaction, front);
         return false;
     }
-    if (transaction->writes_all_keys && keyspace_has_slot_rule(call->keyspace)) {
+    if (transaction->writes_all_keys &&
+        keyspace_has_slot_rule(call->resp->session->front->node, call->keyspace)) {
         resp_print_error_format(call->out, "EXECABORT",
                                 "Transaction discarded because of: the keyspace was resharded, and "
                                 "FLUSHDB inside MULTI needs one shard");
@@ -569,7 +570,8 @@ bool prepare_exec(struct call *call)
         transaction_reset(transaction, front);
         return false;
     }
-    if (transaction->is_spread && call->request.request_id.size > 0) {
+    if (transaction->is_spread && call->request.request_id.size > 0 &&
+        !keyspace_crosses_shards(front->node, call->keyspace)) {
         /* What became of an id is remembered in one slot. */
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "with REQID the keys of a transaction are in one hash slot: give "

@@ -16,11 +16,13 @@ static struct resp_session *resp_at(struct list *link)
 /* ---- following the map ---- */
 
 /* The queued commands were checked against the shards of the former keyspace. */
-static void move_transaction(struct transaction *transaction, const struct cluster_keyspace *to)
+static void move_transaction(const struct node *node,
+                             struct transaction *transaction,
+                             const struct cluster_keyspace *to)
 {
     transaction->keyspace = to->id;
     transaction->is_aborted |=
-        transaction->queued_count > 0 && keyspace_has_slot_rule(to) && transaction->is_spread;
+        transaction->queued_count > 0 && keyspace_has_slot_rule(node, to) && transaction->is_spread;
     for (size_t i = 0; i < transaction->watch_count; i++) {
         struct writer w = writer_of(transaction->watches[i].version, VERSION_SIZE);
         write_u64(&w, VERSION_OF_NO_KEY);
@@ -50,7 +52,7 @@ static void move_session(const struct front *front, struct resp_session *resp)
     }
     heir = resp->transaction.has_key ? heir_of(front, resp->transaction.keyspace) : NULL;
     if (heir != NULL) {
-        move_transaction(&resp->transaction, heir);
+        move_transaction(front->node, &resp->transaction, heir);
     }
     tracking_flush_client(resp);
 }

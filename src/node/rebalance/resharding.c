@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/slot.h"
+#include "db/cross_shard/locks.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/map/map_change.h"
@@ -501,6 +502,20 @@ static bool may_act(const struct replica *replica)
            !snapshot_is_installing(replica) && !replica->fence.is_up;
 }
 
+/* Frozen keys are copied once they are unlocked, and a shard goes only after its transactions. No
+ * new lock can be taken on either. */
+static bool awaits_transactions(const struct replica *replica,
+                                const struct cluster_keyspace *keyspace)
+{
+    const struct machine *machine = &replica->machine;
+    const struct handover *handover = &machine->handover;
+    if (handover->passed < handover->frozen) {
+        return locks_hold_frozen_keys(machine);
+    }
+    return handover->passed == SLOT_COUNT && handover->index >= keyspace->next_count &&
+           machine->meta.layout.lock_rows > 0;
+}
+
 static void act(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     const struct handover *handover = &job->replica->machine.handover;
@@ -520,6 +535,8 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
         if (takers_are_there(job, keyspace, SLOT_COUNT)) {
             report(job, keyspace, handover->passed);
         }
+    } else if (awaits_transactions(job->replica, keyspace)) {
+        job->wait_until_ms = job->replica->node->now_ms + 1;
     } else if (handover->passed < handover->frozen) {
         give(job, keyspace);
     } else if (handover->passed < SLOT_COUNT) {

@@ -10,6 +10,7 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/cross_shard/adapter.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
@@ -169,8 +170,10 @@ void node_cancel(struct node *node, struct node_request *request)
         blocking_cancel(node, request);
     } else if (request->state == REQUEST_SCATTERED && request->scatter != NULL) {
         scatter_cancel(node, request);
-    } else if (request->state == REQUEST_SCATTERED) {
+    } else if (request->state == REQUEST_SCATTERED && request->scan != NULL) {
         scan_cancel(node, request);
+    } else if (request->state == REQUEST_SCATTERED) {
+        cross_shard_cancel(node->requests->cross_shard, request);
     } else if (request->state != REQUEST_DONE && request->state != REQUEST_NEW) {
         request_unlink(node, request);
     }

@@ -52,13 +52,14 @@ bool attached_reads_accept(const struct node_request *read)
            (read->request.level == LEVEL_DEFAULT || read->request.level == LEVEL_LINEARIZABLE);
 }
 
-/* The shard keeps its keys and its replicas, as far as this node knows. */
+/* The shard keeps its keys and its replicas, and no transaction locks them, as far as this node
+ * knows. */
 static bool is_settled(const struct replica *replica)
 {
     const struct cluster_map *map = replica->node->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     return shard != NULL && !cluster_shard_is_moving(shard) &&
-           cluster_map_keyspace(map, shard->keyspace)->next_count == 0 &&
+           !keyspace_has_several_shards(cluster_map_keyspace(map, shard->keyspace)) &&
            handover_job(&replica->machine.handover) <= map->version;
 }
 

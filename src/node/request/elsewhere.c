@@ -10,11 +10,13 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/reply.h"
+#include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/peer/peers.h"
 #include "node/replica/replica.h"
+#include "node/request/cross_shard/adapter.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
@@ -122,8 +124,20 @@ void request_regroup(struct node *node, struct node_request *request)
         request_refuse_gone(node, request);
         return;
     }
-    const bool is_one = find_group(&finder, &decoded);
-    if (decoded.op == OP_SCAN && !finder.has_group) {
+    const bool spans = request->group == GROUP_SEVERAL;
+    if (spans && !node->booted) {
+        request->turned_away++; /* Until the cluster's version is known. */
+        wait_a_moment(node, request);
+        return;
+    }
+    const bool is_one =
+        !(spans && cross_shard_can_take(node, request)) && find_group(&finder, &decoded);
+    if (!is_one && cross_shard_can_take(node, request)) {
+        cross_shard_take(node->requests->cross_shard, request);
+        return;
+    }
+    const bool stays = decoded.op == OP_SCAN || request_has_script(&decoded);
+    if (stays && !finder.has_group) {
         finder.group = request->group;
         finder.has_group = cluster_map_shard(node->view.map, request->group) != NULL;
     }
@@ -151,8 +165,13 @@ void request_elsewhere(struct node *node,
                        struct node_request *request,
                        const struct reply_elsewhere *elsewhere)
 {
-    view_learn(&node->view, request->group, elsewhere->job, elsewhere->passed);
+    if (elsewhere->cause == ELSEWHERE_MOVED) {
+        view_learn(&node->view, request->group, elsewhere->job, elsewhere->passed);
+    }
     request_unlink_state(node, request);
+    if (cross_shard_takes_over(node, request, elsewhere)) {
+        request->group = GROUP_SEVERAL;
+    }
     request->index = 0;
     request->turned_away++;
     request_regroup(node, request);
@@ -171,7 +190,7 @@ bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
     struct request decoded;
     struct buf reply = {0};
     const int err = request_decode(payload_bytes(request->payload), &decoded, machine->args);
-    const bool is_away = err == Q_OK && !machine_admits(machine, &decoded, &reply);
+    const bool is_away = err == Q_OK && !machine_has_keys(machine, &decoded, &reply);
     if (is_away) {
         request_finish(replica->node, request, buf_bytes(&reply));
     }

@@ -91,9 +91,21 @@ group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint1
     return view_group_of_slot(&node->view, keyspace, slot);
 }
 
+bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+           !keyspace->refuses_cross_shard &&
+           (node_has_version(node, CLUSTER_VERSION_3) || !node->booted);
+}
+
+bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    return keyspace_has_several_shards(keyspace) && !keyspace_crosses_shards(node, keyspace);
+}
+
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
 {
-    return keyspace_has_slot_rule(node_keyspace(node, keyspace))
+    return keyspace_has_slot_rule(node, node_keyspace(node, keyspace))
                ? placement_point_of_key(placement_of(node, keyspace), key)
                : 0;
 }

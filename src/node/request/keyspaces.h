@@ -38,11 +38,16 @@ group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint1
  * slot; without a slot rule it is 0. The keyspace is there. */
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key);
 
-/* Whether the keys of an atomic operation must be in one slot. With one shard they need not. */
-static inline bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
+/* Now, or when its reshard is over. */
+static inline bool keyspace_has_several_shards(const struct cluster_keyspace *keyspace)
 {
     return keyspace->shard_count > 1 || keyspace->next_count > 0;
 }
+
+/* Whether it has transactions across shards. `keyspace` may be NULL. */
+bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace);
+/* Whether the keys of an atomic operation must be in one slot. */
+bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace);
 
 /* As `a` of OP_DBSIZE, in a Raft keyspace at cluster version 2: the reply is [keys, those of them
  * that will expire], or TRYAGAIN where counting would take a scan. */

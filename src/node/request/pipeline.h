@@ -36,9 +36,11 @@ struct pipeline {
     bool halts_on_error;
     bool keeps_writes; /* In: its requests share no token, so it remembers their writes itself. */
     bool is_halted;
-    bool is_exclusive; /* The one request in a lane has keys of several lanes. */
-    uint32_t window;   /* Held requests to release together; restarts at 1 after a rejection. */
-    uint64_t id;       /* 0 = not used yet. */
+    bool is_exclusive;  /* The one request in a lane has keys of several lanes. */
+    bool has_script;    /* One that may cross shards was queued: only its lane may be used. */
+    uint64_t only_lane; /* Of all requests since the lanes were last empty, if they have one. */
+    uint32_t window;    /* Held requests to release together; restarts at 1 after a rejection. */
+    uint64_t id;        /* 0 = not used yet. */
     size_t queued_count;
     uint64_t map_version;      /* Of the cluster map when the lanes were last empty. */
     uint64_t progress_ms;      /* When a success last released a held request. */

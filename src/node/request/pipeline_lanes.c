@@ -4,9 +4,11 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/request/cross_shard/adapter.h"
 #include "node/request/private.h"
 #include "node/request/requests.h"
 
@@ -46,6 +48,9 @@ static uint64_t lane_of(const struct node *node,
     if (keyspace->is_fully_ordered) {
         return LANE_FULL_ORDER;
     }
+    if (request->group == GROUP_SEVERAL) {
+        return LANE_SEVERAL;
+    }
     if (keyspace->engine == CLUSTER_ENGINE_RAFT && keyspace->next_count == 0 &&
         !request->order.is_in_backlog) {
         return request->group;
@@ -60,6 +65,18 @@ static uint64_t lane_of(const struct node *node,
     (void)request_all_keys(&decoded, node->args + decoded.arg_count,
                            REQUEST_ARGS_MAX - decoded.arg_count, add_key, &finder);
     return finder.lane;
+}
+
+/* A script may name keys of any lane when it runs. */
+static bool may_leave_lane(const struct node *node,
+                           const struct node_request *request,
+                           const struct cluster_keyspace *keyspace)
+{
+    struct request decoded;
+    return (op_infos[request->request.op].flags & COMMAND_MAY_HAVE_SCRIPT) != 0 &&
+           keyspace_crosses_shards(node, keyspace) && keyspace_has_several_shards(keyspace) &&
+           request_decode(payload_bytes(request->payload), &decoded, node->args) == Q_OK &&
+           request_has_script(&decoded);
 }
 
 /* Requests about a whole shard or a single replica have no place in a lane. */
@@ -99,13 +116,19 @@ static bool try_queue(struct node *node, struct node_request *request)
     struct pipeline *pipeline = request->pipeline;
     const struct cluster_keyspace *keyspace = node_keyspace(node, request->request.keyspace);
     const uint64_t lane = lane_of(node, request, keyspace);
+    const bool has_script = may_leave_lane(node, request, keyspace) ||
+                            (pipeline->has_script && pipeline->queued_count > 0);
     if (pipeline->queued_count == 0) {
+        pipeline->only_lane = lane;
         pipeline->map_version = node->view.map->version;
         pipeline->is_exclusive = lane == LANE_SEVERAL;
     } else if (pipeline->is_exclusive || lane == LANE_SEVERAL ||
+               (has_script && lane != pipeline->only_lane) ||
                (keyspace != NULL && keyspace->changed > pipeline->map_version)) {
         return false;
     }
+    pipeline->only_lane = lane == pipeline->only_lane ? lane : LANE_SEVERAL;
+    pipeline->has_script = has_script;
     struct node_request *tail = pipeline->queued_count > 0 ? find_tail(node, pipeline, lane) : NULL;
     if (tail != NULL) {
         list_remove(&tail->order.link);

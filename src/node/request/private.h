@@ -32,10 +32,11 @@ struct requests {
     uint64_t unsettled_at_ms;   /* ... and the next try. */
     struct list scan_snapshots; /* Held, or about to be taken. */
     size_t scan_snapshot_count;
-    struct waits *waits;         /* Owned; NULL until a command blocks. */
-    struct list inquiries;       /* Shards with writes in doubt (resolver.c). */
-    uint64_t check_at_ms;        /* The next look of forward_check.c; 0 = none. */
-    struct scripting *scripting; /* Owned; NULL until it is needed. */
+    struct waits *waits;             /* Owned; NULL until a command blocks. */
+    struct list inquiries;           /* Shards with writes in doubt (resolver.c). */
+    uint64_t check_at_ms;            /* The next look of forward_check.c; 0 = none. */
+    struct cross_shard *cross_shard; /* Owned. */
+    struct scripting *scripting;     /* Owned; NULL until it is needed. */
 };
 
 /* requests.c */

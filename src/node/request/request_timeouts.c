@@ -6,6 +6,7 @@
 #include "node/replica/groups.h"
 #include "node/replica/replica.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/cross_shard/adapter.h"
 #include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
@@ -83,11 +84,11 @@ static void expire(struct node *node, struct node_request *request)
     } else if (request->state == REQUEST_COUNTING) {
         request_refuse(node, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");
-    } else if (request->state == REQUEST_UNSETTLED) {
+    } else if (request->state == REQUEST_UNSETTLED && node->booted) {
         request_refuse(
             node, request, "TRYAGAIN",
-            "the keys are on their way to another shard, which does not answer; nothing was "
-            "done");
+            "the keys are locked by a transaction, or on their way to another shard, and a shard "
+            "does not answer; nothing was done");
     } else if (request->request.level == LEVEL_CAUSAL &&
                node_replica(node, request->group) != NULL) {
         Q_MARK(CAUSALITY_UNSATISFIED);
@@ -149,6 +150,7 @@ void requests_stop(struct node *node)
         }
         link = list_first(&node->requests->deadlines);
     }
+    cross_shard_stop(node->requests->cross_shard);
     resolver_deinit(node);
     blocking_stop(node);
 }
@@ -170,6 +172,8 @@ uint64_t requests_deadline(const struct node *node)
         at_ms = first_ms < at_ms ? first_ms : at_ms;
         at_ms = check_ms != 0 && check_ms < at_ms ? check_ms : at_ms;
     }
+    const uint64_t step_ms = cross_shard_deadline(node->requests->cross_shard);
+    at_ms = step_ms < at_ms ? step_ms : at_ms;
     const uint64_t resolver_ms = resolver_deadline(node);
     return resolver_ms < at_ms ? resolver_ms : at_ms;
 }

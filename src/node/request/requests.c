@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/blocking.h"
+#include "db/cross_shard/locks.h"
 #include "db/fingerprint.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
@@ -18,6 +19,7 @@
 #include "node/replica/shard_clock.h"
 #include "node/request/admission.h"
 #include "node/request/blocking/blocking.h"
+#include "node/request/cross_shard/adapter.h"
 #include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
@@ -39,10 +41,12 @@ void requests_init(struct node *node)
     attached_reads_init(node);
     elsewhere_init(node);
     fetching_init(node);
+    node->requests->cross_shard = cross_shard_new(node);
 }
 
 void requests_deinit(struct node *node)
 {
+    cross_shard_free(node->requests->cross_shard);
     lanes_deinit(node);
     attached_reads_deinit(node);
     fetching_deinit(node);
@@ -97,8 +101,13 @@ static void note_proposed(struct replica *replica, struct node_request *request)
     if (request->request.op == OP_TAKE || request->request.op == OP_HAND_OVER) {
         replica->handover_index = request->index;
     }
+    const struct bytes entry = raft_log_at(&replica->raft.log, request->index)->payload;
+    if ((op_infos[request->request.op].flags & COMMAND_LOCKS) != 0) {
+        locks_note_proposed(&replica->machine, entry, request->index);
+    }
     request->order.term = request->term;
-    request->order.is_chainable = request_keys_stay(replica);
+    request->order.is_chainable =
+        request_keys_stay(replica) && !locks_may_stop(&replica->machine, entry);
     (void)attached_reads_add(replica->node, request);
     if (request->order.is_chainable && request_is_remote(request)) {
         forward_note_chainable(replica->node, request);
@@ -437,16 +446,20 @@ void node_submit(struct node *node, struct node_request *request)
         request->request.fingerprint = request_fingerprint(&request->request, node->args);
         request->request.flags |= REQUEST_PACK_ID;
     }
-    if (!keyspace_admits(node, request) || !admission_takes_arguments(node, request) ||
-        scatter_submit(node, request) || scan_submit(node, request)) {
+    if (!keyspace_admits(node, request) || !admission_takes_arguments(node, request)) {
         return;
     }
     if (request->blocked != NULL && request_may_wait(&request->request)) {
         blocking_submit(node, request);
         return;
     }
+    const bool spans = cross_shard_is_needed(node, &request->request);
+    if (!spans && (scatter_submit(node, request) || scan_submit(node, request))) {
+        return;
+    }
     request->is_part = false;
-    request_submit(node, request, keyspace_group_of(node, &request->request));
+    request_submit(node, request,
+                   spans ? GROUP_SEVERAL : keyspace_group_of(node, &request->request));
 }
 
 /* ---- events ---- */
@@ -470,6 +483,9 @@ void requests_applied(struct replica *replica, raft_index index, raft_term term,
 void requests_deliver(struct replica *replica)
 {
     struct node *node = replica->node;
+    if (replica->machine.meta.layout.lock_rows > 0) {
+        cross_shard_watch(node->requests->cross_shard);
+    }
     struct list *link = list_first(&replica->completing);
     while (link != NULL) {
         struct node_request *request = item(link);
@@ -612,6 +628,7 @@ void requests_begin_turn(struct node *node)
     admission_trim_arguments(node);
     lanes_turn(node);
     blocking_serve(node);
+    cross_shard_turn(node->requests->cross_shard);
 }
 
 struct request_load requests_load(const struct node *node)

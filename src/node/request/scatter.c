@@ -1,11 +1,14 @@
 /* Requests on keys of several groups: scattered into one part for each group, and gathered.
  *
+ * For what does not run as a transaction (cross_shard/adapter.h).
+ *
  * Not atomic: the parts are requests of their own, each on its own way to its group's leader, and
  * somebody else may see one done and another one not. Each part of a write carries the request's
  * idempotency id, and its row lives with the first key of the part: when the whole is tried again,
  * a part that was done answers as it did then. A deadline is every part's own.
  *
  *   MGET MSET DEL EXISTS VERSIONS   keys by group; answers put together in the order of the keys
+ *   PEEK                            likewise
  *   DBSIZE                          every group of the keyspace; the sum
  *   FLUSHDB                         every group of the keyspace
  *   INSPECT                         every replica of the key's group; what each says
@@ -70,10 +73,10 @@ static void scatter_free(struct scatter *scatter)
     heap_free(scatter);
 }
 
-/* Arguments for each key: MSET has values. */
+/* Arguments for each key: MSET has values, and PEEK details. */
 static size_t stride_of(enum op op)
 {
-    return op == OP_MSET ? 2 : 1;
+    return op_infos[op].keys.step == 2 ? 2 : 1;
 }
 
 static void part_done(struct node_request *request, struct bytes reply);
@@ -197,7 +200,7 @@ static bool switches_expiry(enum op op)
 static void gather_done(const struct scatter *scatter, struct buf *out)
 {
     const enum op op = scatter->op;
-    if (op == OP_MGET || op == OP_VERSIONS) {
+    if (op == OP_MGET || op == OP_VERSIONS || op == OP_PEEK) {
         gather_array(scatter, out);
     } else if (op == OP_DBSIZE && scatter->whole->request.a == DBSIZE_AT_ONCE) {
         gather_two_sums(scatter, out);

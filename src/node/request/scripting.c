@@ -39,7 +39,8 @@ struct scripting {
 
 /* The context of an evaluation's host. */
 struct asking {
-    const struct replica *replica;
+    struct node *node;
+    const struct replica *replica; /* NULL in a transaction across shards. */
     const struct speculation *speculation;
     keyspace_id keyspace;
 };
@@ -167,10 +168,16 @@ void scripting_end_turn(struct node *node)
 static bool are_together(void *context, struct bytes key, struct bytes other)
 {
     const struct asking *asking = context;
-    const struct node *node = asking->replica->node;
+    const struct node *node = asking->node;
     return asking->keyspace != KEYSPACE_NONE &&
            node_point_of_key(node, asking->keyspace, key) ==
                node_point_of_key(node, asking->keyspace, other);
+}
+
+static bool is_in_shard(void *context, struct bytes key)
+{
+    const struct asking *asking = context;
+    return node_group_of_key(asking->node, asking->keyspace, key) == asking->replica->group;
 }
 
 /* The applied entries are in the replica's changes, and the others in the speculation. Where the
@@ -199,13 +206,13 @@ static bool has_watch_failed(void *context, const struct request *exec)
 static bool find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
 {
     const struct asking *asking = context;
-    return script_texts_find(asking->replica->node->requests->scripting->texts, sha, out_text);
+    return script_texts_find(asking->node->requests->scripting->texts, sha, out_text);
 }
 
 static void ask_audience(void *context, struct bytes question, struct buf *reply)
 {
     const struct asking *asking = context;
-    const struct node *node = asking->replica->node;
+    const struct node *node = asking->node;
     node->hooks->ask_receiver(node, question, reply);
 }
 
@@ -227,32 +234,48 @@ static void log_line(void *context, int level, struct bytes text)
     }
 }
 
-static struct evaluation_host host_of(struct asking *asking)
+/* What does not depend on a shard. `keyspace` may be NULL. */
+static struct evaluation_host host_in(struct asking *asking,
+                                      const struct cluster_keyspace *keyspace)
 {
-    const struct node *node = asking->replica->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, asking->replica->group);
-    const struct cluster_keyspace *keyspace =
-        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
-    struct evaluation_host host = {.are_together = are_together,
-                                   .has_watch_failed = has_watch_failed,
-                                   .find_text = find_text,
+    const struct node *node = asking->node;
+    struct evaluation_host host = {.find_text = find_text,
                                    .ask_audience = ask_audience,
                                    .log = log_line,
                                    .context = asking,
-                                   .term = asking->replica->raft.hard.term,
-                                   .cluster_version = node_cluster_version(asking->replica->node),
+                                   .cluster_version = node_cluster_version(node),
+                                   .has_several_shards = true,
                                    .value_size_max = node->options.value_size_max};
-    if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
-        keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);
-    }
     if (keyspace != NULL && view_placement(&node->view, keyspace->id) != NULL) {
         asking->keyspace = keyspace->id;
         host.keyspace = keyspace;
         host.is_only_database = node_keyspace_count(node) == 1;
-        host.are_together = keyspace_has_slot_rule(keyspace) ? are_together : NULL;
+        host.has_several_shards = keyspace_has_several_shards(keyspace);
         if (keyspace->value_size_max < host.value_size_max) {
             host.value_size_max = keyspace->value_size_max;
         }
+    }
+    return host;
+}
+
+static struct evaluation_host host_of(struct asking *asking, const struct request *request)
+{
+    const struct node *node = asking->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, asking->replica->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
+    if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
+        keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);
+    }
+    struct evaluation_host host = host_in(asking, keyspace);
+    host.has_watch_failed = has_watch_failed;
+    host.term = asking->replica->raft.hard.term;
+    /* The client's node may have learnt of the cluster version before this one, or after it. */
+    const bool may_span =
+        host.keyspace != NULL && request->follows_version_3 && !host.keyspace->refuses_cross_shard;
+    if (host.has_several_shards) {
+        host.is_in_shard = may_span ? is_in_shard : NULL;
+        host.are_together = may_span ? NULL : are_together;
     }
     return host;
 }
@@ -465,7 +488,7 @@ static void note_evaluation(struct node *node, const struct evaluation *evaluati
     if (evaluation->usage.ms > node->options.election_min_ms) {
         busy_note_own(node);
     }
-    if (evaluation->is_cross_slot && evaluation->host->are_together == NULL) {
+    if (evaluation->is_cross_slot && !evaluation->host->has_several_shards) {
         keyspace_note_cross_slot(node, asking->keyspace);
     }
 }
@@ -484,8 +507,8 @@ struct payload *scripting_evaluate(struct replica *replica,
     int err = speculate(replica, &speculation);
     struct payload *payload = NULL;
     if (err == Q_OK) {
-        struct asking asking = {.replica = replica, .speculation = speculation};
-        const struct evaluation_host host = host_of(&asking);
+        struct asking asking = {.node = node, .replica = replica, .speculation = speculation};
+        const struct evaluation_host host = host_of(&asking, &request->request);
         struct evaluation evaluation = {
             .sandbox = sandbox, .machine = &speculation->machine, .host = &host};
         struct request again; /* Catching up has used the room of its arguments. */
@@ -493,9 +516,16 @@ struct payload *scripting_evaluate(struct replica *replica,
         *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
         decode(node, request, &again);
         err = evaluate_write(&evaluation, &again, *stamp, &entry);
-        payload = err == Q_OK ? encode_entry(node, &entry) : NULL;
+        const bool is_turned_away = err == Q_OK && evaluation.is_turned_away;
+        payload = err == Q_OK && !is_turned_away ? encode_entry(node, &entry) : NULL;
         note_evaluation(node, &evaluation);
+        if (is_turned_away) {
+            request_finish(node, request, buf_bytes(&evaluation.reply));
+        }
         evaluation_deinit(&evaluation);
+        if (is_turned_away) {
+            return NULL;
+        }
     }
     if (err == Q_EAGAIN) {
         put_off(node, request);
@@ -519,8 +549,8 @@ void scripting_read(struct replica *replica,
     if (!may_run(node, request, decoded)) {
         return;
     }
-    struct asking asking = {.replica = replica};
-    const struct evaluation_host host = host_of(&asking);
+    struct asking asking = {.node = node, .replica = replica};
+    const struct evaluation_host host = host_of(&asking, &request->request);
     struct evaluation evaluation = {
         .sandbox = sandbox_for(node), .machine = &replica->machine, .host = &host};
     uint64_t due_ms = 0;
@@ -534,4 +564,26 @@ void scripting_read(struct replica *replica,
     }
     evaluation_deinit(&evaluation);
     node_judge_read(node, err);
+}
+
+bool scripting_run_in(struct node *node,
+                      keyspace_id keyspace,
+                      struct workspace *workspace,
+                      struct workspace_scratch *scratch,
+                      enum run_result *out_result)
+{
+    struct request decoded;
+    const int err = request_decode(workspace->request, &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    struct script_texts *texts = scripting_of(node)->texts;
+    if (is_spent(node) || !script_texts_are_ready(texts, &decoded)) {
+        return false;
+    }
+    struct asking asking = {.node = node};
+    const struct evaluation_host host = host_in(&asking, node_keyspace(node, keyspace));
+    struct evaluation evaluation = {.sandbox = sandbox_for(node), .host = &host};
+    *out_result = workspace_run(workspace, &evaluation, scratch);
+    note_evaluation(node, &evaluation);
+    evaluation_deinit(&evaluation);
+    return true;
 }

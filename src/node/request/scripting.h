@@ -6,6 +6,7 @@
 #ifndef Q_NODE_REQUEST_SCRIPTING_H
 #define Q_NODE_REQUEST_SCRIPTING_H
 
+#include "db/cross_shard/workspace.h"
 #include "node/request/requests.h"
 
 struct scripting;
@@ -30,5 +31,11 @@ struct payload *scripting_evaluate(struct replica *replica,
 void scripting_read(struct replica *replica,
                     struct node_request *request,
                     const struct request *decoded);
+/* workspace_run of a request with scripts. False: it is to be tried again later. */
+bool scripting_run_in(struct node *node,
+                      keyspace_id keyspace,
+                      struct workspace *workspace,
+                      struct workspace_scratch *scratch,
+                      enum run_result *out_result);
 
 #endif

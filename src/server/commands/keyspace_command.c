@@ -15,6 +15,12 @@
             "keys",                                                                                \
             0, 0, "partial|full"                                                                   \
     }
+#define CROSS_SHARD_OPTION                                                                         \
+    {                                                                                              \
+        "cross-shard", OPTION_CHOICE, false, "",                                                   \
+            "refuse: with several shards, keys that are used together must share a hash slot", 0,  \
+            0, "allow|refuse"                                                                      \
+    }
 #define QUOTA_OPTION                                                                               \
     {                                                                                              \
         "quota", OPTION_SIZE, false, "",                                                           \
@@ -41,6 +47,7 @@ static const struct option_spec create_specs[] = {
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
     ORDER_OPTION,
+    CROSS_SHARD_OPTION,
     QUOTA_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"split", OPTION_TEXTS, false, "",
@@ -59,6 +66,7 @@ static const struct option_spec alter_specs[] = {
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
     ORDER_OPTION,
+    CROSS_SHARD_OPTION,
     QUOTA_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"rename", OPTION_TEXT, false, "", "its name from now on", 0, 0, NULL},
@@ -178,6 +186,7 @@ static json_t *make_body(const struct options *options)
     set_text(body, "level", options, "level");
     set_text(body, "floor", options, "floor");
     set_text(body, "order", options, "order");
+    set_text(body, "cross_shard", options, "cross-shard");
     set_number(body, "value_size_max", options, "value-size-max");
     set_number(body, "quota", options, "quota");
     return body;

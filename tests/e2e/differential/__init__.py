@@ -20,8 +20,8 @@ class Draw:
         return self.source.choice(["k1", "k2", "k3", "k4", b"\x00\xff", "", "{t}x"])
 
     def tagged_key(self):
-        """For commands on several keys: these are in one hash slot."""
-        return self.source.choice(["{t}x", "{t}y", "{t}z"])
+        """For commands on several keys: some are in one hash slot, and some in other shards."""
+        return self.source.choice(["{t}x", "{t}y", "{t}z", "k1", "k2"])
 
     def value(self):
         return self.source.choice(["", "x", "42", "-1", "9223372036854775807", "text", b"\r\n",

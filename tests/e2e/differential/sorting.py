@@ -1,6 +1,5 @@
 """SORT and COPY, which take keys of several types."""
 
-ONE_SHARD = True
 
 FIXED = [
     ("RPUSH", "l", "3", "1", "2", "10", "1e1", "-inf", ""), ("SADD", "u", "b", "a", "c"),

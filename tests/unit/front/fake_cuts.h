@@ -3,7 +3,31 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_CUTS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_CUTS_H
 
+#include "node/request/cross_shard/pause.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
+
+void node_pause_begin(struct node *node,
+                      struct write_pause *pause,
+                      keyspace_id keyspace,
+                      uint32_t limit_ms)
+{
+    (void)keyspace;
+    (void)limit_ms;
+    node_pause_end(node, pause);
+}
+
+void node_pause_end(struct node *node, struct write_pause *pause)
+{
+    (void)node;
+    pause->is_held = false;
+    pause->done(pause);
+}
+
+void node_pause_cancel(struct node *node, struct write_pause *pause)
+{
+    (void)node;
+    (void)pause;
+}
 
 void node_cut_open(struct node *node, struct cut_opening *opening)
 {

@@ -2,6 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_KEYSPACES_H
 #define Q_TESTS_UNIT_FRONT_FAKE_KEYSPACES_H
 
+#include "node/request/cross_shard/stats.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 
 #include <stdio.h>
@@ -76,6 +77,26 @@ const char *node_keyspace_missing(const struct node *node, keyspace_id id, const
     (void)node;
     *out_prefix = "ERR";
     return id == KEYSPACE_NONE ? "no keyspace 0" : "the keyspace was dropped";
+}
+
+/* The slot rule is the front's part; transactions across shards are the node's. */
+bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    (void)node;
+    (void)keyspace;
+    return false;
+}
+
+bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    (void)node;
+    return keyspace_has_several_shards(keyspace);
+}
+
+struct cross_shard_stats node_cross_shard_stats(const struct node *node)
+{
+    (void)node;
+    return (struct cross_shard_stats){0};
 }
 
 void keyspace_note_cross_slot(struct node *node, keyspace_id id)

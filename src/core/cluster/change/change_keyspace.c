@@ -311,6 +311,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->replication == b->replication && a->shard_count == b->shard_count &&
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
+           a->refuses_cross_shard == b->refuses_cross_shard &&
            a->is_provisional == b->is_provisional;
 }
 
@@ -483,6 +484,7 @@ int change_alter(struct change *change)
     keyspace->is_fully_ordered = command->keyspace.is_fully_ordered;
     keyspace->replication = command->keyspace.replication;
     keyspace->value_size_max = command->keyspace.value_size_max;
+    keyspace->refuses_cross_shard = command->keyspace.refuses_cross_shard;
     keyspace->quota = command->keyspace.quota;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);
     if (successor != NULL) {

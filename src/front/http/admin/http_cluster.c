@@ -231,6 +231,13 @@ static bool read_keyspace(struct http_session *http,
                           bytes_of_text("order"));
         return false;
     }
+    if (out_keyspace->said.refuses_cross_shard && map->cluster_version < CLUSTER_VERSION_3) {
+        http_answer_error(http, 409, "refused",
+                          "cross_shard needs cluster version 3: upgrade every node, then run "
+                          "quorate upgrade finalize",
+                          bytes_of_text("cross_shard"));
+        return false;
+    }
     if (out_keyspace->said.quota > 0 && map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",
                           "a quota needs cluster version 2: upgrade every node, then run quorate "

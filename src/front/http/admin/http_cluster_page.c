@@ -153,6 +153,9 @@ json_t *http_keyspace_json(const struct node *node,
     if (keyspace->is_provisional) {
         (void)json_object_set_new(json, "provisional", json_true());
     }
+    if (keyspace->refuses_cross_shard) {
+        (void)json_object_set_new(json, "cross_shard", json_string("refuse"));
+    }
     if (keyspace->quota > 0) {
         (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
     }

@@ -7,16 +7,24 @@
 #include "base/text.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
+#include "front/http/http_routes.h"
 #include "front/http/json_text.h"
 #include "node/backup/cut.h"
+#include "node/request/cross_shard/pause.h"
+#include "node/request/keyspaces.h"
 
-/* What a connection waits for: one of the two. */
+/* A pause lasts at most so long, and so much longer for each shard that is to be cut. */
+#define PAUSE_MS           3000
+#define PAUSE_MS_PER_SHARD 20
+
+/* What a connection waits for: one of the three. */
 struct http_cut {
     struct http_session *http; /* Borrowed: its owner. */
     bool is_opening;
     struct cut_opening opening;
     uint16_t *passed; /* Owned: for `opening`. */
     struct cut_page page;
+    struct write_pause pause;
 };
 
 void http_cut_free(struct http_cut *cut)
@@ -24,7 +32,9 @@ void http_cut_free(struct http_cut *cut)
     if (cut == NULL) {
         return;
     }
-    if (cut->is_opening) {
+    if (cut->pause.done != NULL) {
+        node_pause_cancel(cut->http->session->front->node, &cut->pause);
+    } else if (cut->is_opening) {
         node_cut_open_cancel(&cut->opening);
     } else {
         node_cut_read_cancel(&cut->page);
@@ -294,4 +304,73 @@ void http_cut_read(struct http_session *http, struct bytes id, bool records)
                                   .done = on_page,
                                   .owner = cut};
     node_cut_read(http->session->front->node, &cut->page);
+}
+
+/* ---- pauses ---- */
+
+static void on_paused(struct write_pause *pause)
+{
+    struct http_cut *cut = pause->owner;
+    if (pause->is_held) {
+        http_answer_json(cut->http, 200, json_pack("{s:I}", "pause", (json_int_t)pause->number));
+    } else {
+        http_answer_error(cut->http, 503, "unavailable",
+                          "the writes of this keyspace were not paused all the time: begin again",
+                          bytes_of(NULL, 0));
+    }
+    end(cut);
+}
+
+/* NULL: answered. */
+static const struct cluster_keyspace *read_pausable(struct http_session *http, struct bytes word)
+{
+    const struct front *front = http->session->front;
+    uint64_t group = 0;
+    if (!read_number(http, word, &group)) {
+        return NULL;
+    }
+    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_shard *shard =
+        map != NULL && group <= UINT32_MAX ? cluster_map_shard(map, (group_id)group) : NULL;
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT) {
+        http_answer_error(http, 404, "not_found", "there is no such shard of a Raft keyspace",
+                          word);
+        return NULL;
+    }
+    if (front->checks_access && !http_access_has_shard(http, shard->group)) {
+        return NULL;
+    }
+    if (!node_has_version(front->node, CLUSTER_VERSION_3)) {
+        http_answer_error(http, 409, "refused",
+                          "a pause needs cluster version 3: run `quorate upgrade finalize` first",
+                          bytes_of(NULL, 0));
+        return NULL;
+    }
+    return keyspace;
+}
+
+void http_cut_pause(struct http_session *http, const struct http_words *words)
+{
+    const struct cluster_keyspace *keyspace = read_pausable(http, words->at[0]);
+    if (keyspace == NULL) {
+        return;
+    }
+    struct http_cut *cut = begin(http, false);
+    cut->pause = (struct write_pause){.done = on_paused, .owner = cut};
+    node_pause_begin(http->session->front->node, &cut->pause, keyspace->id,
+                     PAUSE_MS + PAUSE_MS_PER_SHARD *
+                                    (uint32_t)(keyspace->shard_count + keyspace->next_count));
+}
+
+void http_cut_resume(struct http_session *http, const struct http_words *words)
+{
+    uint64_t number = 0;
+    if (read_pausable(http, words->at[0]) == NULL || !read_number(http, words->at[1], &number)) {
+        return;
+    }
+    struct http_cut *cut = begin(http, false);
+    cut->pause = (struct write_pause){.done = on_paused, .owner = cut, .number = number};
+    node_pause_end(http->session->front->node, &cut->pause);
 }

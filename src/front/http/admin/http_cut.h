@@ -5,6 +5,8 @@
  *   GET    /v1/cluster/cuts/ID/records   ?page=N&from=SLOT&to=SLOT&alive=MS
  *   GET    /v1/cluster/cuts/ID/slots     likewise: the sums of its hash slots
  *   DELETE /v1/cluster/cuts/ID
+ *   POST   /v1/cluster/shards/ID/pauses  holds up the writes to all shards of its keyspace
+ *   DELETE /v1/cluster/shards/ID/pauses/N
  *
  * The connection waits for the node, the loop does not.
  */
@@ -15,6 +17,7 @@
 
 struct http_session;
 struct http_cut;
+struct http_words;
 
 /* Answer the request, or will; the caller has looked at the method. `id` is a word of the path, as
  * sent. */
@@ -22,6 +25,8 @@ void http_cut_open(struct http_session *http, struct bytes id);
 void http_cut_show(struct http_session *http, struct bytes id);
 void http_cut_close(struct http_session *http, struct bytes id);
 void http_cut_read(struct http_session *http, struct bytes id, bool records);
+void http_cut_pause(struct http_session *http, const struct http_words *words);
+void http_cut_resume(struct http_session *http, const struct http_words *words);
 
 /* The connection is gone: whatever it waits for is cancelled. NULL is fine. */
 void http_cut_free(struct http_cut *cut);

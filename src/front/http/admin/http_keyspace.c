@@ -75,6 +75,14 @@ static bool take_conflicts(const json_t *value, void *out)
     return keyspace->said.keeps_siblings || (json_is_string(value) && is_word(value, "lww"));
 }
 
+static bool take_cross_shard(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_cross_shard = true;
+    keyspace->said.refuses_cross_shard = is_word(value, "refuse");
+    return keyspace->said.refuses_cross_shard || is_word(value, "allow");
+}
+
 static bool take_order(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -206,6 +214,7 @@ static const struct http_field fields[] = {
     {"engine", "\"raft\" or \"leaderless\"", take_engine},
     {"conflicts", "\"lww\" or \"siblings\"", take_conflicts},
     {"order", "\"partial\" or \"full\"", take_order},
+    {"cross_shard", "\"allow\" or \"refuse\"", take_cross_shard},
     {"rf", "a number from 1 to 7, or \"all\"", take_replication},
     {"placement", "\"slots\", \"ring\", \"mod\", \"ranges\", \"full\" or \"rendezvous\"",
      take_placement},
@@ -235,7 +244,8 @@ static bool says_more(const struct http_keyspace *wanted)
     return wanted->has_name || wanted->has_number || wanted->has_replication ||
            wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
-           wanted->has_value_size || wanted->has_order || wanted->has_quota;
+           wanted->has_value_size || wanted->has_order || wanted->has_quota ||
+           wanted->has_cross_shard;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -334,6 +344,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->value_size_max = wanted->has_value_size
                                    ? said->value_size_max
                                    : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
+    keyspace->refuses_cross_shard = said->refuses_cross_shard;
     keyspace->quota = said->quota;
     dead_nodes_name(front->node, map, out_command);
 }
@@ -361,6 +372,8 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
     keyspace->floor = wanted->has_floor ? said->floor : present->floor;
     keyspace->value_size_max =
         wanted->has_value_size ? said->value_size_max : present->value_size_max;
+    keyspace->refuses_cross_shard =
+        wanted->has_cross_shard ? said->refuses_cross_shard : present->refuses_cross_shard;
     keyspace->quota = wanted->has_quota ? said->quota : present->quota;
 }
 

@@ -132,7 +132,8 @@ static bool are_together(struct atomic *atomic, const struct cluster_keyspace *k
     const struct batch *batch = &atomic->batch;
     const struct bytes first = batch->operations[0].key;
     const uint64_t point = node_point_of_key(node, keyspace->id, first);
-    const bool has_id = atomic->ask.request.request_id.size > 0;
+    const bool has_id =
+        atomic->ask.request.request_id.size > 0 && !keyspace_crosses_shards(node, keyspace);
     for (size_t i = 1; i < batch->count; i++) {
         const struct bytes key = batch->operations[i].key;
         if (node_point_of_key(node, keyspace->id, key) != point ||

@@ -398,7 +398,7 @@ static void entry_free(struct wait_entry *entry)
 static bool has_keys(const struct replica *replica, const struct request *condition)
 {
     struct buf elsewhere = {0};
-    const bool has_all = machine_admits(&replica->machine, condition, &elsewhere);
+    const bool has_all = machine_has_keys(&replica->machine, condition, &elsewhere);
     buf_deinit(&elsewhere);
     return has_all;
 }

@@ -22,7 +22,19 @@
 
 static size_t memory_of(const struct waiter *waiter)
 {
-    return sizeof *waiter + waiter->blocking.memory + waiter->blocking.key_count * KEY_MEMORY;
+    const size_t each = KEY_MEMORY + (waiter->children != NULL ? sizeof *waiter : 0);
+    return sizeof *waiter + waiter->blocking.memory + waiter->blocking.key_count * each;
+}
+
+static size_t child_count(const struct waiter *waiter)
+{
+    return waiter->children != NULL ? waiter->blocking.key_count : 0;
+}
+
+/* The one that has the client's request. */
+static struct waiter *root_of(struct waiter *waiter)
+{
+    return waiter->parent != NULL ? waiter->parent : waiter;
 }
 
 struct waiter *waiter_find(struct node *node, uint64_t id)
@@ -39,14 +51,22 @@ struct waiter *waiter_find(struct node *node, uint64_t id)
 
 /* ---- the end ---- */
 
+static void withdraw(struct waiter *waiter)
+{
+    node_cancel(waiter->node, &waiter->step);
+    channel_leave(waiter);
+    list_remove(&waiter->id_link);
+}
+
 /* Afterwards nothing refers to it. */
 static void detach(struct waiter *waiter)
 {
     struct waits *waits = waits_of(waiter->node);
-    node_cancel(waiter->node, &waiter->step);
-    channel_leave(waiter);
+    withdraw(waiter);
+    for (size_t i = 0; i < child_count(waiter); i++) {
+        withdraw(&waiter->children[i]);
+    }
     wait_timer_clear(waits, waiter);
-    list_remove(&waiter->id_link);
     waits->memory -= memory_of(waiter);
     waiter->request->waiter = NULL;
     request_move(waiter->request, REQUEST_DONE);
@@ -56,6 +76,7 @@ static void waiter_free(struct waiter *waiter)
 {
     blocking_deinit(&waiter->blocking);
     buf_deinit(&waiter->last_reply);
+    heap_free(waiter->children);
     heap_free(waiter);
 }
 
@@ -112,11 +133,9 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
 {
     node_cancel(waiter->node, &waiter->step);
     waiter->state = state;
-    waiter->step = (struct node_request){.request = request,
-                                         .done = on_step,
-                                         .owner = waiter,
-                                         .token = waiter->request->token,
-                                         .pipeline = waiter->request->pipeline};
+    waiter->step = (struct node_request){
+        .request = request, .done = on_step, .owner = waiter, .token = waiter->request->token};
+    waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
     node_submit(waiter->node, &waiter->step);
 }
 
@@ -137,7 +156,12 @@ static void locate(struct waiter *waiter)
 /* A leader's silence does not show that nothing is there: it may have been deposed. */
 static void check(struct waiter *waiter)
 {
-    send_step(waiter, WAITER_CHECKING, waiter->blocking.condition);
+    if (waiter->children != NULL) {
+        waiter->is_overdue = true; /* Only a transaction sees all its keys at one time. */
+        attempt(waiter, WAIT_ALL_KEYS);
+    } else {
+        send_step(waiter, WAITER_CHECKING, waiter->blocking.condition);
+    }
 }
 
 static void put_aside(struct waiter *waiter, uint64_t pause_ms)
@@ -148,8 +172,7 @@ static void put_aside(struct waiter *waiter, uint64_t pause_ms)
     waits_tick_within(waiter->node, pause_ms);
 }
 
-/* After a step that has not ended it. */
-static void go_on_waiting(struct waiter *waiter)
+static void take_place(struct waiter *waiter)
 {
     if (waiter->channel == NULL) {
         put_aside(waiter, 0);
@@ -157,8 +180,104 @@ static void go_on_waiting(struct waiter *waiter)
         waiter->state = WAITER_WAITING;
         channel_register(waiter);
     }
+}
+
+/* A child is TRYING while it has a grant. True: an attempt for one of them has begun. */
+static bool take_next_grant(struct waiter *parent)
+{
+    if (parent->granted != NULL) {
+        take_place(parent->granted);
+        parent->granted = NULL;
+    }
+    for (size_t i = 0; i < child_count(parent); i++) {
+        struct waiter *child = &parent->children[i];
+        if (child->state == WAITER_TRYING) {
+            parent->granted = child;
+            attempt(parent, (uint32_t)i);
+            return true;
+        }
+        if (child->is_new) {
+            const group_id group = keyspace_group_of(child->node, &child->blocking.condition);
+            child->is_new = false;
+            channel_join(child, group, channel_known_leader(child->node, group));
+            take_place(child);
+        }
+    }
+    parent->state = WAITER_WAITING;
+    return false;
+}
+
+/* After a step that has not ended it. */
+static void go_on_waiting(struct waiter *waiter)
+{
+    if (waiter->must_try_all) {
+        waiter->must_try_all = false;
+        attempt(waiter, WAIT_ALL_KEYS);
+        return;
+    }
+    if (waiter->children == NULL) {
+        take_place(waiter);
+    } else if (node_keyspace(waiter->node, waiter->blocking.command.keyspace) == NULL) {
+        attempt(waiter, WAIT_ALL_KEYS); /* It is refused. */
+        return;
+    } else if (take_next_grant(waiter)) {
+        return;
+    }
     if (waiter->is_expired && waiter->timer_place == 0) {
         check(waiter);
+    }
+}
+
+static bool is_in_several_shards(const struct waiter *waiter)
+{
+    const struct request *condition = &waiter->blocking.condition;
+    if (condition->arg_count == 2 || node_keyspace(waiter->node, condition->keyspace) == NULL) {
+        return false;
+    }
+    const group_id first = keyspace_group_of(waiter->node, condition);
+    for (size_t i = 2; i < condition->arg_count; i += 2) {
+        if (node_group_of_key(waiter->node, condition->keyspace, condition->args[i]) != first) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A new command looks at its keys in order. The first one often decides, without a transaction. */
+static void add_children(struct waiter *parent)
+{
+    struct node *node = parent->node;
+    struct waits *waits = waits_of(node);
+    if (!keyspace_crosses_shards(node, node_keyspace(node, parent->blocking.command.keyspace))) {
+        refuse(parent, "CROSSSLOT",
+               "the keys of this command have been moved to different shards; nothing was done");
+        return;
+    }
+    waits->memory -= memory_of(parent);
+    parent->children = heap_alloc(parent->blocking.key_count * sizeof *parent->children);
+    waits->memory += memory_of(parent);
+    for (size_t i = 0; i < child_count(parent); i++) {
+        struct waiter *child = &parent->children[i];
+        *child = (struct waiter){.node = node,
+                                 .request = parent->request,
+                                 .parent = parent,
+                                 .blocking = {.command = parent->blocking.command,
+                                              .condition = parent->blocking.condition,
+                                              .key_count = 1},
+                                 .id = ++waits->last_id,
+                                 .began_ms = parent->began_ms,
+                                 .is_new = true};
+        child->blocking.condition.args += 2 * i;
+        child->blocking.condition.arg_count = 2;
+        list_init(&child->link);
+        list_append(&waits->waiters[child->id % WAIT_BUCKETS], &child->id_link);
+    }
+    const int64_t kind = parent->blocking.condition.a;
+    parent->must_try_all = parent->is_new && (kind == WAIT_LIST || kind == WAIT_SORTED_SET);
+    if (parent->is_new) {
+        attempt(parent, 0);
+    } else {
+        go_on_waiting(parent);
     }
 }
 
@@ -181,6 +300,10 @@ static void take_location(struct waiter *waiter, struct bytes reply)
 {
     if (waiter->step.request.a == WAIT_LAST_ID) {
         blocking_take_last_ids(&waiter->blocking, reply);
+    }
+    if (is_in_several_shards(waiter)) {
+        add_children(waiter);
+        return;
     }
     const group_id group = waiter->step.group;
     if (cluster_map_shard(waiter->node->view.map, group) != NULL) {
@@ -221,14 +344,20 @@ static void on_step(struct node_request *step, struct bytes reply)
     struct node_request *request = waiter->request;
     request->group = step->group;
     request->forwarded_to = step->forwarded_to;
-    if (can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
+    const bool has_failed = reply_error_text(reply).size > 0;
+    if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
+        !can_outlast(waiter->parent, reply)) {
+        finish(waiter->parent, reply);
+    } else if (waiter->parent != NULL
+                   ? has_failed
+                   : can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
         put_aside(waiter, PLACE_PAUSE_MS);
     } else if (can_outlast(waiter, reply)) {
         go_on_waiting(waiter);
     } else if (has_lost_group(waiter, reply)) {
         refuse(waiter, "NOGROUP",
                "the stream key or consumer group this client was blocked on no longer exists");
-    } else if (reply_error_text(reply).size > 0) {
+    } else if (has_failed) {
         finish(waiter, reply);
     } else if (waiter->state == WAITER_LOCATING) {
         take_location(waiter, reply);
@@ -278,6 +407,10 @@ void blocking_submit(struct node *node, struct node_request *request)
         /* The clock has counted only part of this millisecond. */
         wait_timer_set(waits, waiter, node->now_ms + waiter->blocking.timeout_ms + 1);
     }
+    if (is_in_several_shards(waiter) && !blocking_needs_last_ids(&waiter->blocking)) {
+        add_children(waiter);
+        return;
+    }
     const group_id group = keyspace_group_of(node, &waiter->blocking.condition);
     const node_id leader = channel_known_leader(node, group);
     const bool is_halted = request->pipeline != NULL && request->pipeline->is_halted;
@@ -295,13 +428,19 @@ void blocking_submit(struct node *node, struct node_request *request)
 
 void waiter_granted(struct waiter *waiter, uint32_t key)
 {
-    if (waiter->state != WAITER_TRYING) {
+    if (waiter->parent != NULL) {
+        waiter->state = WAITER_TRYING;
+        if (waiter->parent->state != WAITER_TRYING) {
+            (void)take_next_grant(waiter->parent); /* There is one. */
+        }
+    } else if (waiter->state != WAITER_TRYING) {
         attempt(waiter, key);
     }
 }
 
 void waiter_blocked(struct waiter *waiter)
 {
+    waiter = root_of(waiter);
     if (!waiter->is_blocked) {
         waiter->is_blocked = true;
         waiter->request->blocked(waiter->request);
@@ -311,6 +450,7 @@ void waiter_blocked(struct waiter *waiter)
 void waiter_missed(struct waiter *waiter, struct bytes reply)
 {
     struct buf limited = {0};
+    waiter = root_of(waiter);
     if (blocking_limit_entries(&waiter->blocking, reply, &limited)) {
         finish(waiter, buf_bytes(&limited));
     }
@@ -319,6 +459,10 @@ void waiter_missed(struct waiter *waiter, struct bytes reply)
 
 void waiter_cut_off(struct waiter *waiter)
 {
+    waiter = root_of(waiter);
+    if (waiter->state == WAITER_TRYING) {
+        return; /* It ends with its attempt, or is cut off later. */
+    }
     Q_MARK(WAITER_CUT_OFF);
     refuse(waiter, "CLUSTERDOWN",
            "no leader has answered this node while the command was blocked; nothing was done");
@@ -376,8 +520,8 @@ void waiters_stop(struct node *node)
     struct waits *waits = waits_of(node);
     for (size_t i = 0; i < WAIT_BUCKETS; i++) {
         while (!list_is_empty(&waits->waiters[i])) {
-            refuse(LIST_ITEM(waits->waiters[i].next, struct waiter, id_link), "CLUSTERDOWN",
-                   "this node is stopping; nothing was done");
+            refuse(root_of(LIST_ITEM(waits->waiters[i].next, struct waiter, id_link)),
+                   "CLUSTERDOWN", "this node is stopping; nothing was done");
         }
     }
 }

@@ -51,16 +51,22 @@ struct waiter {
     struct list id_link;
     struct list link;             /* In its channel, or in waits->unplaced. */
     struct wait_channel *channel; /* NULL = none. */
-    struct buf last_reply;        /* Of node_unblock, while an attempt is under way. */
+    /* A waiter whose keys are in several shards has no channel. It has a child for each key, which
+     * waits in its place and passes grants on. */
+    struct waiter *children; /* Owned: blocking.key_count, or NULL. */
+    struct waiter *parent;
+    struct waiter *granted; /* The child for which the attempt is under way; NULL = none. */
+    struct buf last_reply;  /* Of node_unblock, while an attempt is under way. */
     uint64_t id;
     uint64_t began_ms;
     uint64_t due_ms;
     size_t timer_place; /* From 1; 0 = it has no timer. */
     enum waiter_state state;
-    bool is_new;     /* No leader has queued or granted it so far. */
-    bool is_blocked; /* The client's request has been told so. */
-    bool is_expired; /* Its time is up, ... */
-    bool is_overdue; /* ... but there was an element: it ends with its next attempt. */
+    bool must_try_all; /* A parent that has tried its first key only. */
+    bool is_new;       /* No leader has queued or granted it so far. */
+    bool is_blocked;   /* The client's request has been told so. */
+    bool is_expired;   /* Its time is up, ... */
+    bool is_overdue;   /* ... but there was an element: it ends with its next attempt. */
 };
 
 /* This node's waiters of one shard, and their session with its leader. */

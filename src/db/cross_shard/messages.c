@@ -1,0 +1,198 @@
+#include "db/cross_shard/messages.h"
+
+#include "core/cluster/slot.h"
+#include "db/collection/page.h"
+#include "db/machine/notify.h"
+
+enum { CHANGE_KEEPS_OLD_PAGES = 1, CHANGE_NEEDS_ID = 2 };
+
+void buf_append_sized(struct buf *out, struct bytes bytes)
+{
+    struct writer w = writer_of(buf_reserve(out, 4 + bytes.size), 4 + bytes.size);
+    write_sized(&w, bytes);
+    buf_added(out, 4 + bytes.size);
+}
+
+void attempt_id_write(struct buf *out, struct attempt_id id)
+{
+    buf_append_uint(out, id.number, 8);
+    buf_append_uint(out, id.process, 8);
+}
+
+struct attempt_id attempt_id_read(struct reader *r)
+{
+    struct attempt_id id = {.number = read_u64(r)};
+    id.process = read_u64(r);
+    return id;
+}
+
+void lock_head_write(struct buf *out, const struct lock_head *head)
+{
+    attempt_id_write(out, head->id);
+    buf_append_uint(out, head->age, 8);
+    buf_append_uint(out, head->map_version, 8);
+    buf_append_uint(out, head->home, 4);
+    buf_append_uint(out, head->round, 4);
+    buf_append_uint(out, head->patience_ms, 4);
+    buf_append_uint(out, head->scope, 1);
+}
+
+struct lock_head lock_head_read(struct reader *r)
+{
+    struct lock_head head = {.id = attempt_id_read(r)};
+    head.age = read_u64(r);
+    head.map_version = read_u64(r);
+    head.home = read_u32(r);
+    head.round = read_u32(r);
+    head.patience_ms = read_u32(r);
+    const uint8_t scope = read_u8(r);
+    r->failed = r->failed || scope > LOCK_WRITES || head.round == 0;
+    head.scope = r->failed ? LOCK_KEYS : (enum lock_scope)scope;
+    return head;
+}
+
+void shard_state_write(struct buf *out, const struct shard_state *state)
+{
+    buf_append_uint(out, state->stamp, 8);
+    buf_append_uint(out, state->time, 8);
+    buf_append_uint(out, state->applied_index, 8);
+    buf_append_uint(out, state->reshard, 8);
+    buf_append_uint(out, state->expiry_held_ms, 8);
+    buf_append_uint(out, state->admits_id, 1);
+}
+
+struct shard_state shard_state_read(struct reader *r)
+{
+    struct shard_state state = {.stamp = read_u64(r)};
+    state.time = read_u64(r);
+    state.applied_index = read_u64(r);
+    state.reshard = read_u64(r);
+    state.expiry_held_ms = read_u64(r);
+    state.admits_id = read_u8(r) != 0;
+    return state;
+}
+
+void key_change_write(struct buf *out, const struct key_change *change)
+{
+    const size_t size =
+        19 + change->key.size + change->row.size + change->pages.size + change->garbage.size;
+    struct writer w = writer_of(buf_reserve(out, size), size);
+    write_u8(&w, (uint8_t)((change->keeps_old_pages ? CHANGE_KEEPS_OLD_PAGES : 0) |
+                           (change->needs_id ? CHANGE_NEEDS_ID : 0)));
+    write_u16(&w, change->op);
+    write_sized(&w, change->key);
+    write_sized(&w, change->row);
+    write_sized(&w, change->pages);
+    write_sized(&w, change->garbage);
+    buf_added(out, size);
+}
+
+struct key_change key_change_read(struct reader *r)
+{
+    const uint8_t flags = read_u8(r);
+    struct key_change change = {.keeps_old_pages = (flags & CHANGE_KEEPS_OLD_PAGES) != 0,
+                                .needs_id = (flags & CHANGE_NEEDS_ID) != 0};
+    change.op = read_u16(r);
+    change.key = read_sized(r);
+    change.row = read_sized(r);
+    change.pages = read_sized(r);
+    change.garbage = read_sized(r);
+    r->failed = r->failed || flags > (CHANGE_KEEPS_OLD_PAGES | CHANGE_NEEDS_ID);
+    return change;
+}
+
+static bool change_is_sound(const struct key_change *change)
+{
+    struct reader pages = reader_of(change->pages);
+    while (!pages.failed && reader_left(&pages) > 0) {
+        (void)read_u64(&pages);
+        (void)read_sized(&pages);
+    }
+    struct reader row = reader_of(change->row);
+    struct value_header header = {0};
+    if (change->row.size > 0) {
+        value_header_read(&row, &header);
+    }
+    const bool is_tree = value_is_tree(header.type);
+    if (is_tree) {
+        (void)varint_read(&row); /* Its id. */
+    }
+    const bool has_pages = change->needs_id || change->pages.size > 0 || change->garbage.size > 0;
+    return !pages.failed && !row.failed && change->key.size <= KEY_SIZE_MAX &&
+           change->op < OP_LIMIT && change->garbage.size % sizeof(uint64_t) == 0 &&
+           (is_tree || !has_pages) && !value_has_elements(header.type);
+}
+
+static bool ids_are_sound(struct bytes ids)
+{
+    struct reader r = reader_of(ids);
+    while (!r.failed && reader_left(&r) > 0) {
+        const uint16_t slot = read_u16(&r);
+        const struct bytes id = read_sized(&r);
+        (void)read_sized(&r);
+        r.failed = r.failed || slot >= SLOT_COUNT || id.size > REQUEST_ID_SIZE_MAX ||
+                   id_key_of(slot, id).name.size == 0;
+    }
+    return !r.failed;
+}
+
+void write_set_write(struct buf *out, const struct write_set *set)
+{
+    if (set->flags == 0 && set->changes.size == 0 && set->ids.size == 0 && set->events.size == 0) {
+        return;
+    }
+    buf_append_uint(out, set->flags, 1);
+    buf_append_uint(out, set->expiry_held_ms, 8);
+    buf_append_sized(out, set->changes);
+    buf_append_sized(out, set->ids);
+    buf_append_sized(out, set->events);
+}
+
+bool write_set_read(struct bytes in, struct write_set *out_set)
+{
+    struct reader r = reader_of(in);
+    struct write_set set = {0};
+    if (in.size > 0) {
+        set.flags = read_u8(&r);
+        set.expiry_held_ms = read_u64(&r);
+        set.changes = read_sized(&r);
+        set.ids = read_sized(&r);
+        set.events = read_sized(&r);
+    }
+    struct reader changes = reader_of(set.changes);
+    while (!changes.failed && reader_left(&changes) > 0) {
+        const struct key_change change = key_change_read(&changes);
+        changes.failed = changes.failed || !change_is_sound(&change);
+    }
+    if (!reader_is_done(&r) || changes.failed || set.flags > (WRITES_FLUSH | WRITES_SET_HOLD) ||
+        !ids_are_sound(set.ids) || !notifications_are_sound(set.events)) {
+        return false;
+    }
+    *out_set = set;
+    return true;
+}
+
+void delivery_write(struct buf *out, const struct delivery *delivery)
+{
+    buf_append_uint(out, delivery->group, 4);
+    buf_append_uint(out, delivery->stamp, 8);
+    buf_append_sized(out, delivery->writes);
+}
+
+struct delivery delivery_read(struct reader *r)
+{
+    struct delivery delivery = {.group = read_u32(r)};
+    delivery.stamp = read_u64(r);
+    delivery.writes = read_sized(r);
+    return delivery;
+}
+
+bool key_list_is_sound(struct bytes keys)
+{
+    struct reader r = reader_of(keys);
+    while (!r.failed && reader_left(&r) > 0) {
+        const struct bytes key = read_sized(&r);
+        r.failed = r.failed || key.size > KEY_SIZE_MAX;
+    }
+    return !r.failed;
+}

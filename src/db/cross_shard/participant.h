@@ -1,0 +1,31 @@
+/* What the operations of a shard in a transaction share. */
+#ifndef Q_DB_CROSS_SHARD_PARTICIPANT_H
+#define Q_DB_CROSS_SHARD_PARTICIPANT_H
+
+#include "db/cross_shard/lock_table.h"
+#include "db/machine/machine_private.h"
+
+/* ---- shard_reads.c ---- */
+
+/* An answer is a bulk whose size is filled in at its end. answer_end takes the result of
+ * answer_begin, and replaces an answer that is too large. */
+size_t answer_begin(struct buf *reply, enum shard_answer answer);
+void answer_end(struct buf *reply, size_t start);
+/* An answer with one number of that width; 0 = with none. Returns Q_OK. */
+int answer_with(struct buf *reply, enum shard_answer answer, uint64_t number, size_t width);
+/* Answers ANSWER_MOVED. Returns Q_OK. */
+int answer_moved(const struct machine *machine, struct buf *reply);
+/* Whether all keys of a sound list are here, and none is frozen. */
+bool shard_has_keys(const struct machine *machine, struct bytes keys);
+/* Answers LOCK or READ_KEYS with the rows of the keys in its last argument. */
+int answer_rows(struct machine *machine,
+                const struct request *request,
+                hlc_time stamp,
+                struct buf *reply);
+
+/* ---- write_set.c ---- */
+
+/* Writes it into the overlay, with `stamp` as the keys' version. Q_OK or the engine's error. */
+int write_set_apply(struct machine *machine, const struct write_set *set, hlc_time stamp);
+
+#endif

@@ -1,0 +1,312 @@
+/* What a shard shows to a coordinator: the rows of keys, the pages of collections, and whether keys
+ * have changed since they were read. */
+#include "base/err.h"
+#include "core/cluster/slot.h"
+#include "core/hlc/hlc.h"
+#include "db/collection/page.h"
+#include "db/collection/rows.h"
+#include "db/cross_shard/participant.h"
+
+/* Of the first and last pages of a collection, which come with its key unasked. */
+#define EDGE_BYTES_MAX ((size_t)12 * 1024)
+
+/* ---- answers ---- */
+
+/* Room for a size u32, which end_sized fills in. */
+static size_t begin_sized(struct buf *out)
+{
+    buf_append_uint(out, 0, 4);
+    return buf_size(out);
+}
+
+static void end_sized(struct buf *out, size_t start)
+{
+    struct writer w = writer_of(out->data + out->start + start - 4, 4);
+    write_u32(&w, (uint32_t)(buf_size(out) - start));
+}
+
+size_t answer_begin(struct buf *reply, enum shard_answer answer)
+{
+    buf_append_uint(reply, REPLY_BULK, 1);
+    const size_t start = begin_sized(reply);
+    buf_append_uint(reply, answer, 1);
+    return start;
+}
+
+static bool is_too_big(const struct buf *reply, size_t start)
+{
+    return buf_size(reply) - start > CROSS_SHARD_MESSAGE_MAX;
+}
+
+void answer_end(struct buf *reply, size_t start)
+{
+    if (is_too_big(reply, start)) {
+        buf_chop_to(reply, start);
+        buf_append_uint(reply, ANSWER_TOO_BIG, 1);
+    }
+    end_sized(reply, start);
+}
+
+int answer_with(struct buf *reply, enum shard_answer answer, uint64_t number, size_t width)
+{
+    const size_t start = answer_begin(reply, answer);
+    if (width > 0) {
+        buf_append_uint(reply, number, width);
+    }
+    answer_end(reply, start);
+    return Q_OK;
+}
+
+int answer_moved(const struct machine *machine, struct buf *reply)
+{
+    const size_t start = answer_begin(reply, ANSWER_MOVED);
+    buf_append_uint(reply, handover_job(&machine->handover), 8);
+    buf_append_uint(reply, machine->handover.passed, 2);
+    answer_end(reply, start);
+    return Q_OK;
+}
+
+bool shard_has_keys(const struct machine *machine, struct bytes keys)
+{
+    bool has_all = true;
+    for (struct reader r = reader_of(keys);
+         machine->handover.tables != NULL && has_all && reader_left(&r) > 0;) {
+        has_all = handover_may_change(machine, read_sized(&r));
+    }
+    return has_all;
+}
+
+/* ---- pages ---- */
+
+/* A depth-first walk that appends pages, parents first. */
+struct page_walk {
+    struct machine *machine;
+    uint64_t id;
+    struct buf stack; /* Page numbers, u64 each; the last one is next. */
+    struct buf *out;
+    size_t end;         /* It stops before `out` would exceed this size, ... */
+    bool must_add_next; /* ... but not before this page. */
+};
+
+enum children { CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
+
+static void push_children(struct page_walk *walk, const struct page *page, enum children which)
+{
+    if (page == NULL || page->level == 0) {
+        return;
+    }
+    const size_t from = which == CHILDREN_LAST ? page->count - 1 : 0;
+    for (size_t i = which == CHILDREN_FIRST ? 1 : page->count; i > from; i--) {
+        buf_append_uint(&walk->stack, page_child_number(page, i - 1), 8);
+    }
+}
+
+static uint64_t pop_number(struct buf *stack)
+{
+    const size_t rest = buf_size(stack) - sizeof(uint64_t);
+    struct reader r = reader_of(bytes_of(buf_bytes(stack).data + rest, sizeof(uint64_t)));
+    const uint64_t number = read_u64(&r);
+    buf_chop_to(stack, rest);
+    return number;
+}
+
+static int walk_pages(struct page_walk *walk, enum children which)
+{
+    int err = Q_OK;
+    while (err == Q_OK && buf_size(&walk->stack) > 0) {
+        const uint64_t number = pop_number(&walk->stack);
+        uint8_t room[STORAGE_KEY_PAGE_SIZE];
+        struct value row;
+        err = row_read(walk->machine,
+                       storage_key_page(room, walk->machine->group, walk->id, number), &row);
+        uint64_t entries = 0;
+        struct page *page = err == Q_OK ? page_read(row.contents, &entries) : NULL;
+        if (page == NULL) {
+            err = err == Q_OK ? Q_ECORRUPT : err;
+        } else if (walk->must_add_next || buf_size(walk->out) + row.contents.size <= walk->end) {
+            buf_append_uint(walk->out, number, 8);
+            buf_append_sized(walk->out, row.contents);
+            push_children(walk, page, which);
+        } else {
+            buf_clear(&walk->stack);
+        }
+        walk->must_add_next = false;
+        page_free(page);
+        value_release(walk->machine, &row);
+    }
+    return err;
+}
+
+/* Queues, streams and sorted sets are mostly used at their ends. */
+static int append_edges(struct machine *machine, const struct value *value, struct buf *out)
+{
+    struct collection collection;
+    collection_open_contents(&collection, machine, value->contents);
+    struct page_walk walk = {
+        .machine = machine, .id = collection.id, .out = out, .end = buf_size(out) + EDGE_BYTES_MAX};
+    int err = collection.err;
+    for (size_t i = 0; i < (size_t)2 * COLLECTION_TREES_MAX && err == Q_OK; i++) {
+        const enum children which = i % 2 == 0 ? CHILDREN_FIRST : CHILDREN_LAST;
+        push_children(&walk, collection.trees[i / 2].root, which);
+        err = walk_pages(&walk, which);
+    }
+    buf_deinit(&walk.stack);
+    (void)collection_close(&collection); /* Its error was taken above. */
+    return err;
+}
+
+/* Arguments: the key, and page numbers in the order in which they are wanted. a = bytes, b = the
+ * key's version. It ignores locks: the version vouches for the pages. */
+int cross_shard_read_pages(struct machine *machine,
+                           const struct request *request,
+                           struct buf *reply)
+{
+    const struct bytes numbers = request->args[1];
+    if (request->args[0].size > KEY_SIZE_MAX || numbers.size % sizeof(uint64_t) != 0) {
+        return answer_with(reply, ANSWER_MALFORMED, 0, 0);
+    }
+    struct value value;
+    int err = value_read_stored(machine, request->args[0], &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool is_same = value_is_tree(value.type) && value.hlc == (hlc_time)request->b;
+    const size_t start = answer_begin(reply, is_same ? ANSWER_OK : ANSWER_CHANGED);
+    struct page_walk walk = {.machine = machine,
+                             .id = is_same ? collection_id(value.contents) : 0,
+                             .out = reply,
+                             .end = start + (size_t)request->a % CROSS_SHARD_MESSAGE_MAX,
+                             .must_add_next = true};
+    for (size_t end = numbers.size; is_same && end > 0; end -= sizeof(uint64_t)) {
+        buf_append(&walk.stack, bytes_of(numbers.data + end - sizeof(uint64_t), sizeof(uint64_t)));
+    }
+    err = walk_pages(&walk, CHILDREN_ALL);
+    answer_end(reply, start);
+    buf_deinit(&walk.stack);
+    value_release(machine, &value);
+    return err;
+}
+
+/* ---- keys ---- */
+
+/* Its row and its first pages, each with a size u32. */
+static int append_key(struct machine *machine, struct bytes key, bool with_value, struct buf *out)
+{
+    struct value value;
+    int err = value_read_stored(machine, key, &value);
+    if (err != Q_OK) {
+        return err;
+    }
+    size_t start = begin_sized(out);
+    if (value.exists) {
+        const struct value_header header = {value.type, value.hlc, value.expires_ms,
+                                            value.field_times};
+        struct writer w = writer_of(buf_reserve(out, VALUE_HEADER_SIZE_MAX), VALUE_HEADER_SIZE_MAX);
+        value_header_write(&w, &header);
+        buf_added(out, writer_size(&w));
+        buf_append(out,
+                   with_value || value.type != VALUE_STRING ? value.contents : bytes_of("", 0));
+        /* A leader's read waits here for keys that its clock has passed. */
+        (void)expiry_is_over(machine, value.expires_ms);
+    }
+    end_sized(out, start);
+    start = begin_sized(out);
+    if (with_value && value_is_tree(value.type) && collection_id(value.contents) != 0) {
+        err = append_edges(machine, &value, out);
+    }
+    end_sized(out, start);
+    value_release(machine, &value);
+    return err;
+}
+
+static int append_id(struct machine *machine, struct bytes key, struct bytes id, struct buf *out)
+{
+    struct value row = {0};
+    int err = Q_OK;
+    if (id.size > 0) {
+        const struct id_key id_key = id_key_of(slot_of_key(key), id);
+        err = id_store_find(machine, &id_key, &row);
+    }
+    buf_append_sized(out, row.contents);
+    value_release(machine, &row);
+    return err;
+}
+
+/* Entries of one millisecond are told apart by the counter of their stamps. */
+static hlc_time time_of(const struct machine *machine)
+{
+    const hlc_time stamp = machine->meta.shard_time;
+    const hlc_time time =
+        hlc_from_ms(machine_ms(machine)) + (stamp - hlc_from_ms(hlc_to_ms(stamp)));
+    return hlc_from_ms(machine->read_now_ms) > time ? hlc_from_ms(machine->read_now_ms) : time;
+}
+
+int answer_rows(struct machine *machine,
+                const struct request *request,
+                hlc_time stamp,
+                struct buf *reply)
+{
+    const struct id_key id = id_key_of(0, request->request_id);
+    const size_t start = answer_begin(reply, ANSWER_OK);
+    shard_state_write(reply,
+                      &(struct shard_state){.stamp = stamp,
+                                            .time = time_of(machine),
+                                            .applied_index = machine->meta.applied_index,
+                                            .reshard = handover_job(&machine->handover),
+                                            .expiry_held_ms = machine->meta.layout.expiry_held_ms,
+                                            .admits_id = ids_window_has(machine, &id)});
+    int err = Q_OK;
+    for (struct reader r = reader_of(request->args[request->arg_count - 1]);
+         err == Q_OK && reader_left(&r) > 0 && !is_too_big(reply, start);) {
+        const struct bytes key = read_sized(&r);
+        err = append_key(machine, key, request->a != ROWS_WITHOUT_VALUES, reply);
+        err = err == Q_OK ? append_id(machine, key, request->request_id, reply) : err;
+    }
+    answer_end(reply, start);
+    return err;
+}
+
+int cross_shard_read_keys(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const struct bytes keys = request->args[0];
+    if (!key_list_is_sound(keys)) {
+        return answer_with(reply, ANSWER_MALFORMED, 0, 0);
+    }
+    if (!shard_has_keys(machine, keys)) {
+        return answer_moved(machine, reply);
+    }
+    for (struct reader r = reader_of(keys); machine->has_locks && reader_left(&r) > 0;) {
+        if (locks_hold_key(machine, read_sized(&r))) {
+            return answer_with(reply, ANSWER_WAIT, 0, 4);
+        }
+    }
+    return answer_rows(machine, request, 0, reply);
+}
+
+/* Arguments: the attempt and the reshard that the shard knew of, and a list of keys, each behind
+ * the index u64 at which it was read. a = the earliest time at which one of them expires; b = 1 if
+ * all were absent, so that FLUSHDB has not changed them. */
+int cross_shard_validate(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct reader head = reader_of(request->args[0]);
+    const struct attempt_id id = attempt_id_read(&head);
+    bool holds = read_u64(&head) == handover_job(&machine->handover) &&
+                 !expiry_is_over(machine, (uint64_t)request->a);
+    bool has_advanced = false;
+    struct reader r = reader_of(request->args[1]);
+    while (holds && !r.failed && reader_left(&r) > 0) {
+        has_advanced |= read_u64(&r) != machine->meta.applied_index;
+        const struct bytes key = read_sized(&r);
+        const struct lock_owner *holder = lock_holder_of(machine, key);
+        holds = holder != NULL
+                    ? attempt_id_equal(holder->head.id, id)
+                    : machine->handover.tables == NULL || handover_may_change(machine, key);
+    }
+    const struct key_history *history = machine->history;
+    if (holds && !r.failed && has_advanced) {
+        holds = history != NULL && !history->may_have_changed(history->context, machine->group,
+                                                              request->args[1], request->b == 0);
+    }
+    const enum shard_answer answer = holds ? ANSWER_OK : ANSWER_CHANGED;
+    return answer_with(reply, r.failed || !reader_is_done(&head) ? ANSWER_MALFORMED : answer, 0, 0);
+}

@@ -1,0 +1,409 @@
+/* The keys and pages of a workspace: adding, loading and reading them. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/os/heap.h"
+#include "core/cluster/slot.h"
+#include "db/collection/page.h"
+#include "db/collection/rows.h"
+#include "db/cross_shard/workspace_private.h"
+
+#define BLOCK_SIZE ((size_t)2048)
+/* A script may loop for as long as a key seems absent. */
+#define MISSED_READS_MAX 65536
+/* Read-ahead grows by so much with each miss in a collection, and doubles with each one in a
+ * scan. */
+#define READ_AHEAD_STEP          ((size_t)1024)
+#define READ_AHEAD_DOUBLINGS_MAX 13
+
+struct workspace_block {
+    struct workspace_block *next;
+    size_t used;
+    size_t size;
+    uint64_t data[];
+};
+
+/* ---- memory ---- */
+
+static void *allocate(struct workspace_block **blocks, size_t wanted)
+{
+    const size_t size = (wanted + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t);
+    struct workspace_block *block = *blocks;
+    if (block == NULL || block->size - block->used < size) {
+        const size_t room = size > BLOCK_SIZE ? size : BLOCK_SIZE;
+        block = heap_alloc_raw(sizeof *block + room);
+        *block = (struct workspace_block){.next = *blocks, .size = room};
+        *blocks = block;
+    }
+    block->used += size;
+    return (uint8_t *)block->data + block->used - size;
+}
+
+static struct bytes keep(struct workspace_block **blocks, struct bytes bytes)
+{
+    void *copy = allocate(blocks, bytes.size);
+    if (bytes.size > 0) {
+        memcpy(copy, bytes.data, bytes.size);
+    }
+    return bytes_of(copy, bytes.size);
+}
+
+static void free_blocks(struct workspace_block **blocks)
+{
+    while (*blocks != NULL) {
+        struct workspace_block *next = (*blocks)->next;
+        heap_free(*blocks);
+        *blocks = next;
+    }
+}
+
+void workspace_deinit(struct workspace *workspace)
+{
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        struct workspace_shard *shard = workspace->shards[i];
+        hash_index_deinit(&shard->pages);
+        free_blocks(&shard->blocks);
+        buf_deinit(&shard->writes);
+        buf_deinit(&shard->changes);
+        buf_deinit(&shard->ids);
+        buf_deinit(&shard->events);
+        heap_free(shard);
+    }
+    heap_free((void *)workspace->shards);
+    heap_free((void *)workspace->keys);
+    hash_index_deinit(&workspace->by_name);
+    free_blocks(&workspace->blocks);
+    buf_deinit(&workspace->reply);
+    *workspace = (struct workspace){0};
+}
+
+/* ---- keys ---- */
+
+struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id group)
+{
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        if (workspace->shards[i]->group == group) {
+            return workspace->shards[i];
+        }
+    }
+    workspace->shards = (struct workspace_shard **)heap_realloc(
+        (void *)workspace->shards, (workspace->shard_count + 1) * sizeof *workspace->shards);
+    struct workspace_shard *shard = heap_alloc(sizeof *shard);
+    shard->group = group;
+    workspace->shards[workspace->shard_count++] = shard;
+    return shard;
+}
+
+struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes name)
+{
+    const uint64_t hash = hash_bytes(name);
+    for (struct hash_link *link = hash_index_first(&workspace->by_name, hash); link != NULL;
+         link = hash_index_next(link)) {
+        if (bytes_equal(((struct workspace_key *)link)->name, name)) {
+            return (struct workspace_key *)link;
+        }
+    }
+    if (workspace->key_count == workspace->key_capacity) {
+        workspace->key_capacity = 4 * workspace->key_capacity + 8;
+        workspace->keys = (struct workspace_key **)heap_realloc(
+            (void *)workspace->keys, workspace->key_capacity * sizeof *workspace->keys);
+    }
+    struct workspace_shard *shard =
+        workspace_shard_of(workspace, workspace->locate(workspace->context, name));
+    struct workspace_key *key = allocate(&workspace->blocks, sizeof *key);
+    workspace->keys[workspace->key_count++] = key;
+    *key = (struct workspace_key){
+        .name = keep(&workspace->blocks, name), .shard = shard, .number = workspace->key_count};
+    hash_index_add(&workspace->by_name, &key->link, hash);
+    *(shard->keys != NULL ? &shard->last_key->next : &shard->keys) = key;
+    shard->last_key = key;
+    shard->first_missing = shard->first_missing != NULL ? shard->first_missing : key;
+    return key;
+}
+
+/* Rows of request ids are read and written in the order of the keys, so the search goes on from
+ * the last one. */
+struct workspace_key *workspace_key_in_slot(const struct workspace *workspace,
+                                            uint16_t slot,
+                                            size_t *from)
+{
+    for (size_t i = 0; i < workspace->key_count; i++) {
+        const size_t at = (*from + i) % workspace->key_count;
+        if (slot_of_key(workspace->keys[at]->name) == slot) {
+            *from = at;
+            return workspace->keys[at];
+        }
+    }
+    return NULL;
+}
+
+void workspace_missing_keys(const struct workspace_shard *shard, struct buf *out)
+{
+    for (const struct workspace_key *key = shard->first_missing; key != NULL; key = key->next) {
+        buf_append_sized(out, key->name);
+    }
+}
+
+uint64_t workspace_list_reads(const struct workspace_shard *shard, struct buf *out)
+{
+    uint64_t earliest_ms = 0;
+    for (const struct workspace_key *key = shard->keys; key != NULL; key = key->next) {
+        buf_append_uint(out, shard->state.applied_index, 8);
+        buf_append_sized(out, key->name);
+        const uint64_t times[] = {key->header.expires_ms, key->header.field_times.due_ms};
+        for (size_t i = 0; i < 2; i++) {
+            const bool is_earlier = times[i] != 0 && (earliest_ms == 0 || times[i] < earliest_ms);
+            earliest_ms = is_earlier ? times[i] : earliest_ms;
+        }
+    }
+    return earliest_ms;
+}
+
+/* ---- pages ---- */
+
+static uint64_t hash_of_page(const struct workspace_key *key, uint64_t number)
+{
+    return (number + (key->number << 24)) * UINT64_C(0x9e3779b97f4a7c15) >> 20;
+}
+
+static struct workspace_page *find_page(const struct workspace_key *key, uint64_t number)
+{
+    struct hash_link *link = hash_index_first(&key->shard->pages, hash_of_page(key, number));
+    while (link != NULL && (((struct workspace_page *)link)->key != key ||
+                            ((struct workspace_page *)link)->number != number)) {
+        link = hash_index_next(link);
+    }
+    return (struct workspace_page *)link;
+}
+
+static void add_children(struct workspace_key *key, const struct page *parent)
+{
+    if (parent == NULL || parent->level == 0) {
+        return;
+    }
+    struct workspace_page *children =
+        allocate(&key->shard->blocks, parent->count * sizeof *children);
+    for (size_t i = 0; i < parent->count; i++) {
+        children[i] = (struct workspace_page){.key = key,
+                                              .number = page_child_number(parent, i),
+                                              .place = (uint32_t)i,
+                                              .sibling_count = (uint32_t)parent->count};
+        hash_index_add(&key->shard->pages, &children[i].link,
+                       hash_of_page(key, children[i].number));
+    }
+}
+
+/* `pages` lives as long as the shard's rows. Parents come first. */
+static bool add_pages(struct workspace_key *key, struct bytes pages)
+{
+    for (struct reader r = reader_of(pages); reader_left(&r) > 0;) {
+        struct workspace_page *known = find_page(key, read_u64(&r));
+        const struct bytes bytes = read_sized(&r);
+        if (r.failed || known == NULL || bytes.size == 0) {
+            return false;
+        }
+        const bool is_new_inner = known->bytes.size == 0 && bytes.data[0] > 0;
+        known->bytes = bytes;
+        uint64_t entries = 0;
+        struct page *page = is_new_inner ? page_read(bytes, &entries) : NULL;
+        add_children(key, page);
+        page_free(page);
+    }
+    return true;
+}
+
+static bool add_collection(struct workspace_key *key, struct bytes contents)
+{
+    struct collection collection;
+    struct engine none = {0};
+    collection_open_stored(&collection, &none, NULL, 0, contents);
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        add_children(key, collection.trees[i].root);
+    }
+    struct buf row = {0};
+    buf_append(&row, bytes_of(key->row.data, key->row.size - contents.size));
+    collection_change_id(contents, key->number, &row);
+    key->row = keep(&key->shard->blocks, buf_bytes(&row));
+    buf_deinit(&row);
+    return collection_close(&collection) == Q_OK;
+}
+
+static bool load_key(struct workspace_key *key, struct reader *r)
+{
+    key->row = read_sized(r);
+    const struct bytes pages = read_sized(r);
+    key->id_row = read_sized(r);
+    key->is_loaded = true;
+    struct reader row = reader_of(key->row);
+    if (r->failed || key->row.size == 0) {
+        return !r->failed;
+    }
+    value_header_read(&row, &key->header);
+    const struct bytes contents = read_bytes(&row, reader_left(&row));
+    if (row.failed || value_has_elements(key->header.type)) {
+        return false;
+    }
+    key->stored_id = value_is_tree(key->header.type) ? collection_id(contents) : 0;
+    return key->stored_id == 0 || (add_collection(key, contents) && add_pages(key, pages));
+}
+
+bool workspace_load(struct workspace *workspace, struct workspace_shard *shard, struct bytes answer)
+{
+    struct reader r = reader_of(keep(&shard->blocks, answer));
+    const struct shard_state state = shard_state_read(&r);
+    /* Keys that were read without locks are validated from the first read on. */
+    const bool is_later_read = shard->is_loaded && state.stamp == 0;
+    const struct shard_state first = shard->state;
+    shard->state = state;
+    shard->state.applied_index = is_later_read ? first.applied_index : state.applied_index;
+    shard->state.reshard = is_later_read ? first.reshard : state.reshard;
+    shard->is_loaded = true;
+    shard->bytes += answer.size;
+    for (; shard->first_missing != NULL; shard->first_missing = shard->first_missing->next) {
+        if (!load_key(shard->first_missing, &r)) {
+            return false;
+        }
+        workspace->has_id_rows |= shard->first_missing->id_row.size > 0;
+    }
+    return reader_is_done(&r);
+}
+
+void workspace_unload(struct workspace *workspace, struct workspace_shard *shard)
+{
+    for (struct workspace_key *key = shard->keys; key != NULL; key = key->next) {
+        *key = (struct workspace_key){.link = key->link,
+                                      .name = key->name,
+                                      .shard = shard,
+                                      .next = key->next,
+                                      .number = key->number};
+    }
+    hash_index_deinit(&shard->pages);
+    free_blocks(&shard->blocks);
+    shard->first_missing = shard->keys;
+    shard->is_loaded = false;
+    shard->bytes = 0;
+    workspace->has_checked_watches = false;
+    workspace->has_watch_failed = false;
+}
+
+struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
+                                            struct request *out_request,
+                                            struct bytes args[2],
+                                            struct buf *room)
+{
+    const struct workspace_page *page = workspace->missed_page;
+    const struct workspace_page *siblings = page - page->place;
+    struct workspace_key *key = page->key;
+    const bool goes_up = page->place > 0 && page[-1].bytes.size > 0;
+    const bool goes_down = page->place + 1 < page->sibling_count && page[1].bytes.size > 0;
+    key->miss_count++;
+    key->scan_count += (goes_up || goes_down) && key->scan_count < READ_AHEAD_DOUBLINGS_MAX;
+    const bool is_backwards = goes_down && !goes_up;
+    for (uint32_t at = page->place; at < page->sibling_count; at = is_backwards ? at - 1 : at + 1) {
+        if (siblings[at].bytes.size == 0) {
+            buf_append_uint(room, siblings[at].number, 8);
+        }
+    }
+    const size_t bytes = READ_AHEAD_STEP * (key->miss_count + ((size_t)1 << key->scan_count));
+    args[0] = key->name;
+    args[1] = buf_bytes(room);
+    *out_request =
+        (struct request){.op = OP_READ_PAGES,
+                         .a = (int64_t)(bytes < REQUEST_SIZE_MAX ? bytes : REQUEST_SIZE_MAX),
+                         .b = (int64_t)key->header.hlc,
+                         .args = args,
+                         .arg_count = 2};
+    return key->shard;
+}
+
+bool workspace_load_pages(struct workspace *workspace, struct bytes answer)
+{
+    struct workspace_key *key = workspace->missed_page->key;
+    key->shard->bytes += answer.size;
+    return add_pages(key, keep(&key->shard->blocks, answer)) &&
+           workspace->missed_page->bytes.size > 0;
+}
+
+/* ---- the engine ---- */
+
+static uint64_t big_endian_at(struct bytes bytes, size_t at, size_t width)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < width; i++) {
+        value = value << 8 | bytes.data[at + i];
+    }
+    return value;
+}
+
+struct row_name workspace_row_name(struct bytes storage_key)
+{
+    struct row_name name = {.space = (enum space)storage_key.data[4]};
+    uint64_t place = 0;
+    if (name.space == SPACE_KEY) {
+        (void)storage_key_split(storage_key, &place, &name.text); /* The machine has made it. */
+    } else if (name.space == SPACE_PAGE) {
+        name.id = big_endian_at(storage_key, 5, 8);
+        name.number = big_endian_at(storage_key, 13, 8);
+    } else if (name.space == SPACE_ID) {
+        name.number = big_endian_at(storage_key, 5, 2);
+        name.text = bytes_of(storage_key.data + 7, storage_key.size - 7);
+    }
+    return name;
+}
+
+static int get_key(struct workspace *workspace, struct bytes name, struct bytes *out_row)
+{
+    const struct workspace_key *key = workspace_key_of(workspace, name);
+    *out_row = key->row;
+    return !key->is_loaded && ++workspace->missed_count > MISSED_READS_MAX ? Q_EAGAIN : Q_OK;
+}
+
+static int get_page(struct workspace *workspace, const struct row_name *name, struct bytes *out_row)
+{
+    struct workspace_page *page = name->id - 1 < workspace->key_count
+                                      ? find_page(workspace->keys[name->id - 1], name->number)
+                                      : NULL;
+    if (page == NULL) {
+        return Q_ECORRUPT;
+    }
+    *out_row = page->bytes;
+    if (page->bytes.size == 0 && workspace->missed_page == NULL) {
+        workspace->missed_page = page;
+    }
+    return page->bytes.size > 0 ? Q_OK : Q_EAGAIN;
+}
+
+static int get(struct engine *engine, struct bytes storage_key, struct engine_value *out_value)
+{
+    struct workspace_engine *own = (struct workspace_engine *)engine;
+    struct workspace *workspace = own->workspace;
+    const struct row_name name = workspace_row_name(storage_key);
+    struct bytes row = {0};
+    int err = Q_OK;
+    if (name.space == SPACE_KEY) {
+        err = get_key(workspace, name.text, &row);
+    } else if (name.space == SPACE_PAGE) {
+        err = get_page(workspace, &name, &row);
+    } else if (name.space == SPACE_ID && workspace->has_id_rows) {
+        const struct workspace_key *key =
+            workspace_key_in_slot(workspace, (uint16_t)name.number, &own->id_search_from);
+        row = key != NULL ? key->id_row : row;
+    }
+    if (err != Q_OK || row.size == 0) {
+        return err != Q_OK ? err : Q_ENOTFOUND;
+    }
+    *out_value = (struct engine_value){.bytes = row};
+    return Q_OK;
+}
+
+static void release(struct engine_value *value)
+{
+    *value = (struct engine_value){0};
+}
+
+static const struct engine_ops OPS = {.get = get, .value_release = release};
+
+struct workspace_engine workspace_engine_of(struct workspace *workspace)
+{
+    return (struct workspace_engine){.engine = {&OPS}, .workspace = workspace};
+}

@@ -1,0 +1,357 @@
+/* Runs a request on the rows of a workspace. */
+#include "base/check.h"
+#include "base/err.h"
+#include "core/hlc/hlc.h"
+#include "db/collection/rows.h"
+#include "db/command.h"
+#include "db/cross_shard/workspace_private.h"
+#include "db/machine/notify.h"
+#include "db/transaction.h"
+
+/* Any group but that of the cluster map. */
+#define WORKSPACE_GROUP 1
+/* For counts of which the workspace knows nothing: they never reach 0. */
+#define MANY ((uint64_t)1 << 40)
+/* In a version that stands for the stamp of the key's shard. No stamp has this bit. */
+#define PROVISIONAL ((hlc_time)1 << 62)
+
+bool request_reaches_all_keys(const struct request *command)
+{
+    const struct op_info *info = &op_infos[command->op];
+    if ((info->flags & COMMAND_IN_MULTI) != 0) {
+        return (info->flags & COMMAND_WRITE) != 0;
+    }
+    return command->a == SORT_READS_ANY_KEY && (command->op == command_rows[CMD_SORT].op ||
+                                                command->op == command_rows[CMD_SORT_RO].op);
+}
+
+bool request_may_reach_all_keys(const struct request *request, struct bytes *spare)
+{
+    for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
+        struct request command;
+        if (request_decode_inner(transaction_command(request, i), &command, spare,
+                                 REQUEST_ARGS_MAX) == Q_OK &&
+            request_reaches_all_keys(&command)) {
+            return true;
+        }
+    }
+    return request_reaches_all_keys(request);
+}
+
+static struct request decode(const struct workspace *workspace)
+{
+    struct request request;
+    const int err = request_decode(workspace->request, &request, workspace->args);
+    Q_CHECK(err == Q_OK);
+    return request;
+}
+
+static struct request command_at(const struct workspace *workspace,
+                                 const struct request *exec,
+                                 size_t i)
+{
+    struct request command;
+    const int err =
+        request_decode_inner(transaction_command(exec, i), &command,
+                             workspace->args + exec->arg_count, REQUEST_ARGS_MAX - exec->arg_count);
+    Q_CHECK(err == Q_OK); /* request_decode has looked. */
+    return command;
+}
+
+/* ---- what a request needs ---- */
+
+static bool add_key(void *workspace, struct bytes key)
+{
+    (void)workspace_key_of(workspace, key);
+    return true;
+}
+
+static void note_command(struct workspace *workspace, const struct request *command)
+{
+    const enum op op = command->op;
+    const unsigned flags = op_infos[op].flags;
+    workspace->is_read_only &= !op_writes(op);
+    workspace->adds_data |= (flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE;
+    workspace->needs_values |= op != OP_MSET && op != OP_DEL && op != OP_EXISTS;
+}
+
+static bool watches_absent_keys(const struct request *request)
+{
+    for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
+        if (version_is_absent_since(transaction_watched(request, i).version)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void workspace_init(struct workspace *workspace)
+{
+    const struct request request = decode(workspace);
+    (void)add_key(workspace, request_first_key(&request));
+    (void)request_all_keys(&request, workspace->args + request.arg_count,
+                           REQUEST_ARGS_MAX - request.arg_count, add_key, workspace);
+    workspace->has_script = request_has_script(&request);
+    workspace->is_read_only = request.request_id.size == 0 && !watches_absent_keys(&request);
+    if (request.op != OP_EXEC) {
+        note_command(workspace, &request);
+    }
+    for (size_t i = 0; request.op == OP_EXEC && i < transaction_command_count(&request); i++) {
+        const struct request command = command_at(workspace, &request, i);
+        note_command(workspace, &command);
+    }
+}
+
+void workspace_ask_watches(struct workspace *workspace,
+                           const struct workspace_shard *shard,
+                           struct buf *out)
+{
+    const struct request exec = decode(workspace);
+    for (size_t i = 0; i < (size_t)exec.a; i++) {
+        const struct watched watched = transaction_watched(&exec, i);
+        uint64_t since = 0;
+        if (version_is_absent_since(watched.version) &&
+            workspace_key_of(workspace, watched.key)->shard == shard) {
+            workspace->has_watch_failed |=
+                !absent_since_read(watched.version, shard->group, &since);
+            buf_append_uint(out, since, 8);
+            buf_append_sized(out, watched.key);
+        }
+    }
+    workspace->has_checked_watches = true;
+}
+
+/* ---- time ---- */
+
+static uint64_t expiry_ms_of(const struct workspace_shard *shard)
+{
+    const uint64_t now_ms = hlc_to_ms(shard->state.time);
+    const uint64_t held_ms = shard->state.expiry_held_ms;
+    return held_ms != 0 && held_ms < now_ms ? held_ms : now_ms;
+}
+
+/* The latest time of the shards at which nothing has expired that is alive in its own shard. False:
+ * something that has expired in its own shard would be alive then. */
+static bool choose_time(const struct workspace *workspace, struct shard_meta *meta)
+{
+    uint64_t *held_ms = &meta->layout.expiry_held_ms;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        const struct shard_state *state = &workspace->shards[i]->state;
+        meta->shard_time = state->time > meta->shard_time ? state->time : meta->shard_time;
+        if (state->expiry_held_ms != 0 && (*held_ms == 0 || state->expiry_held_ms < *held_ms)) {
+            *held_ms = state->expiry_held_ms;
+        }
+    }
+    uint64_t least_ms = 0;
+    for (size_t i = 0; i < workspace->key_count && *held_ms == 0; i++) {
+        const struct workspace_key *key = workspace->keys[i];
+        const uint64_t own_ms = expiry_ms_of(key->shard);
+        const uint64_t due_ms = key->header.field_times.due_ms;
+        const uint64_t times[] = {key->header.expires_ms, due_ms};
+        for (size_t j = 0; j < 2; j++) {
+            if (times[j] > own_ms && times[j] <= hlc_to_ms(meta->shard_time)) {
+                meta->shard_time = hlc_from_ms(times[j] - 1);
+            } else if (times[j] != 0 && times[j] <= own_ms && own_ms > least_ms) {
+                least_ms = own_ms;
+            }
+        }
+    }
+    return hlc_to_ms(meta->shard_time) >= least_ms;
+}
+
+/* ---- running ---- */
+
+/* Moves the reader behind one reply. */
+static void skip_reply(struct reader *r)
+{
+    struct reply_item item;
+    for (uint64_t left = 1; left > 0 && reply_read(r, &item); left--) {
+        left += reply_child_count(&item);
+    }
+}
+
+/* The replies of REQUEST_SAY_VERSION end with a version, which each key gets from its own shard. */
+static void settle_versions(struct workspace *workspace,
+                            const struct request *exec,
+                            hlc_time provisional)
+{
+    struct buf *reply = &workspace->reply;
+    struct reader r = reader_of(buf_bytes(reply));
+    struct reply_item item = {0};
+    bool has_replies = reply_read(&r, &item) && item.kind == REPLY_ARRAY;
+    if ((exec->flags & REQUEST_ALL_OR_NONE) != 0) {
+        has_replies = has_replies && item.integer == 1 && reply_read(&r, &item);
+    }
+    for (size_t i = 0; has_replies && i < transaction_command_count(exec); i++) {
+        const struct request command = command_at(workspace, exec, i);
+        skip_reply(&r);
+        if ((command.flags & REQUEST_SAY_VERSION) == 0) {
+            continue;
+        }
+        uint8_t *version = reply->data + reply->end - reader_left(&r) - sizeof(hlc_time);
+        struct reader told = reader_of(bytes_of(version, sizeof(hlc_time)));
+        if (read_u64(&told) == provisional) {
+            struct writer w = writer_of(version, sizeof(hlc_time));
+            write_u64(&w, workspace_key_of(workspace, command.args[0])->shard->state.stamp);
+        }
+    }
+}
+
+/* The shards have said whether keys that were watched as absent have existed since. */
+static void resolve_watches(const struct workspace *workspace, const struct request *exec)
+{
+    static const uint8_t ABSENT[VERSION_SIZE] = {0};
+    static const uint8_t NEVER[VERSION_SIZE] = {1};
+    for (size_t i = 0; i < (size_t)exec->a; i++) {
+        if (version_is_absent_since(transaction_watched(exec, i).version)) {
+            workspace->args[2 + 2 * i] =
+                bytes_of(workspace->has_watch_failed ? NEVER : ABSENT, VERSION_SIZE);
+        }
+    }
+}
+
+static int operate(struct workspace *workspace,
+                   struct evaluation *evaluation,
+                   const struct request *request)
+{
+    struct machine *machine = evaluation->machine;
+    if (request->op == OP_EXEC) {
+        machine->entry_hlc |= PROVISIONAL;
+        resolve_watches(workspace, request);
+    }
+    if (workspace->has_script) {
+        return evaluate_in_place(evaluation, request, &workspace->reply);
+    }
+    const int err = machine_operate(machine, request, &workspace->reply);
+    if (err == Q_OK && request->op == OP_EXEC) {
+        settle_versions(workspace, request, machine->entry_hlc);
+    }
+    return err;
+}
+
+static int execute(struct workspace *workspace,
+                   struct evaluation *evaluation,
+                   const struct request *request)
+{
+    struct machine *machine = evaluation->machine;
+    struct buf *reply = &workspace->reply;
+    machine->is_applying = op_writes(request->op);
+    if (request->request_id.size == 0) {
+        return operate(workspace, evaluation, request);
+    }
+    if (ids_are_many(request)) {
+        return ids_apply_many(machine, request, reply);
+    }
+    bool is_answered = false;
+    int err = ids_look_up(machine, request, reply, &is_answered);
+    if (err != Q_OK || is_answered) {
+        return err;
+    }
+    err = operate(workspace, evaluation, request);
+    return err == Q_OK ? ids_remember_reply(machine, request, buf_bytes(reply)) : err;
+}
+
+static void machine_begin(struct machine *machine,
+                          const struct workspace *workspace,
+                          struct engine *engine)
+{
+    *machine = (struct machine){.engine = engine,
+                                .group = WORKSPACE_GROUP,
+                                .args = workspace->args,
+                                .is_speculative = true,
+                                .follows_version_3 = true,
+                                .entry_hlc = workspace->shards[0]->state.stamp,
+                                .ids = {.is_loaded = true, .rows_end_ms = UINT64_MAX},
+                                .meta = {.expiring_count = MANY,
+                                         .layout = {.is_on = true,
+                                                    .key_count = MANY,
+                                                    .field_expiry_rows = MANY / 2,
+                                                    .counted_to = KEY_PLACE_END,
+                                                    .last_id = WORKSPACE_NEW_IDS}}};
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        if (!workspace->shards[i]->state.admits_id) {
+            machine->meta.id_evicted_ms = UINT64_MAX;
+        }
+    }
+}
+
+static bool is_too_big(const struct workspace *workspace)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        bytes += workspace->shards[i]->bytes;
+    }
+    return bytes > WORKSPACE_BYTES_MAX || workspace->key_count > REQUEST_ARGS_MAX;
+}
+
+static enum run_result finish(struct workspace *workspace,
+                              struct machine *machine,
+                              uint64_t held_ms,
+                              int err)
+{
+    if (workspace->missed_count > 0) {
+        return RUN_NEEDS_KEYS;
+    }
+    const bool changes_all =
+        machine->overlay.hidden[0] > 0 || machine->meta.layout.expiry_held_ms != held_ms;
+    if (changes_all && !workspace->has_all_shards) {
+        return RUN_NEEDS_SHARDS;
+    }
+    if (err == Q_OK && workspace->missed_page == NULL && !workspace->is_read_only) {
+        err = workspace_collect(workspace, machine, held_ms);
+    }
+    if (workspace->missed_page != NULL) {
+        return RUN_NEEDS_PAGES;
+    }
+    if (err == Q_ETOOBIG || buf_size(&workspace->reply) > REPLY_SIZE_MAX) {
+        return RUN_TOO_BIG;
+    }
+    return err == Q_OK ? RUN_COMPLETE : RUN_IS_STALE;
+}
+
+enum run_result workspace_run(struct workspace *workspace,
+                              struct evaluation *evaluation,
+                              struct workspace_scratch *scratch)
+{
+    struct request request = decode(workspace);
+    if (is_too_big(workspace)) {
+        return RUN_TOO_BIG;
+    }
+    if (!workspace->has_checked_watches && watches_absent_keys(&request)) {
+        return RUN_NEEDS_WATCH;
+    }
+    struct workspace_engine engine = workspace_engine_of(workspace);
+    struct machine machine;
+    machine_begin(&machine, workspace, &engine.engine);
+    if (!choose_time(workspace, &machine.meta)) {
+        return RUN_IS_STALE;
+    }
+    const uint64_t held_ms = machine.meta.layout.expiry_held_ms;
+    if (scratch->notifications == NULL) {
+        scratch->notifications = notifications_new();
+    }
+    machine.notifications = scratch->notifications;
+    machine_borrow(&machine, &scratch->memory);
+    evaluation->machine = &machine;
+    request.flags &= ~(uint32_t)REQUEST_PACK_ID;
+    buf_clear(&workspace->reply);
+    workspace->missed_count = 0;
+    workspace->missed_page = NULL;
+    machine_fail(&machine, execute(workspace, evaluation, &request));
+    workspace->version =
+        op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
+    const enum run_result result = finish(workspace, &machine, held_ms, machine.failure);
+    (void)notifications_take(&machine); /* Leaves them empty for the next run. */
+    page_cache_clear(&machine);
+    overlay_clear(&machine.overlay);
+    machine_give_back(&machine, &scratch->memory);
+    machine_deinit(&machine);
+    evaluation->machine = NULL;
+    return result;
+}
+
+void workspace_scratch_deinit(struct workspace_scratch *scratch)
+{
+    notifications_free(scratch->notifications);
+    machine_scratch_deinit(&scratch->memory);
+}

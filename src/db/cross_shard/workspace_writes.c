@@ -1,0 +1,267 @@
+/* Divides what a run has written among the shards.
+ *
+ * A collection that stays in its shard sends only its changed pages. One that is new, or that was
+ * renamed into another shard, sends all of them.
+ */
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "db/collection/rows.h"
+#include "db/cross_shard/workspace_private.h"
+#include "db/machine/notify.h"
+
+#include <stdlib.h>
+
+/* A page that was written, or a row of the garbage stack. */
+struct page_write {
+    uint64_t id;
+    uint64_t number; /* 0 = it is garbage. */
+    size_t order;
+    struct bytes bytes;
+};
+
+struct collector {
+    struct workspace *workspace;
+    struct machine *machine;
+    struct page_write *writes; /* Owned: by id. */
+    size_t write_count;
+    struct buf row;
+    struct buf pages;
+    struct buf garbage;
+    size_t id_search_from;
+};
+
+/* Whether operation `i` of the overlay is the last one on its row. */
+static bool is_final(const struct overlay *overlay, size_t i, uint16_t *out_tag)
+{
+    return overlay->operations[i].kind != ENGINE_DELETE_RANGE && overlay_tag(overlay, i, out_tag);
+}
+
+static int compare_writes(const void *a, const void *b)
+{
+    const struct page_write *left = a;
+    const struct page_write *right = b;
+    if (left->id != right->id) {
+        return left->id < right->id ? -1 : 1;
+    }
+    return left->order < right->order ? -1 : 1;
+}
+
+/* The collection's id in a key's row; 0 = it has no pages. */
+static uint64_t id_in_row(struct bytes row, struct bytes *out_contents)
+{
+    struct reader r = reader_of(row);
+    struct value_header header;
+    value_header_read(&r, &header);
+    *out_contents = read_bytes(&r, reader_left(&r));
+    return !r.failed && value_is_tree(header.type) ? collection_id(*out_contents) : 0;
+}
+
+/* The key that the collection was loaded with, if that is in the same shard; else NULL. */
+static struct workspace_key *origin_of(const struct workspace *workspace,
+                                       const struct workspace_key *key,
+                                       uint64_t id)
+{
+    struct workspace_key *origin = id - 1 < workspace->key_count ? workspace->keys[id - 1] : NULL;
+    return origin != NULL && origin->shard == key->shard ? origin : NULL;
+}
+
+/* Notes the pages that were written or freed, and the collections that stay where they are. */
+static void survey(struct collector *collector, size_t first)
+{
+    const struct overlay *overlay = &collector->machine->overlay;
+    for (size_t i = first; i < overlay->operation_count; i++) {
+        const struct engine_operation *operation = &overlay->operations[i];
+        uint16_t tag = 0;
+        if (operation->kind != ENGINE_PUT || !is_final(overlay, i, &tag)) {
+            continue;
+        }
+        struct row_name name = workspace_row_name(operation->key);
+        struct reader value = reader_of(operation->value);
+        struct bytes contents;
+        const uint64_t id = name.space == SPACE_KEY ? id_in_row(operation->value, &contents) : 0;
+        struct workspace_key *origin =
+            id != 0 ? origin_of(collector->workspace,
+                                workspace_key_of(collector->workspace, name.text), id)
+                    : NULL;
+        if (origin != NULL) {
+            origin->keeps_pages = true;
+        }
+        name.id = name.space == SPACE_WORK ? read_u64(&value) : name.id;
+        if (name.space == SPACE_WORK || name.space == SPACE_PAGE) {
+            collector->writes[collector->write_count++] = (struct page_write){
+                name.id, name.number, i, read_bytes(&value, reader_left(&value))};
+        }
+    }
+    qsort(collector->writes, collector->write_count, sizeof *collector->writes, compare_writes);
+}
+
+static void append_page(void *pages, uint64_t number, struct bytes page)
+{
+    buf_append_uint(pages, number, 8);
+    buf_append_sized(pages, page);
+}
+
+static void gather_written_pages(struct collector *collector, uint64_t id)
+{
+    size_t low = 0;
+    for (size_t high = collector->write_count; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        if (collector->writes[middle].id < id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    for (; low < collector->write_count && collector->writes[low].id == id; low++) {
+        const struct page_write *write = &collector->writes[low];
+        if (write->number != 0) {
+            append_page(&collector->pages, write->number, write->bytes);
+        } else {
+            buf_append(&collector->garbage, write->bytes);
+        }
+    }
+}
+
+static int gather_all_pages(struct collector *collector, struct bytes contents)
+{
+    struct collection collection;
+    collection_open_contents(&collection, collector->machine, contents);
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        struct tree *tree = &collection.trees[i];
+        for (uint64_t rank = 0;
+             rank < tree_count(tree) && buf_size(&collector->pages) <= CROSS_SHARD_MESSAGE_MAX;) {
+            rank = tree_visit_pages(tree, rank, append_page, &collector->pages);
+        }
+    }
+    const int err = collection_close(&collection);
+    return buf_size(&collector->pages) > CROSS_SHARD_MESSAGE_MAX ? Q_ETOOBIG : err;
+}
+
+static int add_change(struct collector *collector,
+                      struct bytes name,
+                      struct bytes row,
+                      uint16_t tag)
+{
+    const struct workspace_key *key = workspace_key_of(collector->workspace, name);
+    struct key_change change = {.key = name,
+                                .row = row,
+                                .op = (uint16_t)(tag & ~NOTIFY_TAG_EXPIRED),
+                                .keeps_old_pages = key->keeps_pages};
+    struct bytes contents;
+    const uint64_t id = id_in_row(row, &contents);
+    const struct workspace_key *origin = origin_of(collector->workspace, key, id);
+    int err = Q_OK;
+    buf_clear(&collector->pages);
+    buf_clear(&collector->garbage);
+    if (origin != NULL || id > WORKSPACE_NEW_IDS) {
+        gather_written_pages(collector, id);
+    } else if (id != 0) {
+        err = gather_all_pages(collector, contents);
+    }
+    if (origin != NULL) {
+        buf_clear(&collector->row);
+        buf_append(&collector->row, bytes_of(row.data, row.size - contents.size));
+        collection_change_id(contents, origin->stored_id, &collector->row);
+        change.row = buf_bytes(&collector->row);
+    }
+    change.needs_id = id != 0 && origin == NULL;
+    change.pages = buf_bytes(&collector->pages);
+    change.garbage = buf_bytes(&collector->garbage);
+    key_change_write(&key->shard->changes, &change);
+    return err;
+}
+
+static int add_id(struct collector *collector, const struct row_name *name, struct bytes row)
+{
+    const struct workspace_key *key = workspace_key_in_slot(
+        collector->workspace, (uint16_t)name->number, &collector->id_search_from);
+    if (key == NULL) {
+        return Q_ECORRUPT;
+    }
+    buf_append_uint(&key->shard->ids, name->number, 2);
+    buf_append_sized(&key->shard->ids, name->text);
+    buf_append_sized(&key->shard->ids, row);
+    return Q_OK;
+}
+
+static int add_rows(struct collector *collector, size_t first)
+{
+    const struct overlay *overlay = &collector->machine->overlay;
+    int err = Q_OK;
+    for (size_t i = first; i < overlay->operation_count && err == Q_OK; i++) {
+        const struct engine_operation *operation = &overlay->operations[i];
+        uint16_t tag = 0;
+        if (!is_final(overlay, i, &tag)) {
+            continue;
+        }
+        const struct row_name name = workspace_row_name(operation->key);
+        if (name.space == SPACE_KEY) {
+            err = add_change(collector, name.text, operation->value, tag);
+        } else if (name.space == SPACE_ID) {
+            err = add_id(collector, &name, operation->value);
+        }
+    }
+    return err;
+}
+
+static void add_events(struct workspace *workspace, struct machine *machine)
+{
+    struct reader r = notifications_take(machine);
+    struct notification notification;
+    for (const uint8_t *record = r.at; notification_read(&r, &notification); record = r.at) {
+        buf_append(&workspace_key_of(workspace, notification.key)->shard->events,
+                   bytes_of(record, (size_t)(r.at - record)));
+    }
+}
+
+/* Q_ETOOBIG, or Q_OK. */
+static int encode_sets(struct workspace *workspace, struct write_set set)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        struct workspace_shard *shard = workspace->shards[i];
+        set.changes = buf_bytes(&shard->changes);
+        set.ids = buf_bytes(&shard->ids);
+        set.events = buf_bytes(&shard->events);
+        buf_clear(&shard->writes);
+        write_set_write(&shard->writes, &set);
+        size += buf_size(&shard->writes);
+    }
+    return size > CROSS_SHARD_MESSAGE_MAX ? Q_ETOOBIG : Q_OK;
+}
+
+int workspace_collect(struct workspace *workspace, struct machine *machine, uint64_t held_ms)
+{
+    const struct overlay *overlay = &machine->overlay;
+    const size_t flushed = overlay->hidden[0]; /* What was written before a FLUSHDB is gone. */
+    struct collector collector = {
+        .workspace = workspace,
+        .machine = machine,
+        .writes = heap_alloc_raw((overlay->operation_count + 1) * sizeof *collector.writes)};
+    for (size_t i = 0; i < workspace->key_count; i++) {
+        workspace->keys[i]->keeps_pages = false;
+    }
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        buf_clear(&workspace->shards[i]->changes);
+        buf_clear(&workspace->shards[i]->ids);
+        buf_clear(&workspace->shards[i]->events);
+    }
+    survey(&collector, flushed);
+    const int err = add_rows(&collector, flushed);
+    heap_free(collector.writes);
+    buf_deinit(&collector.row);
+    buf_deinit(&collector.pages);
+    buf_deinit(&collector.garbage);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (overlay->operation_count > 0) {
+        add_events(workspace, machine);
+    }
+    const uint64_t now_held_ms = machine->meta.layout.expiry_held_ms;
+    const bool sets_hold = now_held_ms != held_ms || flushed > 0;
+    return encode_sets(workspace,
+                       (struct write_set){.flags = (uint8_t)((flushed > 0 ? WRITES_FLUSH : 0) |
+                                                             (sets_hold ? WRITES_SET_HOLD : 0)),
+                                          .expiry_held_ms = now_held_ms});
+}

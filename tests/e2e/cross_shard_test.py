@@ -1,0 +1,218 @@
+#!/usr/bin/python3
+"""Keys of eight shards used together: replies, waiting, backups, reshards and faults."""
+# takes: 20 s
+import json
+import random
+import signal
+import threading
+import time
+
+from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, http_get,
+                     main, new_directory, note, run, settled, wait_until)
+
+cluster = Serve(3, options=["--shards", "8"])
+ACCOUNTS = [f"account{i}" for i in range(12)]
+TRANSFER = "redis.call('DECRBY', KEYS[1], 5) return redis.call('INCRBY', ARGV[1], 5)"
+
+
+def connect(node=1):
+    if not cluster.processes:
+        cluster.start_all()
+    return Resp(cluster.resp(node))
+
+
+def tool(*words, server=cluster):
+    code, out, err = run([QUORATE, *map(str, words), "--http", f"127.0.0.1:{server.http(1)}"])
+    equal(code, 0, err)
+    return out
+
+
+def multi(client, *commands):
+    client.send(b"".join(encode(*words) for words in [("MULTI",), *commands, ("EXEC",)]))
+    return [client.read() for _ in range(len(commands) + 2)][-1]
+
+
+def total(values):
+    return sum(int(value or 0) for value in values)
+
+
+class Bank:
+    """Clients that transfer, each transfer with a receipt in a third key, and that audit."""
+
+    def __init__(self, clients=6):
+        self.stop = threading.Event()
+        self.done, self.unknown, self.errors, self.bad_sums = [], [], [], []
+        self.threads = [threading.Thread(target=self.work, args=(i,)) for i in range(clients)]
+
+    def __enter__(self):
+        with connect() as client:
+            client.ok("DEL", *ACCOUNTS, *[f"receipts{i}" for i in range(len(self.threads))])
+        for thread in self.threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *ignored):
+        self.stop.set()
+        for thread in self.threads:
+            thread.join(60)
+
+    def step(self, client, number, receipt):
+        source, target = random.sample(ACCOUNTS, 2)
+        moves = random.choice([[("EVAL", TRANSFER, 1, source, target)],
+                               [("DECRBY", source, 3), ("INCRBY", target, 3)]])
+        self.unknown.append(receipt)
+        reply = multi(client, *moves, ("RPUSH", f"receipts{number}", receipt))
+        if not str(reply).startswith("OUTCOMEUNKNOWN"):
+            self.unknown.remove(receipt)
+        (self.errors if isinstance(reply, Error) else self.done).append(
+            reply if isinstance(reply, Error) else receipt)
+        values = client.command("MGET", *ACCOUNTS)
+        if isinstance(values, Error):
+            self.errors.append(values)
+        elif total(values) != 0:
+            self.bad_sums.append(values)
+
+    def work(self, number):
+        count = 0
+        while not self.stop.is_set():
+            try:
+                with Resp(cluster.resp(random.randint(1, 3))) as client:
+                    while not self.stop.is_set():
+                        count += 1
+                        self.step(client, number, f"{number}-{count}".encode())
+            except (OSError, AssertionError, EOFError) as error:
+                self.errors.append(error)
+                self.stop.wait(0.05)
+
+    def advance(self, count=50):
+        wanted = len(self.done) + count
+        wait_until(lambda: len(self.done) >= wanted, 60, "transfers go on")
+
+    def audit(self):
+        equal(self.bad_sums, [])
+        equal(total(settled(cluster.resp(1), "MGET", *ACCOUNTS)), 0)
+        receipts = [receipt for i in range(len(self.threads))
+                    for receipt in settled(cluster.resp(1), "LRANGE", f"receipts{i}", 0, -1)]
+        equal(sorted(set(receipts) - set(self.unknown)), sorted(self.done))
+        equal(len(receipts), len(set(receipts)))
+
+
+@case("large collections are changed, combined and renamed across shards")
+def collections():
+    members = [f"member{i:05}" for i in range(20000)]
+    with connect() as client:
+        client.ok("SADD", "big", *members)
+        client.ok("RPUSH", "queue", *members)
+        client.ok("EXPIRE", "big", 1000)
+        equal(client.ok("SMOVE", "big", "small", "member00007"), 1)
+        equal(client.ok("LMOVE", "queue", "other", "RIGHT", "LEFT"), b"member19999")
+        equal(client.ok("SUNIONSTORE", "union", "big", "small"), 20000)
+        for source, target in zip(["big", "b", "c"], ["b", "c", "d"]):
+            client.ok("RENAME", source, target)
+        equal(client.ok("SDIFF", "union", "d"), [b"member00007"])
+        expect(0 < client.ok("TTL", "d") <= 1000)
+        equal(client.ok("EVAL", "redis.call('GET', 'a') return redis.call('LINDEX', 'queue', 7777)",
+                        0), b"member07777")
+        equal(client.ok("DBSIZE"), 5)
+        client.ok("FLUSHDB")
+        equal(client.ok("DBSIZE"), 0)
+    contains(str(http_get(cluster.http(1), "/metrics")), "quorate_cross_shard_transactions_total")
+
+
+@case("a repeated request id gets the first reply, and a pipeline keeps its order around a script")
+def order():
+    request_id = f"{int(time.time() * 1000)}-twice"
+    with connect() as client:
+        for _ in range(2):
+            equal(client.ok("Q.WITH", "REQID", request_id, "EVAL", TRANSFER, 1, "x", "y"), 5)
+        push = "return redis.call('RPUSH', ARGV[1], ARGV[2])"
+        client.send(b"".join(encode("EVAL", push, 1, "x", "log", i) if i % 2 else
+                             encode("RPUSH", "log", i) for i in range(40)))
+        equal([client.read() for _ in range(40)], list(range(1, 41)))
+
+
+@case("blocking commands wait for keys of several shards, and their writes cause events")
+def blocking():
+    keys = [f"jobs{i}" for i in range(6)]
+    with connect(1) as waiter, connect(2) as writer, connect(3) as listener:
+        equal(waiter.command("BLPOP", *keys, "0.05"), None)
+        for key in keys:
+            waiter.send(encode("BRPOP", *keys, 0))
+            wait_until(lambda: b"blocked_clients:1" in settled(cluster.resp(1), "INFO", "clients"),
+                       10, "it blocks")
+            writer.ok("LPUSH", key, "job")
+            equal(waiter.read(), [key.encode(), b"job"])
+        multi(writer, ("RPUSH", keys[4], "late"), ("RPUSH", keys[2], "early"))
+        equal(waiter.command("BLPOP", *keys, 0), [b"jobs2", b"early"])
+        waiter.send(encode("XREAD", "BLOCK", 0, "STREAMS", "s1", "s2", "s3", "$", "$", "$"))
+        wait_until(lambda: b"blocked_clients:1" in settled(cluster.resp(1), "INFO", "clients"),
+                   10, "it blocks")
+        writer.ok("XADD", "s3", "1-1", "f", "v")
+        equal(waiter.read(), [[b"s3", [[b"1-1", [b"f", b"v"]]]]])
+        listener.ok("CONFIG", "SET", "notify-keyspace-events", "KA")
+        listener.ok("PSUBSCRIBE", "__keyspace@0__:taken")
+        equal(waiter.command("BLMOVE", "jobs4", "taken", "LEFT", "LEFT", 0), b"late")
+        writer.ok("RENAME", "taken", "jobs0")
+        equal([listener.read()[3] for _ in range(2)], [b"lpush", b"rename_from"])
+
+
+@case("under load, a backup is one point in time and a reshard causes no error")
+def backup_and_reshard():
+    directory = f"{new_directory()}/backup"
+    with Bank() as bank:
+        bank.advance()
+        tool("backup", directory)
+        tool("reshard", "default", "--shards", 5)
+        bank.advance()
+    bank.audit()
+    equal(bank.errors + bank.unknown, [])
+    with Serve(1) as restored:
+        restored.start_all()
+        tool("restore", directory, "--rf", 1, server=restored)
+        values = settled(restored.resp(1), "MGET", *ACCOUNTS)
+        expect(any(values))
+        equal(total(values), 0)
+
+
+def through_faults(rounds):
+    with Bank() as bank:
+        for number in range(rounds):
+            bank.advance()
+            node = number % 3 + 1
+            if number % 2 == 0:
+                cluster.processes[node].kill()
+                bank.advance()
+                cluster.start(node)
+                cluster.wait_ready()
+            else:
+                cluster.processes[node].send_signal(signal.SIGSTOP)
+                bank.stop.wait(3)
+                cluster.processes[node].send_signal(signal.SIGCONT)
+        bank.advance()
+    bank.audit()
+    note(f"{len(bank.done)} transfers, {len(bank.unknown)} unknown")
+
+
+@case("transfers stay whole, and leave no lock, when a node is killed")
+def one_kill():
+    through_faults(1)
+
+
+@case("transfers stay whole through kills and pauses", long_only=True)
+def many_faults():
+    through_faults(10)
+
+
+@case("a keyspace can refuse what crosses hash slots")
+def refusing():
+    tool("keyspace", "alter", "default", "--cross-shard", "refuse")
+    equal(json.loads(tool("keyspace", "list", "-o", "json"))[0].get("cross_shard"), "refuse")
+    with connect() as client:
+        contains(str(client.command("RENAME", "x", "y")), "CROSSSLOT")
+        contains(str(client.command("EVAL", TRANSFER, 1, "x", "y")), "CROSSSLOT")
+        client.ok("MSET", "{t}a", 1, "b", 2)
+        client.ok("RENAME", "{t}a", "{t}b")
+
+
+if __name__ == "__main__":
+    main()
