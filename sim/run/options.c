@@ -165,6 +165,15 @@ static void draw_commands(struct sim_options *out, uint64_t seed)
     }
 }
 
+static void draw_crossers(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("crossers"), seed));
+    if ((out->shard_count > 1 || out->steward_every_us > 0) && prng_chance(&prng, 2, 3)) {
+        out->crosser_count = (uint32_t)prng_between(&prng, 2, CROSSERS_MAX);
+    }
+}
+
 /* From a source of its own: nothing else of a run is drawn otherwise because of it. */
 static void draw_checksums(struct sim_options *out, uint64_t seed)
 {
@@ -573,6 +582,7 @@ static bool make_scenario(struct sim_options *out, uint64_t seed)
     draw_hot_path(out, seed);
     draw_pipeliners(out, seed);
     draw_commands(out, seed);
+    draw_crossers(out, seed);
     return true;
 }
 

@@ -19,6 +19,7 @@
 #define PIPELINER_DEPTH_MAX 32
 #define CONSUMERS_MAX       8
 #define CONTENDERS_MAX      4
+#define CROSSERS_MAX        5
 #define MODEL_CLIENTS_MAX   4
 #define PUBLISHERS_MAX      2
 #define IDLE_MAX            20
@@ -99,6 +100,8 @@
     X(uint32_t, queue_type, "queue_type", 0, 2, 0, "0: lists, 1: sorted sets, 2: streams")         \
     X(uint32_t, model_client_count, "model_clients", 0, MODEL_CLIENTS_MAX, 0,                      \
       "clients of a sorted set, stream, bitmap or HyperLogLog")                                    \
+    X(uint32_t, crosser_count, "crossers", 0, CROSSERS_MAX, 0,                                     \
+      "clients of transactions across shards")                                                     \
     X(uint32_t, database, "database", 0, 15, 0, "that they SELECT")                                \
     X(uint32_t, publisher_count, "publishers", 0, PUBLISHERS_MAX, 0, "with two subscribers")       \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \

@@ -637,6 +637,7 @@ struct world *world_new(const struct sim_options *options)
     consumers_init(world);
     model_clients_init(world);
     pubsub_init(world);
+    crossers_init(world);
     contenders_init(world);
     functions_init(world);
     cachers_init(world);
@@ -663,6 +664,7 @@ void world_free(struct world *world)
     consumers_deinit(world);
     actors_deinit(world);
     model_clients_deinit(world);
+    crossers_deinit(world);
     contenders_deinit(world);
     bank_deinit(&world->bank);
     for (node_id id = 1; id <= world->options.node_count; id++) {

@@ -33,6 +33,7 @@
 #include "sim/workload/consumer.h"
 #include "sim/workload/contender.h"
 #include "sim/workload/copier.h"
+#include "sim/workload/crosser.h"
 #include "sim/workload/expiring.h"
 #include "sim/workload/expiry_hold.h"
 #include "sim/workload/functions.h"
@@ -120,6 +121,7 @@ struct world {
     struct consumers consumers;
     struct actors actors;
     struct model_client model_clients[MODEL_CLIENTS_MAX];
+    struct crossers crossers;
     struct pubsub pubsub;
     struct contenders contenders;
     struct functions functions;

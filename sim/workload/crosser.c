@@ -1,0 +1,377 @@
+#include "sim/workload/crosser.h"
+
+#include "node/request/keyspaces.h"
+#include "sim/world/world.h"
+
+#include <stdio.h>
+
+#define ALL_LISTS   ((1U << SERIAL_LISTS) - 1)
+#define REPEATS_MAX 3
+#define SET_SIZE    300
+#define PAUSE_MS    1000
+#define PAUSE_COUNT 8
+
+/* Words are separated by spaces, so scripts use tabs. ARGV: the transaction's number, and then a
+ * letter and a key for each step. */
+static const char LISTS_SCRIPT[] =
+    "local\tr={}\tfor\ti=2,#ARGV,2\tdo\tif\tARGV[i]=='r'\tthen\t"
+    "r[#r+1]=redis.call('LRANGE',ARGV[i+1],0,-1)\tr[#r+1]='|'\t"
+    "else\tredis.call('RPUSH',ARGV[i+1],ARGV[1])\tend\tend\treturn\tr";
+static const char RENAME_SCRIPT[] =
+    "for\ti=0,2\tdo\tif\tredis.call('EXISTS','xs'..i)==1\tthen\t"
+    "redis.call('RENAME','xs'..i,KEYS[1])\tredis.call('SPOP',KEYS[1])\t"
+    "return\tredis.call('SADD',KEYS[1],ARGV[2])\tend\tend\t"
+    "for\ti=1,ARGV[1]\tdo\tredis.call('SADD',KEYS[1],'m'..i)\tend\treturn\t1";
+static const char COUNT_SCRIPT[] = "local\tn=0\tfor\ti=0,2\tdo\t"
+                                   "n=n+#redis.call('SMEMBERS','xs'..i)\tend\treturn\tn";
+
+static struct crosser *crosser_of(const struct actor *actor)
+{
+    return &actor->world->crossers.all[actor->number];
+}
+
+static bool is_on_lists(const struct crosser *crosser)
+{
+    return crosser->kind <= CROSSING_PLAIN;
+}
+
+static bool host_crosses_shards(const struct actor *actor)
+{
+    return node_has_version(actor->world->hosts[actor->connection.host].node, CLUSTER_VERSION_3);
+}
+
+/* ---- asking ---- */
+
+static uint32_t draw_lists(struct prng *prng)
+{
+    const uint32_t first = 1U << prng_below(prng, SERIAL_LISTS);
+    return first | 1U << prng_below(prng, SERIAL_LISTS);
+}
+
+static void draw(struct actor *actor)
+{
+    static const enum crossing KINDS[] = {
+        CROSSING_MULTI,    CROSSING_MULTI,    CROSSING_MULTI,  CROSSING_SCRIPT,   CROSSING_SCRIPT,
+        CROSSING_PLAIN,    CROSSING_PLAIN,    CROSSING_PLAIN,  CROSSING_AUDIT,    CROSSING_AUDIT,
+        CROSSING_TRANSFER, CROSSING_TRANSFER, CROSSING_RENAME, CROSSING_COUNT_SET};
+    struct world *world = actor->world;
+    struct prng *prng = &actor->prng;
+    struct crosser *crosser = crosser_of(actor);
+    *crosser = (struct crosser){.kind = KINDS[prng_below(prng, sizeof KINDS / sizeof KINDS[0])]};
+    const bool writes = prng_chance(prng, 2, 3);
+    if (world->phase != PHASE_FIRE) {
+        *crosser = (struct crosser){.kind = CROSSING_MULTI, .reads = ALL_LISTS, .is_closing = true};
+    } else if (crosser->kind == CROSSING_PLAIN) {
+        *(writes ? &crosser->appends : &crosser->reads) = 1U << prng_below(prng, SERIAL_LISTS);
+    } else if (is_on_lists(crosser)) {
+        crosser->appends = writes ? draw_lists(prng) : 0;
+        crosser->reads = !writes ? ALL_LISTS : prng_chance(prng, 1, 2) ? draw_lists(prng) : 0;
+        crosser->hidden = (uint32_t)prng_below(prng, SERIAL_LISTS + 1);
+    }
+    if (is_on_lists(crosser)) {
+        crosser->number = serial_begin(&world->crossers.serial, world->now_us, crosser->appends);
+    }
+    if (crosser->appends != 0 && prng_chance(prng, 1, 3)) {
+        (void)snprintf(crosser->request_id, sizeof crosser->request_id, "%llu-x%u",
+                       (unsigned long long)(SIM_WALL_BASE_MS + world->now_us / MILLISECOND),
+                       crosser->number);
+    }
+}
+
+/* The words that give a command its request id. */
+static const char *with_id(const struct crosser *crosser, char text[80])
+{
+    (void)snprintf(text, 80, "Q.WITH REQID %s ", crosser->request_id);
+    return crosser->request_id[0] != '\0' ? text : "";
+}
+
+static void say_multi(struct actor *actor, const struct crosser *crosser)
+{
+    char id[80];
+    actor_say(actor, "MULTI");
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        if ((crosser->reads >> list & 1) != 0) {
+            actor_say(actor, "LRANGE xl%u 0 -1", list);
+            actor_say(actor, "ECHO |");
+        }
+    }
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        if ((crosser->appends >> list & 1) != 0) {
+            actor_say(actor, "RPUSH xl%u %u", list, crosser->number);
+        }
+    }
+    actor_say(actor, "%sEXEC", with_id(crosser, id));
+}
+
+static void say_script(struct actor *actor, const struct crosser *crosser)
+{
+    struct buf keys = {0};
+    struct buf steps = {0};
+    uint32_t key_count = 0;
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        const bool reads = (crosser->reads >> list & 1) != 0;
+        const bool appends = (crosser->appends >> list & 1) != 0;
+        if ((reads || appends) && list >= crosser->hidden) {
+            buf_append_format(&keys, " xl%u", list);
+            key_count++;
+        }
+        if (reads) {
+            buf_append_format(&steps, " r xl%u", list);
+        }
+        if (appends) {
+            buf_append_format(&steps, " a xl%u", list);
+        }
+    }
+    char id[80];
+    actor_say(actor, "%s%s %s %u%.*s %u%.*s", with_id(crosser, id),
+              crosser->appends != 0 ? "EVAL" : "EVAL_RO", LISTS_SCRIPT, key_count,
+              (int)buf_size(&keys), (const char *)buf_bytes(&keys).data, crosser->number,
+              (int)buf_size(&steps), (const char *)buf_bytes(&steps).data);
+    buf_deinit(&keys);
+    buf_deinit(&steps);
+}
+
+static void say_plain(struct actor *actor, const struct crosser *crosser)
+{
+    char id[80];
+    const int list = __builtin_ctz(crosser->reads | crosser->appends);
+    if (crosser->reads != 0) {
+        actor_say(actor, "LRANGE xl%d 0 -1", list);
+    } else {
+        actor_say(actor, "%sRPUSH xl%d %u", with_id(crosser, id), list, crosser->number);
+    }
+}
+
+static void say_transfer(struct actor *actor)
+{
+    const unsigned amount = (unsigned)prng_between(&actor->prng, 1, 1000);
+    actor_say(actor, "MULTI");
+    actor_say(actor, "DECRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
+              amount);
+    actor_say(actor, "INCRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
+              amount);
+    actor_say(actor, "EXEC");
+}
+
+/* The last read begins when all other transactions are over. */
+static bool has_work(const struct actor *actor)
+{
+    const struct world *world = actor->world;
+    for (uint32_t i = 0; i < world->actors.count; i++) {
+        const struct actor *other = &world->actors.all[i];
+        if (other != actor && other->role == actor->role && other->replies_due > 0) {
+            return false;
+        }
+    }
+    return actor->number == 0 && !world->crossers.is_checked &&
+           buf_size(&world->crossers.serial.transactions) > 0;
+}
+
+static void act(struct actor *actor)
+{
+    const struct crosser *crosser = crosser_of(actor);
+    if (!host_crosses_shards(actor)) {
+        return;
+    }
+    if (crosser->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
+        draw(actor);
+    }
+    switch (crosser->kind) {
+    case CROSSING_MULTI: say_multi(actor, crosser); return;
+    case CROSSING_SCRIPT: say_script(actor, crosser); return;
+    case CROSSING_PLAIN: say_plain(actor, crosser); return;
+    case CROSSING_TRANSFER: say_transfer(actor); return;
+    case CROSSING_AUDIT: actor_say(actor, "MGET xa0 xa1 xa2 xa3 xa4"); return;
+    case CROSSING_RENAME:
+        actor_say(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
+                  (unsigned)prng_below(&actor->prng, 3), SET_SIZE,
+                  (unsigned long long)prng_next(&actor->prng));
+        return;
+    case CROSSING_COUNT_SET: actor_say(actor, "EVAL_RO %s 0", COUNT_SCRIPT); return;
+    }
+}
+
+/* ---- hearing ---- */
+
+/* Its outcome stays unknown, unless a repeat tells it. */
+static void lose(struct actor *actor)
+{
+    struct crosser *crosser = crosser_of(actor);
+    const bool repeats = crosser->request_id[0] != '\0' && crosser->repeat_count < REPEATS_MAX;
+    crosser->repeat_count = repeats ? crosser->repeat_count + 1 : 0;
+}
+
+static struct bytes without_commas(struct bytes text)
+{
+    while (text.size > 0 && text.data[0] == ',') {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    while (text.size > 0 && text.data[text.size - 1] == ',') {
+        text.size--;
+    }
+    return text;
+}
+
+/* A bar follows each list, but for that of a single command. */
+static void hear_lists(struct actor *actor, struct bytes text)
+{
+    struct world *world = actor->world;
+    struct crossers *crossers = &world->crossers;
+    const struct crosser *crosser = crosser_of(actor);
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        if ((crosser->reads >> list & 1) == 0) {
+            continue;
+        }
+        const uint8_t *bar = text.size > 0 ? memchr(text.data, '|', text.size) : NULL;
+        const size_t size = bar != NULL ? (size_t)(bar - text.data) : text.size;
+        serial_read(&crossers->serial, crosser->number, list,
+                    without_commas(bytes_of(text.data, size)), &world->violation);
+        text = bar != NULL ? bytes_of(bar + 1, text.size - size - 1) : bytes_of("", 0);
+    }
+    serial_end(&crossers->serial, crosser->number, SERIAL_DONE, world->now_us);
+    if (crosser->is_closing) {
+        crossers->is_checked = true;
+        serial_check(&crossers->serial, &world->violation);
+    }
+}
+
+/* Of numbers that commas join; "(nil)" counts as 0. */
+static int64_t sum_of(struct bytes text)
+{
+    int64_t sum = 0;
+    for (size_t from = 0; from < text.size;) {
+        const uint8_t *comma = memchr(text.data + from, ',', text.size - from);
+        const size_t end = comma != NULL ? (size_t)(comma - text.data) : text.size;
+        int64_t number = 0;
+        sum += bytes_to_int64(bytes_of(text.data + from, end - from), &number) ? number : 0;
+        from = end + 1;
+    }
+    return sum;
+}
+
+static void hear_error(struct actor *actor, const struct resp_reply *reply)
+{
+    struct crosser *crosser = crosser_of(actor);
+    const bool is_refused = resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") ||
+                            resp_is_error(reply, "NOSPACE ");
+    if (resp_is_error(reply, "OUTCOMEUNKNOWN") || (is_refused && crosser->repeat_count > 0)) {
+        lose(actor);
+    } else if (!is_refused) {
+        actor_complain(actor, reply);
+    } else if (is_on_lists(crosser)) {
+        serial_end(&actor->world->crossers.serial, crosser->number, SERIAL_REFUSED, 0);
+    }
+}
+
+static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    struct crosser *crosser = crosser_of(actor);
+    struct violation *violation = &actor->world->violation;
+    if (at + 1 < actor->reply_count) {
+        if (reply->kind != RESP_STATUS) {
+            actor_complain(actor, reply);
+        }
+        return;
+    }
+    if (reply->kind == RESP_ERROR) {
+        hear_error(actor, reply);
+        return;
+    }
+    crosser->repeat_count = 0;
+    if (is_on_lists(crosser)) {
+        hear_lists(actor, reply->text);
+    } else if (crosser->kind == CROSSING_AUDIT && sum_of(reply->text) != 0) {
+        violation_report(violation, "serializable", "the accounts add up to %lld",
+                         (long long)sum_of(reply->text));
+    } else if (crosser->kind == CROSSING_COUNT_SET && reply->integer != 0 &&
+               reply->integer != SET_SIZE) {
+        violation_report(violation, "serializable", "the renamed set has %lld members",
+                         (long long)reply->integer);
+    }
+}
+
+/* ---- pauses ---- */
+
+static void pause_done(struct write_pause *pause)
+{
+    struct world *world = pause->owner;
+    struct crossers *crossers = &world->crossers;
+    const bool has_ended = crossers->step == PAUSE_ENDING;
+    if (has_ended && pause->is_held && crossers->sum != 0) {
+        violation_report(&world->violation, "serializable",
+                         "the accounts add up to %lld while writes are paused",
+                         (long long)crossers->sum);
+    }
+    crossers->step = pause->is_held && !has_ended ? PAUSE_READING : PAUSE_NONE;
+    crossers->read_count = 0;
+    crossers->sum = 0;
+    actor_wake_after(crossers->pauser, 1);
+}
+
+static bool pauser_has_work(const struct actor *actor)
+{
+    (void)actor;
+    return false;
+}
+
+/* A PING gives the node a turn. A pause that is left alone ends by itself. */
+static void pauser_act(struct actor *actor)
+{
+    struct crossers *crossers = &actor->world->crossers;
+    struct node *node = actor->world->hosts[actor->connection.host].node;
+    if (crossers->step == PAUSE_READING && crossers->read_count < CROSSER_ACCOUNTS) {
+        actor_say(actor, "GET xa%u", crossers->read_count);
+        return;
+    }
+    if (crossers->step == PAUSE_READING) {
+        crossers->step = PAUSE_ENDING;
+        node_pause_end(node, &crossers->pause);
+    } else if (crossers->step == PAUSE_NONE && host_crosses_shards(actor) &&
+               actor->world->now_us >= crossers->pause_at_us) {
+        crossers->step = PAUSE_BEGINNING;
+        crossers->pause_at_us = actor->world->now_us + actor->gap_mean_us;
+        crossers->pause = (struct write_pause){.done = pause_done, .owner = actor->world};
+        node_pause_begin(node, &crossers->pause, node_keyspace(node, KEYSPACE_NONE)->id, PAUSE_MS);
+    }
+    actor_say(actor, "PING");
+}
+
+static void pauser_hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct crossers *crossers = &actor->world->crossers;
+    if (crossers->step == PAUSE_READING && (reply->kind == RESP_BULK || reply->kind == RESP_NIL)) {
+        crossers->sum += reply->kind == RESP_BULK ? sum_of(reply->text) : 0;
+        crossers->read_count++;
+        actor_wake_after(actor, 1 + prng_below(&actor->prng, 40 * MILLISECOND));
+    }
+}
+
+void crossers_init(struct world *world)
+{
+    static const struct actor_role ROLE = {
+        .name = "crosser", .has_work = has_work, .act = act, .hear = hear, .lose = lose};
+    /* Transactions that begin together conflict. */
+    static const struct actor_role IN_STEP = {.name = "crosser",
+                                              .has_work = has_work,
+                                              .act = act,
+                                              .hear = hear,
+                                              .lose = lose,
+                                              .wakes_in_step = true};
+    static const struct actor_role PAUSER = {
+        .name = "pauser", .has_work = pauser_has_work, .act = pauser_act, .hear = pauser_hear};
+    const struct sim_options *options = &world->options;
+    for (uint32_t i = 0; i < options->crosser_count; i++) {
+        actors_add(world, options->seed % 2 == 0 ? &ROLE : &IN_STEP, i,
+                   options->operation_count / 8);
+    }
+    if (options->crosser_count > 0) {
+        actors_add(world, &PAUSER, 0, PAUSE_COUNT);
+        world->crossers.pauser = &world->actors.all[world->actors.count - 1];
+    }
+}
+
+void crossers_deinit(struct world *world)
+{
+    serial_deinit(&world->crossers.serial);
+}
