@@ -306,7 +306,9 @@ static bool can_run_across(const struct node *node, const struct request *reques
 bool cross_shard_is_needed(const struct node *node, const struct request *request)
 {
     const struct op_info *info = &op_infos[request->op];
-    const bool has_one_key = key_spec_has_keys(&info->keys) && !key_spec_has_many(&info->keys);
+    const bool has_one_key =
+        key_spec_has_keys(&info->keys) && !key_spec_has_many(&info->keys) &&
+        (request->a != SORT_READS_ANY_KEY || !request_reaches_all_keys(request));
     if (has_one_key || !can_run_across(node, request) ||
         !keyspace_has_several_shards(node_keyspace(node, request->keyspace))) {
         return false;
