@@ -453,12 +453,12 @@ void copy_free(struct copy *copy)
     successor_stop(copy);
     scrub_leave(copy);
     copy_drop_held(copy);
-    copy_feed_deinit(copy);
     if (route != NULL && route->copy == copy) {
         route->copy = NULL;
         node->copies->count--;
         rounds_leave(node, copy->group, copy->sealed);
     }
+    copy_feed_deinit(copy); /* Those who ask again must not find it. */
     list_remove(&copy->link);
     list_remove(&copy->log_link);
     list_remove(&copy->news_link);

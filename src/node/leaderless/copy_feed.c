@@ -22,7 +22,8 @@ void copy_feed_init(struct copy *copy)
 void copy_feed_deinit(struct copy *copy)
 {
     while (!list_is_empty(&copy->feed.waiting)) {
-        list_remove(list_first(&copy->feed.waiting));
+        request_refuse(copy->node, LIST_ITEM(copy->feed.waiting.next, struct node_request, link),
+                       "TRYAGAIN", "the replica has gone; ask once more");
     }
     changes_clear(copy->node, &copy->feed.changes);
 }
