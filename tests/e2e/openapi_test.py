@@ -185,6 +185,11 @@ def cuts():
         cursor = ask(200, "GET", f"/v1/cluster/scripts?cursor={cursor}")["cursor"]
     equal(cursor, None)
     ask(400, "GET", "/v1/cluster/scripts?cursor=x")
+    pauses = "/v1/cluster/shards/1/pauses"
+    pause = ask(200, "POST", pauses)["pause"]
+    ask(200, "DELETE", f"{pauses}/{pause}")
+    ask(404, "POST", "/v1/cluster/shards/99/pauses")
+    ask(404, "DELETE", f"/v1/cluster/shards/99/pauses/{pause}")
     make = "/v1/cluster/shards/1/cut"
     cut = ask(200, "POST", make, JSON)["cut"]
     ask(400, "POST", make, JSON, json.dumps({"what": 1}))

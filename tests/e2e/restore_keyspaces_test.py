@@ -69,6 +69,7 @@ def selected_only():
         equal(json.loads(out)["restored"], 5)
         equal([in_database(server, number, "DBSIZE") for number in (0, 1, 2, 9)], [2, 2, 1, 0])
         equal(cross_slot(server), {"default", "shop"})
+        fine(server, "keyspace", "alter", "shop", "--cross-shard", "refuse")
         code, _, err = quorate(server, "reshard", "shop", "--shards", 2)
         equal(code, 1, err)
         contains(err, "--force")

@@ -97,7 +97,6 @@ static void send(void *context, const struct shard_call *asked, const struct req
     call->request.timeout_ms = asked->timeout_ms;
     call->request.token = asked->token;
     call->request.done = call_done;
-    call->request.is_part = true;
     request_submit(call->node, &call->request, asked->group);
 }
 
