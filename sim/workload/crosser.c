@@ -9,6 +9,7 @@
 #define REPEATS_MAX 3
 #define SET_SIZE    300
 #define PAUSE_MS    1000
+#define STIR_US     (20 * MILLISECOND)
 #define PAUSE_COUNT 8
 
 /* Words are separated by spaces, so scripts use tabs. ARGV: the transaction's number, and then a
@@ -167,6 +168,19 @@ static bool has_work(const struct actor *actor)
            buf_size(&world->crossers.serial.transactions) > 0;
 }
 
+/* A transaction is at risk between its decision and its last commit, which is a short time. */
+static void stir_another(struct actor *actor)
+{
+    const struct world *world = actor->world;
+    if (world->phase == PHASE_FIRE && prng_chance(&actor->prng, 2, 3)) {
+        struct actor *first = actor - actor->number;
+        const uint64_t other =
+            actor->number + prng_between(&actor->prng, 1, world->options.crosser_count);
+        actor_wake_after(first + other % world->options.crosser_count,
+                         prng_below(&actor->prng, STIR_US));
+    }
+}
+
 static void act(struct actor *actor)
 {
     const struct crosser *crosser = crosser_of(actor);
@@ -176,6 +190,7 @@ static void act(struct actor *actor)
     if (crosser->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
         draw(actor);
     }
+    stir_another(actor);
     switch (crosser->kind) {
     case CROSSING_MULTI: say_multi(actor, crosser); return;
     case CROSSING_SCRIPT: say_script(actor, crosser); return;
