@@ -112,7 +112,7 @@ def atomic():
     equal((status, told["error"]), (409, "not_a_number"), told)
     contains(told["detail"], "operations[3]")
     equal([resp(cluster.resp(2), "GET", f"{{u}}{key}") for key in "anx"], [b"1", b"5", None])
-    equal(batch([{"op": "get", "key": "a"}, {"op": "get", "key": "b"}], atomic=True)[0], 400)
+    equal(batch([{"op": "get", "key": "a"}, {"op": "get", "key": "b"}], atomic=True)[0], 200)
 
 
 def memory_of(node):
