@@ -143,10 +143,10 @@ struct machine {
     uint32_t purge_max;
     bool is_applying;       /* What is met beyond its time is removed. */
     bool follows_version_3; /* Of the request that is being served. */
+    bool has_locks;         /* A transaction holds some: see `locks`. */
     uint64_t read_now_ms;   /* Of machine_read_at; 0 = none. */
     uint64_t read_due_ms;
     /* Transactions across shards (db/cross_shard/locks.h). */
-    bool has_locks;
     struct lock_table *locks;          /* Owned; NULL until the shard takes part in one. */
     raft_index last_lock_index;        /* That this replica has proposed. */
     const struct key_history *history; /* Borrowed; may be NULL. */

@@ -8,10 +8,10 @@
 
 void node_pause_begin(struct node *node,
                       struct write_pause *pause,
-                      keyspace_id keyspace,
+                      keyspace_id id,
                       uint32_t limit_ms)
 {
-    (void)keyspace;
+    (void)id;
     (void)limit_ms;
     node_pause_end(node, pause);
 }

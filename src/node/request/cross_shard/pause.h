@@ -19,7 +19,7 @@ struct write_pause {
  * and the cluster has version 3. */
 void node_pause_begin(struct node *node,
                       struct write_pause *pause,
-                      keyspace_id keyspace,
+                      keyspace_id id,
                       uint32_t limit_ms);
 void node_pause_end(struct node *node, struct write_pause *pause);
 /* `done` will not be called. */

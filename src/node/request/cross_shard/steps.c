@@ -161,6 +161,7 @@ static void begin_attempt(struct coordination *transaction)
     if (transaction->head.scope != LOCK_KEYS) {
         add_all_shards(transaction);
     }
+    Q_CHECK(workspace->shards != NULL);
     transaction->takes_locks |= !workspace->is_read_only;
     transaction->has_lost_answer = false;
     transaction->head.id =
